@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -22,6 +23,14 @@ func (c *AccessAlter) append(b []byte) []byte {
 
 func (c *AccessAlter) changes() string {
 	return string((&proto.AlterAccessRequest{Changes: c.Changes}).AppendTo(nil))
+}
+
+func (c *AccessAlter) level() core.Level {
+	level := core.LevelCluster
+	for i := range c.Changes {
+		level = max(level, access.Level(&c.Changes[i]))
+	}
+	return level
 }
 
 func (c *AccessAlter) decode(r *reader) {
@@ -43,6 +52,9 @@ const accessAlterBytesMax = 512 << 10
 func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser bool,
 	err *proto.Error) {
 	c = &AccessAlter{*a}
+	if m.FeatureLevel() < core.LevelSafeguards {
+		c.Changes = access.WithoutExtraVerifiers(c.Changes)
+	}
 	if err := m.Allowed(c); err != nil {
 		return nil, false, err
 	}
@@ -51,7 +63,7 @@ func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser b
 			"the changes total %d bytes, but the limit is %d: split them into several requests", n,
 			accessAlterBytesMax)
 	}
-	next, err := m.access.Apply(a)
+	next, err := m.access.Apply(&c.Alteration)
 	if err != nil {
 		return nil, false, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
 func TestAccessWaitsForItsLevelAndIsStored(t *testing.T) {
@@ -32,5 +33,44 @@ func TestAccessWaitsForItsLevelAndIsStored(t *testing.T) {
 	if err := restored.Restore(m.AppendSnapshot(nil)); err != nil ||
 		access.Of(restored.View()).Entry("role:r") == nil {
 		t.Error("the snapshot lacks the role:", err)
+	}
+}
+
+// Release 0.2 cannot read a command with a SCRAM-SHA-512 verifier.
+func TestExtraVerifiersWaitForTheirLevel(t *testing.T) {
+	secret, err := sasl.Verifier("a password that is long enough", []byte("sixteen bytes..."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for level, stored := range map[core.Level]bool{core.LevelWindows: false, core.LevelSafeguards: true} {
+		m := newTestMetadata(t)
+		m.Apply(&FeatureFinalize{Level: level})
+		planned, _, e := m.PlanAccess(&access.Alteration{Changes: []proto.AccessChange{
+			{Op: proto.AccessOpCreate, Principal: "user:u"},
+			{Op: proto.AccessOpAssign, Principal: "user:u", Role: access.RoleAdmin},
+			{Op: proto.AccessOpSetSecret, Principal: "user:u", Secret: secret}}})
+		if e != nil {
+			t.Fatal(e)
+		}
+		m.Apply(planned)
+		restored := newTestMetadata(t)
+		if err := restored.Restore(m.AppendSnapshot(nil)); err != nil {
+			t.Fatal(err)
+		}
+		policy := access.Of(restored.View())
+		if got := policy.Entry("user:u").Secrets[0].Verifier(proto.MechanismSCRAM512); (got != nil) != stored {
+			t.Errorf("%v: the SCRAM-SHA-512 verifier is %v, want one: %v", level, got, stored)
+		}
+		page, _ := access.Page(policy.Entries(), access.RoleViewer)
+		for _, v := range page[0].Secrets[0].AllVerifiers() {
+			if v.StoredKey != nil || v.ServerKey != nil {
+				t.Errorf("%v: the keys for %s are shown", level, v.Mechanism)
+			}
+		}
+		_, _, e = m.PlanAccess(&access.Alteration{Changes: []proto.AccessChange{{
+			Op: proto.AccessOpSetVerifier, Principal: "user:u", Verifier: &secret.Verifiers[0]}}})
+		if (e == nil) != stored {
+			t.Errorf("%v: set_verifier returns %v", level, e)
+		}
 	}
 }

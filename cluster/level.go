@@ -13,6 +13,9 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindNodeStartHistory {
 		return core.LevelSafeguards
 	}
+	if alter, ok := c.(*AccessAlter); ok {
+		return alter.level()
+	}
 	if c.kind() == kindQueueAlter {
 		return core.LevelQueues
 	}

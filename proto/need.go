@@ -26,8 +26,8 @@ const (
 	MechanismOAuthBearer = "OAUTHBEARER"
 )
 
-// The parameters of every SCRAM verifier. They are the same for all users, because a difference
-// would reveal which users exist.
+// The parameters of the SCRAM verifiers that PulseMQ's tools create. They are the same for all
+// users, because a difference reveals that a user exists.
 const (
 	ScramIterations = 4096
 	ScramSaltBytes  = 16

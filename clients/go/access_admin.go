@@ -80,7 +80,7 @@ func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...st
 // connections that used it are closed.
 func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 	keepOld time.Duration) error {
-	user, salt := "user:"+name, random(proto.ScramSaltBytes)
+	user, old := "user:"+name, &proto.AccessSecret{Salt: random(proto.ScramSaltBytes)}
 	if keepOld > 0 { // a login is told one salt, whichever secret it has
 		all, err := a.DescribeAccess(ctx)
 		if err != nil {
@@ -88,11 +88,11 @@ func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 		}
 		for _, p := range all.Principals {
 			if p.Name == user && len(p.Secrets) > 0 {
-				salt = p.Secrets[0].Salt
+				old = &p.Secrets[0]
 			}
 		}
 	}
-	verifier, err := sasl.Verifier(secret, salt)
+	verifier, err := sasl.NextVerifier(secret, old)
 	if err != nil {
 		return fmt.Errorf("pulsemq: %w", err)
 	}

@@ -1,12 +1,8 @@
 package access
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"math"
 	"slices"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -149,6 +145,8 @@ func (d *draft) apply(c *proto.AccessChange) *proto.Error {
 		e.Disabled = c.Op == proto.AccessOpDisable
 	case proto.AccessOpSetSecret:
 		return d.setSecret(e, c)
+	case proto.AccessOpSetVerifier:
+		return d.setVerifier(e, c.Verifier)
 	case proto.AccessOpDropOldSecret:
 		e.Secrets = e.Secrets[:min(1, len(e.Secrets))]
 	case proto.AccessOpGrant, proto.AccessOpRevoke:
@@ -168,35 +166,6 @@ func (d *draft) unassignAll(role string) {
 			e.Roles = slices.Delete(e.Roles, i, i+1)
 		}
 	}
-}
-
-func (d *draft) setSecret(e *Entry, c *proto.AccessChange) *proto.Error {
-	s, now := c.Secret, d.alteration.AtMs
-	switch {
-	case Kind(e.Name) != User:
-		return invalid("only users have passwords, and %s is not a user", e.Name)
-	case s == nil || len(s.Salt) != proto.ScramSaltBytes || len(s.StoredKey) != sha256.Size ||
-		len(s.ServerKey) != sha256.Size:
-		return invalid("a password must be sent as a %d-byte salt and two %d-byte keys",
-			proto.ScramSaltBytes,
-			sha256.Size)
-	case c.KeepOldMs > keepOldMsMax:
-		return invalid("the old password can be kept for at most a year, not %s",
-			core.FormatMillis(int64(min(c.KeepOldMs, math.MaxInt64))))
-	}
-	secrets := []proto.AccessSecret{{Salt: bytes.Clone(s.Salt), CreatedMs: now,
-		StoredKey: bytes.Clone(s.StoredKey), ServerKey: bytes.Clone(s.ServerKey)}}
-	if c.KeepOldMs > 0 && len(e.Secrets) > 0 {
-		old := e.Secrets[0]
-		if !bytes.Equal(old.Salt, s.Salt) {
-			return invalid("the old and new passwords of %s must use the same salt; get it with DESCRIBE_ACCESS",
-				e.Name)
-		}
-		old.ExpiresMs = now + c.KeepOldMs
-		secrets = append(secrets, old)
-	}
-	e.Secrets = secrets
-	return nil
 }
 
 func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -33,7 +32,7 @@ func (p *Policy) Ended(id *Identity, now time.Time) string {
 	case e == nil:
 		return id.Name + " was deleted"
 	case !slices.ContainsFunc(e.Secrets, func(s proto.AccessSecret) bool {
-		return bytes.Equal(s.StoredKey, id.StoredKey) &&
+		return hasKey(&s, id.StoredKey) &&
 			(s.ExpiresMs == 0 || now.UnixMilli() < int64(s.ExpiresMs))
 	}):
 		return "the password was changed"

@@ -118,7 +118,7 @@ func Page(entries []*Entry, after string) (page []Entry, more bool) {
 		shown := *e
 		shown.Secrets = slices.Clone(e.Secrets)
 		for i := range shown.Secrets {
-			shown.Secrets[i].StoredKey, shown.Secrets[i].ServerKey = nil, nil
+			shown.Secrets[i] = withoutKeys(shown.Secrets[i])
 		}
 		page = append(page, shown)
 	}

@@ -84,6 +84,12 @@ func ChangeText(c *proto.AccessChange) string {
 			text += ", keep the old one for " +
 				core.FormatDuration(time.Duration(c.KeepOldMs)*time.Millisecond)
 		}
+	case proto.AccessOpSetVerifier:
+		if v := c.Verifier; v != nil && proto.ScramHash(v.Mechanism) != nil {
+			if text += " " + v.Mechanism; len(v.Salt) == 0 {
+				text += ", remove it"
+			}
+		}
 	case proto.AccessOpSetQuota:
 		if q := c.Quota; q != nil {
 			text += fmt.Sprintf(" produce=%d fetch=%d connections=%d", q.ProduceBytes, q.FetchBytes,

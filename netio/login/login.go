@@ -10,12 +10,11 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"hash"
 	"log/slog"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/xdg-go/scram"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
@@ -43,15 +42,16 @@ type Authenticator struct {
 	deriving chan struct{}
 
 	// Tests replace these.
-	hash scram.HashGeneratorFcn
+	hash func(mechanism string) func() hash.Hash
 	now  func() time.Time
 }
 
 // New returns the authenticator of a configuration. issuerCAs verify the issuer's certificate;
 // nil selects the system's CAs.
 func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authenticator {
-	a := &Authenticator{mode: c.LoginMode(), mechanisms: []string{proto.MechanismSCRAM},
-		deriving: make(chan struct{}, 1), hash: scram.SHA256, now: time.Now}
+	a := &Authenticator{mode: c.LoginMode(),
+		mechanisms: []string{proto.MechanismSCRAM, proto.MechanismSCRAM512},
+		deriving:   make(chan struct{}, 1), hash: proto.ScramHash, now: time.Now}
 	if c.Confidential() {
 		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
 	}
@@ -90,6 +90,7 @@ type Exchange struct {
 	authenticator *Authenticator
 	mechanism     string
 	served        bool
+	lacking       string         // the SCRAM mechanism, if the claimed user has no password for it
 	scram         *scramExchange // after its first step
 }
 
@@ -117,9 +118,9 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 		err = errors.New("unsupported SASL mechanism")
 	case len(data) > DataBytesMax:
 		err = errors.New("the SASL message is too long")
-	case x.mechanism == proto.MechanismSCRAM && x.scram == nil:
+	case proto.ScramHash(x.mechanism) != nil && x.scram == nil:
 		reply, err = x.scramFirst(p, string(data))
-	case x.mechanism == proto.MechanismSCRAM:
+	case x.scram != nil:
 		reply, id, err = x.scramFinal(string(data))
 	case x.mechanism == proto.MechanismPlain:
 		id, err = x.plain(p, string(data))

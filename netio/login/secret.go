@@ -3,7 +3,6 @@ package login
 import (
 	"crypto/hmac"
 	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -22,31 +21,55 @@ const deriveWaitMax = 2 * time.Second
 // that the work is the same for a user with two secrets, with one, and for a name that is nobody's.
 type verifiers [access.SecretsMax]scram.StoredCredentials
 
-// lookUp finds a user's verifiers, and makes up those that are missing. The salt of an unknown name
-// is the same at each attempt and on each node, as a user's is.
-func (x *Exchange) lookUp(p *access.Policy, name string) *verifiers {
+// lookUp finds a user's verifiers for a mechanism, and makes up those that are missing. The salt of
+// an unknown name is the same at each attempt and on each node, as a user's is.
+func (x *Exchange) lookUp(p *access.Policy, name, mechanism string) *verifiers {
 	key := p.Key()
-	mac := hmac.New(x.authenticator.hash, key[:])
+	mac := hmac.New(x.authenticator.hash(proto.MechanismSCRAM), key[:])
 	mac.Write([]byte(name))
-	salt := mac.Sum(nil)[:proto.ScramSaltBytes]
+	factors := scram.KeyFactors{Salt: string(mac.Sum(nil)[:proto.ScramSaltBytes]),
+		Iters: proto.ScramIterations}
 	var secrets []proto.AccessSecret
 	if e := p.Entry(access.User + name); e != nil {
-		x.Claimed, secrets = e.Name, e.Secrets
+		x.Claimed, x.lacking, secrets = e.Name, mechanism, e.Secrets
 	}
-	if len(secrets) > 0 {
-		salt = secrets[0].Salt
+	if len(secrets) > 0 { // a user without this mechanism must not stand out by a second salt
+		factors = factorsOf(&secrets[0].AllVerifiers()[0])
 	}
-	random := make([]byte, sha256.Size)
+	random := make([]byte, proto.ScramHash(mechanism)().Size())
 	rand.Read(random)
 	v := new(verifiers)
 	for i := range v {
-		v[i] = scram.StoredCredentials{StoredKey: random, ServerKey: random,
-			KeyFactors: scram.KeyFactors{Salt: string(salt), Iters: proto.ScramIterations}}
-		if i < len(secrets) {
-			v[i].StoredKey, v[i].ServerKey = secrets[i].StoredKey, secrets[i].ServerKey
+		v[i].StoredKey, v[i].ServerKey = random, random
+		if i >= len(secrets) {
+			continue
+		}
+		if found := secrets[i].Verifier(mechanism); found != nil {
+			v[i].StoredKey, v[i].ServerKey = found.StoredKey, found.ServerKey
+			factors, x.lacking = factorsOf(found), ""
 		}
 	}
+	for i := range v {
+		v[i].KeyFactors = factors
+	}
 	return v
+}
+
+func factorsOf(v *proto.AccessVerifier) scram.KeyFactors {
+	return scram.KeyFactors{Salt: string(v.Salt), Iters: int(v.Iterations)}
+}
+
+// plainMechanism returns the mechanism whose verifiers a password in clear text is checked against:
+// SCRAM-SHA-256, unless one of the user's passwords lacks it.
+func plainMechanism(p *access.Policy, name string) string {
+	if e := p.Entry(access.User + name); e != nil {
+		for i := range e.Secrets {
+			if e.Secrets[i].Verifier(proto.MechanismSCRAM) == nil {
+				return proto.MechanismSCRAM512
+			}
+		}
+	}
+	return proto.MechanismSCRAM
 }
 
 // scramExchange is one conversation for each verifier. They share salt and nonce, so the client
@@ -60,10 +83,10 @@ type scramExchange struct {
 func (x *Exchange) scramFirst(p *access.Policy, message string) ([]byte, error) {
 	s, nonce, reply := new(scramExchange), rand.Text(), ""
 	for i := range s.conversations {
-		server, err := x.authenticator.hash.NewServer(
+		server, err := scram.HashGeneratorFcn(x.authenticator.hash(x.mechanism)).NewServer(
 			func(name string) (scram.StoredCredentials, error) {
 				if s.verifiers == nil {
-					s.verifiers = x.lookUp(p, name)
+					s.verifiers = x.lookUp(p, name, x.mechanism)
 				}
 				return s.verifiers[i], nil
 			})
@@ -124,8 +147,9 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	case <-time.After(deriveWaitMax):
 		return nil, fmt.Errorf("%w: too many password checks are waiting", ErrUnavailable)
 	}
-	known := x.lookUp(p, name)
-	client, err := a.hash.NewClientUnprepped(name, secret, "")
+	mechanism := plainMechanism(p, name)
+	known := x.lookUp(p, name, mechanism)
+	client, err := scram.HashGeneratorFcn(a.hash(mechanism)).NewClientUnprepped(name, secret, "")
 	if err != nil {
 		return nil, errMalformed
 	}
@@ -147,6 +171,10 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 func (x *Exchange) mismatch() error {
 	if x.Claimed == "" {
 		return errors.New("there is no such user")
+	}
+	if x.lacking != "" {
+		return fmt.Errorf("the user has no %s password: set the password again with pulsectl user rotate",
+			x.lacking)
 	}
 	return errors.New("the password is wrong")
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/xdg-go/scram"
+
 	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -79,7 +81,9 @@ func TestHTTPBasicWorksWherePlainIsNotOffered(t *testing.T) {
 
 func TestGuessesTellNothing(t *testing.T) {
 	a, hashes := testAuthenticator(core.OIDCConfig{}), 0
-	a.hash = func() hash.Hash { hashes++; return sha256.New() }
+	a.hash = func(string) func() hash.Hash {
+		return func() hash.Hash { hashes++; return sha256.New() }
+	}
 	shapes, salts := map[[3]int]bool{}, map[string]bool{}
 	for _, user := range []string{"one", "two", "off", "who", "who", "whom"} {
 		hashes = 0
@@ -149,6 +153,26 @@ func TestRepeatedNonceIsNamed(t *testing.T) {
 		_, id, err := x.Step(testPolicy(), []byte("c=biws,r="+prefix+nonce+",p=AAAA"))
 		if id != nil || (err == errRepeatedNonce) != repeated {
 			t.Errorf("nonce repeated: %v, but the error is %v", repeated, err)
+		}
+	}
+}
+
+// A password from before feature level 5 has no SCRAM-SHA-512 verifier.
+func TestOldPasswordFailsWithSHA512AndSaysWhy(t *testing.T) {
+	secret, _ := sasl.Verifier(newer, []byte("sixteen bytes..."))
+	for _, old := range []bool{false, true} {
+		if old {
+			secret.Verifiers = nil
+		}
+		p, _ := access.NewPolicy([]access.Entry{{Name: "user:u", Secrets: []proto.AccessSecret{*secret}}})
+		client, _ := scram.SHA512.NewClient("u", newer, "")
+		c, x := client.NewConversation(), testAuthenticator(core.OIDCConfig{}).Begin(proto.MechanismSCRAM512)
+		first, _ := c.Step("")
+		challenge, _, _ := x.Step(p, []byte(first))
+		final, _ := c.Step(string(challenge))
+		_, id, err := x.Step(p, []byte(final))
+		if (id == nil) != old || old && !strings.Contains(err.Error(), "no SCRAM-SHA-512 password") {
+			t.Errorf("old password: %v; identity %v, error %v", old, id, err)
 		}
 	}
 }

@@ -2,8 +2,11 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
+	"crypto/pbkdf2"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -47,11 +50,35 @@ const (
 
 // Verifier returns the SCRAM verifier that a broker stores instead of the password.
 func Verifier(secret string, salt []byte) (*proto.AccessSecret, error) {
+	return NextVerifier(secret, &proto.AccessSecret{Salt: salt})
+}
+
+// NextVerifier is Verifier for a password that is to be valid at the same time as an old one. It
+// reuses the old password's salts and iteration counts, because a client is sent only one salt.
+func NextVerifier(secret string, old *proto.AccessSecret) (*proto.AccessSecret, error) {
 	if len(secret) < secretBytesMin || len(secret) > secretBytesMax ||
 		strings.ContainsFunc(secret, func(c rune) bool { return c < ' ' || c > '~' }) {
 		return nil, fmt.Errorf("a password must be %d to %d printable ASCII characters",
 			secretBytesMin, secretBytesMax)
 	}
-	k, err := deriveKeys(secret, salt, proto.ScramIterations)
-	return &proto.AccessSecret{Salt: salt, StoredKey: k.stored, ServerKey: k.server}, err
+	known := old.AllVerifiers()
+	if len(known) == 0 {
+		return nil, errors.New("a verifier needs a salt")
+	}
+	next := new(proto.AccessSecret)
+	for _, mechanism := range []string{proto.MechanismSCRAM, proto.MechanismSCRAM512} {
+		like := cmp.Or(old.Verifier(mechanism), &known[0])
+		if err := checkIterations(int(like.Iterations)); err != nil {
+			return nil, err
+		}
+		newHash := proto.ScramHash(mechanism)
+		salted, err := pbkdf2.Key(newHash, secret, like.Salt, int(like.Iterations), newHash().Size())
+		if err != nil {
+			return nil, err
+		}
+		v := proto.AccessVerifier{Mechanism: mechanism, Iterations: like.Iterations, Salt: like.Salt}
+		v.SetKeys(salted)
+		next.SetVerifier(v)
+	}
+	return next, nil
 }

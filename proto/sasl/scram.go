@@ -66,10 +66,17 @@ func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) 
 
 type keys struct{ client, stored, server []byte }
 
-func deriveKeys(secret string, salt []byte, iterations int) (keys, error) {
+func checkIterations(iterations int) error {
 	if iterations < proto.ScramIterations || iterations > iterationsMax {
-		return keys{}, fmt.Errorf("the broker asks for %d iterations; the allowed range is %d to %d",
+		return fmt.Errorf("the broker asks for %d iterations; the allowed range is %d to %d",
 			iterations, proto.ScramIterations, iterationsMax)
+	}
+	return nil
+}
+
+func deriveKeys(secret string, salt []byte, iterations int) (keys, error) {
+	if err := checkIterations(iterations); err != nil {
+		return keys{}, err
 	}
 	salted, err := pbkdf2.Key(sha256.New, secret, salt, iterations, sha256.Size)
 	if err != nil {

@@ -23,6 +23,7 @@ enums:
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
       - {name: set_quota, value: 10, doc: 'Replaces the quota.'}
+      - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism, and revokes an older password that was kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -63,6 +64,7 @@ structs:
       - {tag: 2, name: secret, type: access_secret, doc: 'For set_secret.'}
       - {tag: 3, name: keep_old_ms, type: u64, doc: 'For set_secret: how long the old password stays valid. At most one year.'}
       - {tag: 4, name: quota, type: access_quota, doc: 'For set_quota.'}
+      - {tag: 5, name: verifier, type: access_verifier, doc: 'For set_verifier.'}
   - name: access_grant
     doc: A permission on one name, or on all names with a prefix.
     fields:
@@ -76,12 +78,21 @@ structs:
   - name: access_secret
     doc: The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never sent.
     fields:
-      - {name: salt, type: bytes, doc: '16 bytes.'}
+      - {name: salt, type: bytes, doc: '16 bytes. Empty if the password has only the verifiers in `verifiers`.'}
       - {name: stored_key, type: bytes, doc: '32 bytes. Empty in responses.'}
       - {name: server_key, type: bytes, doc: '32 bytes. Empty in responses.'}
     tagged:
       - {tag: 0, name: created_ms, type: u64, doc: 'Creation time in Unix milliseconds. Set by the broker.'}
       - {tag: 1, name: expires_ms, type: u64, doc: 'When a replaced password expires. Set by the broker.'}
+      - {tag: 2, name: verifiers, type: '[]access_verifier', doc: 'Verifiers for another mechanism, salt length or iteration count. They are stored from feature level 5.'}
+  - name: access_verifier
+    doc: The verifier of a password for one SCRAM mechanism.
+    fields:
+      - {name: mechanism, type: string, doc: 'SCRAM-SHA-256 or SCRAM-SHA-512.'}
+      - {name: iterations, type: u32, doc: '4,096 to 16,384.'}
+      - {name: salt, type: bytes, doc: '1 to 256 bytes.'}
+      - {name: stored_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
+      - {name: server_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
   - name: access_quota
     doc: The limits of a principal on each broker. 0 means unlimited.
     fields:

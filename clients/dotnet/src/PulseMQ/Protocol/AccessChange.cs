@@ -30,6 +30,9 @@ public sealed record AccessChange : IStructure<AccessChange>
     /// <summary>For set_quota.</summary>
     public AccessQuota? Quota { get; set; }
 
+    /// <summary>For set_verifier.</summary>
+    public AccessVerifier? Verifier { get; set; }
+
     /// <inheritdoc/>
     public static AccessChange Read(Reader r)
     {
@@ -56,6 +59,9 @@ public sealed record AccessChange : IStructure<AccessChange>
                     break;
                 case 4:
                     m.Quota = AccessQuota.Read(r);
+                    break;
+                case 5:
+                    m.Verifier = AccessVerifier.Read(r);
                     break;
                 default:
                     r.Skip();
@@ -90,6 +96,10 @@ public sealed record AccessChange : IStructure<AccessChange>
         if (Quota is { } quota)
         {
             tags.Add(4, t => quota.Write(t));
+        }
+        if (Verifier is { } verifier)
+        {
+            tags.Add(5, t => verifier.Write(t));
         }
         w.Tags(tags);
     }

@@ -45,4 +45,10 @@ public enum AccessOp : byte
 
     /// <summary>Replaces the quota.</summary>
     SetQuota = 10,
+
+    /// <summary>
+    /// Sets a user's password for one SCRAM mechanism, and revokes an older password that was
+    /// kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+    /// </summary>
+    SetVerifier = 11,
 }

@@ -10,7 +10,7 @@ namespace PulseMQ.Protocol;
 /// </summary>
 public sealed record AccessSecret : IStructure<AccessSecret>
 {
-    /// <summary>16 bytes.</summary>
+    /// <summary>16 bytes. Empty if the password has only the verifiers in `verifiers`.</summary>
     public required ReadOnlyMemory<byte> Salt { get; init; }
 
     /// <summary>32 bytes. Empty in responses.</summary>
@@ -24,6 +24,12 @@ public sealed record AccessSecret : IStructure<AccessSecret>
 
     /// <summary>When a replaced password expires. Set by the broker.</summary>
     public ulong ExpiresMs { get; set; }
+
+    /// <summary>
+    /// Verifiers for another mechanism, salt length or iteration count. They are stored from
+    /// feature level 5.
+    /// </summary>
+    public IReadOnlyList<AccessVerifier> Verifiers { get; set; } = [];
 
     /// <inheritdoc/>
     public static AccessSecret Read(Reader r)
@@ -43,6 +49,9 @@ public sealed record AccessSecret : IStructure<AccessSecret>
                     break;
                 case 1:
                     m.ExpiresMs = r.U64("access_secret.expires_ms");
+                    break;
+                case 2:
+                    m.Verifiers = r.List("access_secret.verifiers", 9, () => AccessVerifier.Read(r));
                     break;
                 default:
                     r.Skip();
@@ -66,6 +75,10 @@ public sealed record AccessSecret : IStructure<AccessSecret>
         if (ExpiresMs != 0)
         {
             tags.Add(1, t => t.U64(ExpiresMs));
+        }
+        if (Verifiers.Count > 0)
+        {
+            tags.Add(2, t => t.List(Verifiers, x => x.Write(t)));
         }
         w.Tags(tags);
     }

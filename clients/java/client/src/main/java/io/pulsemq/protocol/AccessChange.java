@@ -15,6 +15,7 @@ import io.pulsemq.wire.Writer;
  * @param secret For set_secret.
  * @param keepOldMs For set_secret: how long the old password stays valid. At most one year.
  * @param quota For set_quota.
+ * @param verifier For set_verifier.
  */
 public record AccessChange(
     int op,
@@ -23,37 +24,43 @@ public record AccessChange(
     String role,
     AccessSecret secret,
     long keepOldMs,
-    AccessQuota quota) {
+    AccessQuota quota,
+    AccessVerifier verifier) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AccessChange(
       int op,
       String principal) {
-    this(op, principal, null, "", null, 0, null);
+    this(op, principal, null, "", null, 0, null, null);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withGrant(AccessGrant grant) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withRole(String role) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withSecret(AccessSecret secret) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withKeepOldMs(long keepOldMs) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessChange withQuota(AccessQuota quota) {
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessChange withVerifier(AccessVerifier verifier) {
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -65,6 +72,7 @@ public record AccessChange(
     AccessSecret secret = null;
     long keepOldMs = 0;
     AccessQuota quota = null;
+    AccessVerifier verifier = null;
     for (Reader.TaggedFields tags = r.tags("access_change"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> grant = AccessGrant.read(r);
@@ -72,10 +80,11 @@ public record AccessChange(
         case 2 -> secret = AccessSecret.read(r);
         case 3 -> keepOldMs = r.u64("access_change.keep_old_ms");
         case 4 -> quota = AccessQuota.read(r);
+        case 5 -> verifier = AccessVerifier.read(r);
         default -> tags.skip();
       }
     }
-    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota);
+    return new AccessChange(op, principal, grant, role, secret, keepOldMs, quota, verifier);
   }
 
   /** Writes the structure. */
@@ -97,6 +106,9 @@ public record AccessChange(
     }
     if (quota != null) {
       tags.add(4, t -> quota.write(t));
+    }
+    if (verifier != null) {
+      tags.add(5, t -> verifier.write(t));
     }
     w.tags(tags);
   }

@@ -45,4 +45,10 @@ public final class AccessOp {
 
   /** Replaces the quota. */
   public static final int SET_QUOTA = 10;
+
+  /**
+   * Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept.
+   * A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+   */
+  public static final int SET_VERIFIER = 11;
 }

@@ -5,39 +5,48 @@ import io.pulsemq.wire.Reader;
 import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.nio.ByteBuffer;
+import java.util.List;
 
 /**
  * The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
  * sent.
  *
- * @param salt 16 bytes.
+ * @param salt 16 bytes. Empty if the password has only the verifiers in `verifiers`.
  * @param storedKey 32 bytes. Empty in responses.
  * @param serverKey 32 bytes. Empty in responses.
  * @param createdMs Creation time in Unix milliseconds. Set by the broker.
  * @param expiresMs When a replaced password expires. Set by the broker.
+ * @param verifiers Verifiers for another mechanism, salt length or iteration count. They are
+ *     stored from feature level 5.
  */
 public record AccessSecret(
     ByteBuffer salt,
     ByteBuffer storedKey,
     ByteBuffer serverKey,
     long createdMs,
-    long expiresMs) {
+    long expiresMs,
+    List<AccessVerifier> verifiers) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public AccessSecret(
       ByteBuffer salt,
       ByteBuffer storedKey,
       ByteBuffer serverKey) {
-    this(salt, storedKey, serverKey, 0, 0);
+    this(salt, storedKey, serverKey, 0, 0, List.of());
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessSecret withCreatedMs(long createdMs) {
-    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs, verifiers);
   }
 
   /** Returns a copy with this tagged field set. */
   public AccessSecret withExpiresMs(long expiresMs) {
-    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs, verifiers);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public AccessSecret withVerifiers(List<AccessVerifier> verifiers) {
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs, verifiers);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -47,14 +56,16 @@ public record AccessSecret(
     ByteBuffer serverKey = r.bytes("access_secret.server_key");
     long createdMs = 0;
     long expiresMs = 0;
+    List<AccessVerifier> verifiers = List.of();
     for (Reader.TaggedFields tags = r.tags("access_secret"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> createdMs = r.u64("access_secret.created_ms");
         case 1 -> expiresMs = r.u64("access_secret.expires_ms");
+        case 2 -> verifiers = r.list("access_secret.verifiers", 9, () -> AccessVerifier.read(r));
         default -> tags.skip();
       }
     }
-    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs);
+    return new AccessSecret(salt, storedKey, serverKey, createdMs, expiresMs, verifiers);
   }
 
   /** Writes the structure. */
@@ -68,6 +79,9 @@ public record AccessSecret(
     }
     if (expiresMs != 0) {
       tags.add(1, t -> t.u64(expiresMs));
+    }
+    if (!verifiers.isEmpty()) {
+      tags.add(2, t -> t.list(verifiers, x -> x.write(t)));
     }
     w.tags(tags);
   }
