@@ -111,7 +111,8 @@ func (l *Log) compactable() []compact.Segment {
 // start begins a pass over a log when it is worth it.
 func (c *compactor) start(l *Log) bool {
 	segments := c.withoutYoung(l, l.compactable())
-	dirty, all := compact.DirtyBytes(segments)
+	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
+	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
 	droppable := points.Droppable(c.steady.At(c.mono), l.options.TombstoneNanos)
 	worth := dirty > 0 && dirty*100 >= all*compactDirtyPercent ||
@@ -120,7 +121,7 @@ func (c *compactor) start(l *Log) bool {
 		return false
 	}
 	l.compaction.dropped = droppable
-	job := &compact.Pass{Segments: segments, MapBytes: compactMapBytes,
+	job := &compact.Pass{Segments: segments, MapBytes: compactMapBytes, KeepState: keepState,
 		TombstoneRetention: l.options.TombstoneNanos}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono

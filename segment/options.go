@@ -17,6 +17,8 @@ type Ports struct {
 	ReadSlabs core.SlabSource
 	Log       *slog.Logger // nil discards
 	Replicas  Replicas     // who decides for the logs
+	// Level returns the finalized feature level; nil stands for the newest.
+	Level func() core.Level
 }
 
 // Replicas decides what only the replica of a partition may: that something is appended to its

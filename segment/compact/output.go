@@ -121,7 +121,8 @@ func changesState(h *format.FrameHeader) bool {
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {
-	if !c.TrimOnly && (changesState(h) || h.Kind == format.FrameData && h.Span == 0) {
+	if !c.TrimOnly && !c.KeepState &&
+		(changesState(h) || h.Kind == format.FrameData && h.Span == 0) {
 		if h.Index+1 < w.header.ReplacesNext {
 			return nil
 		}

@@ -69,6 +69,9 @@ type Pass struct {
 	MapBytes int64
 	// TrimOnly takes away nothing but what lies before LogStart, whatever the keys are.
 	TrimOnly bool
+	// KeepState keeps the frames that only change state, and the segments that have nothing else.
+	// Release 0.2 can misread the order of segments once those are gone.
+	KeepState bool
 	// TombstoneRetention is in nanoseconds.
 	TombstoneRetention int64
 	// Young, if not nil, reports whether a frame with this append time is too young to compact. The
@@ -148,12 +151,12 @@ func (s *Segment) onlyState() bool {
 }
 
 // DirtyBytes is the size of what no pass has seen, and of all; for scheduling.
-func DirtyBytes(segments []Segment) (dirty, all int64) {
+func DirtyBytes(segments []Segment, keepState bool) (dirty, all int64) {
 	clean := CleanNext(segments)
 	for i := range segments {
 		s := &segments[i]
 		all += s.End.Position
-		if s.End.NextOffset > clean || s.onlyState() {
+		if s.End.NextOffset > clean || !keepState && s.onlyState() {
 			dirty += s.End.Position
 		}
 	}
@@ -201,7 +204,7 @@ func (c *Pass) run() error {
 	advanced := c.CleanNext > points.Next()
 	for i, group := range groups {
 		last := i == len(groups)-1
-		changes := len(group) > 1 || last && advanced || group[0].onlyState()
+		changes := len(group) > 1 || last && advanced || !c.KeepState && group[0].onlyState()
 		if !changes {
 			var err error
 			if changes, err = c.changes(&group[0]); err != nil {
@@ -374,7 +377,8 @@ func (c *Pass) groups() [][]Segment {
 		// Segments that do not follow each other seamlessly stay apart.
 		open = open && s.Header.BaseIndex == c.Segments[i-1].End.Index+1 &&
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
-		unseen := s.Header.BaseOffset >= c.CleanNext && s.End.NextOffset > c.CleanNext
+		unseen := s.Header.BaseOffset >= c.CleanNext &&
+			(c.KeepState || s.End.NextOffset > c.CleanNext)
 		if unseen || c.irregular[s.Header.Segment] || s.End.Index < s.Header.BaseIndex {
 			open = false
 			continue
@@ -408,7 +412,7 @@ func (c *Pass) keep(r *proto.Record) bool {
 // changes says whether a segment has anything to lose.
 func (c *Pass) changes(s *Segment) (bool, error) {
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
-		if changesState(h) {
+		if !c.KeepState && changesState(h) {
 			return errEnough
 		}
 		if h.Kind != format.FrameData {

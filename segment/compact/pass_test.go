@@ -418,7 +418,7 @@ func TestCompactionSmallMap(t *testing.T) {
 			t.Fatal("no end")
 		}
 	}
-	if dirty, all := DirtyBytes(l.segments); dirty != 0 || all > 1<<20 {
+	if dirty, all := DirtyBytes(l.segments, false); dirty != 0 || all > 1<<20 {
 		t.Fatal(dirty, all)
 	}
 	// Nothing is left to do.

@@ -81,6 +81,12 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	store, err := segment.OpenStore(n.folder, id, segment.Ports{
 		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
 		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Solo{},
+		Level: func() core.Level {
+			if view := n.Views.Load(); view != nil {
+				return view.Level()
+			}
+			return core.LevelFirst
+		},
 	}, n.storeOptions())
 	if err != nil {
 		_ = driver.Close()
