@@ -62,6 +62,7 @@ type Destination struct {
 	Version     uint8
 	AnySequence bool  // a producer that the partition does not know may begin with any sequence
 	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
+	TrustTime   bool  // with RepairTime: a plausible max timestamp in a compressed batch is not checked
 	Wait        int64 // how long the request may take, in nanoseconds
 }
 
@@ -96,6 +97,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 		Version:     to.Version,
 		AnySequence: to.AnySequence,
 		RepairTime:  to.RepairTime,
+		TrustTime:   to.TrustTime,
 		ID:          to.Request,
 		Partition:   to.Partition.ID,
 		LeaderEpoch: to.LeaderEpoch,
@@ -209,6 +211,7 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.Version = to.Version
 	q.AnySequence = to.AnySequence
 	q.RepairTime = to.RepairTime
+	q.TrustTime = to.TrustTime
 	q.Conn = c.ref
 	q.ID = to.Request
 	q.Partition = to.Partition.ID

@@ -50,6 +50,8 @@ func (a *admin) receive(r *mail.Request) {
 		err = a.initProducer(r)
 	case *proto.MetadataRequest:
 		a.autoCreate(r, body)
+	case *mail.MetadataEpoch:
+		m.Reply(r, &mail.MetadataEpoch{Epoch: a.metadata.Epoch()})
 	case *mail.GroupsTopicWanted:
 		a.createGroups(r)
 	default:

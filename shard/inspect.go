@@ -75,13 +75,13 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 }
 
 // repairsTime reports whether a compressed batch gets its max timestamp from its records. That
-// takes a decompression, so it happens only if the header is visibly wrong or the topic validates
-// the records anyway.
+// takes a decompression, which is saved if the client is trusted and the header is plausible.
 func (p *inspector) repairsTime(r *mail.Request) bool {
-	batch := requestBatch(r)
-	return r.RepairTime &&
-		(batch.MaxTimestamp() < batch.BaseTimestamp() || p.Topic.Config.CompressionValidate)
+	return r.RepairTime && (!r.TrustTime || !plausibleTime(requestBatch(r)) ||
+		p.Topic.Config.CompressionValidate)
 }
+
+func plausibleTime(b proto.Batch) bool { return b.MaxTimestamp() >= b.BaseTimestamp() }
 
 // keylessMax bounds the records that a refusal names.
 const keylessMax = 1000
@@ -136,7 +136,10 @@ func (j *inspectJob) Run() {
 	if j.validate || j.repair {
 		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(),
 			core.DecompressedBytesMax)
-		if err == nil && j.repair {
+		if code, _ := proto.CodeOf(err); code == proto.CodeBatchTooLarge && !j.validate &&
+			plausibleTime(j.batch) {
+			j.repair, err = false, nil // too large to check, which is no reason to reject it
+		} else if err == nil && j.repair {
 			j.maxTimestamp, err = j.batch.ScanDecompressed(records)
 		} else if err == nil {
 			err = j.batch.ValidateDecompressed(records)

@@ -14,10 +14,12 @@ import (
 func TestMaxTimestampOfCompressedBatchIsRepaired(t *testing.T) {
 	for _, c := range []struct {
 		name, validate string
+		trusted        bool
 		header         func(actual int64) int64
 	}{
-		{"missing", "false", func(int64) int64 { return -1 }},
-		{"too late, on a topic that validates", "true", func(ms int64) int64 { return ms + 1 }},
+		{"missing", "false", true, func(int64) int64 { return -1 }},
+		{"rounded down", "false", false, func(ms int64) int64 { return ms - 1 }},
+		{"too late, on a topic that validates", "true", true, func(ms int64) int64 { return ms + 1 }},
 	} {
 		n := shardtest.New(t, 1)
 		id := n.Create("t", 1, "compression.validate", c.validate).Partitions[0].ID
@@ -27,7 +29,7 @@ func TestMaxTimestampOfCompressedBatchIsRepaired(t *testing.T) {
 				Producer: -1, Timestamp: start + 1000*i})
 			batch.SetMaxTimestamp(c.header(batch.MaxTimestamp()))
 			r := n.ProduceBatch(id, batch)
-			r.RepairTime = true
+			r.RepairTime, r.TrustTime = true, c.trusted
 			if a := n.One(r); a.Err != nil {
 				t.Fatalf("%s: %v", c.name, a.Err)
 			}

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Grants are not Kafka's ACLs, but consoles ask in those terms what they may offer.
+// Consoles ask for a client's authorized operations to decide what to offer.
 
 const (
 	operationsDescribe = 1<<kmsg.ACLOperationDescribe | 1<<kmsg.ACLOperationDescribeConfigs
@@ -47,11 +47,4 @@ func (s *session) operations(asked bool, resource proto.Resource, name string) (
 		}
 	}
 	return bits
-}
-
-// describeACLs answers as Kafka without an authorizer. Consoles show an empty list then, and an
-// error page when the request is not offered.
-func (s *session) describeACLs(*kmsg.DescribeACLsRequest) {
-	s.answer(&kmsg.DescribeACLsResponse{ErrorCode: int16(codeSecurityDisabled),
-		ErrorMessage: new("PulseMQ uses grants instead of ACLs: see pulsectl grant")})
 }

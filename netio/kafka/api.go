@@ -25,6 +25,8 @@ const (
 	apiInitProducerID          api = 22
 	apiOffsetForLeaderEpoch    api = 23
 	apiDescribeACLs            api = 29
+	apiCreateACLs              api = 30
+	apiDeleteACLs              api = 31
 	apiDescribeConfigs         api = 32
 	apiAlterConfigs            api = 33
 	apiDescribeLogDirs         api = 35
@@ -35,6 +37,8 @@ const (
 	apiAlterReassignments      api = 45
 	apiListReassignments       api = 46
 	apiOffsetDelete            api = 47
+	apiDescribeSCRAMUsers      api = 50
+	apiAlterSCRAMUsers         api = 51
 	apiDescribeCluster         api = 60
 	apiConsumerHeartbeat       api = 68
 	apiDescribeConsumerGroups  api = 69

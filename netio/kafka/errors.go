@@ -48,7 +48,6 @@ const (
 	codeSecurityDisabled         code = 54
 	codeStorageError             code = 56
 	codeSASLFailed               code = 58
-	codeUnknownProducerID        code = 59
 	codeNonEmptyGroup            code = 68
 	codeGroupIDNotFound          code = 69
 	codeFencedLeaderEpoch        code = 74
@@ -56,6 +55,9 @@ const (
 	codeUnsupportedCompression   code = 76
 	codeGroupMaxSizeReached      code = 81
 	codeInvalidRecord            code = 87
+	codeResourceNotFound         code = 91
+	codeDuplicateResource        code = 92
+	codeUnacceptableCredential   code = 93
 	codeUnknownTopicID           code = 100
 	codeMismatchedEndpointType   code = 114
 	codeInvalidRecordState       code = 121
@@ -107,7 +109,7 @@ var codes = map[proto.Code]code{
 	proto.CodeUnsupportedCompression: codeUnsupportedCompression,
 	proto.CodeInvalidProducerEpoch:   codeInvalidProducerEpoch,
 	proto.CodeOutOfOrderSequence:     codeOutOfOrderSequence,
-	proto.CodeUnknownProducer:        codeUnknownProducerID,
+	proto.CodeUnknownProducer:        codeOutOfOrderSequence, // an earlier batch was rejected
 	proto.CodeDuplicateSequence:      codeOutOfOrderSequence, // clients take error 46 for success
 	proto.CodeStorageFull:            codeStorageError,
 	proto.CodeStorageError:           codeStorageError,
@@ -141,6 +143,8 @@ func codeOf(e *proto.Error) code {
 		return codeClusterNotAllowed
 	case e == errUnknownTopicID:
 		return codeUnknownTopicID
+	case e == errSecurityDisabled:
+		return codeSecurityDisabled
 	case e == errAcks:
 		return codeInvalidRequiredAcks
 	}

@@ -106,6 +106,7 @@ func (v *testView) TopicByID(id core.TopicID) *core.Topic {
 	}
 	return nil
 }
+func (v *testView) Epoch() uint64     { return 0 }
 func (v *testView) Level() core.Level { return core.LevelNewest }
 
 func (v *testView) QueueGroup(string) *core.QueueGroup      { return nil }
@@ -147,6 +148,7 @@ type bench struct {
 	unreturned int            // that are out
 	failing    *proto.Error   // what produces are answered with
 	asked      int
+	epoch      uint64                // of the metadata; that of the view is 0
 	moves      []proto.PartitionMove // that are pending
 }
 
@@ -276,6 +278,8 @@ func (b *bench) admin(q *mail.Request) {
 			break
 		}
 		a.Body = &proto.CreateTopicResponse{TopicID: create(m.Name).ID, Partitions: 1, Replicas: 1}
+	case *mail.MetadataEpoch:
+		a.Body = &mail.MetadataEpoch{Epoch: b.epoch}
 	case *proto.DeleteTopicRequest:
 		a.Body = &proto.DeleteTopicResponse{TopicID: m.TopicID}
 	case *proto.DescribeClusterRequest:

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,19 +27,39 @@ func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 		}
 		groups = append(groups, g)
 	}
+	if !slices.ContainsFunc(groups,
+		func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }) {
+		s.fetchGroups(m.Version, groups, true)
+		return
+	}
+	// To find all offsets of a group, the coordinator asks the leaders in this node's view. A deposed
+	// leader would omit what was committed to its successor, so the view has to be current.
+	p, current := &plan{session: s}, false
+	p.admin(&mail.MetadataEpoch{}, func(a *mail.Answer, e *proto.Error) {
+		s.reactor.Refresh()
+		current = e == nil && s.reactor.View().Epoch() >= a.Body.(*mail.MetadataEpoch).Epoch
+	})
+	p.next(func() { s.fetchGroups(m.Version, groups, current) })
+}
+
+func (s *session) fetchGroups(version int16, groups []kmsg.OffsetFetchRequestGroup,
+	viewIsCurrent bool) {
 	response := &kmsg.OffsetFetchResponse{Groups: make([]kmsg.OffsetFetchResponseGroup,
 		len(groups))}
 	p := &plan{session: s}
 	for i, g := range groups {
 		response.Groups[i].Group = g.Group
-		if g.Topics == nil {
-			p.fetchAllOffsets(&response.Groups[i])
-		} else {
+		switch {
+		case g.Topics != nil:
 			p.fetchOffsets(g.Topics, &response.Groups[i])
+		case viewIsCurrent:
+			p.fetchAllOffsets(&response.Groups[i])
+		default:
+			response.Groups[i].ErrorCode = int16(codeCoordinatorLoading)
 		}
 	}
 	p.then(func() kmsg.Response {
-		if m.Version < 8 {
+		if version < 8 {
 			return offsetsOfOneGroup(&response.Groups[0])
 		}
 		return response

@@ -68,6 +68,8 @@ type parser struct {
 	batch     netio.Ingest
 	to        netio.Destination
 	batchLeft int
+	head      [proto.BatchHeaderBytes]byte // of the batch
+	headBytes int
 	taken     bool // the batch has begun
 	skipping  bool // it was refused, and its bytes still come
 }

@@ -64,7 +64,7 @@ func (s *session) parseProduce(r *reader) {
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
 	}
-	in.to.LeaderEpoch, in.to.AnySequence, in.to.RepairTime = -1, true, true
+	in.to.LeaderEpoch, in.to.RepairTime, in.to.TrustTime = -1, true, s.exactTimes
 	in.topicsLeft, in.partsLeft, in.tags = max(topics, 0), 0, 0
 	if in.topicsLeft == 0 {
 		in.tags = 1
@@ -133,6 +133,7 @@ func (s *session) parseFields(r *reader) {
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.taken, in.skipping = phaseBatch, max(size, 0), false, false
+	in.headBytes, in.to.AnySequence = 0, !s.firstBatches[topicPartition{in.topic.name, number}]
 	x := in.exchange
 	in.to.Request = requestID(x.number, len(x.parts))
 	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
@@ -168,6 +169,7 @@ func (s *session) takeBatch(b []byte) []byte {
 	n := min(len(b), in.batchLeft)
 	in.batchLeft -= n
 	in.left -= n
+	s.noteHeader(b[:n])
 	if !in.skipping && n > 0 {
 		var e *proto.Error
 		if in.taken {
@@ -227,6 +229,7 @@ func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 		s.failPart(x, part, a.Err)
 		return
 	}
+	s.noteStored(x, part)
 	if a.Duplicate {
 		s.reactor.Stats.Duplicates++
 	}

@@ -24,3 +24,36 @@ func TestMaxTimestampIsRepaired(t *testing.T) {
 		}
 	}
 }
+
+// After a new producer's first batch is rejected, its next batch must not be taken for the first.
+func TestSecondBatchCannotOvertakeRejectedFirst(t *testing.T) {
+	b := newBench(t)
+	send := func(sequence int32) (anySequence bool) {
+		batch := proto.Batch(testBatch(t, "value"))
+		batch.SetProducer(7, 0, sequence)
+		b.seen = nil
+		ask(b, produce(7, acksAll, batch, 0), kmsg.NewPtrProduceResponse())
+		return len(b.seen) > 0 && b.seen[0].AnySequence
+	}
+	b.slabs.empty = true
+	send(0)
+	b.slabs.empty, b.failing = false, proto.CodeUnknownProducer.Errorf("unknown")
+	if send(1) {
+		t.Error("the partition may accept sequence 1 from a producer that it does not know")
+	}
+	b.failing = nil
+	if send(0); !send(1) {
+		t.Error("after a batch was stored, a producer that the partition forgets cannot continue")
+	}
+}
+
+func TestOnlyKnownLibrariesAreTrustedWithTimestamps(t *testing.T) {
+	for software, want := range map[string]bool{"apache-kafka-java": true, "sarama": false} {
+		b := newBench(t)
+		b.receive(request(1, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: software}))
+		b.receive(request(2, produce(7, acksAll, testBatch(t, "value"), 0)))
+		if b.run(); b.seen[0].TrustTime != want {
+			t.Errorf("%s is trusted: %v, want %v", software, !want, want)
+		}
+	}
+}

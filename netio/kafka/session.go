@@ -41,6 +41,10 @@ type session struct {
 	unacked   int    // bytes of their batches that are with shards
 	held      int    // bytes of requests beside those
 
+	firstBatches map[topicPartition]bool // see noteHeader
+	exactTimes   bool                    // the client library is known to write exact batch headers
+	unaudited    []proto.AccessChange    // changes of users and grants that await their outcome
+
 	call    call
 	sasl    sasl
 	fetch   fetch
@@ -69,6 +73,7 @@ func newSession(r *reactor, c *netio.Conn) *session {
 
 func (s *session) drop() {
 	s.ended = true
+	s.auditAccess(core.AuditUnknown)
 	s.count(-s.unacked)
 	s.unhold(s.held)
 	s.conn.Pause(false)

@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // versions answers ApiVersions, the first request of every client: what it may send. A version that
 // is not known here is answered in the layout of the first, with an error, and the client asks
@@ -10,6 +14,8 @@ func (s *session) versions(x *exchange) {
 	m.Version = x.version
 	if known := servedOf(apiVersions); x.version < known.min || x.version > known.max {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
+	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
+		s.exactTimes = writesExactTimes(q.ClientSoftwareName)
 	}
 	for i := range apis {
 		key := kmsg.NewApiVersionsResponseApiKey()
@@ -17,4 +23,11 @@ func (s *session) versions(x *exchange) {
 		m.ApiKeys = append(m.ApiKeys, key)
 	}
 	s.answer(m)
+}
+
+// writesExactTimes reports whether a client library is known to put the max timestamp of a batch's
+// records into its header. The broker decompresses the batches of all other libraries to find it.
+func writesExactTimes(software string) bool {
+	return software == "apache-kafka-java" || software == "kgo" || software == "librdkafka" ||
+		strings.HasPrefix(software, "confluent-kafka-")
 }

@@ -82,3 +82,7 @@ type Keyless []int32
 
 // Lagging are the voters that their leaders do not count as in sync.
 type Lagging map[core.PartitionID][]core.NodeID
+
+// MetadataEpoch asks the metadata shard for an epoch that includes every change committed before the
+// request. The response has the same type.
+type MetadataEpoch struct{ Epoch uint64 }

@@ -116,6 +116,8 @@ type Request struct {
 	AnySequence bool
 	// RequestProduce: the max timestamp of a compressed batch may be wrong, and is to be corrected
 	RepairTime bool
+	// RequestProduce, with RepairTime: a max timestamp that is plausible needs no check
+	TrustTime bool
 	// Gaps is for RequestFetch.
 	Gaps Gaps
 

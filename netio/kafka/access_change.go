@@ -1,0 +1,129 @@
+package kafka
+
+import (
+	"cmp"
+	"crypto/rand"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+var (
+	errSecurityDisabled = &proto.Error{Code: proto.CodeInvalidRequest,
+		Text: "authentication is not enabled: manage users and grants with pulsectl, through " +
+			netio.SocketName + " in the data directory"}
+	errLockout = &proto.Error{Code: proto.CodeInvalidRequest,
+		Text: "this change would remove the last administrator: create another one first"}
+)
+
+// allowSecurity checks that the client may read and change users and grants.
+func (s *session) allowSecurity() *proto.Error {
+	if s.conn.Principal == netio.Anonymous {
+		return errSecurityDisabled
+	}
+	if s.conn.Allow(proto.ResourceCluster, "", proto.RightSecure) != nil {
+		return errClusterNotAllowed
+	}
+	return nil
+}
+
+// accessEdit is the changes that one request makes to its principals.
+type accessEdit struct {
+	principals []string // in the order of the request
+	changes    map[string][]proto.AccessChange
+}
+
+func (a *accessEdit) add(c proto.AccessChange) {
+	if a.changes == nil {
+		a.changes = make(map[string][]proto.AccessChange)
+	}
+	if a.changes[c.Principal] == nil {
+		a.principals = append(a.principals, c.Principal)
+	}
+	a.changes[c.Principal] = append(a.changes[c.Principal], c)
+}
+
+// applyEdit changes one principal after the other, and then calls done with the errors by
+// principal. Each change is checked against the result of the previous one.
+//
+// Kafka has no request that creates a user, so a missing user is created first. That is a separate
+// step, because it fails if a concurrent request has created the same user.
+func (s *session) applyEdit(edit *accessEdit, done func(failed map[string]*proto.Error)) {
+	failed := make(map[string]*proto.Error)
+	var proceed func(rest []string)
+	proceed = func(rest []string) {
+		if len(rest) == 0 {
+			done(failed)
+			return
+		}
+		name := rest[0]
+		change := func(notCreated *proto.Error) {
+			s.alterAccess(edit.changes[name], func(e *proto.Error) {
+				if failed[name] = e; e != nil && s.reactor.Policy().Entry(name) == nil {
+					failed[name] = cmp.Or(notCreated, e)
+				}
+				proceed(rest[1:])
+			})
+		}
+		if access.Kind(name) == access.User && s.reactor.Policy().Entry(name) == nil {
+			s.alterAccess([]proto.AccessChange{{Op: proto.AccessOpCreate, Principal: name}}, change)
+		} else {
+			change(nil)
+		}
+	}
+	proceed(edit.principals)
+}
+
+// alterAccess applies changes of one principal atomically, and then calls next.
+func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Error)) {
+	r := s.reactor
+	a := &access.Alteration{By: s.conn.Principal.Name, AtMs: uint64(r.Wall().UnixMilli()),
+		Changes: changes}
+	rand.Read(a.Key[:])
+	if !s.conn.May(proto.ResourceCluster, "", proto.RightSecure) { // lost by an earlier step
+		next(errClusterNotAllowed)
+		return
+	}
+	if slices.ContainsFunc(changes, revokesSecure) {
+		if after, e := r.Policy().Apply(a); e == nil && !after.Manageable() {
+			next(errLockout)
+			return
+		}
+	}
+	result, p := errShuttingDown, &plan{session: s}
+	s.conn.AltersAccess()
+	s.unaudited = changes
+	p.admin(a, func(_ *mail.Answer, e *proto.Error) { result = e })
+	p.next(func() {
+		s.conn.AlteredAccess()
+		switch {
+		case result == nil:
+			s.auditAccess(core.AuditOK)
+			r.log.Info("users or grants were changed", "changes", len(changes), "protocol", "kafka",
+				"remote", s.conn.Remote())
+		case result.Code == proto.CodeTimedOut:
+			s.auditAccess(core.AuditUnknown)
+		default:
+			s.auditAccess(core.AuditFailed)
+		}
+		r.Refresh()
+		next(result)
+	})
+}
+
+func revokesSecure(c proto.AccessChange) bool {
+	return c.Op == proto.AccessOpRevoke && c.Grant.Right == proto.RightSecure
+}
+
+// auditAccess writes the changes that were waiting for their outcome to the audit log.
+func (s *session) auditAccess(outcome string) {
+	for i := range s.unaudited {
+		c := &s.unaudited[i]
+		s.conn.Audit(core.AuditPolicy, outcome, c.Principal, access.ChangeText(c))
+	}
+	s.unaudited = nil
+}

@@ -1,0 +1,54 @@
+package kafka
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// A partition lets a Kafka producer that it does not know start at any sequence, because it may have
+// forgotten the producer. But if a new producer's first batch is rejected, the batches that follow
+// it in the pipeline must be rejected too, or they would overtake its retry. So a session remembers
+// the partitions to which it has sent sequence 0, until one of them stores a batch.
+
+// firstBatchesMax bounds that memory. Beyond it, only a partition that has never had a record
+// insists on sequence 0, as in Kafka.
+const firstBatchesMax = 10_000
+
+type topicPartition struct {
+	topic  string
+	number int32
+}
+
+// noteHeader collects the header of the batch that is arriving, even if the batch is rejected.
+func (s *session) noteHeader(piece []byte) {
+	in := &s.in
+	if in.headBytes == len(in.head) {
+		return
+	}
+	if in.headBytes += copy(in.head[in.headBytes:], piece); in.headBytes < len(in.head) {
+		return
+	}
+	b := proto.Batch(in.head[:])
+	if b.BaseSequence() != 0 || b.ProducerID() == proto.ProducerIDNone ||
+		len(s.firstBatches) >= firstBatchesMax || len(in.topic.name) > core.TopicNameBytesMax {
+		return
+	}
+	if s.firstBatches == nil {
+		s.firstBatches = make(map[topicPartition]bool)
+	}
+	s.firstBatches[topicPartition{in.topic.name, in.exchange.parts[len(in.exchange.parts)-1].number}] = true
+}
+
+// noteStored forgets the first batch of a partition that has stored a batch.
+func (s *session) noteStored(x *exchange, part int) {
+	if len(s.firstBatches) == 0 {
+		return
+	}
+	before := part
+	for i := range x.topics {
+		if before -= x.topics[i].parts; before < 0 {
+			delete(s.firstBatches, topicPartition{x.topics[i].name, x.parts[part].number})
+			return
+		}
+	}
+}

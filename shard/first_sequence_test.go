@@ -1,0 +1,26 @@
+package shard_test
+
+import (
+	"testing"
+
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// As in Kafka, an unknown producer may start at any sequence only if the partition has had records.
+func TestEmptyPartitionWantsSequenceZero(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	for _, c := range []struct {
+		producer int64
+		sequence int32
+		stored   bool
+	}{{1, 1, false}, {1, 0, true}, {1, 1, true}, {2, 50, true}} {
+		batch := n.Batch(shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})
+		batch.SetProducer(c.producer, 0, c.sequence)
+		r := n.ProduceBatch(id, batch)
+		r.AnySequence = true
+		if a := n.One(r); (a.Err == nil) != c.stored {
+			t.Errorf("%+v: the error is %v", c, a.Err)
+		}
+	}
+}
