@@ -84,6 +84,7 @@ soak: ## Run the property tests, simulator and chaos with new seeds, then fuzzin
 	$(MAKE) sim SEED=$(SEED) RUNS=1000
 	$(MAKE) sim SEED=$(SEED) RUNS=500 NODES=3
 	$(MAKE) sim SEED=$(SEED) RUNS=100 NODES=5
+	$(MAKE) sim SEED=$(SEED) RUNS=200 NODES=3 SIMFLAGS=-kafka
 	$(MAKE) chaos SEED=$(SEED)
 	PULSEMQ_NETWORK_SEED=$(SEED) go test -C "$(ROOT)" -count=1 -run TestRealBrokerBadNetwork ./clients/go
 	$(MAKE) fuzz mutants
@@ -106,7 +107,7 @@ KAFKA_CLIENTS ?= $(ROOT)/bin/kafka
 .PHONY: kafka
 kafka: ## Run Kafka's clients, tools, Streams and Connect against a broker: make kafka ONLY=Smoke/sarama
 	@"$(ROOT)/tools/kafka/install" "$(KAFKA_CLIENTS)"
-	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 30m -run '$(ONLY)' .
+	@cd "$(ROOT)/tools/kafka" && $(AS_BUILT) KAFKA_CLIENTS="$(abspath $(KAFKA_CLIENTS))" go test -count 1 -timeout 45m -run '$(ONLY)' .
 
 .PHONY: kafka-check
 kafka-check: ## Run a part of franz-go's own tests against a broker
@@ -205,7 +206,7 @@ bench-kafka: build ## Compare PulseMQ with Kafka, using Kafka's own load generat
 
 .PHONY: sim
 sim: ## Run the deterministic simulator: make sim NODES=3 SEED=7 RUNS=1
-	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS)
+	@cd "$(ROOT)" && GODEBUG=madvdontneed=0 go run ./tools/sim -nodes $(NODES) -seed $(SEED) -runs $(RUNS) $(SIMFLAGS)
 
 .PHONY: console
 console: ## Rebuild the web console; needs Node

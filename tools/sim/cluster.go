@@ -115,6 +115,9 @@ func (c *cluster) run() {
 	for range 1 + c.random.IntN(3) {
 		c.addTopic()
 	}
+	if c.kafkaRun {
+		c.addKafkaTopic()
+	}
 	c.await(4e9, c.changed) // without faults no request waits for a time-out
 	c.beginFaults()
 	c.faults.later(50e6, 600e6, c.change)

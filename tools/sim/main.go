@@ -24,6 +24,7 @@ func main() {
 		"every run has queue groups, not only one in three; other runs than without it")
 	order := flag.Bool("order", false,
 		"runs are about order, limits and priorities of a queue group")
+	withKafka := flag.Bool("kafka", false, "a cluster also has Kafka producers and consumer groups")
 	cut := flag.Bool("messages", false,
 		"messages between the shards of a node are lost, doubled and delayed, and every run has more shards than one")
 	attributes := flag.Bool("attributes", false, "runs are about ids and expiry of messages")
@@ -48,6 +49,10 @@ func main() {
 		fmt.Fprintf(os.Stderr, "-nodes is %d: allowed are 1 and 3 to 7\n", *nodes)
 		os.Exit(2)
 	}
+	if *withKafka && *nodes == 1 {
+		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
+		os.Exit(2)
+	}
 	// Little lives on between two runs. Without a ballast the heap would go to the kernel and back.
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	first := *seed
@@ -64,6 +69,9 @@ func main() {
 	}
 	if *order {
 		report.how += " -order"
+	}
+	if *withKafka {
+		report.how += " -kafka"
 	}
 	if *queued {
 		report.how += " -queues"
@@ -87,7 +95,7 @@ func main() {
 	if only != nil {
 		report.how += " -faults " + strings.Join(only, ",")
 	}
-	r := runner{options: options{*loud, *grouped, *queued, *order, *cut, *nodes, only, *scheduled,
+	r := runner{options: options{*loud, *grouped, *queued, *order, *withKafka, *cut, *nodes, only, *scheduled,
 		*attributes, *requests}, first: first,
 		runs: *runs, workers: *workers, keepOn: *keepOn, each: report.add}
 	r.run()

@@ -60,7 +60,11 @@ func (w *world) dial(n *node, e end) *wire {
 		c.reactor = n.leastConnected()
 		n.wires = append(n.wires, c)
 		w.note("open", c.number, int64(c.reactor))
-		c.conn = n.reactors[c.reactor].Open(c, n.kinds[c.reactor],
+		kinds := n.kinds
+		if _, ok := e.(*kafkaConn); ok {
+			kinds = n.kafkaKinds
+		}
+		c.conn = n.reactors[c.reactor].Open(c, kinds[c.reactor],
 			netio.Address{Host: "node", Port: 9090})
 		if c.end != nil {
 			c.end.connected()

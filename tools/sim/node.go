@@ -35,12 +35,13 @@ type node struct {
 	life  int
 	state nodeState
 
-	config   core.Config
-	step     *reactor.Stepwise
-	drivers  []*mem.Driver
-	reactors []*netio.Reactor
-	kinds    []netio.Kind // of sessions, by reactor
-	wires    []*wire
+	config     core.Config
+	step       *reactor.Stepwise
+	drivers    []*mem.Driver
+	reactors   []*netio.Reactor
+	kinds      []netio.Kind // of sessions, by reactor
+	kafkaKinds []netio.Kind
+	wires      []*wire
 
 	shardDue   []int64 // when each shard has its next turn; 0 none
 	busyTurns  []int64 // of each shard, since it has slept
@@ -246,7 +247,7 @@ func (n *node) ready() {
 	}
 	n.failures = 0
 	settings := native.NewSettings(&n.config, w.plan.windowBudget/int64(len(n.step.Links)))
-	n.kinds = nil
+	n.kinds, n.kafkaKinds = nil, nil
 	for i, links := range n.step.Links {
 		r := netio.NewReactor(netio.ReactorOptions{
 			Index: i, Settings: netio.NewSettings(&n.config), Clock: n, Views: n.step.Views,
@@ -254,6 +255,9 @@ func (n *node) ready() {
 		})
 		n.reactors = append(n.reactors, r)
 		n.kinds = append(n.kinds, native.NewKind(r, settings, nil))
+		if w.kafkaRun {
+			n.kafkaKinds = append(n.kafkaKinds, n.kafkaKind(r))
+		}
 	}
 	n.state = nodeUp
 	w.note("ready", int64(n.id), int64(n.life))

@@ -15,6 +15,7 @@ type options struct {
 	grouped bool     // every run has groups
 	queued  bool     // and queue groups
 	ordered bool     // runs are about the settings of a queue group
+	kafka   bool     // a cluster also has Kafka clients
 	faulty  bool     // messages between shards are lost, doubled and delayed
 	nodes   int      // more than one are a cluster
 	only    []string // the kinds of faults that it may have; nil: all
@@ -136,6 +137,10 @@ func (r *report) end() {
 			"groups: %d joins, %d heartbeats, %d take-overs, %d commits, %d refused as stale, %d seeks\n",
 			t.joins, t.beats, t.takes, t.commits, t.fenced, t.seeks)
 	}
+	if t.kafkaAcks > 0 {
+		fmt.Fprintf(r.out, "Kafka clients: %d batches acknowledged, %d commits\n", t.kafkaAcks,
+			t.kafkaCommits)
+	}
 	if t.leased > 0 {
 		fmt.Fprintf(r.out,
 			"queue groups: %d records leased, %d outcomes took effect, %d dead letters\n", t.leased,
@@ -156,6 +161,8 @@ func (c *counts) add(o *counts) {
 	c.ends += o.ends
 	c.truncations += o.truncations
 	c.turns += o.turns
+	c.kafkaAcks += o.kafkaAcks
+	c.kafkaCommits += o.kafkaCommits
 	c.joins += o.joins
 	c.beats += o.beats
 	c.takes += o.takes

@@ -43,6 +43,7 @@ type world struct {
 	ids      map[int64]bool // producer ids given out
 	counts   counts
 	errors   [128]int // by code
+	kafkaRun bool     // a cluster also has Kafka clients
 	orderRun bool     // the run is one
 	healed   bool
 	failed   error
@@ -52,12 +53,13 @@ type world struct {
 type counts struct {
 	requests, answers, acks, shown, trims, ends, truncations, turns int
 	joins, beats, takes, commits, fenced, seeks                     int // of groups
+	kafkaAcks, kafkaCommits                                         int
 	leased, settled, letters                                        int // records, of queue groups
 }
 
 func newWorld(seed uint64, o options) *world {
 	w := &world{seed: seed, random: rand.New(rand.NewPCG(seed, 0x73696d)), clock: newClock(),
-		ids: map[int64]bool{}, orderRun: o.ordered}
+		ids: map[int64]bool{}, orderRun: o.ordered, kafkaRun: o.kafka}
 	w.trace.loud, w.attributes, w.requestRun = o.loud, o.attributes, o.requests
 	w.plan = newPlan(w.random)
 	if w.plan.clockWrong {
