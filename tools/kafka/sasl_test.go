@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
@@ -42,13 +43,31 @@ func TestSASLHandshakeVersion0(t *testing.T) {
 	}
 }
 
-// Clients get their credentials before authentication becomes required.
-func TestOptionalAuthentication(t *testing.T) {
+// Clients get their credentials before authentication becomes required, and then keep running.
+func TestEnableAuthenticationWithoutDowntime(t *testing.T) {
 	s := startSecured(t, "security.login=none")
 	s.dial().ask(&kmsg.MetadataRequest{Version: 1})
-	createTopic(t, newClient(t, s.as(s.login("app", s.secret)...)), "orders", 1) // without a grant
+	app := s.as(kgo.DialTLSConfig(s.tls),
+		kgo.SASL(scram.Auth{User: "app", Pass: s.secret}.AsSha512Mechanism()))
+	producer, consumer := newClient(t, app), newMember(t, app, "app")
+	createTopic(t, producer, "orders", 1) // without a grant
 	err := newClient(t, s.as(s.login("app", "not-the-password")...)).Ping(within(t))
 	if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("a wrong password: %v", err)
+	}
+	s.pulsectl("", "grant", "produce", "orders", "--to", "app")
+	s.pulsectl("", "grant", "consume", "orders", "--as", "billing", "--to", "app")
+	pass := func(value string) {
+		must(t, producer.ProduceSync(within(t),
+			&kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr())
+		consume(t, consumer, value)
+	}
+	pass("before")
+
+	s.settings[0] = "security.login=required"
+	s.restart()
+	pass("after")
+	if _, err := s.dial().try(&kmsg.MetadataRequest{Version: 1}); err == nil {
+		t.Error("a client without credentials is still served")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -158,8 +159,31 @@ func TestSmokeWithLogin(t *testing.T) {
 						s.secret)}
 			}
 			client.settings = append(client.settings, "security.protocol=SASL_SSL",
-				"sasl.mechanism=SCRAM-SHA-256")
+				"sasl.mechanism=SCRAM-SHA-512")
 			client.smoke(t, s.broker)
 		})
 	}
+}
+
+// kafka-configs.sh and kafka-acls.sh create a user who can then produce and consume.
+func TestSecurityTools(t *testing.T) {
+	installed(t)
+	s := startSecured(t)
+	s.pulsectl("", "grant", "role:admin", "--to", "app")
+	file := filepath.Join(t.TempDir(), "admin.properties")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, `security.protocol=SASL_SSL
+ssl.truststore.type=PEM
+ssl.truststore.location=%s
+sasl.mechanism=SCRAM-SHA-512
+sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=app password=%q;
+`, s.ca, s.secret), 0o600))
+	as := "--command-config " + file
+	s.tool("ConfigCommand", as+" --alter --user alice --add-config SCRAM-SHA-256=[password=secret]",
+		"Completed")
+	s.tool("AclCommand", as+" --add --allow-principal User:alice --consumer --topic orders --group billing",
+		"Adding ACLs")
+	s.tool("AclCommand", as+" --list --topic orders", "principal=User:alice, host=*, operation=READ")
+	createTopic(t, newClient(t, s.broker), "orders", 1)
+	consume(t, newMember(t, s.as(s.login("alice", "secret")...), "alice"),
+		spread(t, s.broker, "orders", "a")...)
 }

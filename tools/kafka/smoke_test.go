@@ -24,6 +24,9 @@ func TestSmoke(t *testing.T) {
 	python := func(client string) []string {
 		return []string{"python3", "smoke/python/smoke.py", client}
 	}
+	python2023 := func(client string) []string {
+		return append([]string{"env", "PYTHONPATH=" + folder + "/python-2023"}, python(client)...)
+	}
 	for name, client := range map[string]smokeClient{
 		"java-2.8":            {java(t, "clients-2.8", "Smoke"), nil, 5, false},
 		"java-3.9":            {java(t, "clients-3.9", "Smoke"), nil, 5, false},
@@ -39,6 +42,15 @@ func TestSmoke(t *testing.T) {
 		"franz-go":            {[]string{folder + "/smoke-go", "franz-go"}, nil, 5, false},
 		"sarama":              {[]string{folder + "/smoke-go", "sarama"}, nil, 5, false},
 		"kafka-go":            {[]string{folder + "/smoke-go", "kafka-go"}, nil, 5, true},
+
+		// The versions of late 2023. The current kafkajs is that old as well.
+		"2023-java":         {java(t, "clients-3.6", "Smoke"), nil, 5, false},
+		"2023-librdkafka":   {python2023("librdkafka"), nil, 5, false},
+		"2023-kafka-python": {python2023("kafka-python"), nil, 5, false},
+		"2023-aiokafka":     {python2023("aiokafka"), nil, 5, false},
+		"2023-franz-go":     {[]string{folder + "/smoke-go-2023", "franz-go"}, nil, 5, false},
+		"2023-sarama":       {[]string{folder + "/smoke-go-2023", "sarama"}, nil, 5, false},
+		"2023-kafka-go":     {[]string{folder + "/smoke-go-2023", "kafka-go"}, nil, 5, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -45,31 +45,34 @@ func TestTools(t *testing.T) {
 // A Streams application that is killed goes on, on another machine, from its changelog.
 func TestStreams(t *testing.T) {
 	installed(t)
+	t.Run("windows", func(t *testing.T) {
+		testStreams(t, "Streams", "KSTREAM-AGGREGATE-STATE-STORE-0000000002")
+	})
+	t.Run("versioned", func(t *testing.T) { testStreams(t, "Versioned", "counts") })
+}
+
+func testStreams(t *testing.T, class, store string) {
 	b := startBroker(t)
 	admin := newClient(t, b)
 	createTopic(t, admin, "smoke", 2)
 	for _, count := range []int{2, 4} {
 		spread(t, b, "smoke", "word", "word")
-		app := launch(t, java(t, "kafka", "Streams", b.kafka, t.TempDir())...)
+		app := launch(t, java(t, "kafka", class, b.kafka, t.TempDir())...)
 		eventually(t, "the count", func() bool {
 			return slices.Contains(app.printed(), fmt.Sprint("word=", count))
 		})
 		awaitCommitted(t, admin, "smoke", "smoke", count)
-		awaitCommitted(t, admin, "smoke",
-			"smoke-KSTREAM-AGGREGATE-STATE-STORE-0000000002-repartition", count)
+		awaitCommitted(t, admin, "smoke", "smoke-"+store+"-repartition", count)
 		must(t, app.Process.Kill())
 	}
 }
 
-// A distributed Connect worker makes its topics, forms its group and runs a connector.
-func TestConnect(t *testing.T) {
-	installed(t)
-	b := startBroker(t)
-	admin := newClient(t, b)
-	createTopic(t, admin, "smoke", 1)
+// startConnect starts a distributed Connect worker with a connector.
+func startConnect(t *testing.T, b *broker, connector string) *program {
 	rest, file := "http://127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "worker.properties")
 	settings := []string{"bootstrap.servers=" + b.kafka, "listeners=" + rest, "group.id=workers",
 		"offset.flush.interval.ms=200", "plugin.discovery=service_load",
+		"plugin.path=" + installed(t) + "/plugins",
 		"key.converter=org.apache.kafka.connect.storage.StringConverter",
 		"value.converter=org.apache.kafka.connect.storage.StringConverter"}
 	for _, topic := range []string{"config", "offset", "status"} {
@@ -80,11 +83,22 @@ func TestConnect(t *testing.T) {
 	worker := launch(t, java(t, "kafka", "org.apache.kafka.connect.cli.ConnectDistributed",
 		file)...)
 	eventually(t, "a connector", func() bool {
-		response, err := http.Post(rest+"/connectors", "application/json", strings.NewReader(
-			`{"name": "print", "config": {"connector.class": "PrintSink", "topics": "smoke"}}`))
+		response, err := http.Post(rest+"/connectors", "application/json",
+			strings.NewReader(connector))
 		return err == nil && response.Body.Close() == nil &&
 			response.StatusCode == http.StatusCreated
 	})
+	return worker
+}
+
+// A distributed Connect worker makes its topics, forms its group and runs a connector.
+func TestConnect(t *testing.T) {
+	installed(t)
+	b := startBroker(t)
+	admin := newClient(t, b)
+	createTopic(t, admin, "smoke", 1)
+	worker := startConnect(t, b,
+		`{"name": "print", "config": {"connector.class": "PrintSink", "topics": "smoke"}}`)
 	spread(t, b, "smoke", "through-connect")
 	awaitCommitted(t, admin, "connect-print", "smoke", 1)
 	if !slices.Contains(worker.printed(), "through-connect") {

@@ -72,8 +72,17 @@ func consumeFranz(address string) {
 	}
 }
 
-func produceSarama(address string, codec int, values [][]byte) error {
+// saramaConfig is the default, except that old releases default to a Kafka version without zstd.
+func saramaConfig() *sarama.Config {
 	config := sarama.NewConfig()
+	if !config.Version.IsAtLeast(sarama.V2_1_0_0) {
+		config.Version = sarama.V2_1_0_0
+	}
+	return config
+}
+
+func produceSarama(address string, codec int, values [][]byte) error {
+	config := saramaConfig()
 	config.Producer.Return.Successes = true
 	config.Producer.Compression = sarama.CompressionCodec(codec)
 	config.Producer.Partitioner = sarama.NewRoundRobinPartitioner
@@ -88,7 +97,7 @@ func produceSarama(address string, codec int, values [][]byte) error {
 }
 
 func consumeSarama(address string) {
-	config := sarama.NewConfig()
+	config := saramaConfig()
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	group, err := sarama.NewConsumerGroup([]string{address}, "smoke", config)
 	check(err)
@@ -105,7 +114,7 @@ func (p printer) ConsumeClaim(s sarama.ConsumerGroupSession, c sarama.ConsumerGr
 	for r := range c.Messages() {
 		fmt.Println(string(r.Value))
 		if s.MarkMessage(r, ""); string(r.Value) == "rewind" {
-			consumer, err := sarama.NewConsumer([]string{p.address}, nil)
+			consumer, err := sarama.NewConsumer([]string{p.address}, saramaConfig())
 			check(err)
 			again, err := consumer.ConsumePartition("smoke", r.Partition, 0)
 			check(err)
