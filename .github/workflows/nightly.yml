@@ -26,4 +26,6 @@ jobs:
       - if: matrix.target == 'deploy-check'
         uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run packages
+      - if: matrix.target == 'kafka'
+        run: sudo apt-get -qq install postgresql
       - run: sudo --preserve-env env "PATH=$PATH" make ${{ matrix.target }}

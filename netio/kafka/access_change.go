@@ -31,6 +31,15 @@ func (s *session) allowSecurity() *proto.Error {
 	return nil
 }
 
+// policy returns the users and grants of the reactor's view, which includes the session's own
+// changes. An anonymous client has access to none of them.
+func (s *session) policy() *access.Policy {
+	if s.conn.Principal == netio.Anonymous {
+		return access.Empty
+	}
+	return access.Of(s.reactor.View())
+}
+
 // accessEdit is the changes that one request makes to its principals.
 type accessEdit struct {
 	principals []string // in the order of the request
@@ -63,13 +72,13 @@ func (s *session) applyEdit(edit *accessEdit, done func(failed map[string]*proto
 		name := rest[0]
 		change := func(notCreated *proto.Error) {
 			s.alterAccess(edit.changes[name], func(e *proto.Error) {
-				if failed[name] = e; e != nil && s.reactor.Policy().Entry(name) == nil {
+				if failed[name] = e; e != nil && s.policy().Entry(name) == nil {
 					failed[name] = cmp.Or(notCreated, e)
 				}
 				proceed(rest[1:])
 			})
 		}
-		if access.Kind(name) == access.User && s.reactor.Policy().Entry(name) == nil {
+		if access.Kind(name) == access.User && s.policy().Entry(name) == nil {
 			s.alterAccess([]proto.AccessChange{{Op: proto.AccessOpCreate, Principal: name}}, change)
 		} else {
 			change(nil)
@@ -89,7 +98,7 @@ func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Err
 		return
 	}
 	if slices.ContainsFunc(changes, revokesSecure) {
-		if after, e := r.Policy().Apply(a); e == nil && !after.Manageable() {
+		if after, e := s.policy().Apply(a); e == nil && !after.Manageable() {
 			next(errLockout)
 			return
 		}

@@ -17,7 +17,7 @@ var errTooManyACLs = invalidACL("more than %d ACLs match: filter by principal or
 // matchingACLs visits the ACLs that a filter selects. It leaves out the built-in roles, as Kafka
 // leaves out its super users.
 func (s *session) matchingACLs(f *aclFilter, visit func(aclTarget, acl, []proto.Right)) {
-	policy := s.reactor.Policy()
+	policy := s.policy()
 	entries := policy.Entries()
 	if f.Principal != nil {
 		entries = []*access.Entry{policy.Entry(principalOf(*f.Principal))}

@@ -32,7 +32,7 @@ func (s *session) allowUsers() (int16, *string) {
 }
 
 func (s *session) describeSCRAMUsers(m *kmsg.DescribeUserSCRAMCredentialsRequest) {
-	response, policy := &kmsg.DescribeUserSCRAMCredentialsResponse{}, s.reactor.Policy()
+	response, policy := &kmsg.DescribeUserSCRAMCredentialsResponse{}, s.policy()
 	if response.ErrorCode, response.ErrorMessage = s.allowUsers(); response.ErrorCode != 0 {
 		s.answer(response)
 		return
@@ -126,7 +126,7 @@ func (s *session) alterSCRAMUsers(m *kmsg.AlterUserSCRAMCredentialsRequest) {
 		why = new("changing SCRAM credentials needs feature level 5: run pulsectl upgrade finalize first")
 	}
 	var users []*userChange
-	byName, policy := make(map[string]*userChange), s.reactor.Policy()
+	byName, policy := make(map[string]*userChange), s.policy()
 	user := func(name string) *userChange {
 		if byName[name] == nil {
 			byName[name] = &userChange{result: kmsg.AlterUserSCRAMCredentialsResponseResult{

@@ -203,4 +203,9 @@ func (s *secured) testSCRAMUsers(t *testing.T) {
 	if want := "[alice:2:8192 app:1:4096 app:2:4096 ops:1:4096 ops:2:4096]"; fmt.Sprint(got) != want {
 		t.Errorf("the credentials are %v, want %s", got, want)
 	}
+
+	// Administrators who change their own password get the response before they are disconnected.
+	own := upsert(sha256Number, "secret", 4096)
+	own.Upsertions[0].Name = "ops"
+	alter(own, nil)
 }
