@@ -91,7 +91,7 @@ var folderRules = []folderRule{
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2",
 			"github.com/HdrHistogram/hdrhistogram-go"}},
 	{"netio/native", []string{"core", "cluster/access", "proto", "ring/mail", "netio"}, nil},
-	{"netio/kafka", []string{"core", "proto", "ring/mail", "netio"},
+	{"netio/kafka", []string{"core", "cluster/access", "proto", "ring/mail", "netio"},
 		[]string{"github.com/twmb/franz-go/pkg/kmsg"}},
 	{"netio/peer", []string{"core", "netio/secure", "netio/wake", "cluster/link", "ring/mail"},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2"}},
