@@ -13,8 +13,8 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindNodeStartHistory || c.kind() == kindGuarded {
 		return core.LevelSafeguards
 	}
-	if alter, ok := c.(*AccessAlter); ok && alter.QuotaLevel() > core.LevelCluster {
-		return alter.QuotaLevel()
+	if alter, ok := c.(*AccessAlter); ok {
+		return max(alter.level(), alter.QuotaLevel())
 	}
 	if alter, ok := c.(*QueueAlter); ok {
 		return alter.level()

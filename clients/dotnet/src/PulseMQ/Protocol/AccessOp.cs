@@ -47,4 +47,10 @@ public enum AccessOp : byte
     /// Replaces the quota. The principal `default` has the default quota (feature level 5).
     /// </summary>
     SetQuota = 10,
+
+    /// <summary>
+    /// Sets a user's password for one SCRAM mechanism, and revokes an older password that was
+    /// kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+    /// </summary>
+    SetVerifier = 11,
 }
