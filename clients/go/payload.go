@@ -92,14 +92,20 @@ type TypedRecord[T any] struct {
 func TypedRecords[T any](s Serializer[T],
 	records iter.Seq2[*Record, error]) iter.Seq2[TypedRecord[T], error] {
 	return func(yield func(TypedRecord[T], error) bool) {
+		var typed TypedRecord[T]
+		var undecodable error
 		for r, err := range records {
-			typed := TypedRecord[T]{Record: r}
-			if err == nil {
-				typed.Payload, err = decode(s, r)
+			if typed = (TypedRecord[T]{Record: r}); err == nil {
+				if typed.Payload, undecodable = decode(s, r); undecodable != nil {
+					break // exiting the loop keeps the record from being committed
+				}
 			}
-			if !yield(typed, err) || errors.Is(err, ErrUndecodable) {
+			if !yield(typed, err) {
 				return
 			}
+		}
+		if undecodable != nil {
+			yield(typed, undecodable)
 		}
 	}
 }
