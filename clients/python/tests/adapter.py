@@ -10,6 +10,7 @@ import sys
 from collections import Counter
 from collections.abc import Iterable
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 import pulsemq
@@ -86,10 +87,14 @@ class Producer:
             return {"results": join(map(self.show, results))}
         f["key"] = decode(f.get("key", "null"))
         f["headers"] = [((decode(k) or b"").decode(), decode(v)) for k, v in f.get("headers", ())]
-        for value in f.pop("values").split(","):
+        reuse = f.pop("reuse", False)
+        for text in f.pop("values").split(","):
+            value: Any = bytearray(decode(text) or b"") if reuse else decode(text)
             self.results.append(result := asyncio.Future[pulsemq.Result | Exception]())
             try:
-                (await self.sdk.submit(topic, decode(value), **f)).when_done(result.set_result)
+                (await self.sdk.submit(topic, value, **f)).when_done(result.set_result)
+                if reuse:
+                    value[:] = bytes(len(value))
             except (pulsemq.Error, ValueError) as e:
                 result.set_result(e)
         return None
@@ -105,10 +110,18 @@ class Producer:
 class Consumer:
     def __init__(self, sdk: pulsemq.Consumer | pulsemq.GroupConsumer, told: Counter[str]) -> None:
         self.sdk, self.told = sdk, told
+        self.decodes = False
 
     async def call(self, verb: str, topic: str, _: str, f: Fields) -> Fields | None:
         if verb == "next":
-            return record(await anext(self.sdk))
+            found = await anext(self.sdk)
+            try:
+                if self.decodes:
+                    found.decode(int)
+            except pulsemq.Undecodable:
+                aiter(self.sdk)  # the exception has ended the loop, so start a new one
+                raise
+            return record(found)
         if verb == "assignment":
             revoked, lost = self.told["on_revoked"], self.told["on_lost"]
             owned = self.told["on_assigned"] - revoked - lost
@@ -117,11 +130,26 @@ class Consumer:
         return None
 
 
+def work(job: pulsemq.QueueMessage) -> None:
+    if job.decode(int) < 0:
+        raise RuntimeError("refused")
+
+
+def echo(request: pulsemq.Record) -> bytes | None:
+    if request.value == b"throw":
+        raise RuntimeError("refused")
+    return request.value
+
+
 class Queue:
-    def __init__(self, sdk: pulsemq.QueueConsumer) -> None:
-        self.sdk, self.loop = sdk, aiter(sdk)
+    def __init__(self, client: pulsemq.Client, sdk: pulsemq.QueueConsumer) -> None:
+        self.client, self.sdk, self.loop = client, sdk, aiter(sdk)
 
     async def call(self, verb: str, _topic: str, _group: str, f: Fields) -> Fields | None:
+        if verb == "handle":
+            handler = self.client.producer().responder(echo, f["reply_to"]) if f else work
+            self.handling = asyncio.create_task(self.sdk.handle(handler))
+            return None
         if verb == "next":
             self.last = await anext(self.loop)
             return record(self.last.record) | {"attempt": self.last.attempt}
@@ -139,6 +167,15 @@ class Client:
         match verb:
             case "create_topic" | "alter_topic":
                 await getattr(admin, verb)(topic, config=dict(f.pop("config", ())), **f)
+            case "create_queue":
+                await admin.create_queue(topic, group=group, config=dict(f.pop("config", ())), **f)
+            case "request":
+                async with self.sdk.requester(f.pop("reply_to")) as requester:
+                    try:
+                        reply = await requester.request(topic, **f)
+                    except pulsemq.ReplyError as e:
+                        return {"refused": str("refused" in str(e)).lower()}
+                return {"value": (reply.value or b"").decode()}
             case "delete_topic" | "delete_records":
                 await getattr(admin, verb)(topic, **f)
             case "describe_topic":
@@ -208,6 +245,8 @@ async def connect(f: Fields) -> Client:
         f["tls"].load_cert_chain(f.pop("cert"), f.pop("cert_key"))
     if "user" in f:
         f["credentials"] = (f.pop("user"), f.pop("secret"))
+    if token := f.get("token"):
+        f["token"] = lambda: token
     return Client(await pulsemq.connect(**f))
 
 
@@ -224,11 +263,19 @@ async def call(name: str, verb: str, f: Fields) -> Fields | None:
             objects[name] = Consumer(client.consumer(topic, **f), told)
             await objects[name].sdk.begin()
         case "group":
+            throws, decodes = f.pop("callbacks", False), f.pop("decode", False)
+
+            def count(event: str, places: list[tuple[str, int]]) -> None:
+                told[event] += len(places)
+                if throws:
+                    raise RuntimeError("refused")
+
             for event in ("on_assigned", "on_revoked", "on_lost"):
-                f[event] = lambda places, event=event: told.update({event: len(places)})
+                f[event] = partial(count, event)
             objects[name] = Consumer(client.group_consumer(group, topic, **f), told)
+            objects[name].decodes = decodes
         case "queue":
-            objects[name] = Queue(client.queue_consumer(group, topic, **f))
+            objects[name] = Queue(client, client.queue_consumer(group, topic, **f))
         case "close":
             await objects[name].sdk.close(**f)
         case _:

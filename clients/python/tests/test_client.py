@@ -8,9 +8,9 @@ from datetime import UTC, datetime, timedelta
 from unittest.mock import ANY
 
 import pytest
-from conftest import Broker
 
 import pulsemq
+from pulsemq.testing import Broker
 
 LONG = 60  # seconds that are only reached when something is broken
 

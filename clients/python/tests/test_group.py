@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 import pytest
-from conftest import Broker
 
 import pulsemq
+from pulsemq.testing import Broker
 
 LONG = 60  # seconds that are only reached when something is broken
 

@@ -22,7 +22,7 @@ def test_exchange() -> None:
 
 @pytest.mark.parametrize(("old", "new"), [(b"4096", b"4095"), (b"4096", b"65537"), (b"=rO", b"=x")])
 def test_unsafe_challenge(old: bytes, new: bytes) -> None:
-    with pytest.raises(pulsemq.Refused, match="unsafe"):
+    with pytest.raises(pulsemq.Refused, match="SCRAM challenge is invalid"):
         SCRAM.answer(CHALLENGE.replace(old, new))
 
 

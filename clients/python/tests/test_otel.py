@@ -1,12 +1,12 @@
 from __future__ import annotations
 
-from conftest import Broker
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 import pulsemq
 from pulsemq.otel import Tracing
+from pulsemq.testing import Broker
 
 
 async def test_trace_follows_the_record(shared_broker: Broker, topic: str) -> None:

@@ -4,19 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import sys
 from collections.abc import Iterator
 from logging.handlers import QueueHandler
 from queue import SimpleQueue
-from unittest.mock import Mock
 
 import pytest
-from conftest import Broker
 from test_readme import run
 
 import pulsemq
 import pulsemq.sync
 from pulsemq._loop import Loop
+from pulsemq.testing import Broker
 
 Logged = SimpleQueue[logging.LogRecord]
 
@@ -75,13 +73,18 @@ def test_call_while_the_lock_is_held() -> None:
         loop.end()
 
 
-def test_gevent(
-    monkeypatch: pytest.MonkeyPatch, shared_broker: Broker, topic: str, logged: Logged
-) -> None:
-    monkeypatch.setitem(sys.modules, "gevent.monkey", Mock(is_module_patched=lambda _: True))
-    with pulsemq.sync.connect(shared_broker.address) as client:
-        assert client.producer().send(topic, "v").offset == 0
-    assert "gevent has patched" in logged.get_nowait().getMessage()
+def test_gevent(shared_broker: Broker, topic: str) -> None:
+    program = f"""
+from gevent import monkey; monkey.patch_all()
+import asyncio, gevent, pulsemq.sync
+first, second = (pulsemq.sync.connect({shared_broker.address!r}) for _ in range(2))
+reader = gevent.spawn(second.consumer({topic!r}).poll)
+gevent.sleep(0)  # the reader is now waiting, and must not block this greenlet
+print(first.producer().submit({topic!r}, "v").result().offset, reader.get()[0].value)
+print(asyncio._get_running_loop())
+second.close()
+"""
+    assert run("-c", program) == "0 b'v'\nNone\n"
 
 
 def test_event_loop_ends(shared_broker: Broker, topic: str, logged: Logged) -> None:

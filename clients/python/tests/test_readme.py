@@ -6,9 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from conftest import Broker
-
 import pulsemq
+from pulsemq.testing import Broker
 
 FOLDER = Path(__file__).parents[1]
 
@@ -23,7 +22,12 @@ def run(*arguments: str) -> str:
 def test_readme(broker: Broker) -> None:
     text = (FOLDER / "README.md").read_text().replace("localhost:9090", broker.address)
     printed = [run("-c", block.split("```")[0]) for block in text.split("```python\n")[1:]]
-    assert printed == ["b'anna' b'two chairs'\n", "sent to b'anna' in attempt 2\n"]
+    assert printed == [
+        "b'anna' b'two chairs'\n",
+        "Order(item='chair', count=2)\n",
+        "sent to b'anna' in attempt 2\n",
+        "sent to anna\n",
+    ]
 
 
 def test_shop(broker: Broker) -> None:

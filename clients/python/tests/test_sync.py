@@ -6,10 +6,10 @@ import threading
 from itertools import islice
 
 import pytest
-from conftest import Broker
 
 import pulsemq
 import pulsemq.sync
+from pulsemq.testing import Broker
 
 
 def test_send_and_read(broker: Broker) -> None:

@@ -21,6 +21,8 @@ from pulsemq.errors import (
     Error,
     PartitionError,
     Refused,
+    ReplyError,
+    Undecodable,
     Unreachable,
 )
 from pulsemq.group import GroupConsumer
@@ -29,7 +31,10 @@ from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
 from pulsemq.queue_message import QueueMessage
 from pulsemq.record import Header, Record, Result
+from pulsemq.requester import Requester
 from pulsemq.scheduler import Scheduler
+from pulsemq.serializer import Json, Serializer
+from pulsemq.typed_producer import TypedProducer
 
 __all__ = [
     "Admin",
@@ -47,14 +52,20 @@ __all__ = [
     "GroupOffset",
     "Header",
     "Interceptor",
+    "Json",
     "PartitionError",
     "Producer",
     "QueueConsumer",
     "QueueMessage",
     "Record",
     "Refused",
+    "ReplyError",
+    "Requester",
     "Result",
     "Scheduler",
+    "Serializer",
+    "TypedProducer",
+    "Undecodable",
     "Unreachable",
     "connect",
 ]

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from pulsemq.record import Header
 
 NAMES = frozenset({"mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at", "mq-priority"})
+OPTIONS = {"mq-id": ["id"], "mq-expires-at": ["ttl", "expires_at"], "mq-priority": ["priority"]}
 SCHEDULE_PREFIX = "__pulsemq.scheduled."
 
 _ID_BYTES_MAX, _PRIORITY_MAX, _MS_MAX = 255, 3, 9 * 10**12
@@ -30,16 +31,17 @@ def encode(
         raise ValueError(f"id is {len(id.encode())} bytes long; the limit is {_ID_BYTES_MAX}")
     if priority not in range(_PRIORITY_MAX + 1):
         raise ValueError(f"priority is {priority}; it must be between 0 and {_PRIORITY_MAX}")
-    at, wait = _time("deliver_at", deliver_at), _span("delay", delay)
+    at, wait = _time("deliver_at", deliver_at), span("delay", delay)
     end = _time("expires_at", expires_at)
     if ttl:
-        end = (at or _time("now", datetime.now(UTC)) + wait) + _span("ttl", ttl)
+        end = (at or _time("now", datetime.now(UTC)) + wait) + span("ttl", ttl)
     numbers = {"mq-deliver-at": at, "mq-delay": wait, "mq-expires-at": end, "mq-priority": priority}
     named: list[Header] = [("mq-id", id.encode())] if id else []
     return named + [(name, b"%d" % number) for name, number in numbers.items() if number]
 
 
-def _span(name: str, seconds: float | timedelta) -> int:
+def span(name: str, seconds: float | timedelta) -> int:
+    """Convert a duration to milliseconds, rounding up."""
     if isinstance(seconds, timedelta):
         seconds = seconds.total_seconds()
     if not isinstance(seconds, int | float):
@@ -59,5 +61,5 @@ def _time(name: str, time: datetime | None) -> int:
     return max(_rounded_up(time - _EPOCH), 1)
 
 
-def _rounded_up(span: timedelta) -> int:
-    return -(-span // _MS)
+def _rounded_up(duration: timedelta) -> int:
+    return -(-duration // _MS)

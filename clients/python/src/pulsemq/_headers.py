@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from pulsemq import _attributes
 from pulsemq._arguments import to_bytes
@@ -19,8 +19,8 @@ _LEFT_OUT = {
     "mq-attempts",
     "mq-reason",
     "mq-schedule",
-    *_attributes.NAMES,
 }
+_SCHEDULING = {"mq-delay": "delay", "mq-deliver-at": "deliver_at"}
 
 
 def encode(name: str, value: bytes | str | None) -> bytes | None:
@@ -30,14 +30,18 @@ def encode(name: str, value: bytes | str | None) -> bytes | None:
     return value.encode() if isinstance(value, str) else to_bytes(f"header {name!r}", value)
 
 
-def own(headers: Headers) -> list[Header]:
-    """Give the application's own headers."""
+def own(headers: Headers, on_attribute: Callable[[str], None] = lambda _: None) -> list[Header]:
+    """Return the application's own headers. on_attribute gets each attribute that is dropped."""
     listed: list[Header] = []
     for name, value in headers.items() if isinstance(headers, Mapping) else headers:
         if not isinstance(name, str):
             raise TypeError(f"header name {name!r} has type {type(name).__name__}; it must be str")
         if not name.startswith("mq-"):
             listed.append((name, encode(name, value)))
+        elif name in _SCHEDULING:
+            raise ValueError(f"header {name!r} is reserved; pass {_SCHEDULING[name]}= instead")
+        elif name in _attributes.NAMES:
+            on_attribute(name)
         elif name not in _LEFT_OUT:
             raise ValueError(f"header {name!r}: the prefix mq- is reserved; choose another name")
     return listed

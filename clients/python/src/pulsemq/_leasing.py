@@ -176,8 +176,8 @@ class Leasing(Subscription[LeasedPartition]):
             if push.error:
                 self.end(partition, Refused(push.error))
 
-    def close(self) -> None:
+    def close(self, release: bool) -> asyncio.Future[Any]:
         request = self.request()
-        request.close = True
+        request.close, request.release = True, release
         self.live.listeners.pop(self.id, None)
-        self.change(request)
+        return self.change(request)

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import os
-import sys
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from queue import SimpleQueue
 from typing import ParamSpec, TypeVar
 
-from pulsemq._tasks import log, shared
+from pulsemq import _threads
+from pulsemq._tasks import shared
 from pulsemq.errors import Closed
 
 T = TypeVar("T")
@@ -32,44 +30,38 @@ class _ThreadPerCall(ThreadPoolExecutor):
             except BaseException as e:
                 future.set_exception(e)
 
-        threading.Thread(target=run, name="pulsemq-call", daemon=True).start()
+        _threads.start("pulsemq-call", run)
         return future
-
-
-def _warn_about_gevent() -> None:
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey and monkey.is_module_patched("threading"):
-        log.warning(
-            "gevent has patched the threading module, so every greenlet will see this client's "
-            "event loop; Django's ORM and a second client will fail. To use those, run real "
-            "threads or processes, such as gunicorn's gthread workers"
-        )
 
 
 class Loop:
     """Runs calls from other threads.
 
     A signal handler can interrupt a call and make another one. The lock is therefore reentrant,
-    and results come back through a SimpleQueue, which has no lock that a caller could be holding.
+    and results come back through a Mailbox, which has no lock that a caller could be holding.
     """
 
     def __init__(self) -> None:
-        _warn_about_gevent()
-        self._loop = asyncio.new_event_loop()
+        self._loop = _threads.new_event_loop()
         self._loop.set_default_executor(_ThreadPerCall())
         self._process, self._lock, self._stop = os.getpid(), threading.RLock(), asyncio.Event()
         self.ended = False
-        self._thread = threading.Thread(target=self._run, name="pulsemq", daemon=True)
-        self._thread.start()
+        self.callbacks = _threads.Callbacks()
+        self._thread = 0
+        self._on_exit: Callable[[None], object] = lambda _: None
+        _threads.start("pulsemq", self._run)
 
     def _run(self) -> None:
-        with asyncio.Runner(loop_factory=lambda: self._loop) as runner:  # cancels what is left
-            runner.run(self._stop.wait())
+        self._thread = _threads.identity()
+        try:
+            with asyncio.Runner(loop_factory=lambda: self._loop) as runner:  # cancels what is left
+                runner.run(self._stop.wait())
+        finally:
+            self._on_exit(None)
 
     def wait(self, begin: Callable[[], Awaitable[T]]) -> T:
         """Call a function on the loop, and wait for what it has begun."""
         started: list[asyncio.Task[T]] = []
-        finished: SimpleQueue[asyncio.Task[T]] = SimpleQueue()
 
         async def work() -> T:
             return await begin()
@@ -80,17 +72,18 @@ class Loop:
 
         if os.getpid() != self._process:
             raise Closed("a client cannot be used after a fork; create one in the child process")
-        if threading.current_thread() is self._thread:
+        if _threads.identity() == self._thread:
             raise RuntimeError("a callback on the client's thread cannot make blocking calls")
+        finished: _threads.Mailbox[asyncio.Task[T] | None] = _threads.Mailbox()
         with self._lock:
             if not self.post(start):
-                raise Closed("the client is closed")
+                finished.put(None)
         try:
             task = finished.get()
         except BaseException:  # such as KeyboardInterrupt
             self.post(lambda: started[0].cancel())
             raise
-        if task.cancelled():
+        if task is None or task.cancelled():
             raise Closed("the client is closed")
         return task.result()
 
@@ -108,17 +101,14 @@ class Loop:
             return False
         return True
 
-    def blocking(self, function: Callable[P, Awaitable[T]]) -> Callable[P, T]:
-        """Make a function that waits, with the same signature and documentation."""
-
-        @functools.wraps(function)
-        def wait(*arguments: P.args, **keywords: P.kwargs) -> T:
-            return self.wait(lambda: function(*arguments, **keywords))
-
-        return wait
-
     def end(self) -> None:
         with self._lock:
-            self.post(self._stop.set)
+            if self.ended:
+                return
             self.ended = True
-        self._thread.join()
+            exited: _threads.Mailbox[None] = _threads.Mailbox()
+            self._on_exit = exited.put
+            self._loop.call_soon_threadsafe(self._stop.set)
+        exited.get()
+        self.callbacks.wait()
+        self.callbacks.end()

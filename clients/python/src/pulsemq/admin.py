@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from pulsemq import _create_queue
 from pulsemq._backoff import retry
 from pulsemq._cluster import GROUPS, Cluster, Place
 from pulsemq._connection import M
@@ -96,6 +97,24 @@ class Admin:
             if not exist_ok or e.code != Code.TOPIC_EXISTS:
                 raise
         return len((await self._retry(partial(self._cluster.topic, name, True))).places)
+
+    async def create_queue(
+        self,
+        name: str,
+        partitions: int = 0,
+        *,
+        group: str | None = None,
+        replicas: int = 0,
+        config: Mapping[str, str] | None = None,
+    ) -> None:
+        """Create a topic, the dead-letter topic NAME.dead and a queue group, by default named NAME.
+
+        A failing job gets 10 attempts over about five hours, unless config overrides that. Existing
+        topics are left unchanged, so it is safe to call this at every startup.
+        """
+        await _create_queue.require_queue_group(self, group or name)
+        await _create_queue.create_topics(self, name, partitions, replicas, config or {})
+        await _create_queue.start_group(self, group or name, name)
 
     async def alter_topic(
         self, name: str, *, partitions: int = 0, config: Mapping[str, str | None] | None = None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from typing import Unpack
+from typing import Any, TypeVar, Unpack, overload
 
 from pulsemq import _address, _failover
 from pulsemq._backoff import retry
@@ -25,10 +25,18 @@ from pulsemq.options import (
 )
 from pulsemq.producer import Producer
 from pulsemq.queue import QueueConsumer
+from pulsemq.requester import Requester
+from pulsemq.serializer import Serializer, serializer_for
+from pulsemq.typed_producer import TypedProducer
+
+T = TypeVar("T")
 
 
 class Client(Closing):
     """Creates producers and consumers that share its connections. Use one per event loop."""
+
+    admin: Admin = object.__new__(Admin)  # a placeholder that create_autospec can inspect
+    """Manages topics and groups."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -38,6 +46,8 @@ class Client(Closing):
 
     def _report_unacknowledged(self, task: asyncio.Task[None]) -> None:
         """Warn if the event loop shuts down, which cancels all tasks, with messages pending."""
+        for producer in self._producers():
+            producer._turn_ends = 0.0  # its next send then checks which event loop is running
         count = sum(producer._unacknowledged() for producer in self._producers())
         if count and task.cancelled():
             log.warning(
@@ -49,9 +59,33 @@ class Client(Closing):
     def _producers(self) -> list[Producer]:
         return [user for user in self._cluster.users if isinstance(user, Producer)]
 
-    def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
-        """Create a producer. It is idempotent, so retries do not duplicate messages."""
-        return Producer(self._cluster, **options)
+    @overload
+    def producer(self, **options: Unpack[ProducerOptions]) -> Producer: ...
+
+    @overload
+    def producer(self, topic: str, **options: Unpack[ProducerOptions]) -> TypedProducer[Any]: ...
+
+    @overload
+    def producer(
+        self, topic: str, kind: type[T] | Serializer[T], **options: Unpack[ProducerOptions]
+    ) -> TypedProducer[T]: ...
+
+    def producer(
+        self, topic: str | None = None, kind: Any = object, **options: Unpack[ProducerOptions]
+    ) -> Producer | TypedProducer[Any]:
+        """Create a producer. It is idempotent, so retries do not duplicate messages.
+
+        With a topic, the producer sends objects to that topic. They are sent as JSON unless kind is
+        a Serializer. If kind is a type, type checkers verify what you send.
+        """
+        if topic is None and kind is not object:
+            raise TypeError("a producer with a type or serializer needs a topic")
+        producer = Producer(self._cluster, **options)
+        return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
+
+    def requester(self, reply_topic: str) -> Requester:
+        """Create a requester. Any number of requesters can share a reply topic."""
+        return Requester(self._cluster, reply_topic)
 
     def consumer(self, *topics: str, **options: Unpack[ConsumerOptions]) -> Consumer:
         """Create a consumer that reads all partitions of the topics and commits no offsets."""

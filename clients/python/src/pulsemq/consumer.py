@@ -7,7 +7,7 @@ import contextlib
 from functools import partial
 
 from pulsemq._backoff import retry
-from pulsemq._cluster import Cluster
+from pulsemq._cluster import Cluster, Place
 from pulsemq._fetcher import Partition
 from pulsemq._reading import Reading
 from pulsemq._tasks import shared, spawn
@@ -46,8 +46,12 @@ class Consumer(Reading):
             await retry(partial(self._add, name), self._cluster.settings.request_timeout)
         self._begun, self._growing = True, spawn(self._grow())
 
+    def _select(self, places: list[Place]) -> list[Place]:
+        """Return the partitions to read."""
+        return places
+
     async def _add(self, name: str) -> None:
-        for place in (await self._cluster.topic(name, refresh=True)).places:
+        for place in self._select((await self._cluster.topic(name, refresh=True)).places):
             if (name, place.number) in self._partitions:
                 continue
             p = Partition(place)

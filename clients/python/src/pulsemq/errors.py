@@ -14,6 +14,8 @@ __all__ = [
     "Error",
     "PartitionError",
     "Refused",
+    "ReplyError",
+    "Undecodable",
     "Unreachable",
 ]
 
@@ -86,6 +88,14 @@ class BufferFull(Error):
 
 class Closed(Error):
     """The client, producer or consumer has been closed."""
+
+
+class ReplyError(Error):
+    """The responder failed. The message is the text of its error."""
+
+
+class Undecodable(Error):
+    """A message could not be deserialized. The exception's cause is the serializer's error."""
 
 
 class PartitionError(Error):

@@ -8,6 +8,7 @@ from ssl import SSLContext
 from typing import Literal, TypedDict
 
 from pulsemq._codec import Compression
+from pulsemq._headers import Headers
 from pulsemq.errors import Error
 from pulsemq.interceptor import Interceptor
 
@@ -79,6 +80,19 @@ class Attributes(TypedDict, total=False):
     """The time to live, counted from the delivery time by the producer's clock."""
     priority: int
     """The priority, from 0 to 3. Queue groups deliver higher priorities first."""
+
+
+class SendOptions(Attributes, total=False):
+    """The keyword arguments of a typed producer's send."""
+
+    key: bytes | str | None
+    """The message key. Messages with the same key go to the same partition."""
+    headers: Headers
+    """The message headers, as a mapping or as pairs."""
+    partition: int | None
+    """The partition. Default: chosen by the key."""
+    timestamp: int | None
+    """The event time in Unix milliseconds. Default: now."""
 
 
 class ConsumerOptions(TypedDict, total=False):

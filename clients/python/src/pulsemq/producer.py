@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from time import monotonic, time_ns
 from typing import Literal, Unpack
 
@@ -15,12 +17,14 @@ from pulsemq._cluster import Cluster, Topic
 from pulsemq._headers import Headers
 from pulsemq._partitioner import partition_for
 from pulsemq._protocol.init_producer import InitProducerRequest, InitProducerResponse
+from pulsemq._reply import Reply
 from pulsemq._sender import Batch, Sender
-from pulsemq._tasks import Closing, Signal, within
+from pulsemq._tasks import Closing, Signal, log, within
 from pulsemq.delivery import Delivery, Outcome
 from pulsemq.errors import BufferFull, Closed, Code, DeliveryTimeout, Error, Refused
 from pulsemq.options import Attributes, require_one_of, require_positive
-from pulsemq.record import Header, Result
+from pulsemq.queue_message import QueueMessage
+from pulsemq.record import Header, Record, Result
 
 # The records of a batch share the first one's deadline, so it takes others only for so long.
 _OPEN_MAX = 0.1
@@ -63,7 +67,7 @@ class Producer(Closing):
         self._failed = 0  # records, since the last flush
         self._changed = Signal()
         self._turn_ends = 0.0
-        self._closed = False
+        self._closed = self._warned = False
         cluster.users.add(self)
 
     async def send(
@@ -114,7 +118,7 @@ class Producer(Closing):
             partition = to_int("partition", partition, "the partition number")
         if timestamp is not None:
             timestamp = to_int("timestamp", timestamp, "Unix milliseconds")
-        own = _headers.own(headers) if headers else ()
+        own = _headers.own(headers, partial(self._warn_dropped, attributes)) if headers else ()
         listed: Sequence[Header] = ()
         named, placed_by = topic, key
         if attributes:
@@ -163,6 +167,36 @@ class Producer(Closing):
             for callback in filter(None, callbacks):
                 delivery.when_done(callback)
         return delivery
+
+    def _warn_dropped(self, attributes: Attributes, header: str) -> None:
+        options = _attributes.OPTIONS[header]
+        if not self._warned and not any(attributes.get(option) for option in options):
+            self._warned = True
+            log.warning("the reserved header %r is not sent; pass %s= instead", header, options[0])
+
+    def responder(
+        self, respond: Callable[[Record], object], reply_topic: str, *more: str
+    ) -> Callable[[QueueMessage], Awaitable[None]]:
+        """Return a handler for QueueConsumer.handle that replies to requests.
+
+        respond may be async. It returns the reply as str or bytes, and an exception that it raises
+        is sent as a ReplyError. A request is acked once its reply is stored. It is rejected unless
+        its reply topic is one of those given.
+        """
+
+        async def handle(request: QueueMessage) -> None:
+            reply = Reply(request.record, (reply_topic, *more))
+            if reply.wanted:
+                try:
+                    value = respond(request.record)
+                    reply.succeed(await value if inspect.isawaitable(value) else value)
+                except Exception as e:
+                    reply.fail(e)
+                await reply.send(self)
+            if reply.refusal:
+                await request.reject(reply.refusal)
+
+        return handle
 
     def _intercept(
         self, topic: str, headers: list[Header]

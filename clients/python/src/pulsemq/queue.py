@@ -200,7 +200,8 @@ class QueueConsumer(Closing):
             active = [p for p in its if not p.stopped]
             room = self._wanted() - sum(len(p.held) for p in its)
             if not its:
-                self._subscriptions.pop(key).close()
+                if not self._ending:  # _end closes it, and waits for the response
+                    self._subscriptions.pop(key).close(release=True)
             elif room < 0 and not any(self._recent):  # it has become slow; others may be idle
                 give_back(m for p in its for m in p.held)
             elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
@@ -224,6 +225,13 @@ class QueueConsumer(Closing):
         self._ending = self._ending or spawn(self._end(monotonic() + timeout))
         return self._ending
 
+    def _release_running(self) -> None:
+        running = [message for p in self._partitions for message in p.held]
+        for message in running:
+            message._settle(Settlement.RELEASE, self._report)
+        if running:
+            log.warning("group %r released %d unfinished jobs", self._group, len(running))
+
     async def _end(self, deadline: float) -> None:
         await self._lose_all(None)
         # Leases that are still in transit have to arrive before they can be released.
@@ -235,7 +243,11 @@ class QueueConsumer(Closing):
         await within(time_to_close(deadline), told)
         if self._ticker:
             self._ticker.cancel()
+        # The broker releases the jobs in transit, unless that would include an unfinished job.
+        unfinished = {p.subscription for p in self._partitions if p.held}
+        closings = [s.close(release=s not in unfinished) for s in self._subscriptions.values()]
         self._partitions.clear()
-        self._grant()  # which closes subscriptions without partitions
+        self._subscriptions.clear()
+        await within(CLOSE_LEAST, asyncio.gather(*closings, return_exceptions=True))
         await self._member.close(deadline)
         self._cluster.users.discard(self)

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from datetime import timedelta
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
+from pulsemq._attributes import span
 from pulsemq._protocol.leased import LeasedRange
 from pulsemq._protocol.settle import Settlement
 from pulsemq._settler import Outcome
 from pulsemq._tasks import fail
 from pulsemq.errors import Code, Error
 from pulsemq.record import Record
+from pulsemq.serializer import Serializer
 
 if TYPE_CHECKING:
     from pulsemq._leasing import LeasedPartition
+
+T = TypeVar("T")
 
 _DAY = 86400
 _REASON_BYTES_MAX = 1024
@@ -24,8 +29,8 @@ _REASON_BYTES_MAX = 1024
 class QueueMessage:
     """A job that is leased to this worker. The lease is renewed until you settle the job.
 
-    ack, nack, reject and release take effect without being awaited. Await them to wait for the
-    broker's confirmation.
+    ack, nack, reject, release and snooze take effect without being awaited. Await them to wait for
+    the broker's confirmation.
 
     Attributes:
         attempt: The number of this delivery attempt, starting at 1.
@@ -44,6 +49,13 @@ class QueueMessage:
         self._extending = False
         self._begun: float | None = None
 
+    def decode(self, kind: type[T] | Serializer[T]) -> T:
+        """Deserialize the value with a serializer, or as JSON if kind is a type.
+
+        Raises Undecodable, which fails the job like any other exception.
+        """
+        return self.record.decode(kind)
+
     def ack(self) -> asyncio.Future[None]:
         """Mark the job as done."""
         return self._awaited(Settlement.ACK)
@@ -59,6 +71,13 @@ class QueueMessage:
     def release(self) -> asyncio.Future[None]:
         """Return the job to the queue immediately, without counting the attempt."""
         return self._awaited(Settlement.RELEASE)
+
+    def snooze(self, delay: float | timedelta) -> asyncio.Future[None]:
+        """Deliver the job again after delay seconds, up to 7 days, without counting the attempt."""
+        ms = span("delay", delay)
+        if not 0 < ms <= 7 * _DAY * 1000:
+            raise ValueError(f"delay is {delay}; it must be more than 0 and at most 7 days")
+        return self._awaited(Settlement.RELEASE, ms / 1000)
 
     def extend(self, seconds: float = 0) -> asyncio.Future[None]:
         """Renew the lease. The duration is 0.1 seconds to 1 day, or 0 for the previous one."""

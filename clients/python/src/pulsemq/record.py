@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
+
+from pulsemq.errors import Undecodable
+from pulsemq.serializer import Serializer, serializer_for
+
+T = TypeVar("T")
 
 Header = tuple[str, bytes | None]
 
@@ -17,6 +22,18 @@ class Record(NamedTuple):
     key: bytes | None
     value: bytes | None
     headers: tuple[Header, ...] = ()
+
+    def decode(self, kind: type[T] | Serializer[T]) -> T:
+        """Deserialize the value with a serializer, or as JSON if kind is a type.
+
+        Raises Undecodable. If that exits a consumer group's loop, the message is not committed,
+        and the next loop starts with it. Catch the exception inside the loop to skip the message.
+        """
+        try:
+            return serializer_for(kind).deserialize(self.value or b"")
+        except Exception as e:
+            where = f"offset {self.offset} of topic {self.topic!r} partition {self.partition}"
+            raise Undecodable(f"cannot decode {where}: {type(e).__name__}") from e
 
 
 class Result(NamedTuple):

@@ -14,14 +14,15 @@ import os
 import threading
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
-from functools import partial
-from typing import ParamSpec, Self, TypeVar, Unpack
+from functools import partial, wraps
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 import pulsemq
 from pulsemq._loop import Loop
 from pulsemq._protocol.settle import Settlement
 from pulsemq._reading import Reading
-from pulsemq._tasks import Closing
+from pulsemq._reply import Reply
+from pulsemq._threads import relay
 from pulsemq.options import (
     Callback,
     ConnectOptions,
@@ -29,18 +30,37 @@ from pulsemq.options import (
     GroupOptions,
     ProducerOptions,
     QueueOptions,
+    SendOptions,
 )
 from pulsemq.record import Record, Result
+from pulsemq.serializer import Serializer, serializer_for
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class _Closing:
-    """A base class for objects that close at the end of a with block."""
+class _Blocking:
+    """Wraps an object of the asyncio API."""
 
-    def __init__(self, loop: Loop, inner: Closing) -> None:
+    def __init__(self, loop: Loop, inner: Any) -> None:
         self._loop, self._inner = loop, inner
+
+
+def _blocking(
+    method: Callable[Concatenate[Any, P], Awaitable[T]],
+) -> Callable[Concatenate[_Blocking, P], T]:
+    """Return the blocking version of a method, with the same signature and documentation."""
+
+    @wraps(method)
+    def wait(self: _Blocking, /, *arguments: P.args, **keywords: P.kwargs) -> T:
+        bound: Callable[P, Awaitable[T]] = getattr(self._inner, method.__name__)
+        return self._loop.wait(lambda: bound(*arguments, **keywords))
+
+    return wait
+
+
+class _Closing(_Blocking):
+    """A base class for objects that close at the end of a with block."""
 
     def close(self, timeout: float = 30.0) -> object:
         """Close this object and wait until it is closed. It is safe to call this twice."""
@@ -61,30 +81,74 @@ async def _or_none(work: Awaitable[T], timeout: float | None) -> T | None:
         return None
 
 
-def _with_future(
-    submit: Callable[P, Awaitable[pulsemq.Delivery]],
-) -> Callable[P, Awaitable[Future[Result]]]:
-    async def take(*arguments: P.args, **keywords: P.kwargs) -> Future[Result]:
-        """Buffer a message for sending and return a Future for its result."""
-        future: Future[Result] = Future()
-        future.set_running_or_notify_cancel()  # it is on its way: nobody can cancel it
-        (await submit(*arguments, **keywords)).when_done(
-            lambda r: future.set_exception(r) if isinstance(r, Exception) else future.set_result(r)
-        )
-        return future
+class _Result(Future[Result]):
+    """A future whose callbacks run on the client's callback thread."""
 
-    return take
+    def __init__(self, loop: Loop) -> None:
+        super().__init__()
+        self._run_later = loop.callbacks.add
+        self.set_running_or_notify_cancel()  # a buffered message cannot be canceled
+
+    def add_done_callback(self, fn: Callable[[Future[Result]], object]) -> None:
+        if self.done():
+            super().add_done_callback(fn)
+        else:
+            super().add_done_callback(lambda _: self._run_later(partial(fn, self)))
+
+    def _finish(self, result: Result | Exception) -> None:
+        if isinstance(result, Exception):
+            self.set_exception(result)
+        else:
+            self.set_result(result)
 
 
 class Producer(_Closing):
     """The blocking version of pulsemq.Producer."""
 
-    def __init__(self, loop: Loop, producer: pulsemq.Producer) -> None:
-        super().__init__(loop, producer)
-        self._producer = producer
-        self.send = loop.blocking(producer.send)
-        self.submit = loop.blocking(_with_future(producer.submit))
-        self.flush = loop.blocking(producer.flush)
+    _inner: pulsemq.Producer
+
+    send = _blocking(pulsemq.Producer.send)
+
+    def submit(
+        self, topic: str, value: bytes | str | None, **options: Unpack[SendOptions]
+    ) -> Future[Result]:
+        """Buffer a message for sending and return a Future for its result."""
+        future = _Result(self._loop)
+        finish = relay(future._finish)
+
+        async def submit() -> None:
+            (await self._inner.submit(topic, value, **options)).when_done(finish)
+
+        try:
+            self._loop.wait(submit)
+        except Exception as e:
+            finish(e)  # a relay keeps its resources until it is called
+            raise
+        return future
+
+    def flush(self) -> int:
+        """Wait for all pending results and return the number of failures since the last flush."""
+        failed = self._loop.wait(self._inner.flush)
+        self._loop.callbacks.wait()
+        return failed
+
+    def responder(
+        self, respond: Callable[[Record], bytes | str | None], reply_topic: str, *more: str
+    ) -> Callable[[QueueMessage], None]:
+        """Return a handler for a Worker that replies to requests, as pulsemq.Producer does."""
+
+        def handle(request: QueueMessage) -> None:
+            reply = Reply(request.record, (reply_topic, *more))
+            if reply.wanted:
+                try:
+                    reply.succeed(respond(request.record))
+                except Exception as e:
+                    reply.fail(e)
+                self._loop.wait(lambda: reply.send(self._inner))
+            if reply.refusal:
+                request.reject(reply.refusal)
+
+        return handle
 
     def send_all(
         self, topic: str, records: Iterable[tuple[bytes | str | None, bytes | str | None]]
@@ -93,27 +157,66 @@ class Producer(_Closing):
         pairs = list(records)
 
         async def send() -> list[Result]:
-            taken = [await self._producer.submit(topic, value, key=key) for key, value in pairs]
+            taken = [await self._inner.submit(topic, value, key=key) for key, value in pairs]
             return [await delivery for delivery in taken]
 
         return self._loop.wait(send)
 
     def close(self, timeout: float = 30.0) -> int:
         """Flush and close the producer. Return the number of failures since the last flush."""
-        return 0 if self._loop.ended else self._loop.wait(lambda: self._producer.close(timeout))
+        if self._loop.ended:
+            return 0
+        failed = self._loop.wait(lambda: self._inner.close(timeout))
+        self._loop.callbacks.wait()
+        return failed
+
+
+class TypedProducer(_Closing, Generic[T]):
+    """The blocking version of pulsemq.TypedProducer. It serializes on the calling thread."""
+
+    def __init__(self, producer: Producer, topic: str, serializer: Serializer[T]) -> None:
+        super().__init__(producer._loop, producer._inner)
+        self._producer, self._topic, self._serializer = producer, topic, serializer
+
+    def send(self, value: T, **options: Unpack[SendOptions]) -> Result:
+        """Send an object and wait until it is stored."""
+        return self._producer.send(self._topic, self._serializer.serialize(value), **options)
+
+    def submit(self, value: T, **options: Unpack[SendOptions]) -> Future[Result]:
+        """Buffer an object for sending and return a Future for its result."""
+        return self._producer.submit(self._topic, self._serializer.serialize(value), **options)
+
+    def flush(self) -> int:
+        """Wait for all pending results and return the number of failures since the last flush."""
+        return self._producer.flush()
+
+    def close(self, timeout: float = 30.0) -> int:
+        """Flush and close the producer. Return the number of failures since the last flush."""
+        return self._producer.close(timeout)
+
+
+class Requester(_Closing):
+    """The blocking version of pulsemq.Requester. It is thread-safe."""
+
+    request = _blocking(pulsemq.Requester.request)
+
+    def close(self, timeout: float = 0) -> None:
+        """Close the requester. Pending requests fail with Closed."""
+        super().close(timeout)
 
 
 class Consumer(_Closing):
     """The blocking version of pulsemq.Consumer. Use it as `for record in consumer`."""
 
+    begin = _blocking(Reading.begin)
+    seek = _blocking(Reading.seek)
+    pause = _blocking(Reading.pause)
+    resume = _blocking(Reading.resume)
+
     def __init__(self, loop: Loop, consumer: Reading) -> None:
         super().__init__(loop, consumer)
         self._consumer = consumer
         self._reader: threading.Thread | None = None
-        self.begin = loop.blocking(consumer.begin)
-        self.seek = loop.blocking(consumer.seek)
-        self.pause = loop.blocking(consumer.pause)
-        self.resume = loop.blocking(consumer.resume)
 
     def __iter__(self) -> Iterator[Record]:
         return self
@@ -136,10 +239,11 @@ class Consumer(_Closing):
 class GroupConsumer(Consumer):
     """The blocking version of pulsemq.GroupConsumer. Callbacks run on their own threads."""
 
+    commit = _blocking(pulsemq.GroupConsumer.commit)
+
     def __init__(self, loop: Loop, consumer: pulsemq.GroupConsumer) -> None:
         super().__init__(loop, consumer)
         self._member = consumer
-        self.commit = loop.blocking(consumer.commit)
 
     def __iter__(self) -> Iterator[Record]:
         self._loop.call(self._member.__aiter__)
@@ -154,18 +258,25 @@ class GroupConsumer(Consumer):
             self._loop.wait(lambda: self._member._close(timeout))
 
 
-class QueueMessage:
+class QueueMessage(_Blocking):
     """The blocking version of pulsemq.QueueMessage. Its methods wait for the broker's response."""
 
+    ack = _blocking(pulsemq.QueueMessage.ack)
+    nack = _blocking(pulsemq.QueueMessage.nack)
+    reject = _blocking(pulsemq.QueueMessage.reject)
+    release = _blocking(pulsemq.QueueMessage.release)
+    snooze = _blocking(pulsemq.QueueMessage.snooze)
+    extend = _blocking(pulsemq.QueueMessage.extend)
+
     def __init__(self, loop: Loop, message: pulsemq.QueueMessage) -> None:
+        super().__init__(loop, message)
         self._message = message
         self.record, self.key, self.value = message.record, message.key, message.value
         self.attempt, self.last = message.attempt, message.last
-        self.ack = loop.blocking(message.ack)
-        self.nack = loop.blocking(message.nack)
-        self.reject = loop.blocking(message.reject)
-        self.release = loop.blocking(message.release)
-        self.extend = loop.blocking(message.extend)
+
+    def decode(self, kind: type[T] | Serializer[T]) -> T:
+        """Deserialize the value with a serializer, or as JSON if kind is a type."""
+        return self.record.decode(kind)
 
 
 class QueueConsumer(_Closing):
@@ -214,42 +325,41 @@ class QueueConsumer(_Closing):
             super().close(timeout)
 
 
-class Scheduler:
+class Scheduler(_Blocking):
     """The blocking version of pulsemq.Scheduler."""
 
-    def __init__(self, loop: Loop, scheduler: pulsemq.Scheduler) -> None:
-        self.cancel_by_key = loop.blocking(scheduler.cancel_by_key)
-        self.cancel_by_id = loop.blocking(scheduler.cancel_by_id)
-        self.describe = loop.blocking(scheduler.describe)
-        self.set_schedule = loop.blocking(scheduler.set_schedule)
-        self.delete_schedule = loop.blocking(scheduler.delete_schedule)
+    cancel_by_key = _blocking(pulsemq.Scheduler.cancel_by_key)
+    cancel_by_id = _blocking(pulsemq.Scheduler.cancel_by_id)
+    describe = _blocking(pulsemq.Scheduler.describe)
+    set_schedule = _blocking(pulsemq.Scheduler.set_schedule)
+    delete_schedule = _blocking(pulsemq.Scheduler.delete_schedule)
 
 
-class Admin:
+class Admin(_Blocking):
     """The blocking version of pulsemq.Admin."""
 
-    def __init__(self, loop: Loop, admin: pulsemq.Admin) -> None:
-        self.create_topic = loop.blocking(admin.create_topic)
-        self.alter_topic = loop.blocking(admin.alter_topic)
-        self.delete_topic = loop.blocking(admin.delete_topic)
-        self.describe_topic = loop.blocking(admin.describe_topic)
-        self.topics = loop.blocking(admin.topics)
-        self.offsets = loop.blocking(admin.offsets)
-        self.delete_records = loop.blocking(admin.delete_records)
-        self.groups = loop.blocking(admin.groups)
-        self.describe_group = loop.blocking(admin.describe_group)
-        self.group_offsets = loop.blocking(admin.group_offsets)
-        self.describe_queue = loop.blocking(admin.describe_queue)
-        self.seek_group = loop.blocking(admin.seek_group)
-        self.delete_group = loop.blocking(admin.delete_group)
-        self.alter_queue = loop.blocking(admin.alter_queue)
-        self.pause_queue = loop.blocking(admin.pause_queue)
-        self.resume_queue = loop.blocking(admin.resume_queue)
-        self.queue_config = loop.blocking(admin.queue_config)
-        self._loop, self._admin = loop, admin
+    create_topic = _blocking(pulsemq.Admin.create_topic)
+    create_queue = _blocking(pulsemq.Admin.create_queue)
+    alter_topic = _blocking(pulsemq.Admin.alter_topic)
+    delete_topic = _blocking(pulsemq.Admin.delete_topic)
+    describe_topic = _blocking(pulsemq.Admin.describe_topic)
+    topics = _blocking(pulsemq.Admin.topics)
+    offsets = _blocking(pulsemq.Admin.offsets)
+    delete_records = _blocking(pulsemq.Admin.delete_records)
+    groups = _blocking(pulsemq.Admin.groups)
+    describe_group = _blocking(pulsemq.Admin.describe_group)
+    group_offsets = _blocking(pulsemq.Admin.group_offsets)
+    describe_queue = _blocking(pulsemq.Admin.describe_queue)
+    seek_group = _blocking(pulsemq.Admin.seek_group)
+    delete_group = _blocking(pulsemq.Admin.delete_group)
+    alter_queue = _blocking(pulsemq.Admin.alter_queue)
+    pause_queue = _blocking(pulsemq.Admin.pause_queue)
+    resume_queue = _blocking(pulsemq.Admin.resume_queue)
+    queue_config = _blocking(pulsemq.Admin.queue_config)
 
     def scheduler(self, topic: str) -> Scheduler:
-        return Scheduler(self._loop, self._admin.scheduler(topic))
+        """Return the API for a topic's delayed messages and recurring schedules."""
+        return Scheduler(self._loop, self._inner.scheduler(topic))
 
 
 def _on_thread(callback: Callback | None) -> Callback | None:
@@ -265,6 +375,9 @@ def _on_thread(callback: Callback | None) -> Callback | None:
 class Client(_Closing):
     """The blocking version of pulsemq.Client. Its methods take the same options."""
 
+    admin: Admin = object.__new__(Admin)  # a placeholder that create_autospec can inspect
+    """Manages topics and groups."""
+
     def __init__(self, loop: Loop, client: pulsemq.Client) -> None:
         super().__init__(loop, client)
         self._client = client
@@ -274,8 +387,29 @@ class Client(_Closing):
     async def _drain(self) -> None:
         await asyncio.gather(*(producer._drain() for producer in self._client._producers()))
 
-    def producer(self, **options: Unpack[ProducerOptions]) -> Producer:
-        return Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
+    @overload
+    def producer(self, **options: Unpack[ProducerOptions]) -> Producer: ...
+
+    @overload
+    def producer(self, topic: str, **options: Unpack[ProducerOptions]) -> TypedProducer[Any]: ...
+
+    @overload
+    def producer(
+        self, topic: str, kind: type[T] | Serializer[T], **options: Unpack[ProducerOptions]
+    ) -> TypedProducer[T]: ...
+
+    def producer(
+        self, topic: str | None = None, kind: Any = object, **options: Unpack[ProducerOptions]
+    ) -> Producer | TypedProducer[Any]:
+        """Create a producer. With a topic, it sends objects as JSON or with a serializer."""
+        if topic is None and kind is not object:
+            raise TypeError("a producer with a type or serializer needs a topic")
+        producer = Producer(self._loop, self._loop.call(lambda: self._client.producer(**options)))
+        return producer if topic is None else TypedProducer(producer, topic, serializer_for(kind))
+
+    def requester(self, reply_topic: str) -> Requester:
+        """Create a requester. Any number of requesters can share a reply topic."""
+        return Requester(self._loop, self._loop.call(lambda: self._client.requester(reply_topic)))
 
     def consumer(self, *topics: str, **options: Unpack[ConsumerOptions]) -> Consumer:
         made = self._loop.call(lambda: self._client.consumer(*topics, **options))
@@ -293,6 +427,8 @@ class Client(_Closing):
     def queue_consumer(
         self, group: str, *topics: str, **options: Unpack[QueueOptions]
     ) -> QueueConsumer:
+        if on_error := options.get("on_error"):
+            options["on_error"] = lambda e: self._loop.callbacks.add(partial(on_error, e))
         made = self._loop.call(lambda: self._client.queue_consumer(group, *topics, **options))
         return QueueConsumer(self._loop, made)
 
@@ -312,6 +448,7 @@ def _flush_at_exit() -> None:
     for client, process in list(_open.items()):
         if process == os.getpid() and not client._loop.ended:
             client._loop.wait(client._drain)
+            client._loop.callbacks.wait()
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:

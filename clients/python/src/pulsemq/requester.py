@@ -1,0 +1,108 @@
+"""The calling side of "Request and reply" in docs/protocol/behaviour.md."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+
+from pulsemq._cluster import Cluster, Place
+from pulsemq._headers import Headers
+from pulsemq._tasks import Closing, fail, spawn
+from pulsemq.consumer import Consumer
+from pulsemq.errors import Closed, Error, PartitionError, ReplyError
+from pulsemq.options import require_positive
+from pulsemq.producer import Producer
+from pulsemq.record import Record
+
+
+class _Replies(Consumer):
+    """Reads one partition of a topic, chosen at random."""
+
+    def _select(self, places: list[Place]) -> list[Place]:
+        return [] if self._partitions else [random.choice(places)]
+
+
+class Requester(Closing):
+    """Sends requests and waits for their replies. Any number of requests may be pending."""
+
+    def __init__(self, cluster: Cluster, reply_topic: str) -> None:
+        self._topic, self._producer = reply_topic, Producer(cluster)
+        self._replies = _Replies(
+            cluster, (reply_topic,), {"start": "latest", "reset": "earliest", "skip_damaged": True}
+        )
+        self._pending: dict[bytes | None, asyncio.Future[Record]] = {}  # by correlation ID
+        self._reading: asyncio.Task[None] | None = None
+        self._failure: Error | None = None
+
+    async def request(
+        self,
+        topic: str,
+        value: bytes | str | None,
+        *,
+        timeout: float = 30.0,
+        key: bytes | str | None = None,
+        headers: Headers = (),
+        priority: int = 0,
+    ) -> Record:
+        """Send a request and return the first reply.
+
+        Raises ReplyError if the responder failed, and TimeoutError if no reply arrives in time.
+        The request expires at the timeout, but it may already have been processed by then.
+        """
+        require_positive(timeout=timeout)
+        if topic == self._topic:
+            raise ValueError(f"a request to {topic!r} would be its own reply; use another topic")
+        if self._failure:
+            raise self._failure
+        deadline = datetime.now(UTC) + timedelta(seconds=timeout)
+        correlation = secrets.token_urlsafe(16).encode()
+        replied = self._pending[correlation] = asyncio.Future[Record]()
+        try:
+            async with asyncio.timeout(timeout):
+                listed = [
+                    *(headers.items() if isinstance(headers, Mapping) else headers),
+                    ("reply-to", self._topic),
+                    ("reply-partition", str(await self._listen())),
+                    ("correlation-id", correlation),
+                ]
+                await self._producer.send(
+                    topic, value, key=key, headers=listed, expires_at=deadline, priority=priority
+                )
+                reply = await replied
+        except TimeoutError:
+            raise TimeoutError(f"no reply from topic {topic!r} in {timeout} seconds") from None
+        finally:
+            del self._pending[correlation]
+        if (text := dict(reply.headers).get("reply-error")) is not None:
+            raise ReplyError(text.decode(errors="replace"))
+        return reply
+
+    async def _listen(self) -> int:
+        """Start reading at the end of the reply partition, and return its number."""
+        await self._replies.begin()
+        self._reading = self._reading or spawn(self._read())
+        for _, partition in self._replies.positions():
+            return partition
+        raise Closed("the requester is closed")
+
+    async def _read(self) -> None:
+        while not self._failure:
+            try:
+                async for reply in self._replies:
+                    replied = self._pending.get(dict(reply.headers).get("correlation-id"))
+                    if replied and not replied.done():
+                        replied.set_result(reply)
+                self._failure = Closed("the requester is closed")
+            except Error as e:
+                if not isinstance(e, PartitionError) or e.stopped:
+                    self._failure = e
+        for replied in self._pending.values():
+            fail(replied, self._failure)
+
+    async def close(self, timeout: float = 0) -> None:
+        """Close the requester. Pending requests fail with Closed."""
+        await self._replies.close()
+        await self._producer.close(timeout)

@@ -1,0 +1,143 @@
+"""A complete queue worker for plain functions."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import inspect
+import os
+import queue
+import signal
+import threading
+from collections.abc import Callable
+from functools import partial
+from time import monotonic
+from typing import Self, Unpack
+
+from pulsemq._member import CLOSE_LEAST
+from pulsemq._protocol.settle import Settlement
+from pulsemq._tasks import log
+from pulsemq.errors import Closed, PartitionError
+from pulsemq.options import QueueOptions
+from pulsemq.sync import Client, QueueMessage
+
+_SIGNAL_CHECK_SECONDS = 0.2
+
+
+class Worker:
+    """Calls a function for each job of a queue group, on as many threads as `concurrency`.
+
+    A job is acked when the function returns and retried when it raises, unless the function
+    settles the job itself. In a worker process, call run. Inside a web server, which handles
+    signals itself, use start and stop, or a with block.
+
+    Args:
+        grace: How many seconds a shutdown waits for running jobs. Jobs that take longer are
+            released, without counting an attempt. The default fits Kubernetes' 30 seconds.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        group: str,
+        *topics: str,
+        handler: Callable[[QueueMessage], object],
+        grace: float = 25.0,
+        **options: Unpack[QueueOptions],
+    ) -> None:
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is async; pass it to pulsemq.QueueConsumer.handle instead")
+        if not grace >= 0:
+            raise ValueError(f"grace is {grace}; it must be 0 or more seconds")
+        self._jobs = client.queue_consumer(group, *topics, **options)
+        self._group, self._handler, self._grace = group, handler, grace
+        self._threads = [
+            threading.Thread(target=self._work, name=f"pulsemq-{group}-{n}", daemon=True)
+            for n in range(options.get("concurrency", 1))
+        ]
+        self._process = os.getpid()
+        self._deadline: float | None = None
+        self._failure: Exception | None = None
+        self._wake: queue.SimpleQueue[object] = queue.SimpleQueue()  # safe in a signal handler
+
+    def run(self) -> None:
+        """Process jobs until SIGTERM, SIGINT or stop, and then shut down gracefully.
+
+        Call this on the main thread. A second signal has its usual effect. If the worker cannot
+        continue, for example because it lacks a permission, run raises that error.
+        """
+        numbers = (signal.SIGINT, signal.SIGTERM)
+        previous = {n: signal.signal(n, lambda *_: self._wake.put(None)) for n in numbers}
+        try:
+            self.start()
+            # Python runs handlers on the main thread, but a signal may wake up another thread.
+            while True:
+                with contextlib.suppress(queue.Empty):
+                    self._wake.get(timeout=_SIGNAL_CHECK_SECONDS)
+                    break
+        finally:
+            for number, handler in previous.items():
+                signal.signal(number, handler)
+        self.stop()
+        if self._failure:
+            raise self._failure
+
+    def start(self) -> None:
+        """Start processing jobs in the background. The worker stops when the interpreter exits."""
+        for thread in self._threads:
+            thread.start()
+        atexit.register(self.stop)
+
+    def stop(self) -> None:
+        """Release prefetched jobs, wait for the running ones, and leave the group.
+
+        If a handler calls this, it only begins the shutdown.
+        """
+        if os.getpid() != self._process:
+            return
+        loop, consumer = self._jobs._loop, self._jobs._consumer
+        deadline = self._deadline = self._deadline or monotonic() + self._grace
+        loop.post(partial(consumer._begin_closing, self._grace + CLOSE_LEAST))
+        self._wake.put(None)
+        if threading.current_thread() in self._threads:
+            return
+        atexit.unregister(self.stop)
+        for thread in filter(threading.Thread.is_alive, self._threads):
+            thread.join(max(deadline - monotonic(), 0))
+        loop.post(consumer._release_running)
+        self._jobs.close()
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _work(self) -> None:
+        while True:
+            try:
+                job = self._jobs.poll()
+            except PartitionError as e:
+                log.warning("group %r: %s", self._group, e)
+                continue
+            except Closed:
+                job = None
+            except Exception as e:
+                log.error("the worker of group %r has stopped: %s", self._group, e)
+                self._failure, job = e, None
+            if job is None:
+                self.stop()
+                return
+            self._handle(job)
+
+    def _handle(self, job: QueueMessage) -> None:
+        how, reason = Settlement.ACK, ""
+        try:
+            if inspect.isawaitable(self._handler(job)):
+                raise TypeError("the handler returned an awaitable, which a Worker cannot run")
+        except BaseException as e:  # SystemExit would end only this thread
+            log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
+            how, reason = Settlement.NACK, repr(e)
+        report = self._jobs._consumer._report
+        self._jobs._loop.post(partial(job._message._settle, how, report, 0, reason))
