@@ -2,6 +2,7 @@
 
 import { toOffset } from './defaults.js';
 import { PulseError } from './errors.js';
+import { checkOptions } from './known-options.js';
 import { type Cluster, placeIn, type Topic } from './net/cluster.js';
 import type { Call } from './net/connection.js';
 import type { Start } from './options.js';
@@ -13,6 +14,7 @@ import type { ListedGroup } from './protocol/list-groups.js';
 import { type MetadataTopic, TopicSelection } from './protocol/metadata.js';
 import type { TopicConfig } from './protocol/shared.js';
 import { calls } from './protocol/tables.js';
+import { createQueue } from './queue/create.js';
 import { Scheduler } from './scheduler.js';
 import { ignore, retry } from './waiting.js';
 
@@ -22,6 +24,12 @@ export interface TopicOptions {
   partitions?: number;
   /** Topic settings such as retention.ms. null selects the broker's default. */
   config?: Record<string, string | null>;
+}
+
+export interface CreateQueueOptions extends TopicOptions {
+  /** The name of the queue group. Default: the topic's name. */
+  group?: string;
+  replicas?: number;
 }
 
 /** A group's progress in one partition. */
@@ -76,13 +84,31 @@ export class Admin {
 
   /** Creates a topic. Omitted options use the broker's defaults. */
   createTopic(name: string, options: TopicOptions & { replicas?: number } = {}): Promise<void> {
+    checkOptions.createTopic(options);
+    return this.create(name, options, false);
+  }
+
+  /** @internal */
+  create(name: string, options: CreateQueueOptions, validateOnly: boolean): Promise<void> {
     const { partitions = 0, replicas = 0, config } = options;
-    const configs = settings(config);
-    return this.change(calls.createTopic, { ...byName, name, partitions, replicas, configs });
+    const request = { ...byName, name, partitions, replicas, validateOnly };
+    return this.change(calls.createTopic, { ...request, configs: settings(config) });
+  }
+
+  /**
+   * Creates a topic, the dead-letter topic NAME.dead and a queue group. A failing job gets 10
+   * attempts over about five hours, unless `config` overrides that. Existing topics are left
+   * unchanged, so it is safe to call this at every startup.
+   */
+  createQueue(name: string, options: CreateQueueOptions = {}): Promise<void> {
+    checkOptions.createQueue(options);
+    return createQueue(this, this.cluster, name, options);
   }
 
   /** Adds partitions to a topic or changes its settings. */
-  alterTopic(name: string, { partitions = 0, config = {} }: TopicOptions): Promise<void> {
+  alterTopic(name: string, options: TopicOptions): Promise<void> {
+    checkOptions.alterTopic(options);
+    const { partitions = 0, config = {} } = options;
     return this.change(calls.alterTopic, { ...byName, name, partitions, ...changes(config) });
   }
 

@@ -14,9 +14,13 @@ import type {
   GroupOptions,
   ProducerOptions,
   QueueOptions,
+  TypedProducerOptions,
 } from './options.js';
 import { Producer } from './produce/producer.js';
+import { TypedProducer } from './produce/typed.js';
 import { QueueConsumer } from './queue/consumer.js';
+import { Requester } from './reply/requester.js';
+import { json } from './serializer.js';
 import { retry } from './waiting.js';
 
 type Topics = string | string[];
@@ -30,9 +34,23 @@ export class Client {
     this.admin = new Admin(cluster);
   }
 
-  producer(options: ProducerOptions = {}): Producer {
-    checkOptions.producer(options);
-    return new Producer(this.cluster, options);
+  /** Creates a producer that sends objects to one topic, as JSON by default. */
+  producer<T = unknown>(topic: string, options?: TypedProducerOptions<T>): TypedProducer<T>;
+  /** Creates a producer that sends bytes or strings to any topic. */
+  producer(options?: ProducerOptions): Producer;
+  producer<T>(
+    first: string | ProducerOptions = {},
+    { serializer = json<T>(), ...options }: TypedProducerOptions<T> = {},
+  ): Producer | TypedProducer<T> {
+    if (typeof first === 'string')
+      return new TypedProducer(this.producer(options), first, serializer);
+    checkOptions.producer(first);
+    return new Producer(this.cluster, first);
+  }
+
+  /** Creates a requester. Any number of requesters can share a reply topic. */
+  requester(replyTopic: string): Promise<Requester> {
+    return Requester.open(this.cluster, replyTopic);
   }
 
   /** Creates a consumer that reads all partitions of the topics and commits no offsets. */
@@ -90,6 +108,14 @@ export async function connect(brokers: string, options: ConnectOptions = {}): Pr
       process.emitWarning(error);
     },
   });
+  const { onError } = settings;
+  settings.onError = (error) => {
+    try {
+      onError(error);
+    } catch (e) {
+      process.emitWarning(`onError threw ${String(e)}`); // it must not stop the work that called it
+    }
+  };
   if (settings.credentials && settings.token)
     throw new TypeError('credentials and token cannot be combined; pass one of them');
   if (settings.tls && scheme === 'mq')

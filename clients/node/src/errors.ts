@@ -12,6 +12,9 @@ export type Code =
   | 'DELIVERY_TIMEOUT'
   | 'BUFFER_FULL'
   | 'CLOSED'
+  | 'NO_REPLY' // a request timed out
+  | 'REPLY_ERROR' // the responder failed
+  | 'UNDECODABLE' // a serializer rejected a message
   | 'UNREADABLE'; // messages that fail their checksum or cannot be decompressed
 
 const names = new Map<number, Code>();

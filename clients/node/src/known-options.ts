@@ -1,11 +1,13 @@
 /** Warns about unknown options, which plain JavaScript would otherwise ignore silently. */
 
+import type { CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
   ConnectOptions,
   ConsumerOptions,
   GroupOptions,
   ProducerOptions,
   QueueOptions,
+  RequestOptions,
 } from './options.js';
 import type { SendOptions } from './records/record.js';
 
@@ -39,6 +41,7 @@ const reading = {
   fetchBytes: 1,
   bufferBytes: 1,
 } as const;
+const topic = { partitions: 1, config: 1 } as const;
 const member = { pattern: 1, instance: 1, sessionTimeout: 1 } as const;
 
 export const checkOptions = {
@@ -78,6 +81,10 @@ export const checkOptions = {
     priority: 1,
     signal: 1,
   }),
+  request: checker<RequestOptions>('request', { key: 1, headers: 1, priority: 1, signal: 1, timeout: 1 }),
+  createTopic: checker<Omit<CreateQueueOptions, 'group'>>('createTopic', { ...topic, replicas: 1 }),
+  alterTopic: checker<TopicOptions>('alterTopic', topic),
+  createQueue: checker<CreateQueueOptions>('createQueue', { ...topic, replicas: 1, group: 1 }),
   consumer: checker<ConsumerOptions>('consumer', reading),
   groupConsumer: checker<GroupOptions>('groupConsumer', {
     ...reading,

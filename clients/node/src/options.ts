@@ -3,7 +3,8 @@
 import type { ConnectionOptions } from 'node:tls';
 
 import type { PulseError } from './errors.js';
-import type { ConsumerRecord, Header, Result, TopicPartition } from './records/record.js';
+import type { ConsumerRecord, Header, Result, SendOptions, TopicPartition } from './records/record.js';
+import type { Serializer } from './serializer.js';
 
 export type Start = 'earliest' | 'latest' | Date;
 export type Compression = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
@@ -62,6 +63,16 @@ export interface ProducerOptions {
   whenFull?: 'wait' | 'refuse';
   /** How long a buffered message may take to send, including retries. Default: 30 s. */
   deliveryTimeout?: number;
+}
+
+export interface TypedProducerOptions<T> extends ProducerOptions {
+  /** Converts values to bytes. Default: JSON. */
+  serializer?: Serializer<T>;
+}
+
+export interface RequestOptions extends Pick<SendOptions, 'key' | 'headers' | 'priority' | 'signal'> {
+  /** How long to wait for the reply. The request expires at the same time. Default: 30 s. */
+  timeout?: number;
 }
 
 export interface ConsumerOptions {

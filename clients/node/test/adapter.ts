@@ -15,9 +15,13 @@ type Fields = pulsemq.ConnectOptions &
   Partial<Record<'key' | 'headers' | 'config' | 'ca' | 'cert' | 'certKey' | 'user', string>> &
   Record<'partition' | 'partitions' | 'offset' | 'before' | 'timestamp' | 'delay', number> & {
     full?: 'refuse';
+    reuse?: 'true';
+    callbacks?: 'throw';
+    decode?: 'json';
+    replyTo?: string;
     limit: number;
     at: pulsemq.Start;
-    as: 'ack' | 'nack' | 'reject' | 'release' | 'extend';
+    as: 'ack' | 'nack' | 'reject' | 'release' | 'extend' | 'snooze';
     reason?: string;
   };
 
@@ -25,7 +29,7 @@ type Verbs = Record<string, ((f: Fields) => unknown) | undefined>;
 
 // Requests are passed as options, including the fields that are not options.
 process.removeAllListeners('warning').on('warning', (warning: NodeJS.ErrnoException) => {
-  if (warning.code !== 'PULSEMQ_UNKNOWN_OPTION') console.error(warning);
+  if (!warning.code?.startsWith('PULSEMQ_')) console.error(warning);
 });
 
 const objects = new Map<string, Verbs>();
@@ -70,7 +74,9 @@ function producer(sdk: pulsemq.Producer): Verbs {
       ]);
       const options = { ...f, key: decode(f.key), headers, partition, timestamp };
       for (const value of values.split(',')) {
-        const taken = sdk.submit(topic, decode(value), options);
+        const buffer = decode(value);
+        const taken = sdk.submit(topic, buffer, options);
+        if (f.reuse) buffer?.fill(0);
         results.push(taken.then((delivery) => delivery.result()).then(stored, errorName));
         await Promise.allSettled([taken]);
       }
@@ -78,8 +84,14 @@ function producer(sdk: pulsemq.Producer): Verbs {
   };
 }
 
-function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer): Verbs {
-  const next = steps(sdk);
+function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer, decodes = false): Verbs {
+  async function* decoding(): AsyncGenerator<pulsemq.ConsumerRecord> {
+    for await (const record of sdk) {
+      pulsemq.decode(record);
+      yield record;
+    }
+  }
+  const next = steps(decodes ? { [Symbol.asyncIterator]: decoding } : sdk);
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => show(await next()),
@@ -97,25 +109,48 @@ function consumer(sdk: pulsemq.Consumer | pulsemq.GroupConsumer): Verbs {
 
 function group(client: pulsemq.Client, f: Fields): Verbs {
   let [assigned, revoked, lost] = [0, 0, 0];
+  const counted = (_: number): void => {
+    if (f.callbacks) throw new Error('refused');
+  };
   const sdk = client.groupConsumer(f.group, f.topic, {
     ...f,
-    onAssigned: ({ length }) => (assigned += length),
-    onRevoked: ({ length }) => (revoked += length),
-    onLost: ({ length }) => (lost += length),
+    onAssigned: ({ length }) => { counted((assigned += length)); },
+    onRevoked: ({ length }) => { counted((revoked += length)); },
+    onLost: ({ length }) => { counted((lost += length)); },
   });
   return {
-    ...consumer(sdk),
+    ...consumer(sdk, Boolean(f.decode)),
     commit: () => sdk.commit(),
     assignment: () => ({ owned: assigned - revoked - lost, revoked, lost }),
   };
 }
 
-function queue(sdk: pulsemq.QueueConsumer): Verbs {
+function work(job: pulsemq.QueueMessage): void {
+  if (job.decode<number>() < 0) throw new Error('refused');
+}
+
+function echo({ value }: pulsemq.ConsumerRecord): Buffer | null {
+  if (String(value) === 'throw') throw new Error('refused');
+  return value;
+}
+
+async function request(client: pulsemq.Client, f: Fields): Promise<object> {
+  await using requester = await client.requester(f.replyTo ?? '');
+  try {
+    return { value: (await requester.request(f.topic, f.value, f as pulsemq.RequestOptions)).value };
+  } catch (e) {
+    if (errorName(e) !== 'REPLY_ERROR') throw e;
+    return { refused: String(e).includes('refused') };
+  }
+}
+
+function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
   const next = steps(sdk);
   let last: pulsemq.QueueMessage;
   return {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
+    handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
     settle: (f) => (f.as === 'reject' ? last.reject(f.reason) : last[f.as](f.delay, f.reason)),
   };
 }
@@ -127,6 +162,7 @@ function administration(admin: pulsemq.Admin): Verbs {
   });
   return {
     create_topic: (f) => admin.createTopic(f.topic, topic(f)),
+    create_queue: (f) => admin.createQueue(f.topic, { ...topic(f), group: f.group }),
     alter_topic: (f) => admin.alterTopic(f.topic, topic(f)),
     delete_topic: (f) => admin.deleteTopic(f.topic),
     describe_topic: async (f) => {
@@ -192,6 +228,8 @@ async function connect(given: Fields): Promise<Verbs> {
   const [ca, cert, key] = [given.ca, given.cert, given.certKey].map((p) => p && readFileSync(p));
   if (ca) given.tls = { ca, cert, key };
   if (given.user) given.credentials = { user: given.user, secret: given.secret };
+  const { token } = given;
+  if (typeof token === 'string') given.token = () => token;
   const sdk = await pulsemq.connect(given.brokers, given);
   return {
     ...administration(sdk.admin),
@@ -200,7 +238,8 @@ async function connect(given: Fields): Promise<Verbs> {
     producer: (f) => producer(sdk.producer({ ...f, whenFull: f.full ?? 'wait' })),
     consumer: async (f) => consumer(await sdk.consumer(f.topic, f)),
     group: (f) => group(sdk, f),
-    queue: (f) => queue(sdk.queueConsumer(f.group, f.topic, f)),
+    queue: (f) => queue(sdk, sdk.queueConsumer(f.group, f.topic, f)),
+    request: (f) => request(sdk, f),
   };
 }
 

@@ -1,10 +1,12 @@
 // What the conformance kit does not reach: loops, signals, handlers, hooks and wrong arguments.
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { after, test } from 'node:test';
-import { inspect } from 'node:util';
+import { inspect, promisify } from 'node:util';
 
-import { connect, type Interceptor } from 'pulsemq';
+import { connect, type ConsumerRecord, type Interceptor, json } from 'pulsemq';
+import { startBroker as start } from 'pulsemq/testing';
 
 import { startBroker } from './broker.js';
 
@@ -114,3 +116,56 @@ void test('an unknown option causes a warning', async () => {
   await client.producer().send('typo', 'v', { dealy: 1 } as never);
   assert.match(String(await warned), /send ignores the unknown option "dealy"/);
 });
+
+void test('typed payloads are serialized, validated and decoded', async () => {
+  await client.admin.createQueue('typed', { partitions: 1 });
+  const producer = client.producer<object>('typed');
+  await producer.send({ item: 'chair' });
+  await assert.rejects(producer.send(Buffer.from('{}')), /cannot represent/);
+  const job = await client.queueConsumer('typed', 'typed').poll();
+  assert.deepEqual(job?.decode(), { item: 'chair' });
+  const strict = json(() => assert.fail('wrong shape'));
+  assert.throws(() => job.decode(strict), { code: 'UNDECODABLE' });
+  assert.throws(() => job.snooze(0), /more than 0/);
+});
+
+void test('an onError that throws does not stop the worker', async () => {
+  await fill('onerror', 1);
+  await using own = await connect(broker.address, { onError: () => assert.fail('broken') });
+  const stop = new AbortController();
+  await own.queueConsumer('onerror', 'onerror').handle(({ attempt }) => {
+    if (attempt === 1) throw new Error('busy');
+    stop.abort();
+  }, stop);
+});
+
+void test('failures that nobody awaits are reported, also at exit', async () => {
+  await fill('unsent', 0);
+  const program = `
+    const producer = (await (await import('pulsemq')).connect('${broker.address}')).producer();
+    await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-id': 'old' } });
+    await producer.flush();
+    await producer.send('unsent', 'v');
+    await new Promise(setImmediate);
+    void producer.send('unsent', 'v');
+    process.exit();`;
+  const { stderr } = await promisify(execFile)('node', ['--input-type=module', '-e', program]);
+  assert.match(stderr, /the reserved header "mq-id" is not sent/);
+  assert.match(stderr, /a send to topic "unsent" failed: BATCH_TOO_LARGE/);
+  assert.match(stderr, /exiting with 1 unacknowledged/);
+});
+
+void test('a reply that cannot be sent becomes an error, and close ends a request', async () => {
+  await Promise.all([fill('asked', 0), fill('answers', 0)]);
+  const worker = client.queueConsumer('asked', 'asked');
+  const large = ({ value }: ConsumerRecord): Buffer => Buffer.alloc(Number(String(value)));
+  const handling = worker.handle(client.producer().responder(large, 'answers'));
+  const requester = await client.requester('answers');
+  await assert.rejects(requester.request('asked', '2000000'), /REPLY_ERROR.*BATCH_TOO_LARGE/);
+  await Promise.all([worker.close(), handling]);
+  const ended = assert.rejects(requester.request('asked', '1'), { code: 'CLOSED' });
+  await Promise.all([requester.close(), ended]);
+});
+
+void test('startBroker says what to do without a binary', () =>
+  assert.rejects(start({ program: `${broker.folder}/absent` }), /set PULSEMQ_BIN/));

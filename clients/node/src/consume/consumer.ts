@@ -18,10 +18,11 @@ export class Consumer extends Reading {
     cluster: Cluster,
     topics: string[],
     options: ConsumerOptions,
+    select = (all: number[]) => all,
   ): Promise<Consumer> {
     if (!topics.length) throw new RangeError('no topic was given');
     const consumer = new Consumer(cluster, undefined, options);
-    const addAll = (): Promise<unknown> => Promise.all(topics.map((name) => consumer.add(name)));
+    const addAll = (): Promise<unknown> => Promise.all(topics.map((name) => consumer.add(name, select)));
     cluster.users.add(consumer);
     try {
       await retry(addAll, cluster.settings.requestTimeout);
@@ -37,9 +38,9 @@ export class Consumer extends Reading {
     return consumer;
   }
 
-  private async add(name: string): Promise<void> {
+  private async add(name: string, select: (all: number[]) => number[]): Promise<void> {
     const topic = await this.cluster.topic(name, true);
-    for (const number of topic.partitions.keys()) {
+    for (const number of select([...topic.partitions.keys()])) {
       const p = new Partition(placeIn(topic, number));
       if (this.growing) p.move(at(0n), true); // the topic has gained it: all its records are new
       await this.locate(p);

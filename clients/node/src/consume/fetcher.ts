@@ -77,7 +77,7 @@ export class Fetcher {
   }
 
   close(): void {
-    for (const subscription of this.subscriptions.values()) subscription.close();
+    for (const subscription of this.subscriptions.values()) void subscription.close();
     this.subscriptions.clear();
   }
 

@@ -2,7 +2,7 @@
 
 import { PulseError } from '../errors.js';
 import type { SubscribeResponse } from '../protocol/subscribe.js';
-import { optional } from '../waiting.js';
+import { ignore, optional } from '../waiting.js';
 import type { Reader } from '../wire.js';
 import type { Call, Connection } from './connection.js';
 
@@ -56,8 +56,9 @@ export abstract class Subscription<Request extends { subscription: bigint; close
     this.ends.delete(key);
   }
 
-  close(): void {
+  /** Resolves when the broker has responded or the connection has ended. */
+  async close(request: Partial<Request> = {}): Promise<void> {
     this.live.listeners.delete(this.id);
-    void this.change({ ...this.blank, close: true });
+    await this.change({ ...request, close: true }).catch(ignore);
   }
 }

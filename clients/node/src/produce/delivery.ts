@@ -15,6 +15,8 @@ const serializable = (result: Result): Result =>
 export class Outcome {
   /** By index: the offset of the first record with its id. */
   readonly duplicates = new Map<number, bigint>();
+  /** How many results the application has asked for. */
+  awaited = 0;
   // There are several when the batch was split; first is the result of the record at from.
   private readonly parts: { from: number; to: number; first: Result | PulseError }[] = [];
   private changed: Promise<void> | undefined;
@@ -24,6 +26,16 @@ export class Outcome {
     this.parts.push({ from, to: from + count, first });
     this.changed = undefined;
     this.wake?.();
+  }
+
+  /** Reports a failure, unless the application has asked for the first `count` results. */
+  warnUnlessAwaited(count: number, topic: string, error: PulseError): void {
+    setImmediate(() => {
+      if (this.awaited >= count) return;
+      process.emitWarning(`a send to topic "${topic}" failed: ${error.message}`, {
+        code: 'PULSEMQ_SEND_FAILED',
+      });
+    });
   }
 
   async get(index: number): Promise<Result> {
@@ -49,6 +61,12 @@ export class Delivery {
   ) {}
 
   result(): Promise<Result> {
+    this.outcome.awaited++;
+    return this.observe();
+  }
+
+  /** @internal Returns the result without counting it as reported to the application. */
+  observe(): Promise<Result> {
     return this.outcome.get(this.index);
   }
 }

@@ -7,15 +7,18 @@ import { PulseError } from '../errors.js';
 import { checkOptions } from '../known-options.js';
 import { type Cluster, placeIn, type Topic } from '../net/cluster.js';
 import type { Abortable, ProducerOptions } from '../options.js';
+import type { QueueMessage } from '../queue/message.js';
 import type { Unsent } from '../records/builder.js';
 import { codecFor } from '../records/codec.js';
 import { addAttributes, isScheduled, schedulePrefix } from '../records/attributes.js';
 import { ownHeaders } from '../records/headers.js';
 import { partitionFor } from '../records/partitioner.js';
 import type { Data, Header, Result, SendOptions } from '../records/record.js';
+import { reply, type Respond } from '../reply/responder.js';
 import { Condition, ignore, limited, race, retry, turnMax } from '../waiting.js';
 import { Delivery, Outcome } from './delivery.js';
 import { PendingBatch, Sender, type Shared } from './sender.js';
+import { countUnsent } from './unsent.js';
 
 /** The records of a batch share the first one's deadline, so it takes others only for so long. */
 const openMax = 100;
@@ -88,6 +91,7 @@ export class Producer {
     if (this.queued || full || !known?.partitions[partitionOf(options) ?? 0]) {
       const [ownValue, ownOptions] = [copy(value), snapshot(options)];
       this.queued++;
+      countUnsent(1);
       const taken = this.admission.then(() => this.admit(name, ownValue, ownOptions, now));
       this.admission = taken.catch(ignore);
       return race(taken, options.signal);
@@ -99,6 +103,17 @@ export class Producer {
       this.turnEnds = performance.now() + turnMax;
     }
     return delivery;
+  }
+
+  /**
+   * Returns a handler for `QueueConsumer.handle` that replies to requests. A request is acked once
+   * its reply is stored. It is rejected unless its reply topic is one of those given.
+   */
+  responder(
+    respond: Respond,
+    ...replyTopics: [string, ...string[]]
+  ): (request: QueueMessage) => Promise<void> {
+    return (request) => reply(this, request, respond, replyTopics);
   }
 
   private async admit(
@@ -124,6 +139,7 @@ export class Producer {
       return this.take(topic, value, options, performance.now());
     } finally {
       this.queued--;
+      countUnsent(-1);
     }
   }
 
@@ -160,8 +176,9 @@ export class Producer {
     const { interceptors, onError } = this.cluster.settings;
     const callbacks = interceptors.map((each) => each.onSend?.(sender.destination, headers));
     const delivery = this.append(senders, sender, { timestamp, key, value, headers }, now);
+    countUnsent(1);
     for (const callback of callbacks)
-      if (callback) delivery.result().then(callback, callback).catch(onError);
+      if (callback) delivery.observe().then(callback, callback).catch(onError);
     return delivery;
   }
 

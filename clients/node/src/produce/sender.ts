@@ -16,6 +16,7 @@ import { type Codec, codecFor } from '../records/codec.js';
 import type { Result } from '../records/record.js';
 import { Backoff, Condition } from '../waiting.js';
 import type { Outcome } from './delivery.js';
+import { countUnsent } from './unsent.js';
 
 const inFlightMax = 5;
 const damagedRetries = 3;
@@ -307,7 +308,11 @@ export class Sender {
     batch.done = true;
     this.batches.splice(this.batches.indexOf(batch), 1);
     if (batch === this.open) this.open = undefined;
-    if (result instanceof PulseError) this.shared.failed += batch.count;
+    countUnsent(-batch.count);
+    if (result instanceof PulseError) {
+      this.shared.failed += batch.count;
+      batch.outcome.warnUnlessAwaited(batch.first + batch.count, this.destination, result);
+    }
     batch.outcome.set(batch.first, batch.count, result);
     this.shared.held -= batch.size;
     this.shared.changed.notify();

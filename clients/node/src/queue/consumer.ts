@@ -28,9 +28,10 @@ export class QueueConsumer {
     group: string,
     topics: string[],
     options: QueueOptions,
+    idle = false, // it joins the group, but never leases a job
   ) {
     const defaults = { start: 'earliest', concurrency: 1, handleTimeout: 3_600_000 } as const;
-    this.leases = new Leases(cluster, withDefaults(options, defaults));
+    this.leases = new Leases(cluster, { ...withDefaults(options, defaults), ...(idle && { prefetch: 0 }) });
     this.member = new Member(cluster, { group, kind: GroupKind.queue, topics }, options, {
       apply: (given) => {
         if (!this.ending) this.leases.assign(given, this.member.join);

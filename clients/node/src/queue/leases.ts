@@ -6,7 +6,7 @@ import { type Assignment, timeToClose } from '../member.js';
 import { type Cluster, idOf } from '../net/cluster.js';
 import type { Connection } from '../net/connection.js';
 import type { QueueOptions } from '../options.js';
-import { Condition } from '../waiting.js';
+import { Condition, ignore, limited, race } from '../waiting.js';
 import { Leasing } from './leasing.js';
 import type { QueueMessage } from './message.js';
 import { LeasedPartition } from './partition.js';
@@ -30,6 +30,7 @@ export class Leases {
   private handledAtTicks: number[] = [];
   private messageBytes = 1; // a moving average
   private granting = false;
+  private closing = false;
   private ticker: NodeJS.Timeout | undefined;
 
   constructor(
@@ -94,8 +95,9 @@ export class Leases {
       const active = its.filter((p) => !p.stopped);
       const room = its.reduce((left, p) => left - p.held.size, this.wanted());
       if (!its.length) {
+        if (this.closing) continue; // close waits for the broker's response
         this.subscriptions.delete(key);
-        subscription.close();
+        void subscription.close({ release: true });
       } else if (room < 0 && !this.ahead()) {
         for (const p of its) p.giveBack(); // it has become slow; others may be idle
       } else if (active.some((p) => p.attached) && active.every((p) => p.attached || !p.busy)) {
@@ -113,12 +115,18 @@ export class Leases {
   }
 
   async close(deadline: number): Promise<void> {
+    this.closing = true;
     this.stop();
     const { idle, partitions } = this;
     await idle.within(deadline - performance.now(), () => partitions.every((p) => !p.held.size));
     await idle.within(timeToClose(deadline), () => partitions.every((p) => !p.settler.busy));
     clearInterval(this.ticker);
     this.partitions = [];
-    this.grant(); // which closes subscriptions without partitions
+    // The broker releases the jobs in transit, unless that would include an unfinished job.
+    const closings = [...this.subscriptions.values()].map((s) =>
+      s.close({ release: partitions.every((p) => p.subscription !== s || !p.held.size) }),
+    );
+    this.subscriptions.clear();
+    await limited(timeToClose(0), (signal) => race(Promise.all(closings), signal)).catch(ignore);
   }
 }

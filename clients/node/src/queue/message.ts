@@ -3,6 +3,7 @@
 import type { LeasedRange } from '../protocol/leased.js';
 import { Settlement } from '../protocol/settle.js';
 import type { ConsumerRecord } from '../records/record.js';
+import { decode, type Serializer } from '../serializer.js';
 import { optional } from '../waiting.js';
 import type { Done, Settler } from './settler.js';
 
@@ -17,8 +18,8 @@ interface Source {
 /**
  * A job that is leased to this worker. The lease is renewed until you settle the job.
  *
- * `ack`, `nack`, `reject` and `release` take effect without being awaited. Await them to wait for
- * the broker's confirmation.
+ * `ack`, `nack`, `reject`, `release` and `snooze` take effect without being awaited. Await them to
+ * wait for the broker's confirmation.
  */
 export class QueueMessage {
   readonly key: Buffer | null;
@@ -50,6 +51,11 @@ export class QueueMessage {
     this.extendAt = performance.now() + leaseMs / 2;
   }
 
+  /** Deserializes the value, as JSON by default. It throws UNDECODABLE on failure. */
+  decode<T = unknown>(serializer?: Serializer<T>): T {
+    return decode(this.record, serializer);
+  }
+
   /** Marks the job as done. */
   ack(): Promise<void> {
     return this.awaited(Settlement.ack);
@@ -68,6 +74,13 @@ export class QueueMessage {
   /** Returns the job to the queue immediately, without counting the attempt. */
   release(): Promise<void> {
     return this.awaited(Settlement.release);
+  }
+
+  /** Delivers the job again after `delay` milliseconds, up to 7 days. The attempt doesn't count. */
+  snooze(delay: number): Promise<void> {
+    if (!(delay > 0 && delay <= 7 * day))
+      throw new RangeError(`delay is ${delay}; it must be more than 0 and at most 7 days`);
+    return this.awaited(Settlement.release, Math.ceil(delay));
   }
 
   /** Renews the lease. The duration is 100 ms to 1 day, and defaults to the previous one. */

@@ -1,26 +1,35 @@
-/** The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md. */
+/** The options that set each attribute header. */
+const optionsFor: Record<string, (keyof Attributes)[] | undefined> = {
+  'mq-id': ['id'],
+  'mq-expires-at': ['ttl', 'expiresAt'],
+  'mq-priority': ['priority'],
+};
+const warned = new Set<string>();
 
-import { attributeNames } from './attributes.js';
-import type { Header, SendOptions } from './record.js';
+export const listHeaders = ({ headers = [] }: SendOptions): Header[] =>
+  Array.isArray(headers) ? headers : Object.entries(headers);
 
-const leftOut = new Set([
-  'mq-topic',
-  'mq-partition',
-  'mq-offset',
-  'mq-timestamp',
-  'mq-group',
-  'mq-attempts',
-  'mq-reason',
-  'mq-schedule',
-  ...attributeNames,
-]);
-
-/** Gives the application's own headers. */
-export function ownHeaders({ headers }: SendOptions): Header[] {
-  if (!headers) return [];
-  return (Array.isArray(headers) ? headers : Object.entries(headers)).filter(([name]) => {
+/** Returns the application's own headers. */
+export function ownHeaders(options: SendOptions): Header[] {
+  if (!options.headers) return [];
+  return listHeaders(options).filter(([name]) => {
     if (!name.startsWith('mq-')) return true;
-    if (leftOut.has(name)) return false;
-    throw new RangeError(`header "${name}": the prefix mq- is reserved; choose another name`);
+    if (name === 'mq-delay' || name === 'mq-deliver-at')
+      throw new RangeError(`header "${name}" is reserved; use the option delay or deliverAt`);
+    if (!leftOut.has(name))
+      throw new RangeError(`header "${name}": the prefix mq- is reserved; choose another name`);
+    const instead = optionsFor[name];
+    if (instead?.every((option) => !options[option]) && !warned.has(name)) {
+      warned.add(name);
+      process.emitWarning(
+        `the reserved header "${name}" is not sent; use the option ${instead.join(' or ')}`,
+        { code: 'PULSEMQ_RESERVED_HEADER' },
+      );
+    }
+    return false;
   });
 }
+
+/** Returns the value of a record's last header with the given name. */
+export const headerOf = (record: ConsumerRecord, name: string): Buffer | null =>
+  record.headers.findLast(([key]) => key === name)?.[1] ?? null;

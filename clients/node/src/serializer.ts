@@ -1,0 +1,41 @@
+/** Typed payloads: converting between values and the bytes of a message. */
+
+import { PulseError } from './errors.js';
+import type { ConsumerRecord } from './records/record.js';
+
+/** Converts values of one type to and from bytes. */
+export interface Serializer<T> {
+  serialize(value: T): Uint8Array | string;
+  /** Returns the value that the bytes represent, or throws. */
+  deserialize(data: Buffer): T;
+}
+
+/**
+ * Returns a JSON serializer. It trusts that messages have the type T unless you pass `validate`,
+ * such as a zod schema's `parse`.
+ */
+export function json<T = unknown>(validate = (value: unknown) => value as T): Serializer<T> {
+  return {
+    serialize(value) {
+      const text = JSON.stringify(value) as string | undefined;
+      if (text === undefined || ArrayBuffer.isView(value))
+        throw new TypeError('JSON cannot represent undefined, a function or a buffer');
+      return text;
+    },
+    deserialize: (data) => validate(JSON.parse(data.toString())),
+  };
+}
+
+/**
+ * Deserializes a message's value, as JSON by default. It throws UNDECODABLE on failure. If that
+ * exits a consumer group's loop, the message is not committed, and the next loop starts with it.
+ */
+export function decode<T = unknown>(record: ConsumerRecord, serializer = json<T>()): T {
+  try {
+    return serializer.deserialize(record.value ?? Buffer.alloc(0));
+  } catch (e) {
+    const { offset, topic, partition } = record;
+    const where = `offset ${String(offset)} of topic "${topic}" partition ${partition}`;
+    throw new PulseError('UNDECODABLE', `cannot decode ${where}`, e);
+  }
+}
