@@ -123,12 +123,7 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 		Err: r.Error.Err(), Hold: r.Hold, KeyWaiting: r.KeyWaiting,
 	}
 	for _, b := range r.Blockers {
-		one := QueueBlocker{Offset: b.Offset, Attempt: int(b.Attempt), State: b.State,
-			MemberID: b.MemberID, Reason: b.Reason}
-		if b.UntilMs >= 0 {
-			one.Until = time.UnixMilli(b.UntilMs)
-		}
-		p.Blockers = append(p.Blockers, one)
+		p.Blockers = append(p.Blockers, queueBlocker(&b))
 	}
 	for _, d := range r.DeadPlaces {
 		p.DeadPlaces = append(p.DeadPlaces,
@@ -137,42 +132,60 @@ func queuePartition(r *proto.QueuePartition, names map[TopicID]string) QueuePart
 	return p
 }
 
+func queueBlocker(r *proto.QueueBlocker) QueueBlocker {
+	b := QueueBlocker{Offset: r.Offset, Attempt: int(r.Attempt), State: r.State,
+		MemberID: r.MemberID, Reason: r.Reason}
+	if r.UntilMs >= 0 {
+		b.Until = time.UnixMilli(r.UntilMs)
+	}
+	return b
+}
+
 // DiscardDead discards a partition's dead jobs in the offset range [base, next) and returns their
 // number. Other jobs are not affected.
 func (a *Admin) DiscardDead(ctx context.Context, group, topic string, partition uint32, base,
 	next int64) (int, error) {
-	if base < 0 || next <= base {
-		return 0, ErrInvalidRequest.Errorf("the offset range [%d, %d) is empty", base, next)
+	return a.settleUnleased(ctx, group, topic, partition,
+		proto.SettledRange{BaseOffset: base, NextOffset: next, Outcome: proto.SettlementDiscard})
+}
+
+// settleUnleased applies an outcome that needs no lease, and returns how many jobs it affected.
+func (a *Admin) settleUnleased(ctx context.Context, group, topic string, partition uint32,
+	r proto.SettledRange) (int, error) {
+	if r.BaseOffset < 0 || r.NextOffset <= r.BaseOffset {
+		return 0, ErrInvalidRequest.Errorf("the offset range [%d, %d) is empty", r.BaseOffset,
+			r.NextOffset)
 	}
 	return retried(ctx, a.client, func() (int, error) {
-		return a.discardDead(ctx, group, topic, partition, base, next)
+		answer, err := askPartition[proto.SettleResponse](ctx, a, topic, partition,
+			func(id TopicID) proto.Message {
+				return &proto.SettleRequest{Group: group, TopicID: id, Partition: partition,
+					Ranges: []proto.SettledRange{r}}
+			})
+		if err != nil {
+			return 0, err
+		}
+		if len(answer.Ranges) != 1 {
+			return 0, fmt.Errorf("pulsemq: %w",
+				ErrInternal.Errorf("the broker returned %d results for 1 range", len(answer.Ranges)))
+		}
+		return int(answer.Ranges[0].Settled), answer.Ranges[0].Error.Err()
 	}, topic)
 }
 
-func (a *Admin) discardDead(ctx context.Context, group, topic string, partition uint32, base,
-	next int64) (int, error) {
+// askPartition sends a request to the leader of a partition.
+func askPartition[R any, P answerMessage[R]](ctx context.Context, a *Admin, topic string,
+	partition uint32, request func(TopicID) proto.Message) (*R, error) {
 	t, err := a.client.cluster.Topic(ctx, topic)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if int(partition) >= len(t.Partitions) {
-		return 0, partitionError(topic, partition, len(t.Partitions))
+		return nil, partitionError(topic, partition, len(t.Partitions))
 	}
 	live, err := a.client.cluster.Leader(ctx, cluster.RoleProduce, t.Partitions[partition].Leader)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	answer, err := conn.Call[proto.SettleResponse](ctx, live, &proto.SettleRequest{
-		Group: group, TopicID: t.ID, Partition: partition,
-		Ranges: []proto.SettledRange{{BaseOffset: base, NextOffset: next,
-			Outcome: proto.SettlementDiscard}},
-	})
-	if err != nil {
-		return 0, err
-	}
-	if len(answer.Ranges) != 1 {
-		return 0, fmt.Errorf("pulsemq: %w",
-			ErrInternal.Errorf("the broker returned %d results for 1 range", len(answer.Ranges)))
-	}
-	return int(answer.Ranges[0].Settled), answer.Ranges[0].Error.Err()
+	return conn.Call[R, P](ctx, live, request(t.ID))
 }

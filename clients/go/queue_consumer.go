@@ -558,11 +558,17 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	_ = q.settled(last) // jobs that arrive during this wait are released, so wait for those too
 	err := errors.Join(unfinished, q.settled(last))
 	q.mu.Lock()
+	var closing []<-chan struct{}
 	for l := range q.all {
-		l.close()
+		if l.close(); l.closeAnswered != nil {
+			closing = append(closing, l.closeAnswered)
+		}
 	}
 	q.forgetAdrift(time.Time{}, true)
 	q.mu.Unlock()
+	for _, answered := range closing { // a connection that closed first would count the attempts
+		_ = waitFor(last, answered)
+	}
 	q.finish()
 	_ = waitFor(last, done(&q.goroutines))
 	q.mu.Lock()

@@ -12,11 +12,11 @@ import (
 // Handle calls a handler for each job, running up to [QueueConcurrency] at a time. When ctx is done
 // or the consumer is closed, it waits for the running handlers and returns.
 //
-// If the handler returns nil, the job is acked. If it returns an error or panics, the job is retried,
-// or dead-lettered after its final attempt, with the error as the reason. Wrap the error with
-// [RetryAfter] to set the delay, or with [Rejected] to skip retries. The handler may also settle
-// the job itself. If the lease is lost, the handler's context is canceled, and context.Cause
-// returns the reason.
+// If the handler returns nil, the job is acked. If it returns an error, the job is retried, or
+// dead-lettered after its final attempt, with the error as the reason. Wrap the error with
+// [RetryAfter] to set the delay, or with [Rejected] to skip retries. Return [Snooze] to postpone
+// the job without using an attempt. The handler may also settle the job itself. If the lease is
+// lost, the handler's context is canceled, and context.Cause returns the reason.
 //
 // Handle returns nil if the consumer was closed. Otherwise it returns the error of ctx or a
 // permanent failure to join the group.
@@ -112,11 +112,15 @@ func (m *QueueMessage) handle(ctx context.Context,
 	}
 	var rejected *rejection
 	var later *retry
+	var snoozed snooze
 	switch {
 	case err == nil:
 		m.settleBy(proto.SettlementAck, 0, "")
 	case errors.As(err, &rejected):
 		m.settleBy(proto.SettlementReject, 0, err.Error())
+	case errors.As(err, &snoozed):
+		m.settleBy(proto.SettlementRelease,
+			min(max(time.Duration(snoozed), time.Millisecond), nackDelayMax), "")
 	case errors.As(err, &later):
 		m.settleBy(proto.SettlementNack, min(max(later.after, 0), nackDelayMax), err.Error())
 	default:
@@ -143,3 +147,11 @@ type retry struct {
 
 func (r *retry) Error() string { return r.err.Error() }
 func (r *retry) Unwrap() error { return r.err }
+
+// Snooze returns an error that makes [QueueConsumer.Handle] postpone the job by d without using an
+// attempt. d is limited to the range from 1 ms to 7 days. See [QueueMessage.Snooze].
+func Snooze(d time.Duration) error { return snooze(d) }
+
+type snooze time.Duration
+
+func (s snooze) Error() string { return "snoozed for " + time.Duration(s).String() }

@@ -153,7 +153,26 @@ func (l *leasing) message(add []readPartition, remove []proto.TopicPartition) pr
 }
 
 func (l *leasing) closing() proto.Message {
-	return &proto.LeaseRequest{Subscription: l.id, Close: true}
+	return &proto.LeaseRequest{Subscription: l.id, Close: true, Release: !l.unfinished()}
+}
+
+// unfinished reports whether the broker may still be waiting for the outcome of a job that the
+// application has started. That job's attempt must count when the subscription closes.
+func (l *leasing) unfinished() bool {
+	for m := range l.held {
+		if !m.begun.IsZero() {
+			return true
+		}
+	}
+	for _, t := range l.settlers {
+		// Outcomes that were already sent reach the broker before the close does.
+		if slices.ContainsFunc(t.waiting, func(s *QueueOutcome) bool {
+			return s.outcome != proto.SettlementRelease
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *leasing) response(payload []byte) (uint64, []proto.PartitionError, error) {

@@ -32,7 +32,7 @@ type QueueMessage struct {
 	adrift   bool         // its connection has ended: what it waits for is in the consumer's adrift
 	begun    time.Time    // when it was handed out; zero while it waits here
 	settled  bool         // an outcome was given
-	unsent   error        // why a Nack was not sent; then the message is not acknowledged by itself
+	unsent   error        // why a Nack or Snooze was not sent; then the message is not acknowledged by itself
 	final    QueueOutcome // that outcome
 	lost     error        // why the lease is over; nil while it is not
 	ended    func(error)
@@ -63,6 +63,17 @@ func (m *QueueMessage) Reject(reason string) *QueueOutcome {
 // Release returns the job to the queue without counting the attempt.
 func (m *QueueMessage) Release() *QueueOutcome { return m.settle(proto.SettlementRelease, 0, "") }
 
+// Snooze returns the job to the queue and delays it by d, without counting the attempt. Use it when
+// a job cannot run yet. It needs a broker of release 0.3 or later.
+//
+// d must be positive and at most 7 days. Otherwise Snooze fails as [QueueMessage.Nack] does.
+func (m *QueueMessage) Snooze(d time.Duration) *QueueOutcome {
+	if d == 0 {
+		d = -1 // invalid, so that it is not taken for a plain release
+	}
+	return m.settle(proto.SettlementRelease, d, "")
+}
+
 // Extend renews the lease for d, or for its previous duration if d is 0. The consumer renews leases
 // automatically, so you need Extend only to get a lease longer than [QueueAckTimeout].
 //
@@ -86,7 +97,7 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := delayFault(outcome, delay); err != nil && !m.settled {
-		if outcome == proto.SettlementNack {
+		if outcome != proto.SettlementExtend {
 			m.unsent = err
 		}
 		q.report(m, err)
@@ -140,6 +151,9 @@ func delayFault(outcome proto.Settlement, d time.Duration) error {
 	switch {
 	case outcome == proto.SettlementNack && (d < 0 || d > nackDelayMax):
 		return ErrInvalidTimeout.Errorf("the Nack delay is %v; it must be between 0 and %v", d,
+			nackDelayMax)
+	case outcome == proto.SettlementRelease && (d < 0 || d > nackDelayMax):
+		return ErrInvalidTimeout.Errorf("the Snooze duration must be positive and at most %v",
 			nackDelayMax)
 	case outcome == proto.SettlementExtend && d != 0 &&
 		(d < leaseTimeoutMin || d > leaseTimeoutMax):

@@ -67,6 +67,14 @@ func (a *Admin) CancelByID(ctx context.Context, topic string, ids ...string) err
 	return cancelScheduled(ctx, a, topic, true, ids)
 }
 
+// CancelAllScheduled cancels all of a topic's delayed messages that were acknowledged before the
+// call and are not due yet. Recurring schedules are not affected. It needs feature level 5.
+func (a *Admin) CancelAllScheduled(ctx context.Context, topic string) error {
+	request := &proto.CancelScheduledRequest{All: true, TimeoutMs: timeoutMs(ctx)}
+	_, err := askScheduler[proto.CancelScheduledResponse](ctx, a, topic, request, &request.TopicID)
+	return err
+}
+
 func cancelScheduled[T string | []byte](ctx context.Context, a *Admin, topic string, byID bool,
 	values []T) error {
 	if len(values) == 0 {

@@ -24,6 +24,8 @@ type subscription struct {
 	id         uint64 // 0 until the broker has made it
 	asking     bool
 	ended      bool
+	// closed when the broker has answered the request that closes it; nil until that is sent
+	closeAnswered chan struct{}
 
 	parts  map[proto.TopicPartition]readPartition
 	add    []readPartition
@@ -222,8 +224,15 @@ func (s *subscription) closeAs(err error) {
 func (s *subscription) closeThere() {
 	s.conn.Unsubscribe(s.id)
 	// When the connection has ended, so has the subscription.
-	_ = s.conn.Start(&conn.Request{Message: s.request.closing(),
-		Done: func([]byte, error) bool { return false }})
+	answered := make(chan struct{})
+	err := s.conn.Start(&conn.Request{Message: s.request.closing(),
+		Done: func([]byte, error) bool {
+			close(answered)
+			return false
+		}})
+	if err == nil {
+		s.closeAnswered = answered
+	}
 }
 
 // end lets the partitions find another way.

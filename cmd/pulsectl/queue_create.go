@@ -7,23 +7,32 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
+// createdQueue is the JSON output of queue create.
+type createdQueue struct {
+	Topic           string `json:"topic"`
+	Partitions      int    `json:"partitions"`
+	Group           string `json:"group"`
+	DeadLetterTopic string `json:"dead_letter_topic"`
+	Attempts        string `json:"attempts"`
+	Backoff         string `json:"backoff"`
+	TopicExisted    bool   `json:"topic_existed"`
+}
+
 func newQueueCreate(s *session) *cobra.Command {
-	var spec pulsemq.TopicSpec
-	var group string
+	var spec pulsemq.QueueSpec
 	var config []string
 	cmd := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a work queue with retries and a dead-letter topic",
 		Long: `Creates the topic NAME, a queue group of the same name, and the dead-letter topic
-NAME.dead, which keeps messages for ` + operate.QueueDeadLetterRetention + `. The topic gets these settings, which --config
+NAME.dead, which keeps messages for ` + pulsemq.QueueDefaultDeadLetterRetention + `. The topic gets these settings, which --config
 overrides:
-  queue.max.deliveries           ` + operate.QueueAttempts + `
-  queue.backoff.ms               ` + operate.QueueBackoff + `
-  queue.backoff.jitter.percent   ` + operate.QueueJitterPercent + ` (from feature level 5)
+  queue.max.deliveries           ` + pulsemq.QueueDefaultAttempts + `
+  queue.backoff.ms               ` + pulsemq.QueueDefaultBackoff + `
+  queue.backoff.jitter.percent   ` + pulsemq.QueueDefaultJitterPercent + ` (from feature level 5)
 
 If the topic already exists, the command leaves it unchanged and adds only the group.`,
 		Example: `  pulsectl queue create emails
@@ -40,11 +49,11 @@ If the topic already exists, the command leaves it unchanged and adds only the g
 					return usagef("--%s 0: must be at least 1", flag)
 				}
 			}
-			return s.createQueue(cmd.Context(), spec, cmp.Or(group, spec.Name))
+			return s.createQueue(cmd.Context(), spec)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&group, "group", "g", "", "name of the queue group (default: NAME)")
+	flags.StringVarP(&spec.Group, "group", "g", "", "name of the queue group (default: NAME)")
 	flags.Uint32Var(&spec.Partitions, "partitions", 0,
 		"number of partitions (default: set by the broker)")
 	flags.Uint16Var(&spec.Replicas, "replicas", 0, "replication factor (default: set by the broker)")
@@ -53,7 +62,7 @@ If the topic already exists, the command leaves it unchanged and adds only the g
 	return cmd
 }
 
-func (s *session) createQueue(ctx context.Context, spec pulsemq.TopicSpec, group string) error {
+func (s *session) createQueue(ctx context.Context, spec pulsemq.QueueSpec) error {
 	client, err := s.connect(ctx)
 	if err != nil {
 		return err
@@ -61,12 +70,12 @@ func (s *session) createQueue(ctx context.Context, spec pulsemq.TopicSpec, group
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	q, err := operate.CreateQueue(ctx, client, spec, group)
+	q, err := client.Admin().CreateQueue(ctx, spec)
 	if err != nil {
 		return err
 	}
 	if s.output == outputJSON {
-		return printJSON(s, *q)
+		return printJSON(s, createdQueue(q))
 	}
 	state := "created"
 	if q.TopicExisted {

@@ -1,0 +1,147 @@
+package pulsemq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
+)
+
+// These are the settings that [Admin.CreateQueue] gives a new queue. A failing job is retried for
+// about five hours.
+const (
+	QueueDefaultAttempts            = "10"
+	QueueDefaultBackoff             = "1s,10s,1m,5m,15m,1h"
+	QueueDefaultJitterPercent       = "20"
+	QueueDefaultDeadLetterRetention = "30d"
+)
+
+// queueStartPoll is how often CreateQueue checks whether its group has started.
+const queueStartPoll = 20 * time.Millisecond
+
+// QueueSpec describes a work queue to create. Only Name is required.
+type QueueSpec struct {
+	Name       string            // of the topic
+	Group      string            // the default is Name
+	Partitions uint32            // 0 uses the broker's default
+	Replicas   uint16            // 0 uses the broker's default
+	Config     map[string]string // topic settings that override the queue's defaults
+}
+
+// CreatedQueue describes a queue after [Admin.CreateQueue].
+type CreatedQueue struct {
+	Topic           string
+	Partitions      int
+	Group           string
+	DeadLetterTopic string // empty if there is none
+	Attempts        string // queue.max.deliveries
+	Backoff         string // queue.backoff.ms
+	TopicExisted    bool   // if so, its settings were left as they were
+}
+
+// CreateQueue creates a topic with retries, the dead-letter topic NAME.dead, and a queue group. It
+// leaves existing topics unchanged, so an application can call it at every startup.
+func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, error) {
+	group := cmp.Or(spec.Group, spec.Name)
+	switch g, err := a.DescribeGroup(ctx, group); {
+	case errors.Is(err, ErrInvalidName):
+		return CreatedQueue{}, err
+	case err == nil && g.Kind != GroupQueue:
+		return CreatedQueue{}, ErrGroupKindMismatch.Errorf(
+			"group %q is a consumer group; choose another name for the queue group", group)
+	}
+	// Describing comes first, so that an existing queue needs no permission to create topics.
+	d, err := a.DescribeTopic(ctx, spec.Name)
+	existed := err == nil
+	if errors.Is(err, ErrUnknownTopic) {
+		err = a.createQueueTopics(ctx, TopicSpec{Name: spec.Name, Partitions: spec.Partitions,
+			Replicas: spec.Replicas, Config: spec.Config})
+		if existed = errors.Is(err, ErrTopicExists); err == nil || existed {
+			d, err = a.DescribeTopic(ctx, spec.Name)
+		}
+	}
+	if err != nil {
+		return CreatedQueue{}, err
+	}
+	if err := a.startQueueGroup(ctx, group, &d); err != nil {
+		return CreatedQueue{}, fmt.Errorf("start queue group %q: %w; create the queue again to finish",
+			group, err)
+	}
+	settings := map[string]string{}
+	for _, c := range d.Config {
+		settings[c.Key] = c.Value
+	}
+	return CreatedQueue{Topic: d.Name, Partitions: len(d.Partitions), Group: group,
+		DeadLetterTopic: settings[proto.TopicConfigDeadLetterTopic],
+		Attempts:        settings[proto.TopicConfigQueueMaxDeliveries],
+		Backoff:         settings[proto.TopicConfigQueueBackoffMs], TopicExisted: existed}, nil
+}
+
+// createQueueTopics returns ErrTopicExists if the queue's own topic exists.
+func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
+	config := map[string]string{proto.TopicConfigQueueMaxDeliveries: QueueDefaultAttempts,
+		proto.TopicConfigQueueBackoffMs: QueueDefaultBackoff}
+	maps.Copy(config, spec.Config)
+	dead, given := config[proto.TopicConfigDeadLetterTopic]
+	if !given {
+		dead = spec.Name + ".dead"
+	}
+	if dead == spec.Name {
+		return ErrInvalidConfig.Errorf("topic %s cannot be its own dead-letter topic; choose another name", dead)
+	}
+	// Validate first, so that a wrong setting leaves no dead-letter topic behind.
+	delete(config, proto.TopicConfigDeadLetterTopic)
+	spec.Config, spec.ValidateOnly = config, true
+	if _, err := a.CreateTopic(ctx, spec); err != nil {
+		return err
+	}
+	const jitter = proto.TopicConfigQueueBackoffJitterPercent
+	if config[jitter] == "" {
+		config[jitter] = QueueDefaultJitterPercent
+		if _, err := a.CreateTopic(ctx, spec); errors.Is(err, ErrInvalidConfig) {
+			delete(config, jitter) // the cluster's feature level is too low
+		}
+	}
+	if dead != "" {
+		_, err := a.CreateTopic(ctx, TopicSpec{Name: dead, Partitions: 1,
+			Replicas: spec.Replicas,
+			Config:   map[string]string{proto.TopicConfigRetentionMs: QueueDefaultDeadLetterRetention}})
+		if err != nil && !errors.Is(err, ErrTopicExists) {
+			return fmt.Errorf("create the dead-letter topic: %w", err)
+		}
+		config[proto.TopicConfigDeadLetterTopic] = dead
+	}
+	spec.ValidateOnly = false
+	_, err := a.CreateTopic(ctx, spec)
+	return err
+}
+
+// startQueueGroup joins a group, without leasing a job, until every partition of the topic knows
+// it. From then on, retention waits for the group's jobs.
+func (a *Admin) startQueueGroup(ctx context.Context, group string,
+	topic *TopicDescription) error {
+	worker, err := a.client.NewQueueConsumer(group, QueueTopics(topic.Name),
+		QueueOnDemand())
+	if err != nil {
+		return err
+	}
+	for started := 0; started < len(topic.Partitions) && err == nil; {
+		time.Sleep(queueStartPoll)
+		var partitions []QueuePartition
+		partitions, err = a.DescribeQueue(ctx, group)
+		if errors.Is(err, ErrUnknownGroup) { // it has not joined yet
+			err = ctx.Err()
+		}
+		started = 0
+		for _, p := range partitions {
+			if p.TopicID == topic.ID {
+				started++
+			}
+		}
+	}
+	return cmp.Or(err, worker.Close(ctx))
+}

@@ -1,0 +1,88 @@
+package pulsemq_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+// A job on its only attempt is snoozed, listed, retried by an operator, and finally dead-lettered.
+func TestRealBrokerQueueSnoozeAndRetryNow(t *testing.T) {
+	t.Parallel()
+	client := connect(t, realBroker(t))
+	a := client.Admin()
+	spec := pulsemq.QueueSpec{Name: "t", Group: "q", Partitions: 1,
+		Config: map[string]string{"queue.max.deliveries": "1"}}
+	for _, existed := range []bool{false, true} {
+		want := pulsemq.CreatedQueue{Topic: "t", Partitions: 1, Group: "q", Attempts: "1",
+			DeadLetterTopic: "t.dead", Backoff: pulsemq.QueueDefaultBackoff, TopicExisted: existed}
+		if got, err := a.CreateQueue(within(t), spec); err != nil || got != want {
+			t.Fatalf("got %+v, %v; want %+v", got, err, want)
+		}
+	}
+	const jobs = 250 // more than two pages
+	produceMany(t, client, 0, jobs, 1)
+	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
+	defer r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
+		if err := m.Snooze(0).Wait(ctx); m.Attempt != 1 || !errors.Is(err, pulsemq.ErrInvalidTimeout) {
+			t.Errorf("attempt %d, and a snooze without a duration returns %v", m.Attempt, err)
+		}
+		r.deliver(m)
+		return pulsemq.Snooze(time.Hour)
+	})()
+	waitFor := func(retrying, deliveries int) {
+		t.Helper()
+		eventually(t, func() bool {
+			listed, delivered := 0, 0
+			for job, err := range a.RetryingJobs(within(t), "q") {
+				if listed++; err != nil || job.Attempt != 0 {
+					t.Fatalf("%+v, %v", job, err)
+				}
+			}
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			for _, n := range r.seen {
+				delivered += n
+			}
+			return listed == retrying && delivered == deliveries
+		})
+	}
+	waitFor(jobs, jobs)
+	if n, err := a.RetryNow(within(t), "q", "t", 0, 7, 9); n != 2 || err != nil {
+		t.Fatalf("retried %d jobs: %v", n, err)
+	}
+	waitFor(jobs, jobs+2)
+	if n, err := a.CancelRetries(within(t), "q", "t", 0, 1, jobs); n != jobs-1 || err != nil {
+		t.Fatalf("canceled %d retries: %v", n, err)
+	}
+	waitFor(1, jobs+2)
+	eventually(t, func() bool {
+		d, err := a.DescribeTopic(within(t), "t.dead")
+		return err == nil && d.Partitions[0].HighWatermark == jobs-1
+	})
+}
+
+// Workers close while jobs are on their way to them, and no job loses an attempt.
+func TestRealBrokerQueueClosesWithoutUsingAttempts(t *testing.T) {
+	t.Parallel()
+	client := connect(t, realBroker(t))
+	queueTopic(t, client, 4, nil)
+	const jobs = 4_000
+	produceMany(t, client, 0, jobs, 4)
+	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
+	for r.done() < jobs {
+		before := r.done()
+		stop := r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
+			if m.Attempt != 1 {
+				t.Errorf("job %s arrived as attempt %d", m.Value, m.Attempt)
+			}
+			r.ack(ctx, m)
+			return nil
+		}, pulsemq.QueueConcurrency(64), pulsemq.QueuePrefetch(256))
+		eventually(t, func() bool { return r.done() > before })
+		stop()
+	}
+}
