@@ -39,6 +39,9 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 	case "create_topic":
 		_, err = admin.CreateTopic(ctx, pulsemq.TopicSpec{Name: topic, Partitions: partitions,
 			Replicas: uint16(f.Int("replicas")), Config: config})
+	case "create_queue":
+		_, err = admin.CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: f["group"],
+			Partitions: partitions, Config: config})
 	case "alter_topic":
 		_, err = admin.AlterTopic(ctx, topic,
 			pulsemq.TopicChange{Partitions: partitions, Set: config})

@@ -59,6 +59,8 @@ func (q *queue) settle(f line.Fields) *pulsemq.QueueOutcome {
 		return q.last.Reject(f["reason"])
 	case "release":
 		return q.last.Release()
+	case "snooze":
+		return q.last.Snooze(f.Duration("delay"))
 	case "extend":
 		return q.last.Extend(f.Duration("delay"))
 	}

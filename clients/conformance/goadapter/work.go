@@ -15,12 +15,13 @@ func (c client) queues(ctx context.Context, verb string, f line.Fields) (line.Fi
 	switch verb {
 	case "describe_queue":
 		found, err := admin.DescribeQueue(ctx, group)
-		var available, leased, hold uint64
+		var available, leased, hold, delayed, dead uint64
 		for _, p := range found {
 			available, leased, hold = available+p.Available, leased+p.Leased, hold+uint64(p.Hold)
+			delayed, dead = delayed+p.Delayed, dead+p.Dead
 		}
 		return line.Fields{"available": fmt.Sprint(available), "leased": fmt.Sprint(leased),
-			"hold": fmt.Sprint(hold)}, err
+			"hold": fmt.Sprint(hold), "delayed": fmt.Sprint(delayed), "dead": fmt.Sprint(dead)}, err
 	case "pause_queue":
 		return nil, admin.PauseQueue(ctx, group)
 	case "resume_queue":
