@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
+	"os/signal"
+	"syscall"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
@@ -58,6 +61,50 @@ func ExampleQueueConsumer_Handle() {
 	// retrying the email to anna
 	// sent to anna
 	// sent to bert
+}
+
+// A complete worker with typed payloads, which shuts down gracefully on SIGTERM.
+func ExampleQueueConsumer_Handle_typed() {
+	ctx := begin("", 0)
+	client, err := pulsemq.Connect(ctx, brokers)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	if _, err := client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: "reports"}); err != nil {
+		log.Fatal(err)
+	}
+	type Report struct{ To string }
+	producer, err := client.NewProducer()
+	if err != nil {
+		log.Fatal(err)
+	}
+	reports := pulsemq.NewTypedProducer(producer, "reports", pulsemq.JSON[Report]{})
+	if _, err := reports.Send(ctx, Report{To: "anna"}); err != nil {
+		log.Fatal(err)
+	}
+
+	worker, err := client.NewQueueConsumer("reports", pulsemq.QueueTopics("reports"),
+		pulsemq.QueueConcurrency(8))
+	if err != nil {
+		log.Fatal(err)
+	}
+	running, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	err = worker.Handle(running, pulsemq.TypedHandler(pulsemq.JSON[Report]{},
+		func(ctx context.Context, report Report, _ *pulsemq.QueueMessage) error {
+			stop() // only in this demo: a signal arrives mid-job
+			fmt.Println("sent to", report.To)
+			return nil
+		}))
+	if running.Err() == nil {
+		log.Fatal(err)
+	}
+	if err := worker.Close(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output: sent to anna
 }
 
 // A Messages loop acks each job when the next iteration starts, unless the body has settled it.

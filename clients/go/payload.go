@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
 // Serializer converts between values of type T and the bytes of a message.
@@ -68,7 +71,8 @@ func (p *TypedProducer[T]) SendWith(ctx context.Context, value T, m Message) (Re
 }
 
 // TypedHandler returns a handler for [QueueConsumer.Handle] that deserializes each job first. A job
-// that cannot be deserialized fails with [ErrUndecodable] and is retried like any other failed job.
+// that cannot be deserialized fails with [ErrUndecodable] and is retried. After its final
+// attempt, it is dead-lettered, or snoozed for a minute if the topic has no dead-letter topic.
 func TypedHandler[T any](s Serializer[T],
 	handle func(context.Context, T, *QueueMessage) error) func(context.Context, *QueueMessage) error {
 	return func(ctx context.Context, m *QueueMessage) error {
@@ -78,6 +82,27 @@ func TypedHandler[T any](s Serializer[T],
 		}
 		return handle(ctx, value, m)
 	}
+}
+
+// undecodableSnooze is how long a job waits for a worker that can decode it.
+const undecodableSnooze = time.Minute
+
+// keepIfUndecodable turns a handler's error into a snooze if the group would otherwise skip a job
+// that it cannot decode.
+func (m *QueueMessage) keepIfUndecodable(ctx context.Context, err error) error {
+	if !m.Last || !errors.Is(err, ErrUndecodable) {
+		return err
+	}
+	client := m.consumer.client
+	topic, _ := client.Admin().DescribeTopic(ctx, m.Topic) // if this fails, keep the job
+	for _, setting := range topic.Config {
+		if setting.Key == proto.TopicConfigDeadLetterTopic && setting.Value != "" {
+			return err
+		}
+	}
+	client.config.warn("pulsemq: snoozing an undecodable job, because it cannot be dead-lettered",
+		"topic", m.Topic, "partition", m.Partition, "offset", m.Offset)
+	return errors.Join(err, Snooze(undecodableSnooze)) // Rejected still takes precedence
 }
 
 // TypedRecord is a record with its deserialized value.

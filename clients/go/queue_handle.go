@@ -19,7 +19,7 @@ import (
 // lost, the handler's context is canceled, and context.Cause returns the reason.
 //
 // Handle returns nil if the consumer was closed. Otherwise it returns the error of ctx or a
-// permanent failure to join the group.
+// permanent failure to join the group. A panic in the handler is logged and fails the job.
 func (q *QueueConsumer) Handle(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) error {
 	q.mu.Lock()

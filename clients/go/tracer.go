@@ -70,5 +70,5 @@ func (m *QueueMessage) process(ctx context.Context,
 		defer func() { end(err) }()
 	}
 	defer m.consumer.client.config.failOnPanic(&err)
-	return handle(ctx, m)
+	return m.keepIfUndecodable(ctx, handle(ctx, m))
 }

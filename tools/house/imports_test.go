@@ -96,6 +96,7 @@ var folderRules = []folderRule{
 	{"netio/peer", []string{"core", "netio/secure", "netio/wake", "cluster/link", "ring/mail"},
 		[]string{"golang.org/x/sys", "github.com/panjf2000/gnet/v2"}},
 	{"clients/go/otel", []string{"proto", "clients/go"}, []string{"go.opentelemetry.io/otel"}},
+	{"clients/go/pulsemqtest", []string{"clients/go"}, nil},
 	{"admin/report", nil, nil},
 	{"admin/history", nil, nil},
 	{"admin/words", nil, nil},
