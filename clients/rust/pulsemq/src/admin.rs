@@ -61,12 +61,22 @@ impl Admin {
 
     /// Creates a topic.
     pub async fn create_topic(&self, name: &str, options: TopicOptions<'_>) -> Result<()> {
+        self.create(name, options, false).await
+    }
+
+    pub(crate) async fn create(
+        &self,
+        name: &str,
+        options: TopicOptions<'_>,
+        validate_only: bool,
+    ) -> Result<()> {
         let TopicOptions { partitions, replicas, config } = options;
         let request = CreateTopicRequest {
             name: name.into(),
             partitions,
             replicas,
             configs: settings(config),
+            validate_only,
             ..Default::default()
         };
         self.change(name, request).await

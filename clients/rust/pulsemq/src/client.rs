@@ -9,7 +9,7 @@ use crate::net::{Cluster, parse_brokers};
 use crate::options::*;
 use crate::protocol::{MetadataRequest, TopicSelection};
 use crate::waiting::retry;
-use crate::{Admin, Consumer, GroupConsumer, Producer, QueueConsumer, Result};
+use crate::{Admin, Consumer, GroupConsumer, Producer, QueueConsumer, Requester, Result};
 
 /// A client for one PulseMQ cluster, used to create producers and consumers. Clones share the same
 /// connections.
@@ -55,7 +55,12 @@ impl Client {
 
     /// Creates a consumer for all partitions of the topics, and resolves its start offsets.
     pub async fn consumer(&self, topics: &[&str], options: ConsumerOptions) -> Result<Consumer> {
-        Consumer::open(&self.0, topics, options).await
+        Consumer::open(&self.0, topics, options, false).await
+    }
+
+    /// Creates a requester. Any number of requesters can share a reply topic.
+    pub async fn requester(&self, reply_topic: &str) -> Result<Requester> {
+        Requester::open(&self.0, reply_topic).await
     }
 
     /// Creates a consumer that joins a consumer group in the background.
@@ -75,6 +80,7 @@ impl Client {
         topics: &[&str],
         options: QueueOptions,
     ) -> Result<QueueConsumer> {
+        require(options.prefetch != Some(0), "prefetch must be greater than 0")?;
         QueueConsumer::new(&self.0, group, topics, options)
     }
 

@@ -30,6 +30,12 @@ pub enum ErrorKind {
     Unreadable,
     /// An argument or option is invalid.
     Invalid,
+    /// A message's value could not be deserialized.
+    Undecodable,
+    /// The responder failed. The error text is the responder's.
+    Reply,
+    /// No reply arrived before the request's timeout.
+    NoReply,
 }
 
 /// The effect of an error on one partition. The other partitions are still being read.
@@ -56,7 +62,8 @@ pub struct Error {
 }
 
 impl ErrorKind {
-    pub(crate) fn because(self, text: impl fmt::Display) -> Error {
+    /// Creates an error of this kind, for example to return it from a mock.
+    pub fn because(self, text: impl fmt::Display) -> Error {
         let text = text.to_string().into();
         Error { kind: self, text, details: None, notice: None, redirected: false, socket: None }
     }
@@ -77,7 +84,9 @@ impl Error {
     pub fn retriable(&self) -> bool {
         match self.kind {
             ErrorKind::Refused(code) => code.info().is_some_and(|(_, again, _)| again),
-            kind => !matches!(kind, ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid),
+            ErrorKind::Closed | ErrorKind::Unreadable | ErrorKind::Invalid => false,
+            ErrorKind::Undecodable | ErrorKind::Reply => false,
+            _ => true,
         }
     }
 
@@ -151,3 +160,10 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+/// Runs application code where a panic would stop the client's own work.
+pub(crate) fn isolate(what: &str, callback: impl FnOnce()) {
+    if std::panic::catch_unwind(std::panic::AssertUnwindSafe(callback)).is_err() {
+        log::error!("{what} panicked");
+    }
+}

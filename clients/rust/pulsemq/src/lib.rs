@@ -14,23 +14,32 @@ mod net;
 mod options;
 #[cfg(feature = "otel")]
 pub mod otel;
+mod payload;
 mod produce;
 mod queue;
 mod records;
+mod requester;
+mod responder;
 mod scheduler;
+#[cfg(feature = "testing")]
+pub mod testing;
 mod waiting;
 
 pub use admin::{Admin, TopicOptions};
 pub use client::Client;
-pub use consume::{Consumer, GroupConsumer, Reader};
+pub use consume::{Consumer, GroupConsumer, Reader, Records};
 pub use error::{Error, ErrorKind, PartitionNotice, Result};
 #[cfg(feature = "security")]
 pub use net::{Login, Tls};
 pub use options::*;
+#[cfg(feature = "serde")]
+pub use payload::Json;
+pub use payload::{Deserializer, PayloadError, Sender, Serializer, TypedProducer};
 pub use produce::{Delivery, Producer};
 pub use pulsemq_protocol::{self as protocol, CatchUp, Code, Durability};
 pub use queue::{QueueConsumer, QueueMessage, Settling};
 pub use records::{Compression, Header, Message, Record, Stored, TopicPartition, When};
+pub use requester::Requester;
 pub use scheduler::Schedule;
 #[cfg(feature = "security")]
 pub use tokio_rustls::rustls;

@@ -1,53 +1,25 @@
 //! What the conformance kit does not reach: the examples, dropping, streams and hooks.
 
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use futures_core::Stream;
+use pulsemq::testing::{Broker, Recorder};
 use pulsemq::*;
 use tokio::sync::mpsc;
 
-const SMALL: &str = "--listen=127.0.0.1:0 --admin=127.0.0.1:0 --set=kafka.port=off
-    --set=broker.shards=1 --set=broker.reactors=1 --set=broker.pin-threads=false
-    --set=memory.limit=256MiB --set=storage.journal-size=16MiB
-    --set=storage.journal-file-size=4MiB";
-
-struct Broker {
-    process: Child,
-    folder: PathBuf,
-    address: String,
+/// Starts an example, which `cargo test` has built.
+fn start_example(broker: &Broker, name: &str) -> Child {
+    let program = std::env::current_exe().unwrap().with_file_name("../examples").join(name);
+    Command::new(program).arg(broker.address()).stdout(Stdio::piped()).spawn().unwrap()
 }
 
-impl Broker {
-    fn start(name: &str) -> Self {
-        let folder = std::env::temp_dir().join(format!("pulsemq-{name}-{}", std::process::id()));
-        let program = std::env::var("PULSEMQ_BIN").expect("PULSEMQ_BIN names the broker's program");
-        let mut command = Command::new(program);
-        command.env_clear().args(SMALL.split_whitespace()).arg("--data-dir").arg(&folder);
-        let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
-        let mut log = BufReader::new(process.stderr.take().unwrap()).lines().map_while(Result::ok);
-        let ready = log.find(|line| line.contains("\"ready\"")).expect("the broker starts");
-        std::thread::spawn(|| log.count());
-        let ready: serde_json::Value = serde_json::from_str(&ready).unwrap();
-        Self { process, folder, address: ready["address"].as_str().unwrap().into() }
-    }
-
-    /// Runs an example, which `cargo test` has built.
-    fn example(&self, name: &str) -> Vec<String> {
-        let program = std::env::current_exe().unwrap().with_file_name("../examples").join(name);
-        let output = Command::new(program).arg(&self.address).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-        output.stdout.lines().map_while(Result::ok).collect()
-    }
-}
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        _ = (self.process.kill(), self.process.wait(), std::fs::remove_dir_all(&self.folder));
-    }
+fn example(broker: &Broker, name: &str) -> Vec<String> {
+    let output = start_example(broker, name).wait_with_output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    output.stdout.lines().map_while(Result::ok).collect()
 }
 
 const TOPIC: TopicOptions =
@@ -60,9 +32,9 @@ async fn next<S: Stream + Unpin>(stream: &mut S) -> S::Item {
 
 #[test]
 fn examples_run() {
-    let broker = Broker::start("examples");
+    let broker = Broker::start(&[]).unwrap();
     assert!(include_str!("../../README.md").contains(include_str!("../examples/hello.rs")));
-    assert_eq!(broker.example("hello"), ["Some(b\"two chairs\")"]);
+    assert_eq!(example(&broker, "hello"), ["Some(b\"two chairs\")"]);
     let story = [
         "billed anna for two chairs",
         "billed bert for a table",
@@ -70,7 +42,7 @@ fn examples_run() {
         "replayed the email to bert",
         "mailed bert in attempt 1",
     ];
-    assert_eq!(broker.example("shop"), story);
+    assert_eq!(example(&broker, "shop"), story);
 }
 
 async fn work(client: &Client) -> pulsemq::Result<()> {
@@ -95,8 +67,8 @@ async fn send_email(_: &pulsemq::Record) -> std::io::Result<()> {
 async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
     let shown = include_str!("../../README.md").split("```rust\n").nth(2).unwrap();
     assert!(include_str!("client.rs").contains(shown.split("```").next().unwrap()));
-    let broker = Broker::start("worker");
-    let client = Client::connect(&broker.address).await?;
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
     client.admin().create_topic("emails.dead", TOPIC).await?;
     let config = &[("dead.letter.topic", "emails.dead")];
     client.admin().create_topic("emails", pulsemq::TopicOptions { config, ..TOPIC }).await?;
@@ -114,8 +86,8 @@ async fn the_readme_worker_retries_and_dead_letters() -> Result<()> {
 
 #[tokio::test]
 async fn dropping_loses_nothing() -> Result<()> {
-    let broker = Broker::start("dropping");
-    let client = Client::connect(&broker.address).await?;
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
     client.admin().create_topic("t", TOPIC).await?;
     client.producer(Default::default())?.submit(Message::new("t", "one")).await?;
     let mut queue = client.queue_consumer("q", &["t"], Default::default())?;
@@ -125,6 +97,49 @@ async fn dropping_loses_nothing() -> Result<()> {
         let mut group = client.group_consumer("g", &["t"], Default::default())?;
         assert_eq!(next(&mut group).await?.offset, 0);
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_readme_worker_stops_on_sigterm() -> Result<()> {
+    assert!(include_str!("../../README.md").contains(include_str!("../examples/worker.rs")));
+    let broker = Broker::start(&[]).unwrap();
+    let mut worker = start_example(&broker, "worker");
+    let first = BufReader::new(worker.stdout.take().unwrap()).lines().next();
+    Command::new("sh").args(["-c", &format!("kill {}", worker.id())]).status().unwrap();
+    assert!(worker.wait().unwrap().success());
+    assert_eq!(first.unwrap().unwrap(), "sent to anna");
+    let partitions =
+        Client::connect(broker.address()).await?.admin().describe_queue("reports").await?;
+    assert_eq!(partitions.values().map(|p| p.low_offset).sum::<i64>(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn canceling_handle_counts_no_attempt() -> Result<()> {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await?;
+    client.admin().create_topic("t", TOPIC).await?;
+    client.producer(Default::default())?.send(Message::new("t", "long")).await?;
+    let mut queue = client.queue_consumer("q", &["t"], Default::default())?;
+    let (started, mut starts) = mpsc::unbounded_channel();
+    let hang = |_| {
+        _ = started.send(());
+        std::future::pending::<Result<()>>()
+    };
+    tokio::select! { ended = queue.handle(hang) => ended?, _ = starts.recv() => {} }
+    assert_eq!(next(&mut queue).await?.attempt(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_recorder_keeps_typed_messages() -> Result<()> {
+    let sent = Recorder::default();
+    sent.typed("orders", Json).send_with(&[1, 2], Message::default().id("order-7")).await?;
+    let record = &sent.records()[0];
+    assert_eq!(record.decode::<Vec<u8>>(&Json)?, [1, 2]);
+    assert_eq!(record.header("mq-id"), Some(&b"order-7"[..]));
+    assert_eq!(record.decode::<String>(&Json).unwrap_err().kind(), ErrorKind::Undecodable);
     Ok(())
 }
 
@@ -144,10 +159,10 @@ impl Interceptor for Tracing {
 
 #[tokio::test]
 async fn hooks_see_records_and_seek() -> Result<()> {
-    let (broker, (sender, mut seen)) = (Broker::start("hooks"), mpsc::unbounded_channel());
+    let (broker, (sender, mut seen)) = (Broker::start(&[]).unwrap(), mpsc::unbounded_channel());
     let options =
         ConnectOptions { interceptors: vec![Arc::new(Tracing(sender))], ..Default::default() };
-    let client = Client::connect_with(&broker.address, options).await?;
+    let client = Client::connect_with(broker.address(), options).await?;
     client.admin().create_topic("t", TOPIC).await?;
     for stored in ["Some(0)", "Some(1)"] {
         client.producer(Default::default())?.send(Message::new("t", "v")).await?;
@@ -181,13 +196,13 @@ async fn one_trace_goes_through_send_to_receive() -> Result<()> {
         span.attributes.iter().map(|a| format!("{}={}", a.key, a.value)).collect()
     };
 
-    let (broker, (sender, mut ended)) = (Broker::start("otel"), mpsc::unbounded_channel());
+    let (broker, (sender, mut ended)) = (Broker::start(&[]).unwrap(), mpsc::unbounded_channel());
     let patience = std::time::Duration::from_secs(60);
     let mut span = async || tokio::time::timeout(patience, ended.recv()).await.unwrap().unwrap();
     let provider = SdkTracerProvider::builder().with_simple_exporter(Exporter(sender)).build();
     let tracing = otel::Tracing::new(provider.tracer("pulsemq"), TraceContextPropagator::new());
     let options = ConnectOptions { interceptors: vec![Arc::new(tracing)], ..Default::default() };
-    let client = Client::connect_with(&broker.address, options).await?;
+    let client = Client::connect_with(broker.address(), options).await?;
     client.admin().create_topic("t", TOPIC).await?;
     let producer = client.producer(Default::default())?;
 

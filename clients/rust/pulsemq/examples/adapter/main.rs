@@ -1,6 +1,7 @@
 //! The adapter for the conformance kit: `clients/conformance/README.md`.
 
 mod fields;
+mod handlers;
 mod schedules;
 
 use std::collections::BTreeMap;
@@ -14,7 +15,8 @@ enum Object {
     Producer(Producer, tokio::sync::Mutex<Vec<Result<Delivery>>>),
     Consumer(Consumer),
     Group(GroupConsumer, Arc<Mutex<[usize; 3]>>), // partitions by Rebalance
-    Queue(QueueConsumer, tokio::sync::Mutex<Option<QueueMessage>>),
+    Decoding(GroupConsumer, tokio::sync::Mutex<Option<Records>>),
+    Queue(Client, Arc<QueueConsumer>, tokio::sync::Mutex<Option<QueueMessage>>),
 }
 
 static OBJECTS: Mutex<BTreeMap<String, Arc<Object>>> = Mutex::new(BTreeMap::new());
@@ -59,6 +61,10 @@ async fn administer(admin: Admin, verb: &str, f: &Fields) -> Result<String> {
     match verb {
         "create_topic" => admin
             .create_topic(topic, TopicOptions { partitions, replicas: 0, config })
+            .await
+            .map(done),
+        "create_queue" => admin
+            .create_queue(topic, group, TopicOptions { partitions, replicas: 0, config })
             .await
             .map(done),
         "alter_topic" => admin.alter_topic(topic, f.get("partitions"), config, &[]).await.map(done),
@@ -161,6 +167,7 @@ fn settle(last: &mut Option<QueueMessage>, f: &Fields) -> Settling {
         "nack" => message.nack(delay, f.text("reason")),
         "reject" => message.reject(f.text("reason")),
         "release" => message.release(),
+        "snooze" => message.snooze(delay),
         "extend" => last.insert(message).extend(delay),
         _ => message.ack(),
     }
@@ -170,6 +177,7 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
     let timeout = f.time("timeout").unwrap_or_default();
     match (object, verb) {
         (Object::Client(client), "close") => client.close_within(timeout).await,
+        (Object::Client(client), "request") => return handlers::request(client, f).await,
         (Object::Client(client), _) => return administer(client.admin(), verb, f).await,
         (Object::Producer(producer, _), "close") => _ = producer.close_within(timeout).await,
         (Object::Producer(p, taken), "submit") => submit(p, &mut *taken.lock().await, f).await,
@@ -188,9 +196,19 @@ async fn call(object: &Object, verb: &str, f: &Fields) -> Result<String> {
             ));
         }
         (Object::Group(group, _), _) => return read(group, verb, f).await,
-        (Object::Queue(queue, _), "close") => queue.close_within(timeout).await,
-        (Object::Queue(_, last), "settle") => settle(&mut *last.lock().await, f).await?,
-        (Object::Queue(queue, last), _) => {
+        (Object::Decoding(group, _), "close") => group.close_within(timeout).await,
+        (Object::Decoding(group, current), _) => {
+            let mut current = current.lock().await;
+            let mut records = current.take().unwrap_or_else(|| group.records());
+            let Some(record) = records.recv().await.transpose()? else { return Ok(CLOSED.into()) };
+            record.decode::<i64>(&Json)?;
+            *current = Some(records);
+            return Ok(show(&record));
+        }
+        (Object::Queue(client, queue, _), "handle") => handlers::start(client, queue.clone(), f)?,
+        (Object::Queue(_, queue, _), "close") => queue.close_within(timeout).await,
+        (Object::Queue(_, _, last), "settle") => settle(&mut *last.lock().await, f).await?,
+        (Object::Queue(_, queue, last), _) => {
             let mut last = last.lock().await;
             last.take().map(QueueMessage::ack); // a loop in Rust says that itself
             *last = queue.recv().await.transpose()?;
@@ -213,12 +231,21 @@ async fn serve(name: &str, verb: &str, f: &Fields) -> Result<String> {
         "connect" => Object::Client(Client::connect_with(f.text("brokers"), f.connect()?).await?),
         "producer" => Object::Producer(client().producer(f.producer())?, Default::default()),
         "consumer" => Object::Consumer(client().consumer(topics, f.consumer()).await?),
-        "queue" => Object::Queue(client().queue_consumer(group, topics, f.queue())?, None.into()),
+        "queue" => Object::Queue(
+            client(),
+            client().queue_consumer(group, topics, f.queue())?.into(),
+            None.into(),
+        ),
+        "group" if f.text("decode") == "json" => Object::Decoding(
+            client().group_consumer(group, topics, Default::default())?,
+            None.into(),
+        ),
         "group" => {
             let told = Arc::new(Mutex::new([0; 3]));
-            let counts = told.clone();
+            let (counts, throws) = (told.clone(), f.text("callbacks") == "throw");
             let options = f.group(Arc::new(move |what, all, _| {
-                counts.lock().unwrap()[what as usize] += all.len()
+                counts.lock().unwrap()[what as usize] += all.len();
+                assert!(!throws, "refused");
             }));
             Object::Group(client().group_consumer(group, topics, options)?, told)
         }

@@ -8,7 +8,7 @@ use super::state::at;
 use crate::error::require;
 use crate::lifetime::Lifetime;
 use crate::net::Cluster;
-use crate::waiting::retry;
+use crate::waiting::{random, retry};
 use crate::{ConsumerOptions, Result, Start};
 
 /// A consumer that reads all partitions of its topics, each in order. It is a `Stream` and has the
@@ -28,6 +28,7 @@ impl Consumer {
         cluster: &Arc<Cluster>,
         topics: &[&str],
         options: ConsumerOptions,
+        one_partition: bool, // chosen at random
     ) -> Result<Self> {
         require(!topics.is_empty(), "a consumer needs at least one topic")?;
         let (start, reader) = (options.start, Reader::new(cluster, None, options)?);
@@ -36,12 +37,13 @@ impl Consumer {
         let (ending, growing) = (reader.clone(), reader.clone());
         let task = cluster.spawn(async move {
             let options = growing.0.cluster.options();
-            _ = begun.send(retry(options.request_timeout, || add(&growing, &topics, start)).await);
+            let add = |start| add(&growing, &topics, start, one_partition);
+            _ = begun.send(retry(options.request_timeout, || add(start)).await);
             loop {
                 tokio::time::sleep(options.metadata_age).await;
                 // All records of a partition that a topic has gained are new. What fails here is
                 // told by the partitions that are read.
-                _ = add(&growing, &topics, Start::Earliest).await;
+                _ = add(Start::Earliest).await;
             }
         });
         let lifetime = Lifetime::new(cluster, |_, _| async move {
@@ -60,13 +62,16 @@ impl Consumer {
     }
 }
 
-async fn add(reader: &Reader, topics: &[String], start: Start) -> Result<()> {
+async fn add(reader: &Reader, topics: &[String], start: Start, one_partition: bool) -> Result<()> {
     let cluster = &reader.0.cluster;
     for name in topics {
         cluster.doubt(name);
         let known = reader.positions();
-        for place in cluster.topic(name).await?.places() {
-            if !known.contains_key(&place.name) {
+        let topic = cluster.topic(name).await?;
+        let chosen = (random() % topic.partitions.len().max(1) as u64) as u32;
+        for place in topic.places() {
+            let wanted = !one_partition || known.is_empty() && place.name.partition == chosen;
+            if wanted && !known.contains_key(&place.name) {
                 let offset = cluster.offset(&place, start).await?;
                 let mut state = reader.0.state.lock();
                 let (id, p) = state.add(place, -1);

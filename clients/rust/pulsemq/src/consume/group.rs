@@ -9,19 +9,21 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::reader::{Reader, reads};
 use super::state::{PartitionId, State};
-use crate::error::{check, exactly, require};
+use crate::error::{check, exactly, isolate, require};
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::{Cluster, Place, Role};
 use crate::protocol::{CommitOffsetItem, CommitOffsetRequest, GroupKind};
 use crate::waiting::{Watched, retry};
-use crate::{Code, Error, ErrorKind, GroupOptions, Rebalance, Reset, Result, TopicPartition};
+use crate::{
+    Code, Error, ErrorKind, GroupOptions, Rebalance, Record, Reset, Result, TopicPartition,
+};
 
 /// A consumer in a consumer group. It is a `Stream` and has the methods of [`Reader`].
 ///
-/// A message counts as processed when you request the next one, even from a new loop. If processing
-/// fails, [`seek`](Reader::seek) back to the message before you continue. Do not use combinators
-/// that read ahead, because they break at-least-once delivery.
+/// A message counts as processed when you request the next one. Read through
+/// [`records`](Self::records), so that a message is redelivered if your loop exits early. Do not use
+/// combinators that read ahead, because they break at-least-once delivery.
 ///
 /// Offsets are committed periodically, before partitions move, and on close. Dropping the consumer
 /// closes it in the background.
@@ -32,6 +34,33 @@ pub struct GroupConsumer {
 }
 
 reads!(GroupConsumer);
+
+/// One loop over a [`GroupConsumer`]. Dropping it returns the current message to the consumer,
+/// unless that message was committed. A loop that exits by `?`, `break`, a panic or cancellation
+/// therefore skips nothing.
+pub struct Records(Reader);
+
+impl Records {
+    /// Marks the current message as processed and waits for the next one, like [`Reader::recv`].
+    pub async fn recv(&mut self) -> Option<Result<Record>> {
+        self.0.recv().await
+    }
+}
+
+impl Drop for Records {
+    fn drop(&mut self) {
+        let mut state = self.0.0.state.lock();
+        let Some(id) = state.at_hand.take() else { return };
+        if let Some(p) = state.partitions.get_mut(&id)
+            && p.position.offset != p.processed.offset
+        {
+            p.move_to(p.processed, false);
+            state.stop(id);
+            self.0.start(&mut state, id);
+        }
+        state.notify();
+    }
+}
 
 struct Group {
     name: String,
@@ -77,6 +106,12 @@ impl GroupConsumer {
             member.close(deadline).await;
         });
         Ok(Self { reader, group, lifetime })
+    }
+
+    /// Starts a loop that redelivers its current message if it exits early. Calling `recv` on the
+    /// consumer itself does not: it always treats the previous message as processed.
+    pub fn records(&self) -> Records {
+        Records(self.reader.clone())
     }
 
     /// Commits every message returned so far, including the current one, and waits until the commit
@@ -168,7 +203,7 @@ impl Group {
             && !partitions.is_empty()
         {
             partitions.sort();
-            callback(what, &partitions, &self.reader);
+            isolate("on_rebalance", || callback(what, &partitions, &self.reader));
         }
     }
 

@@ -8,5 +8,5 @@ mod reader;
 mod state;
 
 pub use consumer::Consumer;
-pub use group::GroupConsumer;
+pub use group::{GroupConsumer, Records};
 pub use reader::Reader;

@@ -115,7 +115,9 @@ impl Cluster {
     }
 
     pub fn received(&self, record: &Record, group: Option<&str>) {
-        self.options().interceptors.iter().for_each(|each| each.on_receive(record, group));
+        for interceptor in &self.options().interceptors {
+            crate::error::isolate("an interceptor", || interceptor.on_receive(record, group));
+        }
     }
 
     /// Gives a connection to the broker that answers first.

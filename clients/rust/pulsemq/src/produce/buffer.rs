@@ -56,6 +56,17 @@ pub struct Buffer {
     pub closed: bool,
 }
 
+/// Batches remain only if the runtime has shut down before the producer was closed.
+impl Drop for Buffer {
+    fn drop(&mut self) {
+        let batches = self.queues.iter().flat_map(|queue| &queue.batches);
+        let count: usize = batches.map(|batch| batch.records.count).sum();
+        if count > 0 {
+            log::warn!("{count} unacknowledged messages may be lost; close the client before exit");
+        }
+    }
+}
+
 impl Buffer {
     /// Gives a batch unless it has its result.
     pub fn batch(&mut self, queue: usize, id: BatchId) -> Option<&mut PendingBatch> {

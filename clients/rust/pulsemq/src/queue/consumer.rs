@@ -49,7 +49,6 @@ impl QueueConsumer {
         options: QueueOptions,
     ) -> Result<Self> {
         require(options.concurrency > 0, "concurrency must be greater than 0")?;
-        require(options.prefetch != Some(0), "prefetch must be greater than 0")?;
         let (leases, subscriptions, room) = Default::default();
         let shared = Arc::new(Shared {
             cluster: cluster.clone(),
@@ -80,6 +79,10 @@ impl QueueConsumer {
     /// safe.
     pub async fn recv(&self) -> Option<Result<QueueMessage>> {
         poll_fn(|cx| self.poll_recv(cx)).await
+    }
+
+    pub(super) fn concurrency(&self) -> usize {
+        self.shared.options.concurrency as usize
     }
 
     fn poll_recv(&self, cx: &mut Context<'_>) -> Poll<Option<Result<QueueMessage>>> {
@@ -134,14 +137,28 @@ impl Shared {
     }
 
     async fn drain(self: &Arc<Self>, work_ends: Instant, deadline: Instant) {
-        self.leases.lock().closed = true;
+        // Holding the subscriptions keeps them open until they are closed below.
+        let subscriptions: Vec<_> = self.leases.update(|leases| {
+            leases.closed = true;
+            leases.partitions.values().filter_map(|p| p.subscription.clone()).collect()
+        });
         self.lose_all(None);
         let worked = |leases: &Leases| leases.partitions.values().all(|p| p.held.is_empty());
         _ = timeout_at(work_ends, self.leases.until(worked)).await;
         let told =
             |leases: &Leases| leases.partitions.values().all(|p| !p.settler.state.lock().busy);
         _ = timeout(time_to_close(deadline), self.leases.until(told)).await;
-        self.leases.lock().partitions.clear();
+        let partitions = std::mem::take(&mut self.leases.lock().partitions);
+        let mut closings = Vec::new();
+        for s in &subscriptions {
+            // The broker releases the jobs in transit, unless that would include an unfinished job.
+            let uses = |p: &&Partition| p.subscription.as_ref().is_some_and(|o| Arc::ptr_eq(o, s));
+            closings.extend(s.close(partitions.values().filter(uses).all(|p| p.held.is_empty())));
+        }
+        let limit = Instant::now() + time_to_close(Instant::now());
+        for closing in closings {
+            _ = timeout_at(limit, closing).await;
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use super::leases::Partition;
 use super::settler::Settler;
 use crate::error::check;
 use crate::net::{Connection, Role};
-use crate::protocol::{LeasePartition, LeaseRequest, LeasedPush};
+use crate::protocol::{LeasePartition, LeaseRequest, LeaseResponse, LeasedPush};
 use crate::waiting::{Backoff, Watched, millis};
 use crate::{Code, Error, ErrorKind, Result};
 
@@ -27,6 +27,7 @@ struct Route {
 #[derive(Default)]
 struct State {
     credit: u32, // granted and not used yet
+    closed: bool,
     routes: HashMap<([u8; 16], u32), Route>,
 }
 
@@ -81,6 +82,18 @@ impl Leasing {
         });
     }
 
+    /// Closes the subscription and returns the broker's response, unless it is already closed.
+    pub fn close(
+        &self,
+        release: bool,
+    ) -> Option<impl Future<Output = Result<LeaseResponse>> + use<>> {
+        if std::mem::replace(&mut self.state.lock().closed, true) {
+            return None;
+        }
+        self.live.stop_listening(self.id);
+        Some(self.live.ask(&LeaseRequest { close: true, release, ..self.request() }))
+    }
+
     fn receive(&self, queue: &Shared, push: LeasedPush) -> Result<()> {
         // Both at once: credit turns into leases without a moment in which more would be granted.
         let (mut leases, mut state) = (queue.leases.lock(), self.state.lock());
@@ -106,8 +119,7 @@ impl Leasing {
 
 impl Drop for Leasing {
     fn drop(&mut self) {
-        self.live.stop_listening(self.id);
-        self.live.ask(&LeaseRequest { close: true, ..self.request() });
+        self.close(false);
     }
 }
 

@@ -20,7 +20,7 @@ const REASON_CHARS_MAX: usize = 256; // of four bytes at most: the broker takes 
 /// A job leased to this worker. It dereferences to a [`Record`].
 ///
 /// The client extends the lease until you ack, nack, reject or release the job. Dropping the job
-/// without doing so nacks it.
+/// without doing so nacks it, or releases it if the worker is closing.
 pub struct QueueMessage {
     pub(super) record: Record,
     pub(super) attempt: u32,
@@ -81,6 +81,13 @@ impl QueueMessage {
         self.settle(Settlement::RELEASE, Duration::ZERO, "")
     }
 
+    /// Delivers the job again after a delay, without counting this attempt. The delay is clamped to
+    /// between 1 ms and 7 days.
+    pub fn snooze(mut self, delay: Duration) -> Settling {
+        let rounded_up = delay.min(DAY * 7) + Duration::from_nanos(999_999);
+        self.settle(Settlement::RELEASE, rounded_up.max(Duration::from_millis(1)), "")
+    }
+
     /// Restarts the lease with a new duration, which is clamped to between 100 ms and 24 hours.
     pub fn extend(&self, length: Duration) -> Settling {
         let length = length.clamp(Duration::from_millis(100), DAY);
@@ -117,7 +124,12 @@ impl std::ops::Deref for QueueMessage {
 
 impl Drop for QueueMessage {
     fn drop(&mut self) {
-        if !self.settled {
+        if self.settled {
+            return;
+        }
+        if self.queue.leases.lock().closed && !std::thread::panicking() {
+            self.settle(Settlement::RELEASE, Duration::ZERO, "");
+        } else {
             self.settle(Settlement::NACK, Duration::ZERO, "the job was dropped without an ack");
         }
     }

@@ -1,6 +1,8 @@
 //! Members of queue groups: "Queue groups" in `docs/protocol/behaviour.md`.
 
 mod consumer;
+mod create;
+mod handle;
 mod leases;
 mod leasing;
 mod message;

@@ -1,5 +1,7 @@
 //! The headers that are sent: "Reserved headers" in `docs/protocol/behaviour.md`.
 
+use std::sync::Once;
+
 use super::{Message, attributes};
 use crate::{ErrorKind, Result};
 
@@ -17,6 +19,26 @@ const LEFT_OUT: &[&str] = &[
 impl Message<'_> {
     /// Leaves the application's own headers.
     pub(crate) fn keep_own_headers(&mut self) -> Result<()> {
+        static WARNED: Once = Once::new();
+        for (name, _) in &self.headers {
+            let unset = match name.as_str() {
+                "mq-delay" | "mq-deliver-at" => {
+                    let text = format!("header {name:?} is reserved; use Message::deliver instead");
+                    return Err(ErrorKind::Invalid.because(text));
+                }
+                "mq-id" => self.id.is_none(),
+                "mq-expires-at" => self.expire.is_none(),
+                "mq-priority" => self.priority == 0,
+                _ => false,
+            };
+            if unset {
+                WARNED.call_once(|| {
+                    log::warn!(
+                        "the reserved header {name:?} is not sent; use id, expire or priority"
+                    );
+                });
+            }
+        }
         self.headers
             .retain(|(name, _)| LEFT_OUT.iter().chain(&attributes::NAMES).all(|n| n != name));
         if let Some((name, _)) = self.headers.iter().find(|(name, _)| name.starts_with("mq-")) {

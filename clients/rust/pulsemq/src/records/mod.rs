@@ -46,8 +46,8 @@ pub struct Message<'a> {
     pub key: Option<&'a [u8]>,
     /// The value. In a compacted topic, `None` is a tombstone that deletes the key.
     pub value: Option<&'a [u8]>,
-    /// The headers. The prefix `mq-` is reserved: headers that PulseMQ itself sets, such as `mq-id`
-    /// and `mq-delay`, are ignored, and other names with that prefix are rejected.
+    /// The headers. The prefix `mq-` is reserved: headers that a consumed message can have, such as
+    /// `mq-id`, are dropped, and other names with that prefix are rejected.
     pub headers: Vec<Header>,
     /// The deduplication ID. The broker drops messages that repeat the ID within the topic's
     /// `dedup.window.ms`. If there is no key, the ID selects the partition.
@@ -112,6 +112,13 @@ pub struct Record {
     pub value: Option<Bytes>,
     /// The headers, in the order they were sent.
     pub headers: Vec<Header>,
+}
+
+impl Record {
+    /// Returns the value of the last header with the given name.
+    pub fn header(&self, name: &str) -> Option<&[u8]> {
+        self.headers.iter().rfind(|(key, _)| key == name)?.1.as_deref()
+    }
 }
 
 /// Converts a consumed message into one that can be sent. Change its topic to forward it.

@@ -1,0 +1,41 @@
+//! The verbs for handlers, and for request and reply.
+
+use std::sync::Arc;
+
+use pulsemq::*;
+
+use crate::fields::Fields;
+
+async fn work(number: i64, _: Record) -> Result<()> {
+    assert!(number >= 0, "refused");
+    Ok(())
+}
+
+async fn echo(request: Record) -> Result<bytes::Bytes, &'static str> {
+    request.value.filter(|value| value != "throw").ok_or("refused")
+}
+
+pub fn start(client: &Client, queue: Arc<QueueConsumer>, f: &Fields) -> Result<()> {
+    let (producer, reply_to) = (client.producer(Default::default())?, f.get::<String>("reply_to"));
+    tokio::spawn(async move {
+        let Some(topic) = reply_to else { return queue.handle_typed(Json, work).await };
+        while let Some(request) = queue.recv().await {
+            producer.respond(request?, &[&topic], echo).await?;
+        }
+        Ok(())
+    });
+    Ok(())
+}
+
+pub async fn request(client: &Client, f: &Fields) -> Result<String> {
+    let requester = client.requester(f.text("reply_to")).await?;
+    let message = Message::new(f.text("topic"), f.text("value"));
+    match requester.request(message, f.time("timeout").unwrap_or_default()).await {
+        Err(e) if e.kind() == ErrorKind::Reply => {
+            Ok(format!("refused={}", e.to_string().contains("refused")))
+        }
+        reply => {
+            Ok(format!("value={}", String::from_utf8_lossy(&reply?.value.unwrap_or_default())))
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The calling side of "Request and reply" in `docs/protocol/behaviour.md`.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::require;
+use crate::net::Cluster;
+use crate::waiting::{Task, Watched, random};
+use crate::{
+    Consumer, ConsumerOptions, Error, ErrorKind, Message, Producer, Reader, Record, Reset, Result,
+    Start,
+};
+
+#[derive(Default)]
+struct Inbox {
+    /// The pending requests by correlation ID, each with its reply once that has arrived.
+    pending: HashMap<Vec<u8>, Option<Record>>,
+    failure: Option<Error>,
+}
+
+/// Sends requests and waits for their replies. Any number of requests may be pending. Dropping the
+/// requester closes it.
+pub struct Requester {
+    producer: Producer,
+    replies: Consumer,
+    inbox: Arc<Watched<Inbox>>,
+    _reading: Task,
+}
+
+/// Removes a request from the inbox when it ends, even if it is canceled.
+struct Pending<'a>(&'a Watched<Inbox>, Vec<u8>);
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        self.0.lock().pending.remove(&self.1);
+    }
+}
+
+impl Requester {
+    pub(crate) async fn open(cluster: &Arc<Cluster>, reply_topic: &str) -> Result<Self> {
+        let options = ConsumerOptions {
+            start: Start::Latest,
+            reset: Some(Reset::Earliest),
+            skip_damaged: true,
+            ..Default::default()
+        };
+        let replies = Consumer::open(cluster, &[reply_topic], options, true).await?;
+        let (producer, inbox) = (Producer::new(cluster, Default::default())?, Arc::default());
+        let _reading = cluster.spawn(read(Reader::clone(&replies), Arc::clone(&inbox)));
+        Ok(Self { producer, replies, inbox, _reading })
+    }
+
+    /// Sends a request and returns the first reply.
+    ///
+    /// # Errors
+    ///
+    /// Fails with [`ErrorKind::Reply`] if the responder failed, and with [`ErrorKind::NoReply`] at
+    /// the timeout. The request expires at the timeout, but it may already have been processed.
+    pub async fn request(&self, message: Message<'_>, timeout: Duration) -> Result<Record> {
+        let from = self.replies.positions().into_keys().next();
+        let from = from.ok_or_else(|| ErrorKind::Closed.because("the requester is closed"))?;
+        require(message.topic != &*from.topic, "a request cannot go to its own reply topic")?;
+        require(
+            message.expire.is_none() && message.deliver.is_none() && !timeout.is_zero(),
+            "a request needs a timeout greater than 0, and cannot set deliver or expire",
+        )?;
+        let id = format!("{:016x}{:016x}", random(), random()).into_bytes();
+        let pending = Pending(&self.inbox, id.clone());
+        self.inbox.lock().pending.insert(id.clone(), None);
+        let topic = message.topic;
+        let message = message
+            .expire(timeout)
+            .header("reply-to", from.topic.to_string())
+            .header("reply-partition", from.partition.to_string())
+            .header("correlation-id", id);
+        let exchange = async {
+            self.producer.send(message).await?;
+            let arrived = |inbox: &mut Inbox| {
+                let reply = inbox.pending.get_mut(&pending.1).and_then(Option::take);
+                reply.map(Ok).or_else(|| inbox.failure.clone().map(Err))
+            };
+            self.inbox.wait(arrived).await
+        };
+        let reply = tokio::time::timeout(timeout, exchange).await.map_err(|_| {
+            ErrorKind::NoReply.because(format!("no reply from topic {topic:?} in {timeout:?}"))
+        })??;
+        match reply.header("reply-error") {
+            Some(text) => Err(ErrorKind::Reply.because(String::from_utf8_lossy(text))),
+            None => Ok(reply),
+        }
+    }
+}
+
+async fn read(replies: Reader, inbox: Arc<Watched<Inbox>>) {
+    let failure = loop {
+        match replies.recv().await {
+            Some(Ok(reply)) => {
+                let mut inbox = inbox.lock();
+                let id = reply.header("correlation-id").unwrap_or_default();
+                if let Some(slot @ None) = inbox.pending.get_mut(id) {
+                    *slot = Some(reply);
+                    inbox.notify();
+                }
+            }
+            Some(Err(e)) if e.notice().is_some_and(|n| n.goes_on_at.is_some()) => {}
+            Some(Err(e)) => break e,
+            None => break ErrorKind::Closed.because("the requester is closed"),
+        }
+    };
+    inbox.update(|inbox| inbox.failure = Some(failure));
+}
