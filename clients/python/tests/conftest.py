@@ -27,8 +27,8 @@ def _program(tmp_path_factory: pytest.TempPathFactory) -> None:
 
 
 @pytest.fixture
-def broker(pulsemq_broker: Broker) -> Broker:
-    return pulsemq_broker
+def broker(mq_broker: Broker) -> Broker:
+    return mq_broker
 
 
 @pytest.fixture(scope="session")

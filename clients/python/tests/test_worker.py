@@ -15,9 +15,9 @@ from pulsemq.worker import Worker
 
 
 @pytest.fixture
-def jobs(pulsemq_client: Client) -> Client:
-    pulsemq_client.admin.create_queue("jobs", 1, config={"queue.backoff.ms": "1"})
-    return pulsemq_client
+def jobs(mq_client: Client) -> Client:
+    mq_client.admin.create_queue("jobs", 1, config={"queue.backoff.ms": "1"})
+    return mq_client
 
 
 def test_threads_and_failures(jobs: Client) -> None:

@@ -57,6 +57,7 @@ class Loop:
             with asyncio.Runner(loop_factory=lambda: self._loop) as runner:  # cancels what is left
                 runner.run(self._stop.wait())
         finally:
+            self._thread = 0  # a new thread may get the same ID
             self._on_exit(None)
 
     def wait(self, begin: Callable[[], Awaitable[T]]) -> T:

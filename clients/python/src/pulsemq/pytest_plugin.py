@@ -11,14 +11,14 @@ from pulsemq.testing import Broker
 
 
 @pytest.fixture
-def pulsemq_broker() -> Iterator[Broker]:
+def mq_broker() -> Iterator[Broker]:
     """A new, empty broker for this test. Connect to its address."""
     with Broker() as broker:
         yield broker
 
 
 @pytest.fixture
-def pulsemq_client(pulsemq_broker: Broker) -> Iterator[pulsemq.sync.Client]:
-    """A blocking client that is connected to pulsemq_broker."""
-    with pulsemq.sync.connect(pulsemq_broker.address) as client:
+def mq_client(mq_broker: Broker) -> Iterator[pulsemq.sync.Client]:
+    """A blocking client that is connected to mq_broker."""
+    with pulsemq.sync.connect(mq_broker.address) as client:
         yield client

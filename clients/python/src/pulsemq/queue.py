@@ -12,10 +12,11 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, give_back
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
+from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._tasks import Closing, Signal, log, spawn, within
-from pulsemq.errors import Error
+from pulsemq.errors import Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
@@ -26,6 +27,9 @@ _AHEAD_MAX, _AHEAD_BYTES_MAX = 8192, 32 << 20
 
 # So many come one by one first: one that kills the process then takes few others along.
 _FIRST_ALONE = 32
+
+# How many seconds a job waits for a worker that can decode it.
+_UNDECODABLE_SNOOZE = 60
 
 
 class QueueConsumer(Closing):
@@ -134,7 +138,7 @@ class QueueConsumer(Closing):
                     log.warning(
                         "the handler of group %r raised an exception", self._group, exc_info=True
                     )
-                    message._settle(Settlement.NACK, self._report, 0, repr(e))
+                    await self._fail(message, e)
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
         try:
@@ -142,6 +146,23 @@ class QueueConsumer(Closing):
         finally:
             for worker in workers:
                 worker.cancel()
+
+    async def _fail(self, message: QueueMessage, error: BaseException) -> None:
+        """Nack a job, unless the group would then skip a job that it cannot decode."""
+        undecodable = message.last and isinstance(error, Undecodable)
+        if undecodable and not await self._has_dead_letter_topic(message.record.topic):
+            log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)
+            message._settle(Settlement.RELEASE, self._report, _UNDECODABLE_SNOOZE)
+        else:
+            message._settle(Settlement.NACK, self._report, 0, repr(error))
+
+    async def _has_dead_letter_topic(self, topic: str) -> bool:
+        try:
+            live = await self._cluster.any()
+            found = await live.ask(DescribeTopicRequest(topic, bytes(16)), DescribeTopicResponse)
+        except Error:
+            return False
+        return any(c.key == "dead.letter.topic" and c.value for c in found.configs)
 
     def _report(self, error: Error | None) -> None:
         if error:

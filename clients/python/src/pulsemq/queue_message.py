@@ -52,7 +52,8 @@ class QueueMessage:
     def decode(self, kind: type[T] | Serializer[T]) -> T:
         """Deserialize the value with a serializer, or as JSON if kind is a type.
 
-        Raises Undecodable, which fails the job like any other exception.
+        Raises Undecodable. In a handler, that fails the job. After its final attempt, the job is
+        dead-lettered, or snoozed for a minute if the topic has no dead-letter topic.
         """
         return self.record.decode(kind)
 

@@ -132,12 +132,13 @@ class Worker:
             self._handle(job)
 
     def _handle(self, job: QueueMessage) -> None:
-        how, reason = Settlement.ACK, ""
+        loop, consumer = self._jobs._loop, self._jobs._consumer
         try:
             if inspect.isawaitable(self._handler(job)):
                 raise TypeError("the handler returned an awaitable, which a Worker cannot run")
         except BaseException as e:  # SystemExit would end only this thread
             log.warning("the handler of group %r raised an exception", self._group, exc_info=True)
-            how, reason = Settlement.NACK, repr(e)
-        report = self._jobs._consumer._report
-        self._jobs._loop.post(partial(job._message._settle, how, report, 0, reason))
+            with contextlib.suppress(Closed):
+                loop.wait(partial(consumer._fail, job._message, e))
+        else:
+            loop.post(partial(job._message._settle, Settlement.ACK, consumer._report))
