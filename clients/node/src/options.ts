@@ -3,7 +3,13 @@
 import type { ConnectionOptions } from 'node:tls';
 
 import type { PulseError } from './errors.js';
-import type { ConsumerRecord, Header, Result, SendOptions, TopicPartition } from './records/record.js';
+import type {
+  ConsumerRecord,
+  Header,
+  Result,
+  SendOptions,
+  TopicPartition,
+} from './records/record.js';
 import type { Serializer } from './serializer.js';
 
 export type Start = 'earliest' | 'latest' | Date;
@@ -70,7 +76,10 @@ export interface TypedProducerOptions<T> extends ProducerOptions {
   serializer?: Serializer<T>;
 }
 
-export interface RequestOptions extends Pick<SendOptions, 'key' | 'headers' | 'priority' | 'signal'> {
+export interface RequestOptions extends Pick<
+  SendOptions,
+  'key' | 'headers' | 'priority' | 'signal'
+> {
   /** How long to wait for the reply. The request expires at the same time. Default: 30 s. */
   timeout?: number;
 }

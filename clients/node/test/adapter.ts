@@ -114,9 +114,15 @@ function group(client: pulsemq.Client, f: Fields): Verbs {
   };
   const sdk = client.groupConsumer(f.group, f.topic, {
     ...f,
-    onAssigned: ({ length }) => { counted((assigned += length)); },
-    onRevoked: ({ length }) => { counted((revoked += length)); },
-    onLost: ({ length }) => { counted((lost += length)); },
+    onAssigned: ({ length }) => {
+      counted((assigned += length));
+    },
+    onRevoked: ({ length }) => {
+      counted((revoked += length));
+    },
+    onLost: ({ length }) => {
+      counted((lost += length));
+    },
   });
   return {
     ...consumer(sdk, Boolean(f.decode)),
@@ -137,7 +143,9 @@ function echo({ value }: pulsemq.ConsumerRecord): Buffer | null {
 async function request(client: pulsemq.Client, f: Fields): Promise<object> {
   await using requester = await client.requester(f.replyTo ?? '');
   try {
-    return { value: (await requester.request(f.topic, f.value, f as pulsemq.RequestOptions)).value };
+    return {
+      value: (await requester.request(f.topic, f.value, { timeout: f.timeout ?? 0 })).value,
+    };
   } catch (e) {
     if (errorName(e) !== 'REPLY_ERROR') throw e;
     return { refused: String(e).includes('refused') };
@@ -151,7 +159,7 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
     handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
-    settle: (f) => (f.as === 'reject' ? last.reject(f.reason) : last[f.as](f.delay, f.reason)),
+    settle: (f) => f.as === 'reject' ? last.reject(f.reason) : f.as === 'nack' ? last.nack(f.delay, f.reason) : last[f.as](f.delay),
   };
 }
 

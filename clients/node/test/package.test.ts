@@ -39,7 +39,11 @@ void test('the package is installed and used', async (t) => {
   });
 
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
-  assert.deepEqual(blocks.flatMap(program), ['0n two chairs', 'sent to anna in attempt 2', 'sent to anna']);
+  assert.deepEqual(blocks.flatMap(program), [
+    '0n two chairs',
+    'sent to anna in attempt 2',
+    'sent to anna',
+  ]);
   assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8')), [
     'billed anna for two chairs',
     'billed bert for a table',

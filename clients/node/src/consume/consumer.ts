@@ -22,7 +22,8 @@ export class Consumer extends Reading {
   ): Promise<Consumer> {
     if (!topics.length) throw new RangeError('no topic was given');
     const consumer = new Consumer(cluster, undefined, options);
-    const addAll = (): Promise<unknown> => Promise.all(topics.map((name) => consumer.add(name, select)));
+    const addAll = (): Promise<unknown> =>
+      Promise.all(topics.map((name) => consumer.add(name, select)));
     cluster.users.add(consumer);
     try {
       await retry(addAll, cluster.settings.requestTimeout);

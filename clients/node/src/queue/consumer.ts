@@ -10,9 +10,13 @@ import type { Cluster } from '../net/cluster.js';
 import type { Abortable, QueueOptions } from '../options.js';
 import { GroupKind } from '../protocol/join-group.js';
 import { Settlement } from '../protocol/settle.js';
+import { calls } from '../protocol/tables.js';
 import { ignore, turnMax } from '../waiting.js';
 import { Leases } from './leases.js';
 import type { QueueMessage } from './message.js';
+
+/** How long a job waits for a worker that can decode it. */
+const undecodableSnoozeMs = 60_000;
 
 /** A worker in a queue group. Use `handle`, `poll` or a `for await` loop. */
 export class QueueConsumer {
@@ -31,7 +35,10 @@ export class QueueConsumer {
     idle = false, // it joins the group, but never leases a job
   ) {
     const defaults = { start: 'earliest', concurrency: 1, handleTimeout: 3_600_000 } as const;
-    this.leases = new Leases(cluster, { ...withDefaults(options, defaults), ...(idle && { prefetch: 0 }) });
+    this.leases = new Leases(cluster, {
+      ...withDefaults(options, defaults),
+      ...(idle && { prefetch: 0 }),
+    });
     this.member = new Member(cluster, { group, kind: GroupKind.queue, topics }, options, {
       apply: (given) => {
         if (!this.ending) this.leases.assign(given, this.member.join);
@@ -104,7 +111,9 @@ export class QueueConsumer {
         try {
           await handler(message);
         } catch (e) {
-          message.settle(Settlement.nack, this.report, 0, String(e));
+          if (await this.wouldSkip(message, e))
+            message.settle(Settlement.release, this.report, undecodableSnoozeMs);
+          else message.settle(Settlement.nack, this.report, 0, String(e));
           this.report(e instanceof Error ? e : PulseError.from(e));
         }
       }
@@ -114,6 +123,15 @@ export class QueueConsumer {
     } finally {
       ended.abort();
     }
+  }
+
+  /** Returns whether a nack would make the group skip a job that it cannot decode. */
+  private async wouldSkip(message: QueueMessage, e: unknown): Promise<boolean> {
+    if (!message.last || !(e instanceof PulseError && e.code === 'UNDECODABLE')) return false;
+    const request = { name: message.record.topic, topicId: '0'.repeat(32) };
+    const asked = this.cluster.any().then((live) => live.ask(calls.describeTopic, request));
+    const found = await asked.catch(ignore);
+    return !found?.configs.some(({ key, value }) => key === 'dead.letter.topic' && value);
   }
 
   private readonly report = (error: Error | undefined): void => {

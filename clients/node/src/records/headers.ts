@@ -1,3 +1,20 @@
+/** The headers that are sent: "Reserved headers" in docs/protocol/behaviour.md. */
+
+import { attributeNames } from './attributes.js';
+import type { Attributes, ConsumerRecord, Header, SendOptions } from './record.js';
+
+const leftOut = new Set([
+  'mq-topic',
+  'mq-partition',
+  'mq-offset',
+  'mq-timestamp',
+  'mq-group',
+  'mq-attempts',
+  'mq-reason',
+  'mq-schedule',
+  ...attributeNames,
+]);
+
 /** The options that set each attribute header. */
 const optionsFor: Record<string, (keyof Attributes)[] | undefined> = {
   'mq-id': ['id'],
