@@ -73,9 +73,10 @@ def test_call_while_the_lock_is_held() -> None:
         loop.end()
 
 
-def test_gevent(shared_broker: Broker, topic: str) -> None:
+@pytest.mark.parametrize("threads", [True, False])
+def test_gevent(shared_broker: Broker, topic: str, threads: bool) -> None:
     program = f"""
-from gevent import monkey; monkey.patch_all()
+from gevent import monkey; monkey.patch_all(thread={threads})
 import asyncio, gevent, pulsemq.sync
 first, second = (pulsemq.sync.connect({shared_broker.address!r}) for _ in range(2))
 reader = gevent.spawn(second.consumer({topic!r}).poll)

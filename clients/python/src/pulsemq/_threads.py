@@ -21,9 +21,11 @@ T = TypeVar("T")
 
 
 def _gevent() -> Any:
-    """Return the gevent module if it has patched threading, and None otherwise."""
+    """Return the gevent module if it has patched threading or selectors, and None otherwise."""
     monkey = sys.modules.get("gevent.monkey")
-    return sys.modules["gevent"] if monkey and monkey.is_module_patched("threading") else None
+    if monkey and (monkey.is_module_patched("threading") or monkey.is_module_patched("selectors")):
+        return sys.modules["gevent"]
+    return None
 
 
 def new_event_loop() -> asyncio.AbstractEventLoop:
