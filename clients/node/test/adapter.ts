@@ -159,7 +159,12 @@ function queue(client: pulsemq.Client, sdk: pulsemq.QueueConsumer): Verbs {
     close: (f) => sdk.close(f.timeout),
     next: async () => ({ ...show((last = await next()).record), attempt: last.attempt }),
     handle: (f) => void sdk.handle(f.replyTo ? client.producer().responder(echo, f.replyTo) : work),
-    settle: (f) => f.as === 'reject' ? last.reject(f.reason) : f.as === 'nack' ? last.nack(f.delay, f.reason) : last[f.as](f.delay),
+    settle: (f) =>
+      f.as === 'reject'
+        ? last.reject(f.reason)
+        : f.as === 'nack'
+          ? last.nack(f.delay, f.reason)
+          : last[f.as](f.delay),
   };
 }
 
