@@ -12,10 +12,11 @@ from pulsemq._cluster import Cluster, Place
 from pulsemq._connection import Connection
 from pulsemq._leasing import LeasedPartition, Leasing, give_back
 from pulsemq._member import CLOSE_LEAST, Member, time_to_close
+from pulsemq._protocol.describe_topic import DescribeTopicRequest, DescribeTopicResponse
 from pulsemq._protocol.join_group import GroupKind
 from pulsemq._protocol.settle import Settlement
 from pulsemq._tasks import Closing, Signal, log, spawn, within
-from pulsemq.errors import Error
+from pulsemq.errors import Error, Undecodable
 from pulsemq.interceptor import notify_received
 from pulsemq.options import Start, require_positive, require_start
 from pulsemq.queue_message import QueueMessage
@@ -26,6 +27,9 @@ _AHEAD_MAX, _AHEAD_BYTES_MAX = 8192, 32 << 20
 
 # So many come one by one first: one that kills the process then takes few others along.
 _FIRST_ALONE = 32
+
+# How many seconds a job waits for a worker that can decode it.
+_UNDECODABLE_SNOOZE = 60
 
 
 class QueueConsumer(Closing):
@@ -134,7 +138,7 @@ class QueueConsumer(Closing):
                     log.warning(
                         "the handler of group %r raised an exception", self._group, exc_info=True
                     )
-                    message._settle(Settlement.NACK, self._report, 0, repr(e))
+                    await self._fail(message, e)
 
         workers = [spawn(work()) for _ in range(self._concurrency)]
         try:
@@ -142,6 +146,23 @@ class QueueConsumer(Closing):
         finally:
             for worker in workers:
                 worker.cancel()
+
+    async def _fail(self, message: QueueMessage, error: BaseException) -> None:
+        """Nack a job, unless the group would then skip a job that it cannot decode."""
+        undecodable = message.last and isinstance(error, Undecodable)
+        if undecodable and not await self._has_dead_letter_topic(message.record.topic):
+            log.warning("%s; snoozing the job, because it cannot be dead-lettered", error)
+            message._settle(Settlement.RELEASE, self._report, _UNDECODABLE_SNOOZE)
+        else:
+            message._settle(Settlement.NACK, self._report, 0, repr(error))
+
+    async def _has_dead_letter_topic(self, topic: str) -> bool:
+        try:
+            live = await self._cluster.any()
+            found = await live.ask(DescribeTopicRequest(topic, bytes(16)), DescribeTopicResponse)
+        except Error:
+            return False
+        return any(c.key == "dead.letter.topic" and c.value for c in found.configs)
 
     def _report(self, error: Error | None) -> None:
         if error:
@@ -200,7 +221,8 @@ class QueueConsumer(Closing):
             active = [p for p in its if not p.stopped]
             room = self._wanted() - sum(len(p.held) for p in its)
             if not its:
-                self._subscriptions.pop(key).close()
+                if not self._ending:  # _end closes it, and waits for the response
+                    self._subscriptions.pop(key).close(release=True)
             elif room < 0 and not any(self._recent):  # it has become slow; others may be idle
                 give_back(m for p in its for m in p.held)
             elif any(p.attached for p in active) and all(p.attached or not p.busy for p in active):
@@ -224,6 +246,13 @@ class QueueConsumer(Closing):
         self._ending = self._ending or spawn(self._end(monotonic() + timeout))
         return self._ending
 
+    def _release_running(self) -> None:
+        running = [message for p in self._partitions for message in p.held]
+        for message in running:
+            message._settle(Settlement.RELEASE, self._report)
+        if running:
+            log.warning("group %r released %d unfinished jobs", self._group, len(running))
+
     async def _end(self, deadline: float) -> None:
         await self._lose_all(None)
         # Leases that are still in transit have to arrive before they can be released.
@@ -235,7 +264,11 @@ class QueueConsumer(Closing):
         await within(time_to_close(deadline), told)
         if self._ticker:
             self._ticker.cancel()
+        # The broker releases the jobs in transit, unless that would include an unfinished job.
+        unfinished = {p.subscription for p in self._partitions if p.held}
+        closings = [s.close(release=s not in unfinished) for s in self._subscriptions.values()]
         self._partitions.clear()
-        self._grant()  # which closes subscriptions without partitions
+        self._subscriptions.clear()
+        await within(CLOSE_LEAST, asyncio.gather(*closings, return_exceptions=True))
         await self._member.close(deadline)
         self._cluster.users.discard(self)
