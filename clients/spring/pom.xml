@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
     <relativePath>../java</relativePath>
   </parent>
   <artifactId>pulsemq-spring-parent</artifactId>
@@ -20,10 +20,12 @@
     <module>test</module>
     <module>samples/orders</module>
     <module>samples/mail</module>
+    <module>boot3-test</module>
   </modules>
 
   <properties>
     <spring-boot.version>4.0.10</spring-boot.version>
+    <spring-boot3.version>3.5.7</spring-boot3.version>
     <!-- Spring's classes name annotations of optional libraries; no processor claims them. -->
     <javac.lint>all,-classfile,-processing</javac.lint>
   </properties>

@@ -6,10 +6,14 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-client</artifactId>
   <description>Producer, consumers and administration</description>
+
+  <properties>
+    <module.name>io.pulsemq</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -39,6 +43,18 @@
       <optional>true</optional>
     </dependency>
     <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.1.8</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>2.21.1</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
       <groupId>io.github.pulsemq</groupId>
       <artifactId>pulsemq-test</artifactId>
       <version>${project.version}</version>
@@ -63,9 +79,9 @@
       <scope>test</scope>
     </dependency>
     <dependency>
-      <groupId>tools.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>3.1.8</version>
+      <groupId>org.mockito</groupId>
+      <artifactId>mockito-core</artifactId>
+      <version>5.20.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

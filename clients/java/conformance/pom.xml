@@ -6,13 +6,15 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-conformance</artifactId>
   <description>The adapter for clients/conformance</description>
 
   <properties>
     <maven.install.skip>true</maven.install.skip>
+    <module.name>io.pulsemq.conformance</module.name>
+    <maven.javadoc.skip>true</maven.javadoc.skip>
   </properties>
 
   <dependencies>

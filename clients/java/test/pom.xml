@@ -6,8 +6,21 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-test</artifactId>
   <description>Runs a real broker process in tests</description>
+
+  <properties>
+    <module.name>io.pulsemq.test</module.name>
+  </properties>
+
+  <dependencies>
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter-api</artifactId>
+      <version>6.1.3</version>
+      <optional>true</optional>
+    </dependency>
+  </dependencies>
 </project>

@@ -6,10 +6,14 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-spring-boot</artifactId>
   <description>Auto-configuration, health and metrics</description>
+
+  <properties>
+    <module.name>io.pulsemq.spring.boot</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -34,6 +38,18 @@
     <dependency>
       <groupId>io.micrometer</groupId>
       <artifactId>micrometer-core</artifactId>
+      <optional>true</optional>
+    </dependency>
+    <!-- Spring Boot 3 has Jackson 2, and its health API is in another jar. -->
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-actuator</artifactId>
+      <version>${spring-boot3.version}</version>
       <optional>true</optional>
     </dependency>
     <dependency>

@@ -6,10 +6,14 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-spring-boot-starter</artifactId>
   <description>The one dependency that an application needs</description>
+
+  <properties>
+    <module.name>io.pulsemq.spring.boot.starter</module.name>
+  </properties>
 
   <dependencies>
     <dependency>

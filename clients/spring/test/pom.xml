@@ -6,10 +6,14 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-spring-boot-test</artifactId>
   <description>@MqTest: listeners and template against a real broker</description>
+
+  <properties>
+    <module.name>io.pulsemq.spring.test</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
