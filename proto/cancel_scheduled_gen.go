@@ -4,7 +4,7 @@ package proto
 
 import "encoding/binary"
 
-// CancelScheduledRequest lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
+// CancelScheduledRequest lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
 type CancelScheduledRequest struct {
 	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
@@ -12,15 +12,24 @@ type CancelScheduledRequest struct {
 	Matches []ScheduledMatch
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
+	// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty, and feature level
+	// 5. (Tag 0; omitted if 0.)
+	All bool
 }
 
 // size is the number of bytes that append writes.
 func (m *CancelScheduledRequest) size() int {
-	n := 21 // fixed fields and the count of tags
+	n := 20 // fixed fields
 	n += sizeUvarint(uint64(len(m.Matches)))
 	for i := range m.Matches {
 		n += m.Matches[i].size()
 	}
+	tags := uint64(0)
+	if m.All {
+		tags++
+		n += sizeTag(0, 1)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -32,7 +41,16 @@ func (m *CancelScheduledRequest) append(b []byte) []byte {
 		b = m.Matches[i].append(b)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.TimeoutMs))
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.All {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.All {
+		b = appendTag(b, 0, 1)
+		b = appendBool(b, m.All)
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -46,7 +64,16 @@ func (m *CancelScheduledRequest) decode(r *reader) {
 		}
 	}
 	m.TimeoutMs = r.u32("cancel_scheduled_request.timeout_ms")
-	r.skipTags("cancel_scheduled_request")
+	m.All = false
+	tags := r.tags("cancel_scheduled_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.All = r.bool("cancel_scheduled_request.all")
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.

@@ -103,16 +103,30 @@ type DescribeQueueRequest struct {
 	All bool
 	// The partitions to describe.
 	Items []TopicPartition
+	// Maximum number of records to list in each partition's `retrying`, capped at 100. (Tag 0; omitted if 0.)
+	RetryingMax uint32
+	// The lowest offset to list in `retrying`. (Tag 1; omitted if 0.)
+	RetryingFrom int64
 }
 
 // size is the number of bytes that append writes.
 func (m *DescribeQueueRequest) size() int {
-	n := 2 // fixed fields and the count of tags
+	n := 1 // fixed fields
 	n += sizeBytes(len(m.Group))
 	n += sizeUvarint(uint64(len(m.Items)))
 	for i := range m.Items {
 		n += m.Items[i].size()
 	}
+	tags := uint64(0)
+	if m.RetryingMax != 0 {
+		tags++
+		n += sizeTag(0, 4)
+	}
+	if m.RetryingFrom != 0 {
+		tags++
+		n += sizeTag(1, 8)
+	}
+	n += sizeUvarint(tags)
 	return n
 }
 
@@ -124,7 +138,23 @@ func (m *DescribeQueueRequest) append(b []byte) []byte {
 	for i := range m.Items {
 		b = m.Items[i].append(b)
 	}
-	return append(b, 0) // no tags
+	tags := uint64(0)
+	if m.RetryingMax != 0 {
+		tags++
+	}
+	if m.RetryingFrom != 0 {
+		tags++
+	}
+	b = binary.AppendUvarint(b, tags)
+	if m.RetryingMax != 0 {
+		b = appendTag(b, 0, 4)
+		b = binary.BigEndian.AppendUint32(b, uint32(m.RetryingMax))
+	}
+	if m.RetryingFrom != 0 {
+		b = appendTag(b, 1, 8)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.RetryingFrom))
+	}
+	return b
 }
 
 // decode reads what append writes. After a failure the fields are undefined.
@@ -138,7 +168,19 @@ func (m *DescribeQueueRequest) decode(r *reader) {
 			return
 		}
 	}
-	r.skipTags("describe_queue_request")
+	m.RetryingMax = 0
+	m.RetryingFrom = 0
+	tags := r.tags("describe_queue_request")
+	for tags.next(r) {
+		switch tags.tag {
+		case 0:
+			m.RetryingMax = r.u32("describe_queue_request.retrying_max")
+		case 1:
+			m.RetryingFrom = int64(r.u64("describe_queue_request.retrying_from"))
+		default:
+			tags.skip(r)
+		}
+	}
 }
 
 // Command returns the command that this request belongs to.
@@ -256,6 +298,9 @@ type QueuePartition struct {
 	// Records in the window that are waiting for an earlier record with the same key, or for the key's rate limit.
 	// (Tag 2; omitted if 0.)
 	KeyWaiting uint64
+	// Records that are waiting for a retry delay or a snooze, in offset order, as many as were requested and fit in
+	// the response. (Tag 3; omitted if empty.)
+	Retrying []QueueBlocker
 }
 
 // size is the number of bytes that append writes.
@@ -283,6 +328,15 @@ func (m *QueuePartition) size() int {
 	if m.KeyWaiting != 0 {
 		tags++
 		n += sizeTag(2, 8)
+	}
+	if len(m.Retrying) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Retrying)))
+		for i := range m.Retrying {
+			body += m.Retrying[i].size()
+		}
+		n += sizeTag(3, body)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -317,6 +371,9 @@ func (m *QueuePartition) append(b []byte) []byte {
 	if m.KeyWaiting != 0 {
 		tags++
 	}
+	if len(m.Retrying) > 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if len(m.DeadPlaces) > 0 {
 		body := 0
@@ -337,6 +394,18 @@ func (m *QueuePartition) append(b []byte) []byte {
 	if m.KeyWaiting != 0 {
 		b = appendTag(b, 2, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.KeyWaiting))
+	}
+	if len(m.Retrying) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Retrying)))
+		for i := range m.Retrying {
+			body += m.Retrying[i].size()
+		}
+		b = appendTag(b, 3, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Retrying)))
+		for i := range m.Retrying {
+			b = m.Retrying[i].append(b)
+		}
 	}
 	return b
 }
@@ -366,6 +435,7 @@ func (m *QueuePartition) decode(r *reader) {
 	m.DeadPlaces = m.DeadPlaces[:0]
 	m.Hold = 0
 	m.KeyWaiting = 0
+	m.Retrying = m.Retrying[:0]
 	tags := r.tags("queue_partition")
 	for tags.next(r) {
 		switch tags.tag {
@@ -381,6 +451,14 @@ func (m *QueuePartition) decode(r *reader) {
 			m.Hold = QueueHold(r.u8("queue_partition.hold"))
 		case 2:
 			m.KeyWaiting = r.u64("queue_partition.key_waiting")
+		case 3:
+			m.Retrying = grow(m.Retrying, r.count("queue_partition.retrying", 24))
+			for i := range m.Retrying {
+				m.Retrying[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
 		default:
 			tags.skip(r)
 		}

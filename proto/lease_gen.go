@@ -21,13 +21,17 @@ type LeaseRequest struct {
 	// Lease duration for the added partitions. 0 uses the topic's setting. A value outside the broker's range
 	// returns INVALID_TIMEOUT.
 	AckTimeoutMs uint32
-	// Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt.
-	// Requires `add` and `remove` to be empty.
+	// Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt unless
+	// `release` is set. Requires `add` and `remove` to be empty.
 	Close bool
 	// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many records on their
 	// final attempt the member gets at once from each partition, regardless of credit. Those records are thus never
 	// prefetched, so a crash cannot dead-letter them unprocessed. (Tag 0; omitted if 0.)
 	Workers uint32
+	// With `close`, release the records that are still leased, including those in transit, so that their attempts do
+	// not count. Set it in a graceful shutdown, unless a record that the application has started is still unsettled.
+	// A 0.2 broker ignores it. (Tag 1; omitted if 0.)
+	Release bool
 }
 
 // size is the number of bytes that append writes.
@@ -47,6 +51,10 @@ func (m *LeaseRequest) size() int {
 	if m.Workers != 0 {
 		tags++
 		n += sizeTag(0, 4)
+	}
+	if m.Release {
+		tags++
+		n += sizeTag(1, 1)
 	}
 	n += sizeUvarint(tags)
 	return n
@@ -72,10 +80,17 @@ func (m *LeaseRequest) append(b []byte) []byte {
 	if m.Workers != 0 {
 		tags++
 	}
+	if m.Release {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Workers != 0 {
 		b = appendTag(b, 0, 4)
 		b = binary.BigEndian.AppendUint32(b, uint32(m.Workers))
+	}
+	if m.Release {
+		b = appendTag(b, 1, 1)
+		b = appendBool(b, m.Release)
 	}
 	return b
 }
@@ -103,11 +118,14 @@ func (m *LeaseRequest) decode(r *reader) {
 	m.AckTimeoutMs = r.u32("lease_request.ack_timeout_ms")
 	m.Close = r.bool("lease_request.close")
 	m.Workers = 0
+	m.Release = false
 	tags := r.tags("lease_request")
 	for tags.next(r) {
 		switch tags.tag {
 		case 0:
 			m.Workers = r.u32("lease_request.workers")
+		case 1:
+			m.Release = r.bool("lease_request.release")
 		default:
 			tags.skip(r)
 		}

@@ -19,17 +19,21 @@ const (
 	SettlementReject Settlement = 2
 	// Restart the lease.
 	SettlementExtend Settlement = 3
-	// Return an unprocessed record. It is available immediately, and the attempt does not count.
+	// Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed
+	// for delay_ms.
 	SettlementRelease Settlement = 4
 	// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not dead are silently
 	// skipped.
 	SettlementDiscard Settlement = 5
+	// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting are silently
+	// skipped.
+	SettlementRetry Settlement = 6
 )
 
 // Valid reports whether the value is defined.
 func (v Settlement) Valid() bool {
 	switch v {
-	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard:
+	case SettlementAck, SettlementNack, SettlementReject, SettlementExtend, SettlementRelease, SettlementDiscard, SettlementRetry:
 		return true
 	}
 	return false
@@ -50,6 +54,8 @@ func (v Settlement) String() string {
 		return "release"
 	case SettlementDiscard:
 		return "discard"
+	case SettlementRetry:
+		return "retry"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -58,7 +64,7 @@ func (v Settlement) String() string {
 type SettleRequest struct {
 	// The group name.
 	Group string
-	// As in JOIN_GROUP. Empty if every outcome is `discard`.
+	// As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
 	MemberID string
 	// The topic ID.
 	TopicID [16]byte
@@ -190,13 +196,14 @@ type SettledRange struct {
 	BaseOffset int64
 	// The offset after the last record.
 	NextOffset int64
-	// The attempt number from LEASED, or 0 for discard.
+	// The attempt number from LEASED, or 0 for discard and retry.
 	Attempt uint32
 	// The outcome.
 	Outcome Settlement
-	// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's backoff. For extend,
-	// the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return
-	// INVALID_TIMEOUT.
+	// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's backoff. For
+	// release, how long to snooze the record, with the same limit. A 0.2 broker cannot snooze and returns
+	// INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous
+	// duration. Other values return INVALID_TIMEOUT.
 	DelayMs uint32
 	// For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.
 	Reason string

@@ -4,15 +4,18 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Cancels a topic's scheduled messages by key or ID. It affects messages that were stored before the request and are not
-  yet due. The broker responds when the cancellation is durable, and does not report whether anything matched.
+  Cancels a topic's scheduled messages by key or ID, or all of them. It affects messages that were stored before the
+  request and are not yet due. The broker responds when the cancellation is durable, and does not report whether
+  anything matched.
   [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 request:
-  doc: Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
+  doc: Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
     - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
+  tagged:
+    - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty, and feature level 5.'}
 response:
   doc: Confirms that the cancellation is durable.
   fields: []

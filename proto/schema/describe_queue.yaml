@@ -11,6 +11,9 @@ request:
     - {name: group, type: string, doc: 'The group name.'}
     - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has leased from. Requires `items` to be empty.'}
     - {name: items, type: '[]topic_partition', doc: 'The partitions to describe.'}
+  tagged:
+    - {tag: 0, name: retrying_max, type: u32, doc: 'Maximum number of records to list in each partition''s `retrying`, capped at 100.'}
+    - {tag: 1, name: retrying_from, type: i64, doc: 'The lowest offset to list in `retrying`.'}
 response:
   doc: Reports the state of each partition.
   fields:
@@ -37,6 +40,7 @@ structs:
       - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first, as many as fit in the response.'}
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
       - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
+      - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or a snooze, in offset order, as many as were requested and fit in the response.'}
   - name: queue_place
     doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.
     fields:

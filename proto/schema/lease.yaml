@@ -22,9 +22,10 @@ request:
     - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. Their leases remain valid until they are settled or expire.'}
     - {name: credit_records, type: u32, doc: 'Records to add to the credit.'}
     - {name: ack_timeout_ms, type: u32, doc: 'Lease duration for the added partitions. 0 uses the topic''s setting. A value outside the broker''s range returns INVALID_TIMEOUT.'}
-    - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt. Requires `add` and `remove` to be empty.'}
+    - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be empty.'}
   tagged:
     - {tag: 0, name: workers, type: u32, doc: 'The member''s concurrency for the added partitions, or 0 if unspecified. It limits how many records on their final attempt the member gets at once from each partition, regardless of credit. Those records are thus never prefetched, so a crash cannot dead-letter them unprocessed.'}
+    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, unless a record that the application has started is still unsettled. A 0.2 broker ignores it.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:

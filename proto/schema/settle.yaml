@@ -21,13 +21,14 @@ enums:
       - {name: nack, value: 1, doc: 'Retry the record after a delay, or dead-letter it if it has no attempts left.'}
       - {name: reject, value: 2, doc: 'Dead-letter the record, even if it has attempts left.'}
       - {name: extend, value: 3, doc: 'Restart the lease.'}
-      - {name: release, value: 4, doc: 'Return an unprocessed record. It is available immediately, and the attempt does not count.'}
+      - {name: release, value: 4, doc: 'Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed for delay_ms.'}
       - {name: discard, value: 5, doc: 'Remove a dead record that was not dead-lettered. No lease is needed. Records that are not dead are silently skipped.'}
+      - {name: retry, value: 6, doc: 'End a record''s retry delay or snooze now. No lease is needed. Records that are not waiting are silently skipped.'}
 request:
   doc: Carries the outcomes for one partition.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if every outcome is `discard`.'}
+    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.'}
     - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: ranges, type: '[]settled_range', doc: '1 to 1024 outcomes in offset order. Ranges must not overlap.'}
@@ -41,9 +42,9 @@ structs:
     fields:
       - {name: base_offset, type: i64, doc: 'Offset of the first record.'}
       - {name: next_offset, type: i64, doc: 'The offset after the last record.'}
-      - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard.'}
+      - {name: attempt, type: u32, doc: 'The attempt number from LEASED, or 0 for discard and retry.'}
       - {name: outcome, type: settlement, doc: 'The outcome.'}
-      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic''s backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
+      - {name: delay_ms, type: u32, doc: 'For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic''s backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.'}
       - {name: reason, type: string, doc: 'For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes.'}
   - name: settled_result
     doc: The result for one range.

@@ -46,6 +46,10 @@ export interface DescribeQueueRequest {
   all: boolean;
   /** The partitions to describe. */
   items: TopicPartition[];
+  /** Maximum number of records to list in each partition's `retrying`, capped at 100. */
+  retryingMax?: number;
+  /** The lowest offset to list in `retrying`. */
+  retryingFrom?: bigint;
 }
 
 export function readDescribeQueueRequest(r: Reader): DescribeQueueRequest {
@@ -54,7 +58,18 @@ export function readDescribeQueueRequest(r: Reader): DescribeQueueRequest {
     all: r.bool('describe_queue_request.all'),
     items: r.list('describe_queue_request.items', 21, () => readTopicPartition(r)),
   };
-  r.skipTags('describe_queue_request');
+  r.tags('describe_queue_request', (tag) => {
+    switch (tag) {
+      case 0:
+        m.retryingMax = r.u32('describe_queue_request.retrying_max');
+        return true;
+      case 1:
+        m.retryingFrom = r.i64('describe_queue_request.retrying_from');
+        return true;
+      default:
+        return false;
+    }
+  });
   return m;
 }
 
@@ -64,7 +79,20 @@ export function writeDescribeQueueRequest(w: Writer, m: DescribeQueueRequest): v
   w.list(m.items, (x) => {
     writeTopicPartition(w, x);
   });
-  w.noTags();
+  const tags = new Tags();
+  const retryingMax = m.retryingMax;
+  if (retryingMax !== undefined && retryingMax !== 0) {
+    tags.add(0, (t) => {
+      t.u32(retryingMax);
+    });
+  }
+  const retryingFrom = m.retryingFrom;
+  if (retryingFrom !== undefined && retryingFrom !== 0n) {
+    tags.add(1, (t) => {
+      t.i64(retryingFrom);
+    });
+  }
+  w.tags(tags);
 }
 
 /** Reports the state of each partition. */
@@ -148,6 +176,11 @@ export interface QueuePartition {
    * key's rate limit.
    */
   keyWaiting?: bigint;
+  /**
+   * Records that are waiting for a retry delay or a snooze, in offset order, as many as were
+   * requested and fit in the response.
+   */
+  retrying?: QueueBlocker[];
 }
 
 export function readQueuePartition(r: Reader): QueuePartition {
@@ -177,6 +210,9 @@ export function readQueuePartition(r: Reader): QueuePartition {
         return true;
       case 2:
         m.keyWaiting = r.u64('queue_partition.key_waiting');
+        return true;
+      case 3:
+        m.retrying = r.list('queue_partition.retrying', 24, () => readQueueBlocker(r));
         return true;
       default:
         return false;
@@ -221,6 +257,14 @@ export function writeQueuePartition(w: Writer, m: QueuePartition): void {
   if (keyWaiting !== undefined && keyWaiting !== 0n) {
     tags.add(2, (t) => {
       t.u64(keyWaiting);
+    });
+  }
+  const retrying = m.retrying;
+  if (retrying !== undefined && retrying.length > 0) {
+    tags.add(3, (t) => {
+      t.list(retrying, (x) => {
+    writeQueueBlocker(t, x);
+  });
     });
   }
   w.tags(tags);

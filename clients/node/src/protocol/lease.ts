@@ -26,7 +26,7 @@ export interface LeaseRequest {
   ackTimeoutMs: number;
   /**
    * Close the subscription. Its leased records return to the queue, and each delivery counts as
-   * an attempt. Requires `add` and `remove` to be empty.
+   * an attempt unless `release` is set. Requires `add` and `remove` to be empty.
    */
   close: boolean;
   /**
@@ -36,6 +36,12 @@ export interface LeaseRequest {
    * unprocessed.
    */
   workers?: number;
+  /**
+   * With `close`, release the records that are still leased, including those in transit, so that
+   * their attempts do not count. Set it in a graceful shutdown, unless a record that the
+   * application has started is still unsettled. A 0.2 broker ignores it.
+   */
+  release?: boolean;
 }
 
 export function readLeaseRequest(r: Reader): LeaseRequest {
@@ -53,6 +59,9 @@ export function readLeaseRequest(r: Reader): LeaseRequest {
     switch (tag) {
       case 0:
         m.workers = r.u32('lease_request.workers');
+        return true;
+      case 1:
+        m.release = r.bool('lease_request.release');
         return true;
       default:
         return false;
@@ -79,6 +88,12 @@ export function writeLeaseRequest(w: Writer, m: LeaseRequest): void {
   if (workers !== undefined && workers !== 0) {
     tags.add(0, (t) => {
       t.u32(workers);
+    });
+  }
+  const release = m.release;
+  if (release === true) {
+    tags.add(1, (t) => {
+      t.bool(release);
     });
   }
   w.tags(tags);

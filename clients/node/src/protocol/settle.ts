@@ -12,20 +12,28 @@ export const Settlement = {
   reject: 2,
   /** Restart the lease. */
   extend: 3,
-  /** Return an unprocessed record. It is available immediately, and the attempt does not count. */
+  /**
+   * Return an unprocessed record. The attempt does not count. The record is available
+   * immediately, or is snoozed for delay_ms.
+   */
   release: 4,
   /**
    * Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
    * dead are silently skipped.
    */
   discard: 5,
+  /**
+   * End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
+   * are silently skipped.
+   */
+  retry: 6,
 } as const;
 
 /** Carries the outcomes for one partition. */
 export interface SettleRequest {
   /** The group name. */
   group: string;
-  /** As in JOIN_GROUP. Empty if every outcome is `discard`. */
+  /** As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`. */
   memberId: string;
   /** The topic ID. */
   topicId: string;
@@ -85,14 +93,15 @@ export interface SettledRange {
   baseOffset: bigint;
   /** The offset after the last record. */
   nextOffset: bigint;
-  /** The attempt number from LEASED, or 0 for discard. */
+  /** The attempt number from LEASED, or 0 for discard and retry. */
   attempt: number;
   /** The outcome. */
   outcome: number;
   /**
    * For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
-   * backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep the
-   * previous duration. Other values return INVALID_TIMEOUT.
+   * backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker
+   * cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to
+   * 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
    */
   delayMs: number;
   /** For nack and reject, the reason to store with the dead-lettered record. At most 1024 bytes. */

@@ -4,7 +4,7 @@ using PulseMQ.Wire;
 
 namespace PulseMQ.Protocol;
 
-/// <summary>Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.</summary>
+/// <summary>Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.</summary>
 public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 {
     /// <summary>The ID of the schedule topic, from METADATA.</summary>
@@ -15,6 +15,12 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
 
     /// <summary>Timeout in milliseconds. 0 uses the broker's default.</summary>
     public required uint TimeoutMs { get; init; }
+
+    /// <summary>
+    /// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty,
+    /// and feature level 5.
+    /// </summary>
+    public bool All { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 80;
@@ -34,7 +40,18 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
             Matches = r.List("cancel_scheduled_request.matches", 3, () => ScheduledMatch.Read(r)),
             TimeoutMs = r.U32("cancel_scheduled_request.timeout_ms"),
         };
-        r.SkipTags("cancel_scheduled_request");
+        foreach (var tag in r.Tags("cancel_scheduled_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.All = r.Bool("cancel_scheduled_request.all");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -44,6 +61,11 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
         w.TopicId(TopicId);
         w.List(Matches, x => x.Write(w));
         w.U32(TimeoutMs);
-        w.NoTags();
+        var tags = new TagWriter();
+        if (All)
+        {
+            tags.Add(0, t => t.Bool(All));
+        }
+        w.Tags(tags);
     }
 }

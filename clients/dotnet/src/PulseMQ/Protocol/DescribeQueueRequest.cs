@@ -19,6 +19,14 @@ public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
     /// <summary>The partitions to describe.</summary>
     public required IReadOnlyList<TopicPartition> Items { get; init; }
 
+    /// <summary>
+    /// Maximum number of records to list in each partition's `retrying`, capped at 100.
+    /// </summary>
+    public uint RetryingMax { get; set; }
+
+    /// <summary>The lowest offset to list in `retrying`.</summary>
+    public long RetryingFrom { get; set; }
+
     /// <inheritdoc/>
     public static byte Command => 33;
 
@@ -37,7 +45,21 @@ public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
             All = r.Bool("describe_queue_request.all"),
             Items = r.List("describe_queue_request.items", 21, () => TopicPartition.Read(r)),
         };
-        r.SkipTags("describe_queue_request");
+        foreach (var tag in r.Tags("describe_queue_request"))
+        {
+            switch (tag)
+            {
+                case 0:
+                    m.RetryingMax = r.U32("describe_queue_request.retrying_max");
+                    break;
+                case 1:
+                    m.RetryingFrom = r.I64("describe_queue_request.retrying_from");
+                    break;
+                default:
+                    r.Skip();
+                    break;
+            }
+        }
         return m;
     }
 
@@ -47,6 +69,15 @@ public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
         w.Text(Group);
         w.Bool(All);
         w.List(Items, x => x.Write(w));
-        w.NoTags();
+        var tags = new TagWriter();
+        if (RetryingMax != 0)
+        {
+            tags.Add(0, t => t.U32(RetryingMax));
+        }
+        if (RetryingFrom != 0)
+        {
+            tags.Add(1, t => t.I64(RetryingFrom));
+        }
+        w.Tags(tags);
     }
 }

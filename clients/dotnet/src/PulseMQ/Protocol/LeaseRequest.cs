@@ -40,7 +40,7 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
 
     /// <summary>
     /// Close the subscription. Its leased records return to the queue, and each delivery counts
-    /// as an attempt. Requires `add` and `remove` to be empty.
+    /// as an attempt unless `release` is set. Requires `add` and `remove` to be empty.
     /// </summary>
     public required bool Close { get; init; }
 
@@ -51,6 +51,13 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     /// unprocessed.
     /// </summary>
     public uint Workers { get; set; }
+
+    /// <summary>
+    /// With `close`, release the records that are still leased, including those in transit, so
+    /// that their attempts do not count. Set it in a graceful shutdown, unless a record that the
+    /// application has started is still unsettled. A 0.2 broker ignores it.
+    /// </summary>
+    public bool Release { get; set; }
 
     /// <inheritdoc/>
     public static byte Command => 30;
@@ -82,6 +89,9 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
                 case 0:
                     m.Workers = r.U32("lease_request.workers");
                     break;
+                case 1:
+                    m.Release = r.Bool("lease_request.release");
+                    break;
                 default:
                     r.Skip();
                     break;
@@ -105,6 +115,10 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
         if (Workers != 0)
         {
             tags.Add(0, t => t.U32(Workers));
+        }
+        if (Release)
+        {
+            tags.Add(1, t => t.Bool(Release));
         }
         w.Tags(tags);
     }

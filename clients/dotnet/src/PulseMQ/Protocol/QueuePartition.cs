@@ -79,6 +79,12 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     /// </summary>
     public ulong KeyWaiting { get; set; }
 
+    /// <summary>
+    /// Records that are waiting for a retry delay or a snooze, in offset order, as many as were
+    /// requested and fit in the response.
+    /// </summary>
+    public IReadOnlyList<QueueBlocker> Retrying { get; set; } = [];
+
     /// <inheritdoc/>
     public static QueuePartition Read(Reader r)
     {
@@ -111,6 +117,9 @@ public sealed record QueuePartition : IStructure<QueuePartition>
                     break;
                 case 2:
                     m.KeyWaiting = r.U64("queue_partition.key_waiting");
+                    break;
+                case 3:
+                    m.Retrying = r.List("queue_partition.retrying", 24, () => QueueBlocker.Read(r));
                     break;
                 default:
                     r.Skip();
@@ -149,6 +158,10 @@ public sealed record QueuePartition : IStructure<QueuePartition>
         if (KeyWaiting != 0)
         {
             tags.Add(2, t => t.U64(KeyWaiting));
+        }
+        if (Retrying.Count > 0)
+        {
+            tags.Add(3, t => t.List(Retrying, x => x.Write(t)));
         }
         w.Tags(tags);
     }

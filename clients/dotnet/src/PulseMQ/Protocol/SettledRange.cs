@@ -13,7 +13,7 @@ public sealed record SettledRange : IStructure<SettledRange>
     /// <summary>The offset after the last record.</summary>
     public required long NextOffset { get; init; }
 
-    /// <summary>The attempt number from LEASED, or 0 for discard.</summary>
+    /// <summary>The attempt number from LEASED, or 0 for discard and retry.</summary>
     public required uint Attempt { get; init; }
 
     /// <summary>The outcome.</summary>
@@ -21,8 +21,9 @@ public sealed record SettledRange : IStructure<SettledRange>
 
     /// <summary>
     /// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
-    /// backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep
-    /// the previous duration. Other values return INVALID_TIMEOUT.
+    /// backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker
+    /// cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to
+    /// 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
     /// </summary>
     public required uint DelayMs { get; init; }
 

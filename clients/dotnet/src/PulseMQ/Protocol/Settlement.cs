@@ -20,7 +20,8 @@ public enum Settlement : byte
     Extend = 3,
 
     /// <summary>
-    /// Return an unprocessed record. It is available immediately, and the attempt does not count.
+    /// Return an unprocessed record. The attempt does not count. The record is available
+    /// immediately, or is snoozed for delay_ms.
     /// </summary>
     Release = 4,
 
@@ -29,4 +30,10 @@ public enum Settlement : byte
     /// dead are silently skipped.
     /// </summary>
     Discard = 5,
+
+    /// <summary>
+    /// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
+    /// are silently skipped.
+    /// </summary>
+    Retry = 6,
 }

@@ -3,24 +3,27 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pulsemq._wire import Data, Message, Reader, Structure, put_bytes, put_uvarint
+from pulsemq._wire import Data, Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
 _L0 = Struct(">16s")
 _L1 = Struct(">I")
 
 
 class CancelScheduledRequest(Message):
-    """Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
+    """Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
 
     topic_id: The ID of the schedule topic, from METADATA.
     matches: The keys and IDs to cancel.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
+    all: Cancel every scheduled message, but no recurring schedule. Requires `matches`
+        to be empty, and feature level 5.
     """
 
     __slots__ = (
         "topic_id",
         "matches",
         "timeout_ms",
+        "all",
     )
     COMMAND = 80
     VERSION = 1
@@ -31,18 +34,30 @@ class CancelScheduledRequest(Message):
         topic_id: bytes,
         matches: list[ScheduledMatch],
         timeout_ms: int,
+        all: bool = False,
     ) -> None:
         self.topic_id = topic_id
         self.matches = matches
         self.timeout_ms = timeout_ms
+        self.all = all
 
     @classmethod
     def read(cls, r: Reader) -> CancelScheduledRequest:
         topic_id = r.one(_L0, "cancel_scheduled_request.topic_id")
         matches = [ScheduledMatch.read(r) for _ in range(r.count("cancel_scheduled_request.matches", 3))]
         timeout_ms = r.one(_L1, "cancel_scheduled_request.timeout_ms")
-        r.skip_tags("cancel_scheduled_request")
-        return cls(topic_id, matches, timeout_ms)
+        all: bool = False
+        for tag in r.tags("cancel_scheduled_request"):
+            if tag == 0:
+                all = r.bool("cancel_scheduled_request.all")
+            else:
+                r.skip_value()
+        return cls(
+            topic_id,
+            matches,
+            timeout_ms,
+            all,
+        )
 
     def write(self, b: bytearray) -> None:
         b += _L0.pack(self.topic_id)
@@ -50,7 +65,12 @@ class CancelScheduledRequest(Message):
         for a_matches in self.matches:
             a_matches.write(b)
         b += _L1.pack(self.timeout_ms)
-        b.append(0)
+        tags = TagWriter()
+        if self.all:
+            value = bytearray()
+            value.append(self.all)
+            tags.add(0, value)
+        tags.end(b)
 
 
 class CancelScheduledResponse(Message):

@@ -6,13 +6,14 @@ from struct import Struct
 from pulsemq._protocol.shared import Failure, TopicPartition
 from pulsemq._wire import Message, Reader, Structure, TagWriter, put_bytes, put_uvarint
 
-_L0 = Struct(">16sI")
-_L1 = Struct(">qqqQQQQQQQ")
-_L2 = Struct(">B")
-_L3 = Struct(">Q")
-_L4 = Struct(">qqI")
-_L5 = Struct(">qIB")
-_L6 = Struct(">q")
+_L0 = Struct(">I")
+_L1 = Struct(">q")
+_L2 = Struct(">16sI")
+_L3 = Struct(">qqqQQQQQQQ")
+_L4 = Struct(">B")
+_L5 = Struct(">Q")
+_L6 = Struct(">qqI")
+_L7 = Struct(">qIB")
 
 
 class QueueRecordState:
@@ -60,12 +61,17 @@ class DescribeQueueRequest(Message):
     all: Select every partition that this broker leads and the group has leased from.
         Requires `items` to be empty.
     items: The partitions to describe.
+    retrying_max: Maximum number of records to list in each partition's `retrying`,
+        capped at 100.
+    retrying_from: The lowest offset to list in `retrying`.
     """
 
     __slots__ = (
         "group",
         "all",
         "items",
+        "retrying_max",
+        "retrying_from",
     )
     COMMAND = 33
     VERSION = 1
@@ -76,18 +82,36 @@ class DescribeQueueRequest(Message):
         group: str,
         all: bool,
         items: list[TopicPartition],
+        retrying_max: int = 0,
+        retrying_from: int = 0,
     ) -> None:
         self.group = group
         self.all = all
         self.items = items
+        self.retrying_max = retrying_max
+        self.retrying_from = retrying_from
 
     @classmethod
     def read(cls, r: Reader) -> DescribeQueueRequest:
         group = r.text("describe_queue_request.group")
         all = r.bool("describe_queue_request.all")
         items = [TopicPartition.read(r) for _ in range(r.count("describe_queue_request.items", 21))]
-        r.skip_tags("describe_queue_request")
-        return cls(group, all, items)
+        retrying_max: int = 0
+        retrying_from: int = 0
+        for tag in r.tags("describe_queue_request"):
+            if tag == 0:
+                retrying_max = r.one(_L0, "describe_queue_request.retrying_max")
+            elif tag == 1:
+                retrying_from = r.one(_L1, "describe_queue_request.retrying_from")
+            else:
+                r.skip_value()
+        return cls(
+            group,
+            all,
+            items,
+            retrying_max,
+            retrying_from,
+        )
 
     def write(self, b: bytearray) -> None:
         put_bytes(b, self.group.encode())
@@ -95,7 +119,16 @@ class DescribeQueueRequest(Message):
         put_uvarint(b, len(self.items))
         for a_items in self.items:
             a_items.write(b)
-        b.append(0)
+        tags = TagWriter()
+        if self.retrying_max:
+            value = bytearray()
+            value += _L0.pack(self.retrying_max)
+            tags.add(0, value)
+        if self.retrying_from:
+            value = bytearray()
+            value += _L1.pack(self.retrying_from)
+            tags.add(1, value)
+        tags.end(b)
 
 
 class DescribeQueueResponse(Message):
@@ -158,6 +191,8 @@ class QueuePartition(Structure):
     hold: The reason that deliveries from this partition are held back.
     key_waiting: Records in the window that are waiting for an earlier record with the
         same key, or for the key's rate limit.
+    retrying: Records that are waiting for a retry delay or a snooze, in offset order,
+        as many as were requested and fit in the response.
     """
 
     __slots__ = (
@@ -178,6 +213,7 @@ class QueuePartition(Structure):
         "dead_places",
         "hold",
         "key_waiting",
+        "retrying",
     )
 
     def __init__(
@@ -199,6 +235,7 @@ class QueuePartition(Structure):
         dead_places: list[QueuePlace] | None = None,
         hold: int = 0,
         key_waiting: int = 0,
+        retrying: list[QueueBlocker] | None = None,
     ) -> None:
         self.topic_id = topic_id
         self.partition = partition
@@ -217,10 +254,11 @@ class QueuePartition(Structure):
         self.dead_places = dead_places
         self.hold = hold
         self.key_waiting = key_waiting
+        self.retrying = retrying
 
     @classmethod
     def read(cls, r: Reader) -> QueuePartition:
-        topic_id, partition = r.unpack(_L0, "queue_partition.topic_id")
+        topic_id, partition = r.unpack(_L2, "queue_partition.topic_id")
         error = Failure.read(r)
         (
             low_offset,
@@ -233,18 +271,21 @@ class QueuePartition(Structure):
             dead,
             window_records,
             window_records_max,
-        ) = r.unpack(_L1, "queue_partition.low_offset")
+        ) = r.unpack(_L3, "queue_partition.low_offset")
         blockers = [QueueBlocker.read(r) for _ in range(r.count("queue_partition.blockers", 24))]
         dead_places: list[QueuePlace] | None = None
         hold: int = 0
         key_waiting: int = 0
+        retrying: list[QueueBlocker] | None = None
         for tag in r.tags("queue_partition"):
             if tag == 0:
                 dead_places = [QueuePlace.read(r) for _ in range(r.count("queue_partition.dead_places", 22))]
             elif tag == 1:
-                hold = r.one(_L2, "queue_partition.hold")
+                hold = r.one(_L4, "queue_partition.hold")
             elif tag == 2:
-                key_waiting = r.one(_L3, "queue_partition.key_waiting")
+                key_waiting = r.one(_L5, "queue_partition.key_waiting")
+            elif tag == 3:
+                retrying = [QueueBlocker.read(r) for _ in range(r.count("queue_partition.retrying", 24))]
             else:
                 r.skip_value()
         return cls(
@@ -265,12 +306,13 @@ class QueuePartition(Structure):
             dead_places,
             hold,
             key_waiting,
+            retrying,
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L0.pack(self.topic_id, self.partition)
+        b += _L2.pack(self.topic_id, self.partition)
         self.error.write(b)
-        b += _L1.pack(
+        b += _L3.pack(
             self.low_offset,
             self.high_offset,
             self.high_watermark,
@@ -294,12 +336,18 @@ class QueuePartition(Structure):
             tags.add(0, value)
         if self.hold:
             value = bytearray()
-            value += _L2.pack(self.hold)
+            value += _L4.pack(self.hold)
             tags.add(1, value)
         if self.key_waiting:
             value = bytearray()
-            value += _L3.pack(self.key_waiting)
+            value += _L5.pack(self.key_waiting)
             tags.add(2, value)
+        if self.retrying:
+            value = bytearray()
+            put_uvarint(value, len(self.retrying))
+            for a_retrying in self.retrying:
+                a_retrying.write(value)
+            tags.add(3, value)
         tags.end(b)
 
 
@@ -334,7 +382,7 @@ class QueuePlace(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> QueuePlace:
-        base_offset, next_offset, attempt = r.unpack(_L4, "queue_place.base_offset")
+        base_offset, next_offset, attempt = r.unpack(_L6, "queue_place.base_offset")
         reason = r.text("queue_place.reason")
         r.skip_tags("queue_place")
         return cls(
@@ -345,7 +393,7 @@ class QueuePlace(Structure):
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L4.pack(self.base_offset, self.next_offset, self.attempt)
+        b += _L6.pack(self.base_offset, self.next_offset, self.attempt)
         put_bytes(b, self.reason.encode())
         b.append(0)
 
@@ -389,9 +437,9 @@ class QueueBlocker(Structure):
 
     @classmethod
     def read(cls, r: Reader) -> QueueBlocker:
-        offset, attempt, state = r.unpack(_L5, "queue_blocker.offset")
+        offset, attempt, state = r.unpack(_L7, "queue_blocker.offset")
         member_id = r.text("queue_blocker.member_id")
-        until_ms = r.one(_L6, "queue_blocker.until_ms")
+        until_ms = r.one(_L1, "queue_blocker.until_ms")
         reason = r.text("queue_blocker.reason")
         r.skip_tags("queue_blocker")
         return cls(
@@ -404,8 +452,8 @@ class QueueBlocker(Structure):
         )
 
     def write(self, b: bytearray) -> None:
-        b += _L5.pack(self.offset, self.attempt, self.state)
+        b += _L7.pack(self.offset, self.attempt, self.state)
         put_bytes(b, self.member_id.encode())
-        b += _L6.pack(self.until_ms)
+        b += _L1.pack(self.until_ms)
         put_bytes(b, self.reason.encode())
         b.append(0)

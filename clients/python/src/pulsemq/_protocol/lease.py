@@ -27,11 +27,16 @@ class LeaseRequest(Message):
     ack_timeout_ms: Lease duration for the added partitions. 0 uses the topic's setting.
         A value outside the broker's range returns INVALID_TIMEOUT.
     close: Close the subscription. Its leased records return to the queue, and each
-        delivery counts as an attempt. Requires `add` and `remove` to be empty.
+        delivery counts as an attempt unless `release` is set. Requires `add` and `remove`
+        to be empty.
     workers: The member's concurrency for the added partitions, or 0 if unspecified. It
         limits how many records on their final attempt the member gets at once from each
         partition, regardless of credit. Those records are thus never prefetched, so a crash
         cannot dead-letter them unprocessed.
+    release: With `close`, release the records that are still leased, including those in
+        transit, so that their attempts do not count. Set it in a graceful shutdown, unless
+        a record that the application has started is still unsettled. A 0.2 broker ignores
+        it.
     """
 
     __slots__ = (
@@ -44,6 +49,7 @@ class LeaseRequest(Message):
         "ack_timeout_ms",
         "close",
         "workers",
+        "release",
     )
     COMMAND = 30
     VERSION = 1
@@ -60,6 +66,7 @@ class LeaseRequest(Message):
         ack_timeout_ms: int,
         close: bool,
         workers: int = 0,
+        release: bool = False,
     ) -> None:
         self.subscription = subscription
         self.group = group
@@ -70,6 +77,7 @@ class LeaseRequest(Message):
         self.ack_timeout_ms = ack_timeout_ms
         self.close = close
         self.workers = workers
+        self.release = release
 
     @classmethod
     def read(cls, r: Reader) -> LeaseRequest:
@@ -81,9 +89,12 @@ class LeaseRequest(Message):
         credit_records, ack_timeout_ms = r.unpack(_L1, "lease_request.credit_records")
         close = r.bool("lease_request.close")
         workers: int = 0
+        release: bool = False
         for tag in r.tags("lease_request"):
             if tag == 0:
                 workers = r.one(_L2, "lease_request.workers")
+            elif tag == 1:
+                release = r.bool("lease_request.release")
             else:
                 r.skip_value()
         return cls(
@@ -96,6 +107,7 @@ class LeaseRequest(Message):
             ack_timeout_ms,
             close,
             workers,
+            release,
         )
 
     def write(self, b: bytearray) -> None:
@@ -115,6 +127,10 @@ class LeaseRequest(Message):
             value = bytearray()
             value += _L2.pack(self.workers)
             tags.add(0, value)
+        if self.release:
+            value = bytearray()
+            value.append(self.release)
+            tags.add(1, value)
         tags.end(b)
 
 

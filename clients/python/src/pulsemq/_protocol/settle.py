@@ -18,10 +18,12 @@ class Settlement:
     NACK: Retry the record after a delay, or dead-letter it if it has no attempts left.
     REJECT: Dead-letter the record, even if it has attempts left.
     EXTEND: Restart the lease.
-    RELEASE: Return an unprocessed record. It is available immediately, and the attempt
-        does not count.
+    RELEASE: Return an unprocessed record. The attempt does not count. The record is
+        available immediately, or is snoozed for delay_ms.
     DISCARD: Remove a dead record that was not dead-lettered. No lease is needed.
         Records that are not dead are silently skipped.
+    RETRY: End a record's retry delay or snooze now. No lease is needed. Records that
+        are not waiting are silently skipped.
     """
 
     ACK = 0
@@ -30,13 +32,14 @@ class Settlement:
     EXTEND = 3
     RELEASE = 4
     DISCARD = 5
+    RETRY = 6
 
 
 class SettleRequest(Message):
     """Carries the outcomes for one partition.
 
     group: The group name.
-    member_id: As in JOIN_GROUP. Empty if every outcome is `discard`.
+    member_id: As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
     topic_id: The topic ID.
     partition: The partition number.
     ranges: 1 to 1024 outcomes in offset order. Ranges must not overlap.
@@ -129,11 +132,13 @@ class SettledRange(Structure):
 
     base_offset: Offset of the first record.
     next_offset: The offset after the last record.
-    attempt: The attempt number from LEASED, or 0 for discard.
+    attempt: The attempt number from LEASED, or 0 for discard and retry.
     outcome: The outcome.
     delay_ms: For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0
-        for the topic's backoff. For extend, the new lease duration, from 100 to 86400000 (1
-        day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
+        for the topic's backoff. For release, how long to snooze the record, with the same
+        limit. A 0.2 broker cannot snooze and returns INVALID_REQUEST. For extend, the new
+        lease duration, from 100 to 86400000 (1 day), or 0 to keep the previous duration.
+        Other values return INVALID_TIMEOUT.
     reason: For nack and reject, the reason to store with the dead-lettered record. At
         most 1024 bytes.
     """

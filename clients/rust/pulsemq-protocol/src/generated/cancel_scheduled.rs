@@ -6,7 +6,7 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
+/// Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CancelScheduledRequest {
     /// The ID of the schedule topic, from METADATA.
@@ -15,16 +15,26 @@ pub struct CancelScheduledRequest {
     pub matches: Vec<ScheduledMatch>,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
+    /// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty,
+    /// and feature level 5.
+    pub all: bool,
 }
 
 impl Structure for CancelScheduledRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             topic_id: r.topic_id("cancel_scheduled_request.topic_id")?,
             matches: r.list("cancel_scheduled_request.matches", 3, ScheduledMatch::read)?,
             timeout_ms: r.u32("cancel_scheduled_request.timeout_ms")?,
+            ..Self::default()
         };
-        r.skip_tags("cancel_scheduled_request")?;
+        r.tags("cancel_scheduled_request", |tag, r| {
+            match tag {
+                0 => m.all = r.bool("cancel_scheduled_request.all")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -32,7 +42,11 @@ impl Structure for CancelScheduledRequest {
         b.extend_from_slice(self.topic_id.as_slice());
         b.put_list(&self.matches, |b, x| x.write(b));
         b.put_number(self.timeout_ms);
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.all {
+            tags.add(0, |b| b.put_number(u8::from(self.all)));
+        }
+        b.put_tags(&tags);
     }
 }
 

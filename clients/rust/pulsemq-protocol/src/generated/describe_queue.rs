@@ -52,16 +52,28 @@ pub struct DescribeQueueRequest {
     pub all: bool,
     /// The partitions to describe.
     pub items: Vec<TopicPartition>,
+    /// Maximum number of records to list in each partition's `retrying`, capped at 100.
+    pub retrying_max: u32,
+    /// The lowest offset to list in `retrying`.
+    pub retrying_from: i64,
 }
 
 impl Structure for DescribeQueueRequest {
     fn read(r: &mut Reader) -> Result<Self, Malformed> {
-        let m = Self {
+        let mut m = Self {
             group: r.string("describe_queue_request.group")?,
             all: r.bool("describe_queue_request.all")?,
             items: r.list("describe_queue_request.items", 21, TopicPartition::read)?,
+            ..Self::default()
         };
-        r.skip_tags("describe_queue_request")?;
+        r.tags("describe_queue_request", |tag, r| {
+            match tag {
+                0 => m.retrying_max = r.u32("describe_queue_request.retrying_max")?,
+                1 => m.retrying_from = r.i64("describe_queue_request.retrying_from")?,
+                _ => r.skip(),
+            }
+            Ok(())
+        })?;
         Ok(m)
     }
 
@@ -69,7 +81,14 @@ impl Structure for DescribeQueueRequest {
         b.put_sized(self.group.as_bytes());
         b.put_number(u8::from(self.all));
         b.put_list(&self.items, |b, x| x.write(b));
-        b.put_no_tags();
+        let mut tags = Tags::default();
+        if self.retrying_max != u32::default() {
+            tags.add(0, |b| b.put_number(self.retrying_max));
+        }
+        if self.retrying_from != i64::default() {
+            tags.add(1, |b| b.put_number(self.retrying_from));
+        }
+        b.put_tags(&tags);
     }
 }
 
@@ -156,6 +175,9 @@ pub struct QueuePartition {
     /// Records in the window that are waiting for an earlier record with the same key, or for the
     /// key's rate limit.
     pub key_waiting: u64,
+    /// Records that are waiting for a retry delay or a snooze, in offset order, as many as were
+    /// requested and fit in the response.
+    pub retrying: Vec<QueueBlocker>,
 }
 
 impl Structure for QueuePartition {
@@ -182,6 +204,7 @@ impl Structure for QueuePartition {
                 0 => m.dead_places = r.list("queue_partition.dead_places", 22, QueuePlace::read)?,
                 1 => m.hold = QueueHold(r.u8("queue_partition.hold")?),
                 2 => m.key_waiting = r.u64("queue_partition.key_waiting")?,
+                3 => m.retrying = r.list("queue_partition.retrying", 24, QueueBlocker::read)?,
                 _ => r.skip(),
             }
             Ok(())
@@ -213,6 +236,9 @@ impl Structure for QueuePartition {
         }
         if self.key_waiting != u64::default() {
             tags.add(2, |b| b.put_number(self.key_waiting));
+        }
+        if !self.retrying.is_empty() {
+            tags.add(3, |b| b.put_list(&self.retrying, |b, x| x.write(b)));
         }
         b.put_tags(&tags);
     }

@@ -26,13 +26,17 @@ pub struct LeaseRequest {
     /// broker's range returns INVALID_TIMEOUT.
     pub ack_timeout_ms: u32,
     /// Close the subscription. Its leased records return to the queue, and each delivery counts
-    /// as an attempt. Requires `add` and `remove` to be empty.
+    /// as an attempt unless `release` is set. Requires `add` and `remove` to be empty.
     pub close: bool,
     /// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many
     /// records on their final attempt the member gets at once from each partition, regardless of
     /// credit. Those records are thus never prefetched, so a crash cannot dead-letter them
     /// unprocessed.
     pub workers: u32,
+    /// With `close`, release the records that are still leased, including those in transit, so
+    /// that their attempts do not count. Set it in a graceful shutdown, unless a record that the
+    /// application has started is still unsettled. A 0.2 broker ignores it.
+    pub release: bool,
 }
 
 impl Structure for LeaseRequest {
@@ -51,6 +55,7 @@ impl Structure for LeaseRequest {
         r.tags("lease_request", |tag, r| {
             match tag {
                 0 => m.workers = r.u32("lease_request.workers")?,
+                1 => m.release = r.bool("lease_request.release")?,
                 _ => r.skip(),
             }
             Ok(())
@@ -70,6 +75,9 @@ impl Structure for LeaseRequest {
         let mut tags = Tags::default();
         if self.workers != u32::default() {
             tags.add(0, |b| b.put_number(self.workers));
+        }
+        if self.release {
+            tags.add(1, |b| b.put_number(u8::from(self.release)));
         }
         b.put_tags(&tags);
     }

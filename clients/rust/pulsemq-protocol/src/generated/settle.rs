@@ -19,11 +19,15 @@ impl Settlement {
     pub const REJECT: Self = Self(2);
     /// Restart the lease.
     pub const EXTEND: Self = Self(3);
-    /// Return an unprocessed record. It is available immediately, and the attempt does not count.
+    /// Return an unprocessed record. The attempt does not count. The record is available
+    /// immediately, or is snoozed for delay_ms.
     pub const RELEASE: Self = Self(4);
     /// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
     /// dead are silently skipped.
     pub const DISCARD: Self = Self(5);
+    /// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
+    /// are silently skipped.
+    pub const RETRY: Self = Self(6);
 }
 
 /// Carries the outcomes for one partition.
@@ -31,7 +35,7 @@ impl Settlement {
 pub struct SettleRequest {
     /// The group name.
     pub group: String,
-    /// As in JOIN_GROUP. Empty if every outcome is `discard`.
+    /// As in JOIN_GROUP. Empty if every outcome is `discard` or `retry`.
     pub member_id: String,
     /// The topic ID.
     pub topic_id: [u8; 16],
@@ -109,13 +113,14 @@ pub struct SettledRange {
     pub base_offset: i64,
     /// The offset after the last record.
     pub next_offset: i64,
-    /// The attempt number from LEASED, or 0 for discard.
+    /// The attempt number from LEASED, or 0 for discard and retry.
     pub attempt: u32,
     /// The outcome.
     pub outcome: Settlement,
     /// For nack, the retry delay in milliseconds, up to 604800000 (7 days), or 0 for the topic's
-    /// backoff. For extend, the new lease duration, from 100 to 86400000 (1 day), or 0 to keep
-    /// the previous duration. Other values return INVALID_TIMEOUT.
+    /// backoff. For release, how long to snooze the record, with the same limit. A 0.2 broker
+    /// cannot snooze and returns INVALID_REQUEST. For extend, the new lease duration, from 100 to
+    /// 86400000 (1 day), or 0 to keep the previous duration. Other values return INVALID_TIMEOUT.
     pub delay_ms: u32,
     /// For nack and reject, the reason to store with the dead-lettered record. At most 1024
     /// bytes.

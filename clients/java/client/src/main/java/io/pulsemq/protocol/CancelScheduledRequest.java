@@ -2,28 +2,51 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 import java.util.UUID;
 
 /**
- * Lists 1 to 1,000 keys and IDs, at most 64 KiB in total.
+ * Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
  *
  * @param topicId The ID of the schedule topic, from METADATA.
  * @param matches The keys and IDs to cancel.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
+ * @param all Cancel every scheduled message, but no recurring schedule. Requires `matches`
+ *     to be empty, and feature level 5.
  */
 public record CancelScheduledRequest(
     UUID topicId,
     List<ScheduledMatch> matches,
-    long timeoutMs) {
+    long timeoutMs,
+    boolean all) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public CancelScheduledRequest(
+      UUID topicId,
+      List<ScheduledMatch> matches,
+      long timeoutMs) {
+    this(topicId, matches, timeoutMs, false);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public CancelScheduledRequest withAll(boolean all) {
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static CancelScheduledRequest read(Reader r) {
     UUID topicId = r.topicId("cancel_scheduled_request.topic_id");
     List<ScheduledMatch> matches = r.list("cancel_scheduled_request.matches", 3, () -> ScheduledMatch.read(r));
     long timeoutMs = r.u32("cancel_scheduled_request.timeout_ms");
-    r.skipTags("cancel_scheduled_request");
-    return new CancelScheduledRequest(topicId, matches, timeoutMs);
+    boolean all = false;
+    for (Reader.TaggedFields tags = r.tags("cancel_scheduled_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> all = r.bool("cancel_scheduled_request.all");
+        default -> tags.skip();
+      }
+    }
+    return new CancelScheduledRequest(topicId, matches, timeoutMs, all);
   }
 
   /** Writes the structure. */
@@ -31,6 +54,10 @@ public record CancelScheduledRequest(
     w.topicId(topicId);
     w.list(matches, x -> x.write(w));
     w.u32(timeoutMs);
-    w.noTags();
+    Tags tags = new Tags();
+    if (all) {
+      tags.add(0, t -> t.bool(all));
+    }
+    w.tags(tags);
   }
 }

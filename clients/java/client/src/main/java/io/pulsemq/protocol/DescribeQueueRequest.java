@@ -2,6 +2,7 @@
 package io.pulsemq.protocol;
 
 import io.pulsemq.wire.Reader;
+import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 import java.util.List;
 
@@ -12,18 +13,49 @@ import java.util.List;
  * @param all Select every partition that this broker leads and the group has leased from.
  *     Requires `items` to be empty.
  * @param items The partitions to describe.
+ * @param retryingMax Maximum number of records to list in each partition's `retrying`,
+ *     capped at 100.
+ * @param retryingFrom The lowest offset to list in `retrying`.
  */
 public record DescribeQueueRequest(
     String group,
     boolean all,
-    List<TopicPartition> items) {
+    List<TopicPartition> items,
+    long retryingMax,
+    long retryingFrom) {
+  /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
+  public DescribeQueueRequest(
+      String group,
+      boolean all,
+      List<TopicPartition> items) {
+    this(group, all, items, 0, 0);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeQueueRequest withRetryingMax(long retryingMax) {
+    return new DescribeQueueRequest(group, all, items, retryingMax, retryingFrom);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public DescribeQueueRequest withRetryingFrom(long retryingFrom) {
+    return new DescribeQueueRequest(group, all, items, retryingMax, retryingFrom);
+  }
+
   /** Reads the structure; fields of bytes are slices of what is read. */
   public static DescribeQueueRequest read(Reader r) {
     String group = r.string("describe_queue_request.group");
     boolean all = r.bool("describe_queue_request.all");
     List<TopicPartition> items = r.list("describe_queue_request.items", 21, () -> TopicPartition.read(r));
-    r.skipTags("describe_queue_request");
-    return new DescribeQueueRequest(group, all, items);
+    long retryingMax = 0;
+    long retryingFrom = 0;
+    for (Reader.TaggedFields tags = r.tags("describe_queue_request"); tags.next(); ) {
+      switch (tags.tag()) {
+        case 0 -> retryingMax = r.u32("describe_queue_request.retrying_max");
+        case 1 -> retryingFrom = r.i64("describe_queue_request.retrying_from");
+        default -> tags.skip();
+      }
+    }
+    return new DescribeQueueRequest(group, all, items, retryingMax, retryingFrom);
   }
 
   /** Writes the structure. */
@@ -31,6 +63,13 @@ public record DescribeQueueRequest(
     w.string(group);
     w.bool(all);
     w.list(items, x -> x.write(w));
-    w.noTags();
+    Tags tags = new Tags();
+    if (retryingMax != 0) {
+      tags.add(0, t -> t.u32(retryingMax));
+    }
+    if (retryingFrom != 0) {
+      tags.add(1, t -> t.i64(retryingFrom));
+    }
+    w.tags(tags);
   }
 }

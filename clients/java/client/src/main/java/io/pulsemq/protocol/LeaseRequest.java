@@ -21,11 +21,15 @@ import java.util.List;
  * @param ackTimeoutMs Lease duration for the added partitions. 0 uses the topic's setting. A
  *     value outside the broker's range returns INVALID_TIMEOUT.
  * @param close Close the subscription. Its leased records return to the queue, and each
- *     delivery counts as an attempt. Requires `add` and `remove` to be empty.
+ *     delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be
+ *     empty.
  * @param workers The member's concurrency for the added partitions, or 0 if unspecified. It
  *     limits how many records on their final attempt the member gets at once from each
  *     partition, regardless of credit. Those records are thus never prefetched, so a crash
  *     cannot dead-letter them unprocessed.
+ * @param release With `close`, release the records that are still leased, including those in
+ *     transit, so that their attempts do not count. Set it in a graceful shutdown, unless a
+ *     record that the application has started is still unsettled. A 0.2 broker ignores it.
  */
 public record LeaseRequest(
     long subscription,
@@ -36,7 +40,8 @@ public record LeaseRequest(
     long creditRecords,
     long ackTimeoutMs,
     boolean close,
-    long workers) {
+    long workers,
+    boolean release) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public LeaseRequest(
       long subscription,
@@ -47,12 +52,17 @@ public record LeaseRequest(
       long creditRecords,
       long ackTimeoutMs,
       boolean close) {
-    this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, 0);
+    this(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, 0, false);
   }
 
   /** Returns a copy with this tagged field set. */
   public LeaseRequest withWorkers(long workers) {
-    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers);
+    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers, release);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public LeaseRequest withRelease(boolean release) {
+    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers, release);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -66,13 +76,15 @@ public record LeaseRequest(
     long ackTimeoutMs = r.u32("lease_request.ack_timeout_ms");
     boolean close = r.bool("lease_request.close");
     long workers = 0;
+    boolean release = false;
     for (Reader.TaggedFields tags = r.tags("lease_request"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> workers = r.u32("lease_request.workers");
+        case 1 -> release = r.bool("lease_request.release");
         default -> tags.skip();
       }
     }
-    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers);
+    return new LeaseRequest(subscription, group, memberId, add, remove, creditRecords, ackTimeoutMs, close, workers, release);
   }
 
   /** Writes the structure. */
@@ -88,6 +100,9 @@ public record LeaseRequest(
     Tags tags = new Tags();
     if (workers != 0) {
       tags.add(0, t -> t.u32(workers));
+    }
+    if (release) {
+      tags.add(1, t -> t.bool(release));
     }
     w.tags(tags);
   }

@@ -34,6 +34,8 @@ import java.util.UUID;
  * @param hold The reason that deliveries from this partition are held back.
  * @param keyWaiting Records in the window that are waiting for an earlier record with the
  *     same key, or for the key's rate limit.
+ * @param retrying Records that are waiting for a retry delay or a snooze, in offset order,
+ *     as many as were requested and fit in the response.
  */
 public record QueuePartition(
     UUID topicId,
@@ -52,7 +54,8 @@ public record QueuePartition(
     List<QueueBlocker> blockers,
     List<QueuePlace> deadPlaces,
     int hold,
-    long keyWaiting) {
+    long keyWaiting,
+    List<QueueBlocker> retrying) {
   /** Omits the tagged fields. Unlike the canonical constructor, this one is stable. */
   public QueuePartition(
       UUID topicId,
@@ -69,22 +72,27 @@ public record QueuePartition(
       long windowRecords,
       long windowRecordsMax,
       List<QueueBlocker> blockers) {
-    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0);
+    this(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, List.of(), 0, 0, List.of());
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withDeadPlaces(List<QueuePlace> deadPlaces) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withHold(int hold) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
   }
 
   /** Returns a copy with this tagged field set. */
   public QueuePartition withKeyWaiting(long keyWaiting) {
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
+  }
+
+  /** Returns a copy with this tagged field set. */
+  public QueuePartition withRetrying(List<QueueBlocker> retrying) {
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
   }
 
   /** Reads the structure; fields of bytes are slices of what is read. */
@@ -106,15 +114,17 @@ public record QueuePartition(
     List<QueuePlace> deadPlaces = List.of();
     int hold = 0;
     long keyWaiting = 0;
+    List<QueueBlocker> retrying = List.of();
     for (Reader.TaggedFields tags = r.tags("queue_partition"); tags.next(); ) {
       switch (tags.tag()) {
         case 0 -> deadPlaces = r.list("queue_partition.dead_places", 22, () -> QueuePlace.read(r));
         case 1 -> hold = r.u8("queue_partition.hold");
         case 2 -> keyWaiting = r.u64("queue_partition.key_waiting");
+        case 3 -> retrying = r.list("queue_partition.retrying", 24, () -> QueueBlocker.read(r));
         default -> tags.skip();
       }
     }
-    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting);
+    return new QueuePartition(topicId, partition, error, lowOffset, highOffset, highWatermark, available, leased, delayed, dying, dead, windowRecords, windowRecordsMax, blockers, deadPlaces, hold, keyWaiting, retrying);
   }
 
   /** Writes the structure. */
@@ -142,6 +152,9 @@ public record QueuePartition(
     }
     if (keyWaiting != 0) {
       tags.add(2, t -> t.u64(keyWaiting));
+    }
+    if (!retrying.isEmpty()) {
+      tags.add(3, t -> t.list(retrying, x -> x.write(t)));
     }
     w.tags(tags);
   }

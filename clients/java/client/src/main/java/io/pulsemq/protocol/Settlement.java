@@ -18,7 +18,8 @@ public final class Settlement {
   public static final int EXTEND = 3;
 
   /**
-   * Return an unprocessed record. It is available immediately, and the attempt does not count.
+   * Return an unprocessed record. The attempt does not count. The record is available
+   * immediately, or is snoozed for delay_ms.
    */
   public static final int RELEASE = 4;
 
@@ -27,4 +28,10 @@ public final class Settlement {
    * dead are silently skipped.
    */
   public static final int DISCARD = 5;
+
+  /**
+   * End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
+   * are silently skipped.
+   */
+  public static final int RETRY = 6;
 }
