@@ -3,6 +3,7 @@ package io.pulsemq;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.admin.Admin;
+import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.internal.Address;
@@ -10,17 +11,22 @@ import io.pulsemq.internal.Backoff;
 import io.pulsemq.internal.ClientSettings;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
+import io.pulsemq.internal.Payloads;
 import io.pulsemq.internal.Require;
 import io.pulsemq.producer.Producer;
 import io.pulsemq.queue.QueueConsumer;
+import io.pulsemq.reply.Requester;
+import io.pulsemq.serialization.DeserializationException;
+import io.pulsemq.serialization.Serializer;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
 /** A client for one PulseMQ cluster. It is thread-safe, so an application needs only one. */
-public final class MqClient implements AutoCloseable {
+public class MqClient implements AutoCloseable {
   private final Cluster cluster;
 
   private MqClient(Cluster cluster) {
@@ -87,6 +93,23 @@ public final class MqClient implements AutoCloseable {
     return new QueueConsumer.Builder(cluster, group);
   }
 
+  /**
+   * Reads a message's value as the given type, using the client's serializer.
+   *
+   * @throws DeserializationException if the value is null or does not match the type
+   */
+  public <T> T decode(ConsumerRecord record, Class<T> type) {
+    return cluster.settings().payloads().decode(record, type);
+  }
+
+  /**
+   * Creates a requester that receives its replies on the given topic. Any number of requesters can
+   * share that topic.
+   */
+  public Requester requester(String replyTopic) {
+    return new Requester(this, replyTopic);
+  }
+
   /** Returns the admin API. Its calls use the client's request timeout. */
   public Admin admin() {
     return new Admin(cluster, cluster.settings().requestTimeout());
@@ -117,6 +140,7 @@ public final class MqClient implements AutoCloseable {
     private @Nullable Supplier<SSLContext> tls;
     private @Nullable Credentials credentials;
     private Interceptor interceptor = new Interceptor() {};
+    private Serializer serializer = Serializer.json();
 
     private Builder(String brokers) {
       seeds = Address.parseSeeds(brokers);
@@ -184,6 +208,12 @@ public final class MqClient implements AutoCloseable {
       return this;
     }
 
+    /** Sets the serializer for objects. The default is {@link Serializer#json}. */
+    public Builder serializer(Serializer serializer) {
+      this.serializer = Objects.requireNonNull(serializer, "serializer");
+      return this;
+    }
+
     /** Creates a client that connects on first use. */
     public MqClient build() {
       return new MqClient(
@@ -196,7 +226,7 @@ public final class MqClient implements AutoCloseable {
                   keepalive,
                   tls,
                   credentials,
-                  interceptor)));
+                  interceptor, new Payloads(serializer))));
     }
 
     /**

@@ -78,7 +78,7 @@ import java.util.stream.IntStream;
  * <p>Read requests are retried while a partition has no leader. A topic change is sent only once,
  * so it may have taken effect even if it fails with a retriable error.
  */
-public final class Admin {
+public class Admin {
   private static final ByteBuffer FIRST_PAGE = ByteBuffer.allocate(0);
 
   private final Cluster cluster;
@@ -117,13 +117,33 @@ public final class Admin {
    * TOPIC_EXISTS} if the name is taken.
    */
   public void createTopic(NewTopic topic) {
+    createTopic(topic, false);
+  }
+
+  /** Creates a work queue whose topic and queue group both have this name. */
+  public void createQueue(String name) {
+    createQueue(new NewTopic(name, 0), name);
+  }
+
+  /**
+   * Creates a work queue, like {@code pulsectl queue create}: the topic, the queue group and the
+   * dead-letter topic {@code NAME.dead}, which keeps messages for 30 days. A job gets 10 attempts,
+   * with a backoff from 1 second to 1 hour. The topic's settings override these defaults.
+   *
+   * <p>Existing topics are left unchanged, so you can call this method at every startup.
+   */
+  public void createQueue(NewTopic topic, String group) {
+    new QueueCreation(cluster, this, topic, group).run();
+  }
+
+  void createTopic(NewTopic topic, boolean validateOnly) {
     var request =
         new CreateTopicRequest(
             topic.name(),
             topic.partitions(),
             topic.replicas(),
             configs(topic.settings()),
-            false,
+            validateOnly,
             timeout.toMillis());
     change(
         topic.name(), new Call<>(Command.CREATE_TOPIC, request::write, CreateTopicResponse::read));
@@ -170,13 +190,7 @@ public final class Admin {
 
   /** Returns a topic's partition count, replica count and settings. */
   public TopicInfo describeTopic(String name) {
-    var request = new DescribeTopicRequest(name, Topic.NO_ID);
-    DescribeTopicResponse answer =
-        ask(
-            () ->
-                cluster.callAny(
-                    new Call<>(
-                        Command.DESCRIBE_TOPIC, request::write, DescribeTopicResponse::read)));
+    DescribeTopicResponse answer = describe(name);
     Map<String, String> settings = new TreeMap<>();
     answer.configs().forEach(entry -> settings.put(entry.key(), entry.value()));
     return new TopicInfo(
@@ -400,9 +414,29 @@ public final class Admin {
    * Sends the messages in a dead-letter topic back to their original topics, and returns how many
    * it sent. It resumes where the last replay ended, including one by {@code pulsectl dlq replay}.
    * Run only one replay at a time.
+   *
+   * <p>A job keeps its ID and priority, and runs only in the queue group in which it failed.
+   * Consumer groups receive it again, and so does every queue group below feature level 5.
+   *
+   * @throws io.pulsemq.MqException at the first message whose original topic does not use this
+   *     dead-letter topic
    */
   public long replayDeadLetters(String topic) {
-    return new DeadLetterReplay(cluster, this, topic).run(timeout);
+    return new DeadLetterReplay(cluster, this, topic, false).run(timeout);
+  }
+
+  /**
+   * Works like {@link #replayDeadLetters}, but every queue group runs the jobs, including groups
+   * that already finished them. The jobs lose their IDs.
+   */
+  public long replayDeadLettersToAllGroups(String topic) {
+    return new DeadLetterReplay(cluster, this, topic, true).run(timeout);
+  }
+
+  DescribeTopicResponse describe(String name) {
+    var request = new DescribeTopicRequest(name, Topic.NO_ID);
+    var call = new Call<>(Command.DESCRIBE_TOPIC, request::write, DescribeTopicResponse::read);
+    return ask(() -> cluster.callAny(call));
   }
 
   Deadline deadline() {

@@ -41,7 +41,7 @@ import org.jspecify.annotations.Nullable;
  * The API for one topic's delayed messages and cron schedules. Calls are retried until they time
  * out.
  */
-public final class Scheduler {
+public class Scheduler {
   private final Cluster cluster;
   private final Admin admin;
   private final String topic;

@@ -27,7 +27,7 @@ import java.util.Set;
  * <p>Only one thread may poll at a time. All other methods are thread-safe. Seeking or pausing an
  * unassigned partition does nothing, because a rebalance can move a partition at any time.
  */
-public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
+public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
   private final Settings settings;
   private final Fetcher fetcher;
@@ -106,6 +106,16 @@ public final class GroupConsumer implements Iterable<ConsumerRecord>, AutoClosea
         throw e;
       }
     }
+  }
+
+  /**
+   * Works like {@link #handle(Handler)}, and passes each message's value as the given type.
+   *
+   * @throws io.pulsemq.serialization.DeserializationException if a value is null or does not match
+   *     the type; that message is not committed
+   */
+  public <T> void handle(Class<T> type, Handler<? super T> handler) throws Exception {
+    handle(record -> handler.handle(cluster.settings().payloads().decode(record, type)));
   }
 
   /**

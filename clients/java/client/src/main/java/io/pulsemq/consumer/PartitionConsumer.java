@@ -19,7 +19,7 @@ import java.util.List;
  * A consumer that reads the partitions you assign to it and does not commit offsets. It is
  * thread-safe.
  */
-public final class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
+public class PartitionConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
   private final Cluster cluster;
   private final Fetcher fetcher;
   private volatile boolean closed;

@@ -17,4 +17,5 @@ public record ClientSettings(
     Duration keepalive,
     @Nullable Supplier<SSLContext> tls,
     @Nullable Credentials credentials,
-    Interceptor interceptor) {}
+    Interceptor interceptor,
+    Payloads payloads) {}

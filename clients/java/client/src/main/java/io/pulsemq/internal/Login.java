@@ -73,8 +73,9 @@ final class Login {
           try {
             perform(connection, settings, Deadline.after(settings.requestTimeout()));
           } catch (MqException e) {
-            // The broker ends the connection with the token, and the next one logs in anew.
+            // Retries end with the connection, which the broker closes when the token expires.
             LOG.log(Level.WARNING, "{0}; cannot renew the token", e.getMessage());
+            renewAfter(Math.max(1000, millis / 16), connection, settings);
           }
         };
     connection

@@ -230,6 +230,7 @@ public final class Membership {
   /** Stops the heartbeats and leaves. A static member that is returning keeps its partitions. */
   public synchronized void leave(boolean returning, Deadline deadline) {
     thread.interrupt();
+    boolean interrupted = Thread.interrupted();
     try {
       thread.join();
       Session current = session;
@@ -255,9 +256,13 @@ public final class Membership {
           limit,
           new Call<>(Command.LEAVE_GROUP, request::write, LeaveGroupResponse::read));
     } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+      interrupted = true;
     } catch (MqException e) {
       LOG.log(Level.DEBUG, "{1}; cannot leave group {0}", settings.group, e.getMessage());
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
     }
   }
 }

@@ -13,8 +13,8 @@ import java.util.List;
  * "Attributes of messages" in docs/protocol/behaviour.md. Times are milliseconds; what is empty or
  * zero is not set.
  */
-record Attributes(String id, long deliverAt, long delay, long expiresAt, long ttl, int priority) {
-  static final Attributes NONE = new Attributes("", 0, 0, 0, 0, 0);
+record Attributes(String id, long deliverAt, long delay, long expiresAt, long ttl, int priority, String replayGroup) {
+  static final Attributes NONE = new Attributes("", 0, 0, 0, 0, 0, "");
   private static final Duration SPAN_MAX = Duration.ofMillis(9_000_000_000_000L);
 
   Attributes {
@@ -33,19 +33,23 @@ record Attributes(String id, long deliverAt, long delay, long expiresAt, long tt
   }
 
   Attributes withId(String id) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority);
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
   }
 
   Attributes withDelivery(long deliverAt, long delay) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority);
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
   }
 
   Attributes withExpiry(long expiresAt, long ttl) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority);
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
   }
 
   Attributes withPriority(int priority) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority);
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+  }
+
+  Attributes withReplayGroup(String replayGroup) {
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
   }
 
   boolean any() {
@@ -67,6 +71,9 @@ record Attributes(String id, long deliverAt, long delay, long expiresAt, long tt
     add(headers, "mq-delay", delay);
     add(headers, "mq-expires-at", ttl != 0 ? due + ttl : expiresAt);
     add(headers, "mq-priority", priority);
+    if (!replayGroup.isEmpty()) {
+      headers.add(RecordHeader.of("mq-group", replayGroup));
+    }
     if (scheduled() && partition >= 0) {
       headers.add(RecordHeader.of("mq-deliver-partition", Integer.toString(partition)));
     }

@@ -26,11 +26,12 @@ import org.jspecify.annotations.Nullable;
  * complete on a single producer thread, so callbacks should not block. Waiting for another send's
  * future in a callback throws {@link IllegalStateException}.
  */
-public final class Producer implements AutoCloseable {
+public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
 
   private final ProducerContext context;
   private final SendBuffer buffer;
+  private final ExitFlush exitFlush;
 
   /** The loop's monitor. */
   private final Map<String, TopicSender> topics = new HashMap<>();
@@ -51,7 +52,9 @@ public final class Producer implements AutoCloseable {
     context =
         new ProducerContext(
             cluster, settings, new Loop("producer", topics), buffer, new ProducerIds(cluster));
+    exitFlush = new ExitFlush(buffer);
     cluster.register(this, deadline -> close(deadline.remaining()));
+    exitFlush.install();
     cluster.fitKeepalive(settings.deliveryTimeout);
     context.loop().every(EXPIRY_INTERVAL, () -> topics.values().forEach(TopicSender::expire));
   }
@@ -69,6 +72,19 @@ public final class Producer implements AutoCloseable {
   /** Sends a UTF-8 key and value to the producer's default topic. */
   public CompletableFuture<SendResult> send(String key, String value) {
     return send(ProducerRecord.of(topic(), value).withKey(key));
+  }
+
+  /**
+   * Sends an object to the producer's default topic, using the client's serializer. The default
+   * format is JSON.
+   */
+  public CompletableFuture<SendResult> send(Object payload) {
+    return send(payload instanceof ProducerRecord record ? record : toRecord(payload));
+  }
+
+  /** Sends an object with a UTF-8 key to the producer's default topic. */
+  public CompletableFuture<SendResult> send(String key, @Nullable Object payload) {
+    return send(toRecord(payload).withKey(key));
   }
 
   /**
@@ -95,6 +111,19 @@ public final class Producer implements AutoCloseable {
   public SendResult sendAndWait(ProducerRecord record) {
     refuseCallback("sendAndWait");
     return Deadline.never().await(send(record));
+  }
+
+  /**
+   * Converts an object to a message for the default topic without sending it, so that you can add
+   * headers, a delay or an ID. Strings, byte arrays and byte buffers are not serialized.
+   */
+  public ProducerRecord toRecord(@Nullable Object payload) {
+    return toRecord(topic(), payload);
+  }
+
+  /** Works like {@link #toRecord(Object)} for another topic. */
+  public ProducerRecord toRecord(String topic, @Nullable Object payload) {
+    return ProducerRecord.of(topic, context.cluster().settings().payloads().encode(payload));
   }
 
   /** Waits until every message sent so far has succeeded, or has failed and been logged. */
@@ -132,6 +161,7 @@ public final class Producer implements AutoCloseable {
       buffer.close();
     }
     Deadline.after(Membership.GRACE).awaitUninterruptibly(buffer, flushed);
+    exitFlush.remove();
     context.cluster().unregister(this);
   }
 

@@ -201,6 +201,15 @@ public final class ProducerRecord {
     return with(attributes.withPriority(priority));
   }
 
+  /**
+   * Returns a copy that only this queue group runs, for tools that replay dead-lettered jobs. Its
+   * ID is not deduplicated, and consumer groups still receive it. A cluster below feature level 5
+   * delivers it to every group.
+   */
+  public ProducerRecord withReplayGroup(String group) {
+    return with(attributes.withReplayGroup(group));
+  }
+
   private ProducerRecord with(Attributes attributes) {
     return new ProducerRecord(topic, partition, timestamp, key, value, headers, attributes);
   }

@@ -39,6 +39,7 @@ final class SendBuffer {
   private List<PendingRecord> incoming = new ArrayList<>();
   private long bytes;
   private int count;
+  private long failures;
   private boolean closed;
 
   /** The records between two flushes: a flush does not wait for those that come after it. */
@@ -115,6 +116,15 @@ final class SendBuffer {
     return bytes;
   }
 
+  synchronized int count() {
+    return count;
+  }
+
+  /** Returns how many buffered records have failed so far. */
+  synchronized long failures() {
+    return failures;
+  }
+
   synchronized List<PendingRecord> drain() {
     List<PendingRecord> taken = incoming;
     incoming = new ArrayList<>();
@@ -126,7 +136,13 @@ final class SendBuffer {
   }
 
   void fail(List<PendingRecord> records, SendException failure) {
-    results.execute(() -> log(failure, records.size()));
+    results.execute(
+        () -> {
+          synchronized (this) {
+            failures += records.size();
+          }
+          log(failure, records.size());
+        });
     complete(records, i -> records.get(i).result().completeExceptionally(failure));
   }
 

@@ -66,7 +66,7 @@ final class TopicSender {
         PartitionSender sender = sender(choose(record, topic));
         sender.add(record);
         touched.add(sender);
-      } catch (RuntimeException e) {
+      } catch (RuntimeException | Error e) {
         context.buffer().fail(List.of(record), new SendException(name, Loop.unwrap(e), 0, false));
       }
     }

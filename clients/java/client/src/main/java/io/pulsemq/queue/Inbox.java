@@ -74,12 +74,7 @@ final class Inbox {
         polled -= max;
       }
     }
-    if (end != null) {
-      throw end;
-    }
-    if (!notices.isEmpty()) {
-      throw notices.remove();
-    }
+    throwFailure();
     List<QueueMessage> messages = new ArrayList<>();
     while (messages.size() < max && !waiting.isEmpty()) {
       QueueMessage message = waiting.remove();
@@ -89,6 +84,20 @@ final class Inbox {
       messages.add(message);
     }
     return messages;
+  }
+
+  /** Throws the error that the next poll would throw, if any. */
+  synchronized void throwFailure() {
+    if (end != null) {
+      throw end;
+    }
+    if (!notices.isEmpty()) {
+      throw notices.remove();
+    }
+  }
+
+  synchronized boolean isSettled(QueueMessage message) {
+    return message.outcome != null;
   }
 
   synchronized CompletableFuture<Void> settle(
@@ -156,6 +165,10 @@ final class Inbox {
 
   Stream<QueueMessage> held() {
     return Stream.concat(working.stream(), waiting.stream());
+  }
+
+  boolean hasRunningJobs() {
+    return !working.isEmpty();
   }
 
   boolean isWithAnotherThread() {

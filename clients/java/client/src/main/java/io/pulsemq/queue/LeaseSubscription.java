@@ -67,7 +67,7 @@ final class LeaseSubscription {
             Cluster.NO_EPOCH,
             ownership.epoch(),
             startOffset);
-    return change(List.of(added), List.of(), 0, false)
+    return change(List.of(added), List.of(), 0)
         .thenAccept(answer -> answer.errors().forEach(item -> Require.success(item.error())));
   }
 
@@ -75,8 +75,7 @@ final class LeaseSubscription {
     return change(
         List.of(),
         List.of(new TopicPartition(ownership.topicId(), ownership.partition().number())),
-        0,
-        false);
+        0);
   }
 
   /** Raises the credit to the demand, with one request at a time. */
@@ -89,7 +88,7 @@ final class LeaseSubscription {
       context
           .loop()
           .when(
-              change(List.of(), List.of(), more, false),
+              change(List.of(), List.of(), more),
               answer -> {
                 granting = false;
                 grant(demand);
@@ -101,13 +100,18 @@ final class LeaseSubscription {
     }
   }
 
-  CompletableFuture<LeaseResponse> close() {
-    made.thenAccept(answer -> connection.unsubscribe(answer.subscription()));
-    return change(List.of(), List.of(), 0, true);
+  CompletableFuture<LeaseResponse> close(boolean release) {
+    return made.thenCompose(
+        answer -> {
+          connection.unsubscribe(answer.subscription());
+          return call(
+              new LeaseRequest(answer.subscription(), "", "", List.of(), List.of(), 0, 0, true)
+                  .withRelease(release));
+        });
   }
 
   private CompletableFuture<LeaseResponse> change(
-      List<LeasePartition> add, List<TopicPartition> remove, long more, boolean close) {
+      List<LeasePartition> add, List<TopicPartition> remove, long more) {
     QueueConsumer.Settings settings = context.settings();
     return made.thenCompose(
         answer -> {
@@ -120,9 +124,13 @@ final class LeaseSubscription {
                       remove,
                       more,
                       settings.ackTimeout().toMillis(),
-                      close)
+                      false)
                   .withWorkers(settings.concurrency());
-          return connection.call(new Call<>(Command.LEASE, request::write, LeaseResponse::read));
+          return call(request);
         });
+  }
+
+  private CompletableFuture<LeaseResponse> call(LeaseRequest request) {
+    return connection.call(new Call<>(Command.LEASE, request::write, LeaseResponse::read));
   }
 }

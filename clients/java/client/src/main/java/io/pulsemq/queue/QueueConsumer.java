@@ -26,7 +26,7 @@ import java.util.concurrent.Executor;
  * A worker in a queue group. Each job is leased to one worker and acknowledged individually.
  * Delivery is at least once, and unordered by default. Any number of threads can poll.
  */
-public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
+public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
 
   private final Cluster cluster;
@@ -115,6 +115,14 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     }
   }
 
+  /**
+   * Works like {@link #handle(Handler)}, and passes each job's value as the given type. A job that
+   * cannot be deserialized is nacked.
+   */
+  public <T> void handle(Class<T> type, Handler<? super T> handler) {
+    handle(job -> handler.handle(job.value(type)));
+  }
+
   private void work(Handler<QueueMessage> handler) {
     while (true) {
       try {
@@ -135,12 +143,15 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
           .settings()
           .interceptor()
           .onProcess(message.record(), group(), () -> handler.handle(message));
-    } catch (Exception e) {
+    } catch (Exception | StackOverflowError | AssertionError e) {
       LOG.log(Level.WARNING, "the handler failed for " + message, e);
       message.nack(Duration.ZERO, e.toString());
     } catch (Error e) {
       message.nack(Duration.ZERO, e.toString());
       throw e;
+    } finally {
+      // Handlers restore the flag after catching InterruptedException. It would stop the worker.
+      Thread.interrupted();
     }
   }
 
@@ -162,7 +173,7 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
 
   /**
    * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
-   * group.
+   * group. An interrupt does not shorten the wait.
    */
   public void close(Duration timeout) {
     close(Deadline.after(timeout), true);

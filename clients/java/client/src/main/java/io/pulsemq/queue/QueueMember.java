@@ -54,6 +54,7 @@ final class QueueMember implements Membership.Listener {
   private final Map<Key, Source> sources = new HashMap<>();
   private final List<LeaseSubscription> subscriptions = new ArrayList<>();
   private @Nullable Assignment assignment;
+  private volatile CompletableFuture<Void> unsubscribed = completedFuture(null);
   private boolean paused;
   private boolean closing;
   private boolean scheduled;
@@ -339,7 +340,7 @@ final class QueueMember implements Membership.Listener {
     for (LeaseSubscription each : List.copyOf(subscriptions)) {
       if (!each.memberId.equals(current) && sourcesOf(each).findAny().isEmpty()) {
         subscriptions.remove(each);
-        each.close();
+        each.close(false);
       }
     }
   }
@@ -354,17 +355,25 @@ final class QueueMember implements Membership.Listener {
       change(() -> closing = true);
       inbox.end(QueueConsumer.closedError());
       if (waitForApplication) {
-        deadline.awaitQuietly(inbox, () -> sources.isEmpty() || !inbox.isWithAnotherThread());
+        deadline.awaitUninterruptibly(inbox, () -> sources.isEmpty() || !inbox.isWithAnotherThread());
       }
       deadline
           .atLeast(Membership.GRACE)
-          .awaitQuietly(inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
+          .awaitUninterruptibly(inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
-      subscriptions.forEach(LeaseSubscription::close);
+      // The broker releases what is still in transit, unless that would include a running job.
+      boolean release = !inbox.hasRunningJobs();
+      for (LeaseSubscription each : subscriptions) {
+        unsubscribed = CompletableFuture.allOf(unsubscribed, each.close(release));
+      }
       subscriptions.clear();
       loop.close();
       inbox.notifyAll();
     }
+    unsubscribed
+        .handle((done, failure) -> true)
+        .completeOnTimeout(false, Membership.GRACE.toMillis(), TimeUnit.MILLISECONDS)
+        .join();
   }
 }

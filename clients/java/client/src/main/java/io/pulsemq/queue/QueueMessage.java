@@ -11,13 +11,13 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
- * nack}, {@code reject} or {@code release}. Only the first of these calls counts, and later calls
+ * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts, and later calls
  * return the same future.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker.
  */
-public final class QueueMessage {
+public class QueueMessage {
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   final Settler settler;
@@ -50,6 +50,16 @@ public final class QueueMessage {
   /** Returns the value decoded as UTF-8, or null if there is no value. */
   public @Nullable String text() {
     return record.text();
+  }
+
+  /**
+   * Reads the value as the given type, using the client's serializer.
+   *
+   * @throws io.pulsemq.serialization.DeserializationException if the value is null or does not
+   *     match the type
+   */
+  public <T> T value(Class<T> type) {
+    return settler.context.cluster().settings().payloads().decode(record, type);
   }
 
   /** Returns the attempt number, starting at 1. The broker keeps the count. */
@@ -96,6 +106,20 @@ public final class QueueMessage {
   /** Returns the job to the queue immediately, without counting this attempt. */
   public CompletableFuture<Void> release() {
     return inbox.settle(this, Settlement.RELEASE, Duration.ZERO, "");
+  }
+
+  /**
+   * Returns the job to the queue after a delay of up to 7 days, without counting this attempt. A
+   * 0.2 broker fails the future with {@code INVALID_REQUEST}.
+   */
+  public CompletableFuture<Void> snooze(Duration delay) {
+    Require.within("delay", delay, Duration.ofNanos(1), DELAY_MAX);
+    return inbox.settle(this, Settlement.RELEASE, delay.plusNanos(999_999), "");
+  }
+
+  /** Returns whether the job was already acked, nacked, rejected, snoozed or released. */
+  public boolean isSettled() {
+    return inbox.isSettled(this);
   }
 
   /** Restarts the lease with a new duration between 100 ms and 24 hours. */

@@ -40,7 +40,7 @@ final class Settler {
 
   final String memberId;
   final Ownership ownership;
-  private final QueueContext context;
+  final QueueContext context;
   private final Backoff backoff = Backoff.retry();
   private final Deque<Outcome> gathered = new ArrayDeque<>();
   private List<Outcome> sent = List.of();

@@ -1,0 +1,84 @@
+package io.pulsemq.admin;
+
+import io.pulsemq.MqException;
+import io.pulsemq.internal.Cluster;
+import io.pulsemq.protocol.Code;
+import io.pulsemq.queue.GroupStarter;
+import java.util.HashMap;
+import java.util.Map;
+
+/** The steps of {@link Admin#createQueue}. Each step can be repeated after a failure. */
+record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group) {
+  private static final String DEAD_LETTER_TOPIC = "dead.letter.topic";
+  private static final String JITTER = "queue.backoff.jitter.percent";
+
+  void run() {
+    tolerate(Code.UNKNOWN_GROUP, this::requireQueueGroup);
+    tolerate(Code.TOPIC_EXISTS, this::createTopics);
+    int partitions = admin.partitions(topic.name()).size();
+    GroupStarter.start(
+        cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
+  }
+
+  private void requireQueueGroup() {
+    if (!admin.describeGroup(group).queue()) {
+      throw new MqException(
+          Code.GROUP_KIND_MISMATCH,
+          "group '" + group + "' is a consumer group: choose another name for the queue group");
+    }
+  }
+
+  private void createTopics() {
+    Map<String, String> settings = new HashMap<>(topic.settings());
+    settings.putIfAbsent("queue.max.deliveries", "10");
+    settings.putIfAbsent("queue.backoff.ms", "1s,10s,1m,5m,15m,1h");
+    String dead = settings.getOrDefault(DEAD_LETTER_TOPIC, topic.name() + ".dead");
+    if (dead.equals(topic.name())) {
+      throw new IllegalArgumentException("topic '" + dead + "' cannot be its own dead-letter topic");
+    }
+    // Validate first, so that a wrong setting leaves no dead-letter topic behind.
+    settings.remove(DEAD_LETTER_TOPIC);
+    admin.createTopic(with(settings), true);
+    if (settings.putIfAbsent(JITTER, "20") == null
+        && !tolerate(Code.INVALID_CONFIG, () -> admin.createTopic(with(settings), true))) {
+      // The cluster's feature level is too low.
+      settings.remove(JITTER);
+    }
+    if (!dead.isEmpty()) {
+      var deadLetters = new NewTopic(dead, 1, topic.replicas(), Map.of("retention.ms", "30d"));
+      tolerate(Code.TOPIC_EXISTS, () -> admin.createTopic(deadLetters));
+      settings.put(DEAD_LETTER_TOPIC, dead);
+    }
+    admin.createTopic(with(settings));
+  }
+
+  private NewTopic with(Map<String, String> settings) {
+    return new NewTopic(topic.name(), topic.partitions(), topic.replicas(), settings);
+  }
+
+  private long startedPartitions() {
+    try {
+      return admin.describeQueue(group).stream()
+          .filter(each -> each.partition().topic().equals(topic.name()))
+          .count();
+    } catch (MqException e) {
+      if (e.retriable() || e.code() == Code.UNKNOWN_GROUP) {
+        return 0;
+      }
+      throw e;
+    }
+  }
+
+  /** Returns false if the step failed with this code. */
+  private static boolean tolerate(Code code, Runnable step) {
+    try {
+      step.run();
+      return true;
+    } catch (MqException e) {
+      if (e.code() != code) {
+        throw e;
+      }
+      return false;
+    }
+  }
+}

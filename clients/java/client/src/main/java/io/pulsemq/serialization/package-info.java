@@ -1,0 +1,5 @@
+/** Conversion between application objects and message values. */
+@NullMarked
+package io.pulsemq.serialization;
+
+import org.jspecify.annotations.NullMarked;
