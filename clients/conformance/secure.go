@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -50,19 +51,35 @@ func (k *kit) startSecure() (line.Fields, error) {
 	variables := line.Fields{"brokers": "mqs://" + b.address(), "port": port, "secret": secret,
 		"ca": authority.Cert, "other_ca": other.Cert, "cert": client.Cert, "cert_key": client.Key,
 		"token": issuer.Token("app", time.Hour), "old_token": issuer.Token("app", -time.Hour)}
-	return variables, grant(variables)
+	return variables, grant(variables["brokers"], secret, pulsemq.ClientCA(authority.Cert))
 }
 
-func grant(v line.Fields) error {
+// startWithTokens starts a broker that accepts tokens without TLS, so that a proxy can read its
+// frames. The token may do everything.
+func (k *kit) startWithTokens() (*broker, line.Fields, error) {
+	issuer, secret := logintest.NewIssuer(), pulsemq.NewSecret()
+	k.atClose(issuer.Close)
+	admin := filepath.Join(k.folder, "admin-"+rand.Text())
+	if err := os.WriteFile(admin, []byte("app:"+secret), 0o600); err != nil {
+		return nil, nil, err
+	}
+	b, err := k.startBroker("security.admin-file="+admin, "oidc.issuer="+issuer.URL,
+		"oidc.audience="+logintest.Audience)
+	if err != nil {
+		return nil, nil, err
+	}
+	return b, line.Fields{"token": issuer.Token("app", time.Hour)}, grant(b.address(), secret)
+}
+
+func grant(brokers, secret string, options ...pulsemq.ClientOption) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
-	c, err := pulsemq.Connect(ctx, v["brokers"], pulsemq.ClientCA(v["ca"]),
-		pulsemq.ClientUser("app", v["secret"]))
+	c, err := pulsemq.Connect(ctx, brokers, append(options, pulsemq.ClientUser("app", secret))...)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	_, err = c.Admin().CreateUser(ctx, "guest", v["secret"])
+	_, err = c.Admin().CreateUser(ctx, "guest", secret)
 	for _, principal := range []string{"cert:app", "token:app"} {
 		err = errors.Join(err, c.Admin().AlterAccess(ctx, pulsemq.AccessChange{
 			Op: proto.AccessOpAssign, Principal: principal, Role: "role:admin"}))

@@ -61,6 +61,8 @@ func (r *run) doBroker(verb string, f line.Fields) (err error) {
 		r.broker, err = r.kit.startBroker()
 	case verb == "secure":
 		r.variables, err = r.kit.secure()
+	case verb == "tokens":
+		r.broker, r.variables, err = r.kit.startWithTokens()
 	case verb == "cluster":
 		err = r.startCluster()
 	case verb == "kill" && r.cluster != nil:

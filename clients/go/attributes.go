@@ -109,3 +109,22 @@ func (r *Record) number(name string) (n int64) {
 	}
 	return n
 }
+
+// ignoredAttribute returns the name of an attribute header whose field is not set, or "".
+func (m *Message) ignoredAttribute() string {
+	for _, h := range m.Headers {
+		if h.Key == proto.HeaderID && m.ID == "" || h.Key == proto.HeaderPriority && m.Priority == 0 ||
+			h.Key == proto.HeaderExpiresAt && m.TTL == 0 && m.ExpiresAt.IsZero() {
+			return h.Key
+		}
+	}
+	return ""
+}
+
+// warnIgnored logs the first attribute that the application passes as a header.
+func (p *Producer) warnIgnored(m *Message) {
+	if name := m.ignoredAttribute(); name != "" && !p.warnedIgnored.Swap(true) {
+		p.client.config.warn("pulsemq: a reserved header is not sent; set the message's ID, TTL or Priority instead",
+			"topic", m.Topic, "header", name)
+	}
+}

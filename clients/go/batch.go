@@ -141,18 +141,20 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 }
 
 // give calls every callback of the batch, in the order of its records.
-func (b *batch) give() {
+func (b *batch) give(c *clientConfig) {
 	r, dropped := b.result, b.dropped
 	if b.kind == batchScheduled { // they get their places when they are due
 		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
 		r.Offset = OffsetUnknown
 	}
+	unreported := 0
 	for i, done := range b.done {
 		if done == nil {
+			unreported++
 			continue
 		}
 		if b.err != nil {
-			done(Result{Topic: r.Topic, Partition: r.Partition, Offset: OffsetUnknown}, b.err)
+			c.report(done, Result{Topic: r.Topic, Partition: r.Partition, Offset: OffsetUnknown}, b.err)
 			continue
 		}
 		one := r
@@ -167,6 +169,21 @@ func (b *batch) give() {
 		if !b.appendTime {
 			one.Timestamp = time.UnixMilli(b.times[i])
 		}
-		done(one, nil)
+		c.report(done, one, nil)
 	}
+	if b.err != nil && unreported > 0 {
+		c.warnUnreported(r.Topic, unreported, b.err)
+	}
+}
+
+// warnUnreported logs failures that the application would otherwise never hear of.
+func (c *clientConfig) warnUnreported(topic string, messages int, err error) {
+	c.warn("pulsemq: messages that were sent without a callback have failed", "topic", topic,
+		"messages", messages, "error", err)
+}
+
+// report calls one message's callback.
+func (c *clientConfig) report(done func(Result, error), r Result, err error) {
+	defer c.logPanic("a SendAsync callback")
+	done(r, err)
 }

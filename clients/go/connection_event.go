@@ -61,6 +61,7 @@ func (c *clientConfig) hook() func(cluster.Event) {
 		cluster.ConnectionFailed: ConnectionFailed,
 	}
 	return func(e cluster.Event) {
+		defer c.logPanic("the ClientOnConnection callback")
 		c.onConnection(ConnectionEvent{Kind: kinds[e.Kind], Address: e.Address, NodeID: e.Node,
 			Err: e.Err})
 	}

@@ -68,7 +68,7 @@ func (d *deliverer) run(p *Producer) {
 				continue
 			}
 			p.buffer.give(0, int64(v.batch.count()))
-			v.batch.give()
+			v.batch.give(&p.client.config)
 			for _, f := range v.batch.flushes {
 				f.finish()
 			}

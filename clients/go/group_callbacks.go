@@ -77,6 +77,7 @@ func (g *GroupConsumer) tell(ctx context.Context, about rebalance,
 		return closedSignal
 	}
 	return g.callbacks.add(func() {
+		defer g.reader.client.config.logPanic("a rebalance callback")
 		if about.plain != nil {
 			about.plain(places)
 		}

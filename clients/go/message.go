@@ -23,8 +23,9 @@ type Message struct {
 	Value []byte
 
 	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved: headers that
-	// PulseMQ itself sets are dropped, and other names with that prefix are rejected. You can
-	// therefore resend a consumed message, such as a dead-lettered one, with its Headers.
+	// a consumed message can have are dropped, and other names with that prefix are rejected. You
+	// can therefore resend a consumed message, such as a dead-lettered one, with its Headers. The
+	// producer logs a warning the first time that this drops an ID, expiration time or priority.
 	Headers []Header
 
 	// Timestamp is the message's event time, with millisecond precision. The zero value means the
@@ -114,6 +115,10 @@ func (m *Message) validate() (size int, err error) {
 	for i := range m.Headers {
 		h := &m.Headers[i]
 		if strings.HasPrefix(h.Key, HeaderPrefixReserved) {
+			if h.Key == proto.HeaderDelay || h.Key == proto.HeaderDeliverAt {
+				return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q is reserved; set Delay or DeliverAt instead",
+					h.Key, m.Topic)
+			}
 			if writtenByBroker(h.Key) || proto.IsAttribute(h.Key) {
 				continue
 			}

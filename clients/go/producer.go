@@ -31,7 +31,8 @@ type Producer struct {
 	deliverer *deliverer
 	unwatch   func()
 
-	ownPartitioner bool // the application has given one
+	ownPartitioner bool        // the application has given one
+	warnedIgnored  atomic.Bool // a dropped attribute header has been logged
 
 	ctx        context.Context // ends when nothing is sent any more
 	cancel     context.CancelFunc
@@ -130,8 +131,9 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 }
 
 // SendAsync buffers a message for sending and calls done, which may be nil, exactly once with the
-// result. If SendAsync returns an error, the message was not accepted and done is never called. ctx
-// limits the wait for buffer space and topic metadata, not the delivery.
+// result. If done is nil, a failure is logged. If SendAsync returns an error, the message was not
+// accepted and done is never called. ctx limits the wait for buffer space and topic metadata, not
+// the delivery.
 //
 // A producer's callbacks run one at a time on a dedicated goroutine, in send order per partition
 // unless some messages fail. A callback must not block or call Flush or Close. It may call
@@ -160,6 +162,9 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 	}
 	var headers [8]proto.Header
 	kind, list := m.batchKind(), protoHeaders(headers[:0], m.Headers)
+	if len(list) < len(m.Headers) {
+		p.warnIgnored(m)
+	}
 	if kind != batchPlain {
 		attributes := attributeHeaderPool.Get().(*attributeHeaders)
 		defer attributeHeaderPool.Put(attributes)

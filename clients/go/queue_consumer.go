@@ -385,7 +385,10 @@ func (q *QueueConsumer) tell() {
 		q.reports = nil
 		q.mu.Unlock()
 		for _, r := range reports {
-			q.config.onError(r.message, r.err)
+			func() {
+				defer q.client.config.logPanic("the QueueOnError callback")
+				q.config.onError(r.message, r.err)
+			}()
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 // Handle calls a handler for each job, running up to [QueueConcurrency] at a time. When ctx is done
 // or the consumer is closed, it waits for the running handlers and returns.
 //
-// If the handler returns nil, the job is acked. If it returns an error, the job is retried, or
-// dead-lettered after its final attempt, with the error as the reason. Wrap the error with
+// If the handler returns nil, the job is acked. If it returns an error or panics, the job is retried,
+// or dead-lettered after its final attempt, with the error as the reason. Wrap the error with
 // [RetryAfter] to set the delay, or with [Rejected] to skip retries. The handler may also settle
 // the job itself. If the lease is lost, the handler's context is canceled, and context.Cause
 // returns the reason.

@@ -36,6 +36,8 @@ func (p *Producer) sendTraced(ctx context.Context, m *Message, done func(Result,
 	err := p.sendAsync(ctx, &traced, func(r Result, err error) {
 		if end(r, err); done != nil {
 			done(r, err)
+		} else if err != nil {
+			p.client.config.warnUnreported(r.Topic, 1, err)
 		}
 	})
 	if err != nil {
@@ -67,5 +69,6 @@ func (m *QueueMessage) process(ctx context.Context,
 		ctx, end = tracer.Process(ctx, m.consumer.group, &m.Record)
 		defer func() { end(err) }()
 	}
+	defer m.consumer.client.config.failOnPanic(&err)
 	return handle(ctx, m)
 }

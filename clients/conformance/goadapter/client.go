@@ -2,6 +2,7 @@ package goadapter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -52,6 +53,8 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 		}
 		return line.Fields{"partitions": fmt.Sprint(len(found.Partitions)),
 			"setting": config[f["setting"]]}, err
+	case "request":
+		return c.request(ctx, f)
 	case "topics":
 		found, err := admin.ListTopics(ctx)
 		return list("names", found, func(t pulsemq.Topic) any { return t.Name }), err
@@ -66,6 +69,19 @@ func (c client) call(ctx context.Context, verb string, f line.Fields) (line.Fiel
 		return c.groups(ctx, verb, f)
 	}
 	return nil, err
+}
+
+func (c client) request(ctx context.Context, f line.Fields) (line.Fields, error) {
+	requester, err := c.NewRequester(context.WithoutCancel(ctx), f["reply_to"])
+	if err != nil {
+		return nil, err
+	}
+	defer requester.Close()
+	reply, err := requester.Request(ctx, &pulsemq.Message{Topic: f["topic"], Value: []byte(f["value"])})
+	if failure, ok := errors.AsType[*pulsemq.ReplyError](err); ok {
+		return line.Fields{"refused": fmt.Sprint(strings.Contains(failure.Text, "refused"))}, nil
+	}
+	return line.Fields{"value": string(reply.Value)}, err
 }
 
 func (c client) groups(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {

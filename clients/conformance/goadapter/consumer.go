@@ -106,7 +106,12 @@ type group struct {
 func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, error) {
 	g := &group{}
 	count := func(n *atomic.Int64) func([]pulsemq.GroupPartition) {
-		return func(partitions []pulsemq.GroupPartition) { n.Add(int64(len(partitions))) }
+		return func(partitions []pulsemq.GroupPartition) {
+			n.Add(int64(len(partitions)))
+			if f["callbacks"] == "throw" {
+				panic("refused")
+			}
+		}
 	}
 	options := given(f, map[string]pulsemq.GroupOption{
 		"topic":           pulsemq.GroupTopics(f["topic"]),
@@ -123,6 +128,17 @@ func newGroup(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 		return nil, err
 	}
 	g.member, g.consumer = member, consumer{member, steps(member.Records), member.Close}
+	if f["decode"] == "json" {
+		g.next = steps(func(ctx context.Context) iter.Seq2[*pulsemq.Record, error] {
+			return func(yield func(*pulsemq.Record, error) bool) {
+				for r, err := range pulsemq.TypedRecords(pulsemq.JSON[int]{}, member.Records(ctx)) {
+					if !yield(r.Record, err) {
+						return
+					}
+				}
+			}
+		})
+	}
 	return g, nil
 }
 

@@ -37,7 +37,11 @@ func (p *producer) call(ctx context.Context, verb string, f line.Fields) (line.F
 		return nil, p.Close(ctx)
 	case "submit":
 		for _, value := range f.List("values") {
-			p.submit(ctx, message(f, value))
+			m := message(f, value)
+			p.submit(ctx, m)
+			if f.Has("reuse") {
+				clear(m.Value)
+			}
 		}
 		return nil, nil
 	case "results":

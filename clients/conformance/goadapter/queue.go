@@ -2,6 +2,7 @@ package goadapter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
@@ -9,6 +10,7 @@ import (
 )
 
 type queue struct {
+	client *pulsemq.Client
 	member *pulsemq.QueueConsumer
 	next   func() (*pulsemq.QueueMessage, error)
 	last   *pulsemq.QueueMessage
@@ -25,13 +27,15 @@ func newQueue(_ context.Context, c *pulsemq.Client, f line.Fields) (object, erro
 	if err != nil {
 		return nil, err
 	}
-	return &queue{member: member, next: steps(member.Messages)}, nil
+	return &queue{client: c, member: member, next: steps(member.Messages)}, nil
 }
 
 func (q *queue) call(ctx context.Context, verb string, f line.Fields) (line.Fields, error) {
 	switch verb {
 	case "close":
 		return nil, q.member.Close(ctx)
+	case "handle":
+		return nil, q.handle(f)
 	case "settle":
 		return nil, q.settle(f).Wait(ctx)
 	case "next":
@@ -59,4 +63,31 @@ func (q *queue) settle(f line.Fields) *pulsemq.QueueOutcome {
 		return q.last.Extend(f.Duration("delay"))
 	}
 	return q.last.Ack()
+}
+
+// handle starts the SDK's handler loop, which runs until the consumer is closed.
+func (q *queue) handle(f line.Fields) error {
+	handler := pulsemq.TypedHandler(pulsemq.JSON[int]{},
+		func(_ context.Context, n int, _ *pulsemq.QueueMessage) error {
+			if n < 0 {
+				panic("refused")
+			}
+			return nil
+		})
+	if f.Has("reply_to") {
+		p, err := q.client.NewProducer()
+		if err != nil {
+			return err
+		}
+		handler = p.Responder(echo, f["reply_to"])
+	}
+	go q.member.Handle(context.Background(), handler)
+	return nil
+}
+
+func echo(_ context.Context, request *pulsemq.Record) ([]byte, error) {
+	if string(request.Value) == "throw" {
+		return nil, errors.New("refused")
+	}
+	return request.Value, nil
 }

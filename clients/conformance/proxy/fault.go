@@ -42,6 +42,14 @@ var answerFaults = map[string]effect{
 		return true
 	},
 	"compact": compact,
+	"short-token": func(_ *link, f *frame, _ *fault) bool {
+		var auth proto.AuthResponse
+		if auth.Decode(f.payload) == nil {
+			auth.LifetimeMs = 1000
+			f.payload = auth.AppendTo(nil)
+		}
+		return true
+	},
 	"no-features": func(_ *link, f *frame, _ *fault) bool {
 		var hello proto.HelloResponse
 		if hello.Decode(f.payload) == nil {

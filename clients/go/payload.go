@@ -1,0 +1,114 @@
+package pulsemq
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+)
+
+// Serializer converts between values of type T and the bytes of a message.
+type Serializer[T any] interface {
+	Serialize(value T) ([]byte, error)
+	Deserialize(data []byte) (T, error)
+}
+
+// JSON is a [Serializer] that uses encoding/json. Its zero value is ready to use.
+type JSON[T any] struct{}
+
+// Serialize returns the value as JSON.
+func (JSON[T]) Serialize(value T) ([]byte, error) { return json.Marshal(value) }
+
+// Deserialize parses JSON. A null or empty message is an error.
+func (JSON[T]) Deserialize(data []byte) (value T, err error) {
+	err = json.Unmarshal(data, &value)
+	return value, err
+}
+
+// ErrUndecodable is wrapped by the error for a message that a [Serializer] could not deserialize.
+var ErrUndecodable = errors.New("pulsemq: cannot decode the message")
+
+// Sender sends one message and waits for its result. [Producer] implements it, and a test can
+// replace it with pulsemqtest.Recorder.
+type Sender interface {
+	Send(ctx context.Context, m *Message) (Result, error)
+}
+
+// TypedProducer sends values of type T to one topic. It is safe for concurrent use.
+type TypedProducer[T any] struct {
+	sender     Sender
+	topic      string
+	serializer Serializer[T]
+}
+
+// NewTypedProducer returns a TypedProducer that sends through sender, usually a [Producer].
+func NewTypedProducer[T any](sender Sender, topic string, s Serializer[T]) *TypedProducer[T] {
+	return &TypedProducer[T]{sender, topic, s}
+}
+
+// Send serializes a value, sends it and waits for the result.
+func (p *TypedProducer[T]) Send(ctx context.Context, value T) (Result, error) {
+	return p.SendWith(ctx, value, Message{})
+}
+
+// SendWith is like Send, but takes the key, headers and attributes from m. The Topic and Value of m
+// must not be set.
+func (p *TypedProducer[T]) SendWith(ctx context.Context, value T, m Message) (Result, error) {
+	if m.Topic != "" || m.Value != nil {
+		return Result{}, ErrInvalidRequest.Errorf(
+			"a typed producer sets the message's Topic and Value itself; leave them unset")
+	}
+	data, err := p.serializer.Serialize(value)
+	if err != nil {
+		return Result{}, fmt.Errorf("pulsemq: serialize a message for topic %q: %w", p.topic, err)
+	}
+	m.Topic, m.Value = p.topic, data
+	return p.sender.Send(ctx, &m)
+}
+
+// TypedHandler returns a handler for [QueueConsumer.Handle] that deserializes each job first. A job
+// that cannot be deserialized fails with [ErrUndecodable] and is retried like any other failed job.
+func TypedHandler[T any](s Serializer[T],
+	handle func(context.Context, T, *QueueMessage) error) func(context.Context, *QueueMessage) error {
+	return func(ctx context.Context, m *QueueMessage) error {
+		value, err := decode(s, &m.Record)
+		if err != nil {
+			return err
+		}
+		return handle(ctx, value, m)
+	}
+}
+
+// TypedRecord is a record with its deserialized value.
+type TypedRecord[T any] struct {
+	*Record
+	Payload T
+}
+
+// TypedRecords deserializes the records of a loop such as [GroupConsumer.Records]. At a record that
+// cannot be deserialized, it yields that record with [ErrUndecodable] and ends. The group does not
+// commit the record, so the next loop starts with it. To skip it, call CommitRecord.
+func TypedRecords[T any](s Serializer[T],
+	records iter.Seq2[*Record, error]) iter.Seq2[TypedRecord[T], error] {
+	return func(yield func(TypedRecord[T], error) bool) {
+		for r, err := range records {
+			typed := TypedRecord[T]{Record: r}
+			if err == nil {
+				typed.Payload, err = decode(s, r)
+			}
+			if !yield(typed, err) || errors.Is(err, ErrUndecodable) {
+				return
+			}
+		}
+	}
+}
+
+func decode[T any](s Serializer[T], r *Record) (T, error) {
+	value, err := s.Deserialize(r.Value)
+	if err != nil {
+		err = fmt.Errorf("%w at offset %d of topic %q, partition %d: %w", ErrUndecodable, r.Offset,
+			r.Topic, r.Partition, err)
+	}
+	return value, err
+}
