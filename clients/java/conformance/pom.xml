@@ -23,6 +23,12 @@
       <artifactId>pulsemq-client</artifactId>
       <version>${project.version}</version>
     </dependency>
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.1.8</version>
+      <scope>runtime</scope>
+    </dependency>
   </dependencies>
 
   <build>

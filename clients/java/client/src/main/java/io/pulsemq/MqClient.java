@@ -226,7 +226,8 @@ public class MqClient implements AutoCloseable {
                   keepalive,
                   tls,
                   credentials,
-                  interceptor, new Payloads(serializer))));
+                  interceptor,
+                  new Payloads(serializer))));
     }
 
     /**

@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.producer.Partitioner;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.test.TestApplication;
 import io.pulsemq.test.TestBroker;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -63,6 +65,46 @@ class ApplicationCodeTest {
     } finally {
       logger.setFilter(null);
     }
+  }
+
+  @Test
+  void aDroppedAttributeHeaderIsLoggedOnce() {
+    List<String> lines = new CopyOnWriteArrayList<>();
+    Logger logger = Logger.getLogger(Producer.class.getName());
+    logger.setFilter(line -> lines.add(line.getMessage()));
+    try (Producer producer = client.producer(topic)) {
+      producer.send(producer.toRecord("set").withHeader("mq-priority", "1").withPriority(1));
+      producer.send(producer.toRecord("one").withHeader("mq-id", "1"));
+      producer.send(producer.toRecord("two").withHeader("mq-id", "2"));
+      assertThat(lines).singleElement().asString().contains("mq-id", "withId");
+    } finally {
+      logger.setFilter(null);
+    }
+  }
+
+  static class Unclosed {
+    public static void main(String[] args) {
+      MqClient.builder(args[0]).build().producer(args[1]).send("last words");
+    }
+  }
+
+  @Test
+  @SuppressWarnings("try")
+  void aProducerThatIsNeverClosedFlushesAtExit() {
+    try (var application = TestApplication.start(Unclosed.class, BROKER.address(), topic)) {
+      assertThat(client.consumer(topic, Position.EARLIEST).poll(1, PATIENCE)).hasSize(1);
+    }
+  }
+
+  @Test
+  void aPartitionerThatThrowsAnErrorFailsOnlyItsMessage() {
+    Partitioner broken =
+        (key, count) -> {
+          throw new AssertionError("a bug");
+        };
+    Producer producer = client.newProducer().topic(topic).partitioner(broken).build();
+    assertThatThrownBy(producer.send("key", "one")::join).hasMessageContaining("a bug");
+    assertThat(producer.send("two")).succeedsWithin(PATIENCE);
   }
 
   @Test

@@ -34,7 +34,8 @@ record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group)
     settings.putIfAbsent("queue.backoff.ms", "1s,10s,1m,5m,15m,1h");
     String dead = settings.getOrDefault(DEAD_LETTER_TOPIC, topic.name() + ".dead");
     if (dead.equals(topic.name())) {
-      throw new IllegalArgumentException("topic '" + dead + "' cannot be its own dead-letter topic");
+      throw new IllegalArgumentException(
+          "topic '" + dead + "' cannot be its own dead-letter topic");
     }
     // Validate first, so that a wrong setting leaves no dead-letter topic behind.
     settings.remove(DEAD_LETTER_TOPIC);

@@ -314,8 +314,8 @@ public class GroupConsumer implements Iterable<ConsumerRecord>, AutoCloseable {
     }
 
     /**
-     * Sets the listener for partition assignments. If the listener throws, the consumer leaves the
-     * group permanently.
+     * Sets the listener for partition assignments. If the listener throws, the exception is logged
+     * and the consumer continues.
      */
     public Builder listener(RebalanceListener listener) {
       this.listener = listener;

@@ -172,10 +172,13 @@ final class Handout {
     synchronized (fetcher) {
       withheld++;
     }
-    action.run();
-    synchronized (fetcher) {
-      withheld--;
-      fetcher.notifyAll();
+    try {
+      action.run();
+    } finally {
+      synchronized (fetcher) {
+        withheld--;
+        fetcher.notifyAll();
+      }
     }
   }
 

@@ -273,7 +273,13 @@ final class StreamMember implements Membership.Listener {
 
   private void tell(Set<Partition> partitions, BiConsumer<GroupConsumer, Set<Partition>> callback) {
     if (!partitions.isEmpty()) {
-      handout.withhold(() -> callback.accept(consumer, partitions));
+      try {
+        handout.withhold(() -> callback.accept(consumer, partitions));
+      } catch (Exception | Error e) {
+        LOG.log(Level.ERROR, "the rebalance listener of group " + group() + " failed", e);
+      }
+      // An interrupt flag that the listener restored would end this thread.
+      Thread.interrupted();
     }
   }
 
@@ -324,7 +330,7 @@ final class StreamMember implements Membership.Listener {
       wake();
       if (Thread.currentThread() != thread) {
         Deadline.after(deadline.remaining().plus(Membership.GRACE.multipliedBy(3)))
-            .awaitQuietly(fetcher, () -> ended);
+            .awaitUninterruptibly(fetcher, () -> ended);
       }
       return closeFailure;
     }

@@ -8,13 +8,23 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * "Attributes of messages" in docs/protocol/behaviour.md. Times are milliseconds; what is empty or
  * zero is not set.
  */
-record Attributes(String id, long deliverAt, long delay, long expiresAt, long ttl, int priority, String replayGroup) {
-  static final Attributes NONE = new Attributes("", 0, 0, 0, 0, 0, "");
+record Attributes(
+    String id,
+    long deliverAt,
+    long delay,
+    long expiresAt,
+    long ttl,
+    int priority,
+    String replayGroup,
+    List<String> ignoredHeaders) {
+  static final Attributes NONE = new Attributes("", 0, 0, 0, 0, 0, "", List.of());
   private static final Duration SPAN_MAX = Duration.ofMillis(9_000_000_000_000L);
 
   Attributes {
@@ -33,27 +43,60 @@ record Attributes(String id, long deliverAt, long delay, long expiresAt, long tt
   }
 
   Attributes withId(String id) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+    return new Attributes(
+        id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
   }
 
   Attributes withDelivery(long deliverAt, long delay) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+    return new Attributes(
+        id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
   }
 
   Attributes withExpiry(long expiresAt, long ttl) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+    return new Attributes(
+        id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
   }
 
   Attributes withPriority(int priority) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+    return new Attributes(
+        id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
   }
 
   Attributes withReplayGroup(String replayGroup) {
-    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup);
+    return new Attributes(
+        id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
+  }
+
+  /** Notes that the application set an attribute's header itself, which has no effect. */
+  Attributes ignoring(String header) {
+    List<String> ignored = Stream.concat(ignoredHeaders.stream(), Stream.of(header)).toList();
+    return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignored);
+  }
+
+  /** Returns a warning about an ignored header whose attribute is not set either, or null. */
+  @Nullable String warning() {
+    for (String header : ignoredHeaders) {
+      String method =
+          switch (header) {
+            case "mq-id" -> id.isEmpty() ? "withId" : null;
+            case "mq-expires-at" -> expiresAt == 0 && ttl == 0 ? "withTtl or withExpiresAt" : null;
+            case "mq-priority" -> priority == 0 ? "withPriority" : null;
+            default -> null;
+          };
+      if (method != null) {
+        return "header '" + header + "' is not sent: call ProducerRecord." + method + " instead";
+      }
+    }
+    return null;
   }
 
   boolean any() {
-    return !equals(NONE);
+    return !id.isEmpty()
+        || scheduled()
+        || expiresAt != 0
+        || ttl != 0
+        || priority != 0
+        || !replayGroup.isEmpty();
   }
 
   boolean scheduled() {

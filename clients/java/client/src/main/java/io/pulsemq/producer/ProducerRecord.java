@@ -116,6 +116,11 @@ public final class ProducerRecord {
     return withKey(key.getBytes(UTF_8));
   }
 
+  /** Returns a copy with this value. */
+  public ProducerRecord withValue(byte @Nullable [] value) {
+    return new ProducerRecord(topic, partition, timestamp, key, value, headers, attributes);
+  }
+
   /** Returns a copy that goes to this partition, regardless of its key. */
   public ProducerRecord withPartition(int partition) {
     Require.range("partition", partition, 0, Integer.MAX_VALUE);
@@ -131,13 +136,17 @@ public final class ProducerRecord {
   /**
    * Returns a copy with one more header.
    *
-   * <p>The prefix {@code mq-} is reserved. Headers that PulseMQ itself sets, such as {@code mq-id}
-   * and {@code mq-delay}, are ignored; use {@link #withId} or {@link #withDelay} instead. Any other
-   * name with that prefix is rejected.
+   * <p>The prefix {@code mq-} is reserved. Headers that a consumed message can have, such as {@code
+   * mq-id}, are dropped so that you can forward it, and the producer warns about the first dropped
+   * ID, expiration or priority. Any other name with that prefix is rejected.
    */
   public ProducerRecord withHeader(String name, byte @Nullable [] value) {
+    if (name.equals("mq-delay") || name.equals("mq-deliver-at")) {
+      throw new IllegalArgumentException(
+          "header '" + name + "' is reserved: call withDelay or withDeliverAt instead");
+    }
     if (LEFT_OUT.contains(name)) {
-      return this;
+      return with(attributes.ignoring(name));
     }
     if (name.startsWith(RESERVED_PREFIX)) {
       throw new IllegalArgumentException(

@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
@@ -35,6 +36,7 @@ final class SendBuffer {
   private final Producer.Settings settings;
   private final ExecutorService results;
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
+  private final AtomicBoolean warned = new AtomicBoolean();
   private volatile @Nullable Thread resultThread;
   private List<PendingRecord> incoming = new ArrayList<>();
   private long bytes;
@@ -60,6 +62,10 @@ final class SendBuffer {
   /** Takes a record; true if the producer's thread has to be told. */
   boolean add(ProducerRecord record, CompletableFuture<SendResult> result, boolean wait) {
     byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
+    String warning = record.attributes().warning();
+    if (warning != null && warned.compareAndSet(false, true)) {
+      LOG.log(Level.WARNING, warning);
+    }
     byte[] key = record.placedBy();
     boolean scheduled = record.attributes().scheduled();
     if (scheduled

@@ -355,11 +355,13 @@ final class QueueMember implements Membership.Listener {
       change(() -> closing = true);
       inbox.end(QueueConsumer.closedError());
       if (waitForApplication) {
-        deadline.awaitUninterruptibly(inbox, () -> sources.isEmpty() || !inbox.isWithAnotherThread());
+        deadline.awaitUninterruptibly(
+            inbox, () -> sources.isEmpty() || !inbox.isWithAnotherThread());
       }
       deadline
           .atLeast(Membership.GRACE)
-          .awaitUninterruptibly(inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
+          .awaitUninterruptibly(
+              inbox, () -> sources.values().stream().allMatch(QueueMember::isDrained));
       sources.values().forEach(source -> source.settler.close());
       sources.clear();
       // The broker releases what is still in transit, unless that would include a running job.

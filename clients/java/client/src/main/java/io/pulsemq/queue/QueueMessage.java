@@ -11,8 +11,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
- * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts, and later calls
- * return the same future.
+ * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts,
+ * and later calls return the same future.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker.

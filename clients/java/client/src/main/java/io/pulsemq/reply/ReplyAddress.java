@@ -71,10 +71,9 @@ public final class ReplyAddress {
     return expiresAt > 0 && expiresAt <= System.currentTimeMillis();
   }
 
-  /** Creates a successful reply, which expires with its request. */
-  public ProducerRecord reply(byte @Nullable [] value) {
-    var reply =
-        ProducerRecord.of(topic, value).withHeader(ReplyHeaders.CORRELATION_ID, correlationId);
+  /** Turns a message for {@link #topic} into a reply, which expires with its request. */
+  public ProducerRecord reply(ProducerRecord message) {
+    var reply = message.withHeader(ReplyHeaders.CORRELATION_ID, correlationId);
     if (partition >= 0) {
       reply = reply.withPartition(partition);
     }
@@ -84,8 +83,9 @@ public final class ReplyAddress {
   /** Creates a reply that makes the request fail with the exception's message. */
   public ProducerRecord error(Exception failure) {
     String text = Objects.requireNonNullElse(failure.getMessage(), failure.getClass().getName());
-    return reply(null)
-        .withHeader(ReplyHeaders.ERROR, text.substring(0, Math.min(text.length(), ERROR_CHARS_MAX)));
+    return reply(ProducerRecord.of(topic, (byte[]) null))
+        .withHeader(
+            ReplyHeaders.ERROR, text.substring(0, Math.min(text.length(), ERROR_CHARS_MAX)));
   }
 
   /** Sends a reply unless it has expired. A reply that is too large is replaced with an error. */

@@ -115,7 +115,8 @@ public class Requester implements AutoCloseable {
   }
 
   private static MqException noReply(String topic, CompletableFuture<SendResult> sent) {
-    boolean duplicate = sent.thenApply(SendResult::duplicate).exceptionally(e -> false).getNow(false);
+    boolean duplicate =
+        sent.thenApply(SendResult::duplicate).exceptionally(e -> false).getNow(false);
     return new MqException(
         Kind.TIMEOUT,
         "no reply to a request to topic '"

@@ -55,7 +55,7 @@ public final class Responder implements Handler<QueueMessage> {
     }
     ProducerRecord reply;
     try {
-      reply = address.reply(producer.toRecord(address.topic(), service.respond(request)).value());
+      reply = address.reply(producer.toRecord(address.topic(), service.respond(request)));
     } catch (InterruptedException e) {
       throw e;
     } catch (Exception e) {

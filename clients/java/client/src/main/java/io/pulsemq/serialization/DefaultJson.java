@@ -37,8 +37,9 @@ enum DefaultJson implements Serializer {
       } catch (LinkageError noJackson2) {
         var failure =
             new IllegalStateException(
-                "JSON payloads need Jackson: add the dependency tools.jackson.core:jackson-databind,"
-                    + " or set a serializer on MqClient.Builder",
+                "JSON payloads need Jackson: add the dependency"
+                    + " tools.jackson.core:jackson-databind, or set a serializer on"
+                    + " MqClient.Builder",
                 noJackson3);
         failure.addSuppressed(noJackson2);
         throw failure;

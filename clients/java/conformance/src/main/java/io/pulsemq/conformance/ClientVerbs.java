@@ -8,9 +8,13 @@ import io.pulsemq.admin.GroupOffset;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.admin.QueueInfo;
 import io.pulsemq.admin.TopicInfo;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.reply.ReplyException;
+import io.pulsemq.reply.Requester;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletionException;
 import java.util.stream.Collectors;
 
 /** Connecting and administration. */
@@ -51,6 +55,12 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
       case "close" -> client.close(request.timeout());
       case "create_topic" ->
           admin.createTopic(new NewTopic(topic, request.number("partitions").orElse(0), 0, config));
+      case "create_queue" ->
+          admin.createQueue(
+              new NewTopic(topic, request.number("partitions").orElse(0), 0, config), group);
+      case "request" -> {
+        return request(request);
+      }
       case "alter_topic" -> {
         if (!config.isEmpty()) {
           admin.alterTopic(topic, config);
@@ -81,6 +91,18 @@ record ClientVerbs(MqClient client) implements Adapter.Verbs {
       }
     }
     return "";
+  }
+
+  private String request(Request request) {
+    try (Requester requester = client.requester(request.text("reply_to"))) {
+      var record = ProducerRecord.of(request.text("topic"), request.text("value"));
+      return "value=" + requester.request(record, request.timeout()).join().text();
+    } catch (CompletionException e) {
+      if (e.getCause() instanceof ReplyException reply) {
+        return "refused=" + reply.getMessage().contains("refused");
+      }
+      throw e;
+    }
   }
 
   private static String ask(Request request, Admin admin, String topic, String group) {

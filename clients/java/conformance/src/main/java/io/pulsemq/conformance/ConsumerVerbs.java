@@ -11,6 +11,8 @@ import io.pulsemq.consumer.PartitionConsumer;
 import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
+import io.pulsemq.reply.Responder;
+import io.pulsemq.serialization.DeserializationException;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Set;
@@ -46,7 +48,7 @@ final class ConsumerVerbs {
   }
 
   static Adapter.Verbs group(MqClient client, Request options) {
-    var counts = new Counts();
+    var counts = new Counts(options.text("callbacks").equals("throw"));
     var builder =
         client
             .newGroupConsumer(options.text("group"))
@@ -58,11 +60,19 @@ final class ConsumerVerbs {
     options.duration("poll_interval").ifPresent(builder::pollInterval);
     options.duration("commit_interval").ifPresent(builder::commitInterval);
     GroupConsumer consumer = builder.build();
-    Iterator<ConsumerRecord> records = consumer.iterator();
+    var records = new AtomicReference<>(consumer.iterator());
     return request -> {
       switch (request.verb()) {
         case "next" -> {
-          return describe(records.next());
+          ConsumerRecord record = records.get().next();
+          try {
+            options.option("decode").ifPresent(json -> client.decode(record, long.class));
+          } catch (DeserializationException e) {
+            // The exception ends the application's loop, and it starts a new one.
+            records.set(consumer.iterator());
+            throw e;
+          }
+          return describe(record);
         }
         case "assignment" -> {
           return counts.toString();
@@ -93,6 +103,7 @@ final class ConsumerVerbs {
           last.set(messages.next());
           return describe(last.get().record()) + " attempt=" + last.get().attempt();
         }
+        case "handle" -> new Thread(() -> handle(client, consumer, request)).start();
         case "settle" -> settle(last.get(), request).join();
         case "close" -> consumer.close(request.timeout());
         default -> throw new UnsupportedOperationException(request.verb());
@@ -101,12 +112,34 @@ final class ConsumerVerbs {
     };
   }
 
+  private static void handle(MqClient client, QueueConsumer consumer, Request request) {
+    if (request.option("reply_to").isEmpty()) {
+      consumer.handle(
+          long.class,
+          number -> {
+            if (number < 0) {
+              throw new IllegalArgumentException("the number is negative");
+            }
+          });
+      return;
+    }
+    Responder.Service echo =
+        job -> {
+          if ("throw".equals(job.text())) {
+            throw new IllegalArgumentException("refused");
+          }
+          return job.record().value();
+        };
+    consumer.handle(new Responder(client.newProducer().build(), request.list("reply_to"), echo));
+  }
+
   private static CompletableFuture<Void> settle(QueueMessage message, Request request) {
     Duration delay = request.duration("delay").orElse(Duration.ZERO);
     return switch (request.text("as")) {
       case "ack" -> message.ack();
       case "nack" -> message.nack(delay, request.text("reason"));
       case "reject" -> message.reject(request.text("reason"));
+      case "snooze" -> message.snooze(delay);
       case "release" -> message.release();
       case "extend" -> message.extend(delay);
       default -> throw new UnsupportedOperationException(request.text("as"));
@@ -128,23 +161,37 @@ final class ConsumerVerbs {
   }
 
   private static final class Counts implements RebalanceListener {
+    private final boolean failing;
     private int assigned;
     private int revoked;
     private int lost;
 
+    Counts(boolean failing) {
+      this.failing = failing;
+    }
+
+    private void failIfAsked() {
+      if (failing) {
+        throw new IllegalStateException("the callback failed");
+      }
+    }
+
     @Override
     public synchronized void onAssigned(GroupConsumer consumer, Set<Partition> partitions) {
       assigned += partitions.size();
+      failIfAsked();
     }
 
     @Override
     public synchronized void onRevoked(GroupConsumer consumer, Set<Partition> partitions) {
       revoked += partitions.size();
+      failIfAsked();
     }
 
     @Override
     public synchronized void onLost(GroupConsumer consumer, Set<Partition> partitions) {
       lost += partitions.size();
+      failIfAsked();
     }
 
     @Override

@@ -9,6 +9,7 @@ import io.pulsemq.producer.Producer;
 import io.pulsemq.producer.ProducerRecord;
 import io.pulsemq.producer.SendResult;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
@@ -50,6 +51,9 @@ final class ProducerVerbs implements Adapter.Verbs {
     try {
       ProducerRecord record = record(request, value);
       var result = refuse ? producer.trySend(record) : producer.send(record);
+      if (request.text("reuse").equals("true")) {
+        Arrays.fill(record.value(), (byte) '#');
+      }
       results.add(
           result.handle((stored, error) -> error != null ? Adapter.name(error) : describe(stored)));
     } catch (IllegalArgumentException e) {
