@@ -22,12 +22,19 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-jackson</artifactId>
+      <artifactId>spring-boot-starter-json</artifactId>
     </dependency>
     <dependency>
       <groupId>io.github.pulsemq</groupId>
       <artifactId>pulsemq-spring-boot</artifactId>
       <version>${project.version}</version>
+      <exclusions>
+        <!-- spring-boot-starter-json selects Jackson 2 or 3 to match Spring Boot. -->
+        <exclusion>
+          <groupId>tools.jackson.core</groupId>
+          <artifactId>jackson-databind</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
   </dependencies>
 </project>

@@ -21,4 +21,12 @@ public interface Acknowledgment {
    * within the listener.
    */
   void reject(String reason);
+
+  /**
+   * Redelivers the job after a delay of up to 7 days, without counting this attempt. Only a queue
+   * listener can call this method.
+   */
+  default void snooze(Duration delay) {
+    throw new UnsupportedOperationException("snooze");
+  }
 }

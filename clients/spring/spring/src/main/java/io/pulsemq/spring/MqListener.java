@@ -11,13 +11,15 @@ import java.lang.annotation.Target;
 import org.springframework.aot.hint.annotation.Reflective;
 
 /**
- * Marks a {@code void} method of a singleton bean as a message listener. String attributes can
- * contain {@code ${placeholders}} and {@code #{expressions}}. An empty attribute uses the container
- * factory's setting.
+ * Marks a method of a bean as a message listener. String attributes can contain {@code
+ * ${placeholders}} and {@code #{expressions}}, in which {@code __listener} is the bean. An empty
+ * attribute uses the container factory's setting.
  *
  * <p>The method can take these parameters in any order: the payload (optionally with
  * {@code @Payload}), {@code Message<T>}, {@link ConsumerRecord}, {@code @Header}, {@code @Headers}
- * and {@link Acknowledgment}.
+ * and {@link Acknowledgment}. A payload with {@code @Valid} is validated.
+ *
+ * <p>The method returns {@code void}, or has {@code @SendTo} with the topics for its result.
  *
  * <p>An {@code @Async} listener must take an {@link Acknowledgment}, or startup fails.
  */
@@ -44,7 +46,10 @@ public @interface MqListener {
    */
   boolean batch() default false;
 
-  /** The container's ID in the registry. The default is {@code beanName.methodName}. */
+  /**
+   * The container's ID in the registry. The default is {@code beanName.methodName}, followed by
+   * {@code -2}, {@code -3} and so on for more overloads or bean instances.
+   */
   String id() default "";
 
   /**

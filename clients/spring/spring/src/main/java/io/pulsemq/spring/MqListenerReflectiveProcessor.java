@@ -15,6 +15,8 @@ final class MqListenerReflectiveProcessor implements ReflectiveProcessor {
       hints.registerMethod(method, ExecutableMode.INVOKE);
       new BindingReflectionHintsRegistrar()
           .registerReflectionHints(hints, method.getGenericParameterTypes());
+      new BindingReflectionHintsRegistrar()
+          .registerReflectionHints(hints, method.getGenericReturnType());
     }
   }
 }

@@ -68,9 +68,34 @@ public class MqTemplate {
     return send(topic != null ? topic : defaultTopic(), message);
   }
 
-  /** Sends a message without converting it. */
+  /** Sends a message without converting it. All other send methods call this one. */
   public CompletableFuture<SendResult> send(ProducerRecord record) {
     return MqObservations.send(observations, record, producer::send);
+  }
+
+  /**
+   * Returns a template that holds each message until the current thread's transaction commits, and
+   * discards it on a rollback. Without a transaction, it sends immediately. It needs spring-tx.
+   *
+   * <p>The future of a discarded message is canceled. Waiting for a future inside its transaction
+   * throws. The send is not atomic with the commit: a crash between the two loses the message.
+   */
+  public MqTemplate afterCommit() {
+    MqTemplate sender = this;
+    var deferring =
+        new MqTemplate(producer, converter) {
+          @Override
+          public CompletableFuture<SendResult> send(ProducerRecord record) {
+            return AfterCommitSend.schedule(record, sender::send);
+          }
+
+          @Override
+          public MqTemplate afterCommit() {
+            return this;
+          }
+        };
+    deferring.setDefaultTopic(defaultTopic);
+    return deferring;
   }
 
   /** Waits until every message sent so far has succeeded or failed. */

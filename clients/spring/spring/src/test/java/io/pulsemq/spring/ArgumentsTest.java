@@ -10,6 +10,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -21,6 +22,7 @@ import org.springframework.messaging.Message;
 import org.springframework.messaging.handler.annotation.Header;
 import org.springframework.messaging.handler.annotation.Headers;
 import org.springframework.messaging.handler.annotation.Payload;
+import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.messaging.support.MessageBuilder;
 import org.springframework.scheduling.annotation.Async;
 
@@ -146,6 +148,15 @@ class ArgumentsTest extends BrokerFixture {
   static Stream<Arguments> mistakes() {
     return Stream.of(
         Arguments.of("with @Async", new ProxyFactory(new Asynchronous()).getProxy()),
+        Arguments.of(
+            "must not return a future",
+            new Object() {
+              @MqListener(topic = "t")
+              @SendTo("out")
+              CompletableFuture<String> on() {
+                return new CompletableFuture<>();
+              }
+            }),
         Arguments.of(
             "no topic is set",
             new Object() {

@@ -21,9 +21,12 @@ import java.util.Optional;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.LazyInitializationExcludeFilter;
+import org.springframework.boot.SpringBootVersion;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnExpression;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.health.autoconfigure.contributor.ConditionalOnEnabledHealthIndicator;
 import org.springframework.boot.health.contributor.HealthIndicator;
@@ -31,6 +34,7 @@ import org.springframework.boot.ssl.SslBundles;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
+import org.springframework.core.task.VirtualThreadTaskExecutor;
 
 /**
  * Auto-configuration for the client, template, topics and listeners. Each bean backs off if the
@@ -62,6 +66,11 @@ public final class MqAutoConfiguration {
   }
 
   @Bean
+  static ConfigurationPropertiesBindHandlerAdvisor mqApplicationPropertiesAdvisor() {
+    return ApplicationPropertiesHandler::new;
+  }
+
+  @Bean
   @ConditionalOnMissingBean
   MqConnectionDetails mqConnectionDetails(ObjectProvider<SslBundles> bundles) {
     return new PropertiesMqConnectionDetails(properties, bundles);
@@ -69,13 +78,17 @@ public final class MqAutoConfiguration {
 
   @Bean
   @ConditionalOnMissingBean
-  MqClient mqClient(MqConnectionDetails details, Environment environment) {
+  MqClient mqClient(
+      MqConnectionDetails details,
+      Environment environment,
+      ObjectProvider<MqMessageConverter> converter) {
     MqClient.Builder builder =
         MqPropertiesMapper.client(
             properties,
             details.getBootstrapServers(),
             environment.getProperty("spring.application.name"));
     Optional.ofNullable(details.getCredentials()).ifPresent(builder::credentials);
+    builder.serializer(new ConverterSerializer(converter));
     if (details.getSslBundle() != null) {
       builder.tls(() -> details.getSslBundle().createSslContext());
     }
@@ -95,7 +108,9 @@ public final class MqAutoConfiguration {
   @Bean
   @ConditionalOnMissingBean
   MqMessageConverter mqMessageConverter(BeanFactory beans) {
-    return new JsonMqMessageConverter(PayloadMapper.of(beans));
+    return SpringBootVersion.getVersion().startsWith("3.")
+        ? Boot3Converter.of(beans)
+        : new JsonMqMessageConverter(PayloadMapper.of(beans));
   }
 
   @Bean
@@ -120,12 +135,17 @@ public final class MqAutoConfiguration {
   MqListenerContainerFactory mqListenerContainerFactory(
       MqClient client,
       MqMessageConverter converter,
+      Environment environment,
       ObjectProvider<MqErrorHandler> errorHandler,
       ObjectProvider<RebalanceListener> rebalanceListener) {
     var factory = new MqListenerContainerFactory(client, converter);
     ContainerProperties containers = factory.getContainerProperties();
     MqPropertiesMapper.consumer(properties.consumer(), containers, client);
     MqPropertiesMapper.listener(properties.listener(), containers);
+    if (environment.getProperty("spring.threads.virtual.enabled", Boolean.class, false)
+        && Runtime.version().feature() >= 21) {
+      containers.setTaskExecutor(new VirtualThreadTaskExecutor("mq-listener-"));
+    }
     errorHandler.ifUnique(containers::setErrorHandler);
     rebalanceListener.ifAvailable(containers::setRebalanceListener);
     if (properties.listener().observationEnabled()) {
@@ -154,6 +174,22 @@ public final class MqAutoConfiguration {
     MqHealthIndicator mqHealthIndicator(
         MqClient client, MqListenerRegistry listeners, MqProperties properties) {
       return new MqHealthIndicator(
+          client.admin().withTimeout(properties.connectTimeout()), listeners);
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(
+      name =
+          "org.springframework.boot.actuate.autoconfigure.health.HealthEndpointAutoConfiguration")
+  @ConditionalOnExpression(
+      "${management.health.mq.enabled:${management.health.defaults.enabled:true}}")
+  static class Boot3HealthConfiguration {
+    @Bean
+    @ConditionalOnMissingBean(name = "mqHealthIndicator")
+    Boot3HealthIndicator mqHealthIndicator(
+        MqClient client, MqListenerRegistry listeners, MqProperties properties) {
+      return new Boot3HealthIndicator(
           client.admin().withTimeout(properties.connectTimeout()), listeners);
     }
   }

@@ -1,12 +1,7 @@
 package io.pulsemq.spring.boot;
 
 import io.pulsemq.admin.Admin;
-import io.pulsemq.admin.ClusterInfo;
-import io.pulsemq.spring.listener.MqListenerContainer;
 import io.pulsemq.spring.listener.MqListenerRegistry;
-import java.util.Map;
-import java.util.Optional;
-import java.util.TreeMap;
 import org.springframework.boot.health.contributor.AbstractHealthIndicator;
 import org.springframework.boot.health.contributor.Health;
 
@@ -27,26 +22,7 @@ public class MqHealthIndicator extends AbstractHealthIndicator {
 
   @Override
   protected void doHealthCheck(Health.Builder health) {
-    ClusterInfo cluster = admin.describeCluster();
-    health
-        .up()
-        .withDetail("clusterId", cluster.id())
-        .withDetail("brokers", cluster.brokers().size());
-    Map<String, String> states = new TreeMap<>();
-    for (MqListenerContainer container : listeners.getListenerContainers()) {
-      Optional<Throwable> failure = container.getFailure();
-      failure.ifPresent(cause -> health.down());
-      states.put(
-          container.getEndpoint().id(),
-          failure.map(cause -> "failed: " + cause).orElse(state(container)));
-    }
-    health.withDetail("listeners", states);
-  }
-
-  private static String state(MqListenerContainer container) {
-    if (!container.isRunning()) {
-      return "stopped";
-    }
-    return container.isPaused() ? "paused" : "running";
+    HealthCheck check = HealthCheck.run(admin, listeners);
+    health.status(check.status()).withDetails(check.details());
   }
 }

@@ -7,12 +7,13 @@ import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.boot.context.properties.bind.ConstructorBinding;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.util.Assert;
 import org.springframework.util.unit.DataSize;
 
 /**
- * The configuration properties under {@code mq}. An unknown property fails startup.
+ * The configuration properties under {@code mq}. A misspelled property fails startup.
  *
  * @param bootstrapServers Broker addresses, as host:port, mq://host:port or mqs://host:port.
  * @param clientName Client name shown by brokers. Defaults to spring.application.name.
@@ -87,6 +88,8 @@ public record MqProperties(
    * @param missingTopicsFatal Whether startup fails if a listener's topic does not exist.
    * @param shutdownTimeout Time to wait for listeners at shutdown before interrupting them.
    * @param observationEnabled Whether listener calls are timed and traced.
+   * @param skipUndecodable Whether a consumer group skips a message that it can neither read nor
+   *     dead-letter.
    */
   public record Listener(
       @DefaultValue("1") int concurrency,
@@ -95,7 +98,31 @@ public record MqProperties(
       boolean missingTopicsFatal,
       @DefaultValue("20s") Duration shutdownTimeout,
       @DefaultValue("true") boolean observationEnabled,
-      @Nullable Retry retry) {
+      @Nullable Retry retry,
+      boolean skipUndecodable) {
+    /** Creates the properties. */
+    @ConstructorBinding
+    public Listener {}
+
+    /** Creates properties that do not skip undecodable messages. */
+    public Listener(
+        int concurrency,
+        AckMode ackMode,
+        boolean autoStartup,
+        boolean missingTopicsFatal,
+        Duration shutdownTimeout,
+        boolean observationEnabled,
+        @Nullable Retry retry) {
+      this(
+          concurrency,
+          ackMode,
+          autoStartup,
+          missingTopicsFatal,
+          shutdownTimeout,
+          observationEnabled,
+          retry,
+          false);
+    }
 
     /**
      * The retry policy of the default error handler. If none of these properties is set, queue

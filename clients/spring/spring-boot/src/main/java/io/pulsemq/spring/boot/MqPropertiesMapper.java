@@ -7,10 +7,13 @@ import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.spring.listener.ContainerProperties;
 import io.pulsemq.spring.listener.DefaultErrorHandler;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.source.InvalidConfigurationPropertyValueException;
+import org.springframework.util.backoff.BackOff;
+import org.springframework.util.backoff.BackOffExecution;
 import org.springframework.util.backoff.ExponentialBackOff;
 
 /**
@@ -68,6 +71,7 @@ final class MqPropertiesMapper {
 
   static void listener(MqProperties.Listener from, ContainerProperties to) {
     set("listener.concurrency", from.concurrency(), to::setConcurrency);
+    to.setSkipUndecodable(from.skipUndecodable());
     to.setAckMode(from.ackMode());
     to.setAutoStartup(from.autoStartup());
     to.setMissingTopicsFatal(from.missingTopicsFatal());
@@ -76,9 +80,17 @@ final class MqPropertiesMapper {
     if (retry != null) {
       var backOff = new ExponentialBackOff(retry.delay().toMillis(), retry.multiplier());
       backOff.setMaxInterval(retry.maxDelay().toMillis());
-      backOff.setMaxAttempts(retry.maxAttempts() - 1);
-      to.setErrorHandler(new DefaultErrorHandler(backOff));
+      to.setErrorHandler(new DefaultErrorHandler(limit(backOff, retry.maxAttempts() - 1)));
     }
+  }
+
+  /** The signature of {@code setMaxAttempts} differs between Spring 6 and 7. */
+  private static BackOff limit(BackOff backOff, int retries) {
+    return () -> {
+      BackOffExecution delays = backOff.start();
+      var left = new AtomicInteger(retries);
+      return () -> left.getAndDecrement() > 0 ? delays.nextBackOff() : BackOffExecution.STOP;
+    };
   }
 
   private static <T> void set(String name, @Nullable T value, Consumer<T> setter) {

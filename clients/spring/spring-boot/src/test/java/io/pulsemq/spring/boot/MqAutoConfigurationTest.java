@@ -29,6 +29,8 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledForJreRange;
+import org.junit.jupiter.api.condition.JRE;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -70,9 +72,11 @@ class MqAutoConfigurationTest {
 
   static class Orders {
     final BlockingQueue<Order> seen = new LinkedBlockingQueue<>();
+    volatile String thread;
 
     @MqListener(topic = "${t}", id = "orders")
     void process(Order order) {
+      thread = Thread.currentThread().toString();
       seen.add(order);
     }
   }
@@ -125,6 +129,8 @@ class MqAutoConfigurationTest {
   @ParameterizedTest
   @CsvSource({
     "mq.producer.batchsiz=1, mq.producer.batchsiz, unbound",
+    "mq.bootstrap-server=a, mq.bootstrap-server, unbound",
+    "mq.ssl.bundel=a, mq.ssl.bundel, unbound",
     "mq.producer.batch-size=0, mq.producer.batch-size, batchRecords is 0: must be between 1",
     "mq.producer.compression=rar, mq.producer.compression, ZSTD",
     "mq.consumer.session-timeout=1ms, mq.consumer.session-timeout, must be between",
@@ -139,6 +145,28 @@ class MqAutoConfigurationTest {
   void aFailedStartNamesTheCause(String property, String what, String why, CapturedOutput log) {
     assertThatThrownBy(() -> boot("--" + property).close());
     assertThat(report(log)).contains(what, why);
+  }
+
+  @Test
+  void anApplicationCanHaveItsOwnPropertiesUnderMq() {
+    runner
+        .withPropertyValues("mq.topics.orders=orders", "mq.url=a", "mq.queues[0]=b")
+        .run(context -> assertThat(context).hasSingleBean(MqTemplate.class));
+  }
+
+  @Test
+  @EnabledForJreRange(min = JRE.JAVA_21)
+  void listenersFollowSpringsVirtualThreadSetting() {
+    runner
+        .withBean(Orders.class)
+        .withBean(NewTopic.class, () -> new NewTopic(topic, 1))
+        .withPropertyValues("spring.threads.virtual.enabled=true")
+        .run(
+            context -> {
+              context.getBean(MqTemplate.class).send(topic, new Order("a"));
+              context.getBean(Orders.class).seen.take();
+              assertThat(context.getBean(Orders.class).thread).startsWith("VirtualThread");
+            });
   }
 
   private static String report(CapturedOutput log) {

@@ -5,9 +5,16 @@ import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.consumer.RebalanceListener;
 import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.spring.AckMode;
+import io.pulsemq.spring.MqTemplate;
 import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Executor;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.messaging.handler.invocation.HandlerMethodArgumentResolver;
 import org.springframework.util.Assert;
+import org.springframework.validation.Validator;
 
 /** The settings of a listener container. Each container gets a copy of its factory's settings. */
 public final class ContainerProperties implements Cloneable {
@@ -24,6 +31,11 @@ public final class ContainerProperties implements Cloneable {
   ObservationRegistry observationRegistry = ObservationRegistry.NOOP;
   Consumer<GroupConsumer.Builder> streamCustomizer = builder -> {};
   Consumer<QueueConsumer.Builder> queueCustomizer = builder -> {};
+  boolean skipUndecodable;
+  List<HandlerMethodArgumentResolver> argumentResolvers = List.of();
+  @Nullable Executor taskExecutor;
+  @Nullable Validator validator;
+  @Nullable MqTemplate replyTemplate;
 
   ContainerProperties() {}
 
@@ -83,6 +95,42 @@ public final class ContainerProperties implements Cloneable {
   /** Sets the error handler. The default is a {@link DefaultErrorHandler}. */
   public void setErrorHandler(MqErrorHandler handler) {
     errorHandler = handler;
+  }
+
+  /**
+   * Sets whether a consumer group skips a message that it cannot deserialize or validate, if the
+   * topic has no dead-letter topic. By default, the partition waits.
+   */
+  public void setSkipUndecodable(boolean skip) {
+    skipUndecodable = skip;
+  }
+
+  /**
+   * Sets the executor for listener threads, such as a {@code VirtualThreadTaskExecutor}. Each
+   * container occupies {@code concurrency} of its threads until it stops. By default, a container
+   * creates platform threads.
+   */
+  public void setTaskExecutor(Executor executor) {
+    taskExecutor = executor;
+  }
+
+  /**
+   * Adds a resolver for listener parameters, which takes precedence over the built-in ones. It gets
+   * a message with the raw bytes. A batch is a message whose payload is a list of such messages.
+   * Add resolvers to the factory's settings, before listeners are registered.
+   */
+  public void addArgumentResolver(HandlerMethodArgumentResolver resolver) {
+    argumentResolvers = Stream.concat(argumentResolvers.stream(), Stream.of(resolver)).toList();
+  }
+
+  /** Sets the validator for {@code @Valid} payloads. The default is the primary validator bean. */
+  public void setValidator(Validator validator) {
+    this.validator = validator;
+  }
+
+  /** Sets the template for {@code @SendTo} results. The default is the primary template bean. */
+  public void setReplyTemplate(MqTemplate template) {
+    replyTemplate = template;
   }
 
   /** Sets the listener for partition assignments in consumer groups. */

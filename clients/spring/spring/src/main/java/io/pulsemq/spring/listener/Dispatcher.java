@@ -14,6 +14,7 @@ import java.util.function.Consumer;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+import org.springframework.messaging.converter.MessageConversionException;
 import org.springframework.util.Assert;
 
 /** Calls the listener, and gives each delivery its outcome. The same for streams and queues. */
@@ -112,10 +113,22 @@ final class Dispatcher {
       if (delivery.claim()) {
         delivery.acknowledge();
       }
+    } else if (mustKeep(failure)) {
+      LOG.error(what + ": " + failure);
+      if (delivery.claim()) {
+        (delivery.rejectUndecodable(failure.toString()) ? rejections : retries).increment();
+      }
     } else {
       LOG.error(what + " and will not retry", failure);
       outcomes.reject(failure.toString());
     }
+  }
+
+  /** An application asks to skip undecodable messages by the setting, or with its own handler. */
+  private boolean mustKeep(Exception failure) {
+    return failure instanceof MessageConversionException
+        && !properties.skipUndecodable
+        && properties.errorHandler instanceof DefaultErrorHandler;
   }
 
   private MqErrorHandler.Outcome decide(Delivery delivery, Exception failure) {
@@ -156,6 +169,11 @@ final class Dispatcher {
     @Override
     public void reject(String reason) {
       fail(rejections, delivery -> delivery.reject(reason));
+    }
+
+    @Override
+    public void snooze(Duration delay) {
+      deliveries.forEach(delivery -> delivery.snooze(delay));
     }
 
     private void fail(LongAdder counter, Consumer<OpenDelivery> outcome) {

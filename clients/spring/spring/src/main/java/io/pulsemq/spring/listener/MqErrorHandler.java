@@ -22,7 +22,8 @@ public interface MqErrorHandler {
 
   /**
    * Sends the message to the topic's {@code dead.letter.topic}. If there is none, the message is
-   * logged and skipped.
+   * logged and skipped. With a {@link DefaultErrorHandler}, a consumer group waits at a message
+   * that it cannot deserialize instead of skipping it.
    */
   record Reject() implements Outcome {}
 

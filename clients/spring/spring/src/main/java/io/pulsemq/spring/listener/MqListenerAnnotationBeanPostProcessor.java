@@ -3,36 +3,38 @@ package io.pulsemq.spring.listener;
 import io.pulsemq.spring.AckMode;
 import io.pulsemq.spring.EnableMq;
 import io.pulsemq.spring.MqListener;
+import io.pulsemq.spring.MqTemplate;
 import java.lang.reflect.Method;
-import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Queue;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.stream.Stream;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.AopProxyUtils;
+import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.BeansException;
 import org.springframework.beans.factory.BeanInitializationException;
 import org.springframework.beans.factory.SmartInitializingSingleton;
-import org.springframework.beans.factory.config.BeanExpressionContext;
-import org.springframework.beans.factory.config.BeanExpressionResolver;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.beans.factory.config.ConfigurableBeanFactory;
 import org.springframework.core.MethodIntrospector;
+import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
-import org.springframework.core.convert.ConversionException;
-import org.springframework.core.convert.support.DefaultConversionService;
+import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.util.Assert;
-import org.springframework.util.StringUtils;
+import org.springframework.validation.Validator;
 
 /** Finds {@link MqListener} methods and registers a container for each one. */
 public class MqListenerAnnotationBeanPostProcessor
     implements BeanPostProcessor, SmartInitializingSingleton {
   private final ConfigurableBeanFactory beans;
   private final Queue<Runnable> deferred = new ConcurrentLinkedQueue<>();
+  private final Map<String, Integer> defaultIds = new ConcurrentHashMap<>();
   private volatile boolean ready;
 
   /** Creates the post-processor. {@link EnableMq} imports it. */
@@ -53,8 +55,10 @@ public class MqListenerAnnotationBeanPostProcessor
   @Override
   public Object postProcessAfterInitialization(Object bean, String name) {
     // Factories and handlers are looked up later: they may depend on the listener's bean.
-    listenersOf(AopProxyUtils.ultimateTargetClass(bean))
-        .forEach((method, listener) -> deferred.add(() -> register(bean, name, method, listener)));
+    // The order is fixed, so that overloads get the same IDs at every start.
+    listenersOf(AopProxyUtils.ultimateTargetClass(bean)).entrySet().stream()
+        .sorted(Comparator.comparing(each -> each.getKey().toGenericString()))
+        .forEach(each -> deferred.add(() -> register(bean, name, each.getKey(), each.getValue())));
     if (ready) {
       afterSingletonsInstantiated();
     }
@@ -71,27 +75,32 @@ public class MqListenerAnnotationBeanPostProcessor
 
   private void register(Object bean, String beanName, Method method, MqListener listener) {
     String name = beanName + "." + method.getName();
+    var attributes = new ListenerAttributes(beans, bean);
     try {
       var factory =
           beans.getBean(
-              resolve(listener.containerFactory()).orElse(""), MqListenerContainerFactory.class);
-      var target = new ListenerMethod(bean, method, listener.batch(), factory.converter);
-      List<String> topics =
-          Stream.of(listener.topic())
-              .flatMap(entry -> resolve(entry).stream())
-              .flatMap(names -> Stream.of(StringUtils.tokenizeToStringArray(names, ",")))
-              .toList();
+              attributes.resolve(listener.containerFactory()).orElse(""),
+              MqListenerContainerFactory.class);
+      ContainerProperties defaults = factory.getContainerProperties();
+      var arguments =
+          new ListenerArguments(
+              AopUtils.getTargetClass(bean),
+              listener.batch(),
+              factory.converter,
+              () -> orBean(defaults.validator, Validator.class));
+      var target = new ListenerMethod(bean, method, defaults.argumentResolvers, arguments);
       MqListenerContainer container =
           factory.createContainer(
               new MqListenerEndpoint(
-                  resolve(listener.id()).orElse(name),
-                  resolve(listener.group()).orElse(factory.getContainerProperties().group),
-                  topics,
-                  resolve(listener.topicPattern()).orElse(""),
+                  attributes.resolve(listener.id()).orElseGet(() -> defaultId(name)),
+                  attributes.resolve(listener.group()).orElse(defaults.group),
+                  attributes.names(listener.topic()),
+                  attributes.resolve(listener.topicPattern()).orElse(""),
                   listener.queue(),
                   listener.batch(),
-                  target));
-      override(container.getContainerProperties(), listener, target.takesAcknowledgment());
+                  callback(target, listener.batch(), attributes, defaults)));
+      override(
+          container.getContainerProperties(), listener, attributes, target.takesAcknowledgment());
       Assert.isTrue(
           !target.isAsync() || container.getContainerProperties().ackMode.isManual(),
           "with @Async, a message would be acknowledged before the method runs: "
@@ -102,50 +111,70 @@ public class MqListenerAnnotationBeanPostProcessor
     }
   }
 
-  private void override(ContainerProperties properties, MqListener listener, boolean acknowledges) {
+  private String defaultId(String name) {
+    int count = defaultIds.merge(name, 1, Integer::sum);
+    return count == 1 ? name : name + "-" + count;
+  }
+
+  private <T> @Nullable T orBean(@Nullable T configured, Class<T> type) {
+    return configured != null ? configured : beans.getBeanProvider(type).getIfUnique();
+  }
+
+  private MqListenerEndpoint.Listener callback(
+      ListenerMethod target,
+      boolean batch,
+      ListenerAttributes attributes,
+      ContainerProperties defaults) {
+    Class<?> result = target.getMethod().getReturnType();
+    if (result == void.class) {
+      return (deliveries, acknowledgment) -> target.call(deliveries, acknowledgment, batch);
+    }
+    // The message would be acknowledged before the work is done.
+    Assert.isTrue(
+        !Future.class.isAssignableFrom(result)
+            && !CompletionStage.class.isAssignableFrom(result)
+            && ReactiveAdapterRegistry.getSharedInstance().getAdapter(result) == null,
+        "the method must not return a future or a publisher: set concurrency instead");
+    SendTo sendTo = target.getMethodAnnotation(SendTo.class);
+    if (sendTo == null) {
+      sendTo = AnnotatedElementUtils.findMergedAnnotation(target.getBeanType(), SendTo.class);
+    }
+    Assert.notNull(sendTo, "the method must return void, or have @SendTo");
+    List<String> topics = attributes.names(sendTo.value());
+    Assert.notEmpty(topics, "@SendTo must list the topics that results and replies may go to");
+    Assert.isTrue(
+        !batch && !target.takesAcknowledgment(),
+        "@SendTo cannot be combined with a batch or an Acknowledgment: use MqTemplate instead");
+    MqTemplate template = orBean(defaults.replyTemplate, MqTemplate.class);
+    Assert.notNull(
+        template, "@SendTo needs one MqTemplate bean, or ContainerProperties.setReplyTemplate");
+    return new SendToListener(target, topics, template);
+  }
+
+  private void override(
+      ContainerProperties properties,
+      MqListener listener,
+      ListenerAttributes attributes,
+      boolean acknowledges) {
     if (acknowledges && !properties.ackMode.isManual()) {
       properties.setAckMode(AckMode.MANUAL);
     }
-    attribute("ackMode", listener.ackMode(), AckMode.class).ifPresent(properties::setAckMode);
-    attribute("concurrency", listener.concurrency(), Integer.class)
+    attributes
+        .attribute("ackMode", listener.ackMode(), AckMode.class)
+        .ifPresent(properties::setAckMode);
+    attributes
+        .attribute("concurrency", listener.concurrency(), Integer.class)
         .ifPresent(properties::setConcurrency);
-    attribute("autoStartup", listener.autoStartup(), Boolean.class)
+    attributes
+        .attribute("autoStartup", listener.autoStartup(), Boolean.class)
         .ifPresent(properties::setAutoStartup);
-    resolve(listener.errorHandler())
+    attributes
+        .resolve(listener.errorHandler())
         .ifPresent(name -> properties.setErrorHandler(beans.getBean(name, MqErrorHandler.class)));
     Assert.isTrue(
         acknowledges || !properties.ackMode.isManual(),
         "the ack mode is "
             + properties.ackMode
             + ", but the method has no Acknowledgment parameter");
-  }
-
-  private <T> Optional<T> attribute(String name, String text, Class<T> type) {
-    return resolve(text)
-        .map(
-            value -> {
-              try {
-                return DefaultConversionService.getSharedInstance()
-                    .convert(value.toUpperCase(Locale.ROOT).replace('-', '_'), type);
-              } catch (ConversionException e) {
-                String allowed =
-                    type.isEnum() ? Arrays.toString(type.getEnumConstants()) : type.getSimpleName();
-                throw new IllegalArgumentException(
-                    name + " is '" + value + "': expected " + allowed, e);
-              }
-            });
-  }
-
-  /** Lists and arrays that an expression gives are joined with commas. */
-  private Optional<String> resolve(String text) {
-    String filled = beans.resolveEmbeddedValue(text);
-    BeanExpressionResolver expressions = beans.getBeanExpressionResolver();
-    Object value =
-        expressions == null
-            ? filled
-            : expressions.evaluate(filled, new BeanExpressionContext(beans, null));
-    return Optional.ofNullable(
-            DefaultConversionService.getSharedInstance().convert(value, String.class))
-        .filter(StringUtils::hasText);
   }
 }

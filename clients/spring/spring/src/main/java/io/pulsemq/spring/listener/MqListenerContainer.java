@@ -6,21 +6,21 @@ import io.pulsemq.MqClient;
 import io.pulsemq.MqException;
 import io.pulsemq.consumer.PartitionException;
 import java.time.Duration;
-import java.util.HashMap;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.SmartLifecycle;
 
 /**
- * A container that runs one listener on its own threads. These threads keep the JVM alive. If the
+ * A container that runs one listener. It keeps the JVM alive, even with virtual threads. If the
  * listener fails and no other non-daemon thread is running, the JVM exits with code 1.
  */
 public abstract class MqListenerContainer implements SmartLifecycle {
@@ -31,6 +31,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   static final Duration POLL_TIMEOUT = Duration.ofMillis(100);
 
   static final Log LOG = LogFactory.getLog(MqListenerContainer.class);
+  private static final Duration START_TIMEOUT = Duration.ofSeconds(10);
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
 
   final MqClient client;
@@ -51,8 +52,8 @@ public abstract class MqListenerContainer implements SmartLifecycle {
 
   /** From one start until its threads have ended. */
   private static final class Run {
-    final Map<Thread, Worker> threads = new HashMap<>();
-    final AtomicBoolean stopping = new AtomicBoolean();
+    final List<WorkerTask> tasks = new ArrayList<>();
+    final CompletableFuture<Void> stopping = new CompletableFuture<>();
     final CompletableFuture<Void> stopped = new CompletableFuture<>();
     volatile boolean stopRequested;
   }
@@ -113,7 +114,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   @Override
   public boolean isRunning() {
     Run current = run;
-    return current != null && !current.stopping.get();
+    return current != null && !current.stopping.isDone();
   }
 
   @Override
@@ -134,14 +135,55 @@ public abstract class MqListenerContainer implements SmartLifecycle {
     endpoint.topics().forEach(this::checkTopic);
     Run next = new Run();
     for (Worker worker : createWorkers()) {
-      Thread thread =
-          new Thread(() -> work(next, worker), endpoint.id() + "-" + next.threads.size());
-      thread.setDaemon(false);
-      next.threads.put(thread, worker);
+      String name = endpoint.id() + "-" + next.tasks.size();
+      next.tasks.add(new WorkerTask(name, worker, () -> work(next, worker)));
     }
     failure = null;
     run = next;
-    next.threads.keySet().forEach(Thread::start);
+    startThread(endpoint.id() + "-container", () -> awaitEnd(next));
+    Executor executor = properties.taskExecutor;
+    if (executor == null) {
+      next.tasks.forEach(task -> startThread(task.name, task));
+    } else {
+      submit(next, executor);
+    }
+  }
+
+  private static void startThread(String name, Runnable task) {
+    Thread thread = new Thread(task, name);
+    thread.setDaemon(false);
+    thread.start();
+  }
+
+  /** A task that waited in the executor's queue would own partitions without reading them. */
+  private void submit(Run next, Executor executor) {
+    try {
+      next.tasks.forEach(executor::execute);
+      if (!await(next, task -> task.started, START_TIMEOUT)) {
+        throw new IllegalStateException("the executor did not start them within " + START_TIMEOUT);
+      }
+    } catch (RuntimeException e) {
+      for (WorkerTask task : next.tasks) {
+        if (task.cancel()) {
+          dispatcher.confirm(() -> task.worker.close(Duration.ZERO));
+        }
+      }
+      stop(next);
+      throw new IllegalStateException(
+          "listener '%s' needs %d free threads from its task executor: %s"
+              .formatted(endpoint.id(), next.tasks.size(), e.getMessage()),
+          e);
+    }
+  }
+
+  /** Returns whether every task reached the state in time. */
+  private static boolean await(
+      Run current, Function<WorkerTask, CompletableFuture<Void>> state, Duration timeout) {
+    return CompletableFuture.allOf(
+            current.tasks.stream().map(state).toArray(CompletableFuture<?>[]::new))
+        .thenApply(done -> true)
+        .completeOnTimeout(false, timeout.toMillis(), TimeUnit.MILLISECONDS)
+        .join();
   }
 
   private void checkTopic(String topic) {
@@ -157,9 +199,9 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   }
 
   private void work(Run current, Worker worker) {
-    while (!current.stopping.get()) {
+    while (!current.stopping.isDone()) {
       try {
-        worker.poll(() -> !current.stopping.get() && !paused);
+        worker.poll(() -> !current.stopping.isDone() && !paused);
       } catch (PartitionException e) {
         LOG.error(endpoint.id() + ": " + e.getMessage());
         if (e.stopped()) {
@@ -169,10 +211,10 @@ public abstract class MqListenerContainer implements SmartLifecycle {
         if (e instanceof MqException known && known.kind() == MqException.Kind.INTERRUPTED) {
           // Only the stopping flag ends this loop, never an interrupt.
           Thread.interrupted();
-        } else if (!current.stopping.get()) {
+        } else if (!current.stopping.isDone()) {
           LOG.error("listener '" + endpoint.id() + "' failed and is stopping", e);
           failure = e;
-          beginStop(current);
+          current.stopping.complete(null);
           if (!(e instanceof MqException known && known.kind() == MqException.Kind.CLOSED)) {
             new FailureExit(endpoint.id(), () -> current.stopRequested || run != current).start();
           }
@@ -192,7 +234,7 @@ public abstract class MqListenerContainer implements SmartLifecycle {
   public void stop() {
     Run current = run;
     CompletableFuture<Void> stopped = stop(current);
-    if (current != null && !current.threads.containsKey(Thread.currentThread())) {
+    if (current != null && current.tasks.stream().noneMatch(WorkerTask::isCurrentThread)) {
       stopped.join();
     }
   }
@@ -207,34 +249,23 @@ public abstract class MqListenerContainer implements SmartLifecycle {
       return completedFuture(null);
     }
     current.stopRequested = true;
-    beginStop(current);
+    current.stopping.complete(null);
     return current.stopped;
   }
 
-  private void beginStop(Run current) {
-    if (current.stopping.compareAndSet(false, true)) {
-      new Thread(() -> awaitEnd(current), endpoint.id() + "-stop").start();
-    }
-  }
-
   private void awaitEnd(Run current) {
-    long deadline = System.nanoTime() + properties.shutdownTimeout.toNanos();
     try {
-      for (Thread thread : current.threads.keySet()) {
-        TimeUnit.NANOSECONDS.timedJoin(thread, deadline - System.nanoTime());
-      }
-      List<Thread> late = current.threads.keySet().stream().filter(Thread::isAlive).toList();
+      current.stopping.join();
+      await(current, task -> task.ended, properties.shutdownTimeout);
+      List<WorkerTask> late = current.tasks.stream().filter(task -> !task.ended.isDone()).toList();
       // Closed first, so that what the interrupt makes a listener throw has no outcome.
-      late.forEach(
-          thread -> dispatcher.confirm(() -> current.threads.get(thread).close(Duration.ZERO)));
-      for (Thread thread : late) {
+      late.forEach(task -> dispatcher.confirm(() -> task.worker.close(Duration.ZERO)));
+      for (WorkerTask task : late) {
         LOG.warn(
-            thread.getName()
+            task.name
                 + " did not finish within the shutdown timeout: its message will be redelivered");
-        thread.interrupt();
+        task.interrupt();
       }
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
     } finally {
       current.stopped.complete(null);
     }

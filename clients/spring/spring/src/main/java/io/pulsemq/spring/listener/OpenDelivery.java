@@ -26,6 +26,17 @@ abstract class OpenDelivery implements Delivery {
 
   abstract void reject(String reason);
 
+  /** Rejects the message, or retries it and returns false if rejecting would skip it. */
+  boolean rejectUndecodable(String reason) {
+    reject(reason);
+    return true;
+  }
+
+  /** Snoozes the job if it has no outcome yet. */
+  void snooze(Duration delay) {
+    throw new IllegalStateException("only a queue listener can snooze: call nack instead");
+  }
+
   /** Gives it back untouched. */
   abstract void release();
 }

@@ -12,6 +12,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
+import org.springframework.util.Assert;
 
 /**
  * One member of a queue group, which all threads poll. The broker retries and writes dead letters.
@@ -146,6 +147,16 @@ final class QueueListenerContainer extends MqListenerContainer {
     @Override
     void reject(String reason) {
       message.reject(reason);
+    }
+
+    @Override
+    void snooze(Duration delay) {
+      Assert.isTrue(
+          delay.compareTo(Duration.ZERO) > 0 && delay.compareTo(DELAY_MAX) <= 0,
+          () -> "the snooze delay is " + delay + ": must be positive and at most 7 days");
+      if (claim()) {
+        message.snooze(delay);
+      }
     }
 
     @Override

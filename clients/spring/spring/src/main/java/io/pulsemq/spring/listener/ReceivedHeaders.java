@@ -2,6 +2,9 @@ package io.pulsemq.spring.listener;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.spring.MqHeaders;
+import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.MessageHeaders;
@@ -19,5 +22,20 @@ final class ReceivedHeaders extends MessageHeaders {
     return type == String.class && get(key) instanceof byte[] bytes
         ? type.cast(new String(bytes, UTF_8))
         : super.get(key, type);
+  }
+
+  static Map<String, Object> of(Delivery delivery) {
+    ConsumerRecord record = delivery.record();
+    Map<String, Object> headers = new HashMap<>();
+    record.headers().stream()
+        .filter(each -> !each.name().startsWith("mq_"))
+        .forEach(each -> headers.put(each.name(), each.value()));
+    headers.put(MqHeaders.KEY, record.key());
+    headers.put(MqHeaders.RECEIVED_TOPIC, record.topic());
+    headers.put(MqHeaders.RECEIVED_PARTITION, record.partition().number());
+    headers.put(MqHeaders.RECEIVED_TIMESTAMP, record.timestamp());
+    headers.put(MqHeaders.OFFSET, record.offset());
+    headers.put(MqHeaders.DELIVERY_ATTEMPT, delivery.attempt());
+    return headers;
   }
 }

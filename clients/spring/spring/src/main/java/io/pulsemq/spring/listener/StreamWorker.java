@@ -27,6 +27,7 @@ import org.springframework.util.StringUtils;
  */
 final class StreamWorker implements MqListenerContainer.Worker, RebalanceListener {
   private static final int REASON_CHARS_MAX = 1024;
+  private static final int UNDECODABLE_WAIT_SECONDS_MAX = 30;
 
   final GroupConsumer consumer;
   private final MqListenerContainer container;
@@ -122,7 +123,8 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
     properties.rebalanceListener.onLost(member, partitions);
   }
 
-  private void writeDeadLetter(Polled delivery, String reason) {
+  /** Returns false if the topic has no dead-letter topic. */
+  private boolean writeDeadLetter(Polled delivery, String reason) {
     ConsumerRecord record = delivery.record;
     String topic =
         container
@@ -132,8 +134,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
             .settings()
             .getOrDefault("dead.letter.topic", "");
     if (topic.isEmpty()) {
-      MqListenerContainer.LOG.error(record + " was skipped: its topic has no dead.letter.topic");
-      return;
+      return false;
     }
     if (deadLetters == null) {
       deadLetters = container.client.newProducer().build();
@@ -145,6 +146,7 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
             consumer.group(),
             delivery.attempt,
             StringUtils.truncate(reason, REASON_CHARS_MAX)));
+    return true;
   }
 
   private final class Polled extends OpenDelivery {
@@ -205,17 +207,40 @@ final class StreamWorker implements MqListenerContainer.Worker, RebalanceListene
 
     @Override
     void reject(String reason) {
+      reject(reason, true);
+    }
+
+    @Override
+    boolean rejectUndecodable(String reason) {
+      return reject(reason, false);
+    }
+
+    /** Returns false if the record will be redelivered. */
+    private boolean reject(String reason, boolean maySkip) {
       try {
-        writeDeadLetter(this, reason);
+        boolean written = writeDeadLetter(this, reason);
+        if (!written && !maySkip) {
+          MqListenerContainer.LOG.error(
+              record
+                  + " cannot be read, so its partition is waiting: fix the listener, set the"
+                  + " topic's dead.letter.topic, or set mq.listener.skip-undecodable=true");
+          retry(Duration.ofSeconds(Math.min(attempt, UNDECODABLE_WAIT_SECONDS_MAX)), reason);
+          return false;
+        }
+        if (!written) {
+          MqListenerContainer.LOG.error(
+              record + " was skipped: its topic has no dead.letter.topic");
+        }
       } catch (MqException e) {
         MqListenerContainer.LOG.error(e.getMessage() + "; cannot dead-letter " + record);
         // One that is too large stays where it is, as in a queue group: it would never fit.
         if (e.code() != Code.BATCH_TOO_LARGE) {
           retry(Dispatcher.RECOVERY_DELAY, reason);
-          return;
+          return false;
         }
       }
       acknowledge();
+      return true;
     }
 
     @Override

@@ -1,0 +1,61 @@
+package io.pulsemq.spring.listener;
+
+import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.Deadline;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.reply.ReplyAddress;
+import io.pulsemq.spring.Acknowledgment;
+import io.pulsemq.spring.MqTemplate;
+import java.util.List;
+
+/**
+ * A listener with {@code @SendTo}. It returns only when the result is stored, so the message is
+ * never acknowledged before that.
+ */
+record SendToListener(ListenerMethod method, List<String> topics, MqTemplate template)
+    implements MqListenerEndpoint.Listener {
+  @Override
+  public void onDeliveries(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
+      throws Exception {
+    if (ReplyAddress.isRequest(deliveries.get(0).record())) {
+      reply(deliveries, acknowledgment);
+      return;
+    }
+    Object result = method.call(deliveries, acknowledgment, false);
+    if (result != null) {
+      topics.forEach(topic -> sendAndWait(template.toRecord(topic, result)));
+    }
+  }
+
+  private void reply(List<? extends Delivery> deliveries, Acknowledgment acknowledgment)
+      throws InterruptedException {
+    ConsumerRecord request = deliveries.get(0).record();
+    ReplyAddress address;
+    try {
+      address = ReplyAddress.of(request, topics);
+    } catch (IllegalArgumentException e) {
+      acknowledgment.reject(e.getMessage());
+      return;
+    }
+    if (address.isExpired()) {
+      return;
+    }
+    ProducerRecord reply;
+    try {
+      Object result = method.call(deliveries, acknowledgment, false);
+      reply = address.reply(template.toRecord(address.topic(), result));
+    } catch (InterruptedException e) {
+      throw e;
+    } catch (Exception e) {
+      MqListenerContainer.LOG.warn("replying to " + request + " with an error", e);
+      reply = address.error(e);
+    }
+    address.send(reply, this::sendAndWait);
+  }
+
+  private void sendAndWait(ProducerRecord record) {
+    // A restored interrupt flag would fail the wait, and the work would be repeated.
+    Thread.interrupted();
+    Deadline.never().await(template.send(record));
+  }
+}

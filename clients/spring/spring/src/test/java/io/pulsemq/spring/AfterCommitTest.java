@@ -1,0 +1,94 @@
+package io.pulsemq.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+
+import io.pulsemq.Position;
+import io.pulsemq.consumer.ConsumerRecord;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.mockito.Mockito;
+import org.springframework.transaction.SavepointManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
+import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
+
+class AfterCommitTest extends BrokerFixture {
+  private final TransactionTemplate transaction = new TransactionTemplate(new Transactions());
+
+  /** Spring's transaction handling without a database. */
+  private static final class Transactions extends AbstractPlatformTransactionManager {
+    private static final long serialVersionUID = 1;
+
+    @Override
+    protected Object doGetTransaction() {
+      return Mockito.mock(SavepointManager.class, call -> new Object());
+    }
+
+    @Override
+    protected void doBegin(Object transaction, TransactionDefinition definition) {}
+
+    @Override
+    protected void doCommit(DefaultTransactionStatus status) {}
+
+    @Override
+    protected void doRollback(DefaultTransactionStatus status) {}
+  }
+
+  private List<String> stored() {
+    template.afterCommit().send(topic, "end").join();
+    List<String> values = new ArrayList<>();
+    for (ConsumerRecord record : client.consumer(topic, Position.EARLIEST)) {
+      if (record.text().equals("end")) {
+        break;
+      }
+      values.add(record.text());
+    }
+    return values;
+  }
+
+  @Test
+  void messagesAreSentInOrderAfterTheCommit() {
+    transaction.executeWithoutResult(
+        status -> {
+          byte[] buffer = "a".getBytes(UTF_8);
+          var result = template.afterCommit().send(topic, buffer);
+          buffer[0] = 'b';
+          template.afterCommit().send(topic, buffer);
+          template.send(topic, "immediate").join();
+          assertThatIllegalStateException().isThrownBy(result::join);
+          TransactionSynchronizationManager.registerSynchronization(
+              new TransactionSynchronization() {
+                @Override
+                public void afterCommit() {
+                  template.afterCommit().send(topic, "c");
+                }
+              });
+        });
+    assertThat(stored()).containsExactly("immediate", "a", "b", "c");
+  }
+
+  @Test
+  void aRollbackDiscardsItsMessages() {
+    var result =
+        transaction.execute(
+            status -> {
+              status.setRollbackOnly();
+              return template.afterCommit().send(topic, "rolled back");
+            });
+    assertThat(result.isCancelled()).isTrue();
+    transaction.executeWithoutResult(
+        status -> {
+          template.afterCommit().send(topic, "before the savepoint");
+          Object savepoint = status.createSavepoint();
+          template.afterCommit().send(topic, "after the savepoint");
+          status.rollbackToSavepoint(savepoint);
+        });
+    assertThat(stored()).containsExactly("before the savepoint");
+  }
+}
