@@ -13,8 +13,8 @@ func levelOf(c Command) core.Level {
 	if c.kind() == kindNodeStartHistory {
 		return core.LevelSafeguards
 	}
-	if c.kind() == kindQueueAlter {
-		return core.LevelQueues
+	if alter, ok := c.(*QueueAlter); ok {
+		return alter.level()
 	}
 	if create, ok := c.(*TopicCreate); ok {
 		if _, scheduled := proto.ScheduledFor(create.Name); scheduled {

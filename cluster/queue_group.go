@@ -23,6 +23,16 @@ func (c *QueueAlter) append(b []byte) []byte {
 
 func (c *QueueAlter) decode(r *reader) { c.Group, c.Set = r.text(), r.settings() }
 
+// level is the lowest feature level at which every node can read the settings.
+func (c *QueueAlter) level() core.Level {
+	given := map[string]string{}
+	for _, s := range c.Set {
+		given[s.Key] = s.Value
+	}
+	g, _ := core.ParseQueueGroup(c.Group, given) // applying the command reports the faults
+	return g.Config.Level()
+}
+
 // PlanQueue is PlanAlter for a queue group.
 func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Error) {
 	if problem := core.GroupNameProblem(r.Group); problem != "" {

@@ -27,6 +27,10 @@ func TestQueueGroupSettings(t *testing.T) {
 	m.Apply(&FeatureFinalize{core.LevelQueues})
 	alter("", "5", proto.CodeInvalidName)
 	alter("g", "0", proto.CodeInvalidConfig)
+	alter("g", "10/m", proto.CodeInvalidRequest) // release 0.2 could not read it
+	alter("0", "120/m", proto.CodeNone)
+	m.Apply(&FeatureFinalize{core.LevelSafeguards})
+	alter("0", "10/m", proto.CodeNone)
 	for i := range core.QueueGroupsConfiguredMax {
 		alter(fmt.Sprint(i), "5", proto.CodeNone)
 	}
@@ -38,7 +42,7 @@ func TestQueueGroupSettings(t *testing.T) {
 	if err := restored.Restore(m.AppendSnapshot(nil)); err != nil {
 		t.Fatal(err)
 	}
-	if v := restored.View(); v.QueueGroup("0") != nil || v.QueueGroup("g").Config.RateMax != 7 {
+	if v := restored.View(); v.QueueGroup("0") != nil || v.QueueGroup("g").Config.RateMax != 7*core.PerSecond {
 		t.Errorf("restored are %+v and %+v", v.QueueGroup("0"), v.QueueGroup("g"))
 	}
 }

@@ -20,10 +20,12 @@ const (
 	KindBackoff                  // durations by attempt: 1s,10s,1m
 	KindChoice                   // one of a few words
 	KindText                     // a host name, a path
+	KindRate                     // 100 (per second), 10/m, 1/h
 )
 
 var kindNames = [...]string{KindBool: "bool", KindCount: "number", KindSize: "size",
-	KindDuration: "duration", KindBackoff: "durations", KindChoice: "choice", KindText: "text"}
+	KindDuration: "duration", KindBackoff: "durations", KindChoice: "choice", KindText: "text",
+	KindRate: "rate"}
 
 func (k Kind) String() string { return kindNames[k] }
 
@@ -101,6 +103,11 @@ func (d Domain) parse(text string) (value, error) {
 		} else if d.off(v) { // the word says so, not the number that stands for it
 			err = fmt.Errorf("must be %s", d.Allowed())
 		}
+	case KindRate:
+		rate, ok := parseRate(text)
+		if v.number = int64(rate); !ok {
+			err = fmt.Errorf("must be %s", d.Allowed())
+		}
 	case KindSize:
 		var size Size
 		if size, err = ParseSize(text); err != nil {
@@ -150,7 +157,7 @@ func (d Domain) duration(text string) (time.Duration, error) {
 // problem says what keeps a value that is not auto out of the domain, or "".
 func (d Domain) problem(v value) string {
 	switch d.Kind {
-	case KindCount, KindSize, KindDuration:
+	case KindCount, KindSize, KindDuration, KindRate:
 		if d.Unlimited && v.number == math.MaxInt64 || d.off(v) {
 			return ""
 		}
@@ -192,6 +199,8 @@ func (d Domain) format(v value) string {
 	switch d.Kind {
 	case KindBool:
 		return strconv.FormatBool(v.number != 0)
+	case KindRate:
+		return Rate(v.number).String()
 	case KindSize:
 		return Size(v.number).String()
 	case KindDuration:
@@ -221,6 +230,9 @@ func (d Domain) Allowed() string {
 	case KindChoice:
 		return strings.Join(d.Choices[:len(d.Choices)-1], ", ") + " or " +
 			d.Choices[len(d.Choices)-1]
+	case KindRate:
+		words = append(words, fmt.Sprintf(
+			"a whole number per second up to %v, a rate such as 10/m, 5/h or 1/d", Rate(d.Max)))
 	case KindText:
 		words = append(words, "a "+d.Noun)
 	case KindBackoff:
@@ -252,6 +264,8 @@ func store(target any, v value) {
 		*p = int(v.number)
 	case *NodeID:
 		*p = NodeID(v.number)
+	case *Rate:
+		*p = Rate(v.number)
 	case *Size:
 		*p = Size(v.number)
 	case *time.Duration:
@@ -297,6 +311,8 @@ func load(target any) value {
 	case *int:
 		return value{number: int64(*p)}
 	case *NodeID:
+		return value{number: int64(*p)}
+	case *Rate:
 		return value{number: int64(*p)}
 	case *Size:
 		return value{number: int64(*p)}

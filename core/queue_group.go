@@ -24,14 +24,14 @@ type QueueGroup struct {
 }
 
 // QueueGroupConfig is the effective configuration of a queue group. A limit that is not set is
-// CountUnlimited.
+// CountUnlimited or RateUnlimited.
 type QueueGroupConfig struct {
 	Paused         bool
 	Order          int // QueueOrderNone or QueueOrderKey
 	InFlightMax    int
-	RateMax        int // deliveries a second
+	RateMax        Rate
 	KeyInFlightMax int
-	KeyRateMax     int
+	KeyRateMax     Rate
 
 	BreakerPercent    int // -1: there is no circuit breaker
 	BreakerDeliveries int
@@ -46,8 +46,8 @@ const (
 
 // QueueGroupDefaults hold for a group without settings.
 func QueueGroupDefaults() QueueGroupConfig {
-	return QueueGroupConfig{InFlightMax: CountUnlimited, RateMax: CountUnlimited,
-		KeyInFlightMax: CountUnlimited, KeyRateMax: CountUnlimited,
+	return QueueGroupConfig{InFlightMax: CountUnlimited, RateMax: RateUnlimited,
+		KeyInFlightMax: CountUnlimited, KeyRateMax: RateUnlimited,
 		BreakerPercent: -1, BreakerDeliveries: 20, BreakerPause: 10 * time.Second}
 }
 
@@ -56,7 +56,22 @@ func (c *QueueGroupConfig) HasBreaker() bool { return c.BreakerPercent > 0 }
 
 // Coordinated says whether something is counted over all partitions of the group.
 func (c *QueueGroupConfig) Coordinated() bool {
-	return c.InFlightMax != CountUnlimited || c.RateMax != CountUnlimited || c.HasBreaker()
+	return c.InFlightMax != CountUnlimited || c.RateMax != RateUnlimited || c.HasBreaker()
+}
+
+// LimitsKeys reports whether key.max.rate or key.max.in.flight is set.
+func (c *QueueGroupConfig) LimitsKeys() bool {
+	return c.KeyRateMax != RateUnlimited || c.KeyInFlightMax != CountUnlimited
+}
+
+// Level is the lowest feature level at which a group may have this configuration.
+func (c *QueueGroupConfig) Level() Level {
+	for _, rate := range []Rate{c.RateMax, c.KeyRateMax} {
+		if rate != RateUnlimited && rate%PerSecond != 0 {
+			return LevelSafeguards
+		}
+	}
+	return LevelQueues
 }
 
 // QueueGroupKey declares one configuration key of a queue group.
@@ -70,7 +85,11 @@ type QueueGroupKey struct {
 // Value is what a configuration has for the key, as configuration writes it.
 func (k QueueGroupKey) Value(c QueueGroupConfig) string { return k.format(load(k.field(&c))) }
 
-var queueLimitDomain = Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax, Unlimited: true}
+var (
+	queueLimitDomain = Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax, Unlimited: true}
+	queueRateDomain  = Domain{Kind: KindRate, Min: int64(PerDay),
+		Max: int64(QueueLimitMax * PerSecond), Unlimited: true}
+)
 
 var queueGroupKeys = []QueueGroupKey{
 	{"order", Domain{Kind: KindChoice, Choices: []string{"none", "key"}},
@@ -79,14 +98,14 @@ var queueGroupKeys = []QueueGroupKey{
 	{"max.in.flight", queueLimitDomain,
 		"Maximum number of jobs in flight across all workers.",
 		func(c *QueueGroupConfig) any { return &c.InFlightMax }},
-	{"max.rate", queueLimitDomain,
-		"Maximum deliveries per second across all workers, including retries.",
+	{"max.rate", queueRateDomain,
+		"Maximum rate of deliveries across all workers, including retries.",
 		func(c *QueueGroupConfig) any { return &c.RateMax }},
 	{"key.max.in.flight", queueLimitDomain,
 		"Maximum number of jobs with the same key that are in flight or waiting for a retry. With `order=key`, this is 1.",
 		func(c *QueueGroupConfig) any { return &c.KeyInFlightMax }},
-	{"key.max.rate", queueLimitDomain,
-		"Maximum deliveries per second for one key, including retries.",
+	{"key.max.rate", queueRateDomain,
+		"Maximum rate of deliveries for one key, including retries.",
 		func(c *QueueGroupConfig) any { return &c.KeyRateMax }},
 	{"paused", Domain{Kind: KindBool},
 		"Stop delivering jobs. Workers can still ack or nack the jobs that they already have.",

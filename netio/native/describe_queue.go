@@ -27,7 +27,7 @@ func (s *session) describeQueue(id uint64, p []byte) {
 					len(m.Items)))
 			return
 		}
-		parts := &allQueueParts{reactor: topics, group: m.Group}
+		parts := &allQueueParts{reactor: topics, request: m}
 		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
 			sc.advance()
 		}
@@ -54,6 +54,7 @@ func (d *queueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) 
 	}
 	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueue, 1,
 		partition.ID, -1, d.reactor.settings.RequestTimeout, d.request.Group
+	q.Offset, q.RecordsMax = core.Offset(d.request.RetryingFrom), d.request.RetryingMax
 	return d.reactor.Shard(partition.ID), nil
 }
 
@@ -84,14 +85,8 @@ const blockersBytesMax = 512 << 10
 func boundBlockers(items []proto.QueuePartition) {
 	for i := range items {
 		room := blockersBytesMax / len(items)
-		for k := range items[i].Blockers {
-			b := &items[i].Blockers[k]
-			if room -= blockerBytes + len(b.MemberID) + len(b.Reason); room < 0 {
-				items[i].Blockers = items[i].Blockers[:k]
-				break
-			}
-		}
-		room = blockersBytesMax / len(items)
+		items[i].Blockers = fitting(items[i].Blockers, room)
+		items[i].Retrying = fitting(items[i].Retrying, room)
 		for k := range items[i].DeadPlaces {
 			if room -= blockerBytes + len(items[i].DeadPlaces[k].Reason); room < 0 {
 				items[i].DeadPlaces = items[i].DeadPlaces[:k]
@@ -101,20 +96,31 @@ func boundBlockers(items []proto.QueuePartition) {
 	}
 }
 
+// fitting returns the start of a list that fits into room bytes.
+func fitting(list []proto.QueueBlocker, room int) []proto.QueueBlocker {
+	for i := range list {
+		if room -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); room < 0 {
+			return list[:i]
+		}
+	}
+	return list
+}
+
 // blockerBytes is what a blocker takes in a frame beside its texts, and a little more.
 const blockerBytes = 64
 
 // allQueueParts asks every shard how a group stands.
 type allQueueParts struct {
 	reactor scope
-	group   string
+	request proto.DescribeQueueRequest
 	refusal *proto.Error
 	found   []proto.QueuePartition
 }
 
 func (o *allQueueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	q.Kind, q.Version, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueues, 1, -1,
-		o.reactor.settings.RequestTimeout, o.group
+		o.reactor.settings.RequestTimeout, o.request.Group
+	q.Offset, q.RecordsMax = core.Offset(o.request.RetryingFrom), o.request.RetryingMax
 	return core.ShardID(i), nil
 }
 

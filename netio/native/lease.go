@@ -23,7 +23,7 @@ func (s *session) lease(id uint64, p []byte) {
 		return
 	}
 	c := &subscriptionChange{id: id, subscription: m.Subscription, close: m.Close,
-		remove: m.Remove, credit: uint64(m.CreditRecords), additions: add}
+		release: m.Release, remove: m.Remove, credit: uint64(m.CreditRecords), additions: add}
 	c.begin(s, true, func(sub *subscription) credit {
 		sub.group, sub.member = m.Group, m.MemberID
 		return newRecordCredit(sub)
@@ -76,6 +76,8 @@ func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
 		return leaseTimeout("ack_timeout_ms", m.AckTimeoutMs)
 	case m.Subscription != 0 && (m.Group != "" || m.MemberID != ""):
 		return invalid("group and member_id must be empty for an existing subscription; set them only in the LEASE that creates it")
+	case m.Release && !m.Close:
+		return invalid("release can be set only together with close")
 	case m.Subscription != 0 || m.Close:
 		return nil
 	case m.MemberID == "" || len(m.MemberID) > core.MemberIDBytesMax:

@@ -55,23 +55,23 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 	next := int64(0)
 	for i := range m.Ranges {
 		r := &m.Ranges[i]
+		postpones := r.Outcome == proto.SettlementNack || r.Outcome == proto.SettlementRelease
 		switch {
 		case r.BaseOffset < next || r.NextOffset <= r.BaseOffset:
 			return invalid("range %d (from %d up to but not including %d) is invalid: ranges must be non-empty and ascending, so this one must start at %d or later",
 				i, r.BaseOffset, r.NextOffset, next)
 		case !r.Outcome.Valid():
-			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release) or 5 (discard)",
+			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard) or 6 (retry)",
 				i, uint8(r.Outcome))
-		case m.MemberID == "" && r.Outcome != proto.SettlementDiscard:
-			return invalid("member_id is empty, but range %d is %s: only discard works without a member ID",
+		case m.MemberID == "" && mail.NeedsLease(m.MemberID, r):
+			return invalid("member_id is empty, but range %d is %s: only discard, retry, and reject with attempt 0 work without a member ID",
 				i,
 				r.Outcome)
-		case r.DelayMs != 0 && r.Outcome != proto.SettlementNack &&
-			r.Outcome != proto.SettlementExtend:
-			return invalid("range %d: %s cannot have a delay (%s given); only nack and extend can",
+		case r.DelayMs != 0 && !postpones && r.Outcome != proto.SettlementExtend:
+			return invalid("range %d: %s cannot have a delay (%s given); only nack, release and extend can",
 				i,
 				r.Outcome, core.FormatMillis(int64(r.DelayMs)))
-		case r.Outcome == proto.SettlementNack && r.DelayMs > nackMillisMax:
+		case postpones && r.DelayMs > nackMillisMax:
 			e := proto.CodeInvalidTimeout.Errorf("range %d: delay_ms is %s, but the longest retry delay is %s",
 				i, core.FormatMillis(int64(r.DelayMs)), core.FormatMillis(int64(nackMillisMax)))
 			e.Limit = uint64(nackMillisMax)

@@ -30,6 +30,7 @@ type subscription struct {
 	credit     credit
 
 	group, member string // of LEASE: on whose behalf records are leased
+	release       bool   // of LEASE: the member shuts down gracefully
 
 	change  *subscriptionChange // under way
 	changes core.Queue[*subscriptionChange]
@@ -117,11 +118,14 @@ func (sub *subscription) tell(shard core.ShardID, request mail.Request) {
 
 // tellEnd has a shard push no more of a partition; 0 is the whole subscription.
 func (sub *subscription) tellEnd(shard core.ShardID, id core.PartitionID) {
-	kind := mail.RequestUnsubscribe
+	request := mail.Request{Kind: mail.RequestUnsubscribe, Partition: id}
 	if sub.leases {
-		kind = mail.RequestUnlease
+		request.Kind = mail.RequestUnlease
 	}
-	sub.tell(shard, mail.Request{Kind: kind, Partition: id})
+	if sub.release {
+		request.Body = mail.ReleaseLeases{}
+	}
+	sub.tell(shard, request)
 }
 
 // close ends the subscription.

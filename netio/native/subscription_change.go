@@ -15,6 +15,7 @@ type subscriptionChange struct {
 
 	subscription uint64 // 0 makes one
 	close        bool
+	release      bool // closing releases the remaining leases
 	remove       []proto.TopicPartition
 	credit       uint64
 	additions    additions
@@ -96,6 +97,7 @@ func tooManySubscriptions(text string, limit uint64) *proto.Error {
 func (c *subscriptionChange) apply() {
 	sub, s := c.sub, c.sub.session
 	if c.close {
+		sub.release = c.release
 		sub.close()
 		s.endPending(c.id)
 		s.push(c.id, c.additions.response(sub.id, nil))

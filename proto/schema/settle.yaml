@@ -12,6 +12,9 @@ doc: |-
   the broker leases it again. During that time, `extend` restores the lease if the member has a LEASE subscription to
   the partition. After reconnecting, a member therefore subscribes with a credit of 0, extends the records that it is
   processing, and then grants credit.
+
+  An operator can also send `reject` with an empty member ID and attempt 0. It dead-letters the records that are waiting
+  for a retry delay or a snooze, and silently skips all others.
 enums:
   - name: settlement
     type: u8

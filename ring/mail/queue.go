@@ -46,3 +46,15 @@ type Settle struct {
 	Group, Member string
 	Ranges        []proto.SettledRange
 }
+
+// NeedsLease distinguishes a worker's outcome from an operator's, which is about jobs that nobody
+// has leased.
+func NeedsLease(member string, r *proto.SettledRange) bool {
+	switch r.Outcome {
+	case proto.SettlementDiscard, proto.SettlementRetry:
+		return false
+	case proto.SettlementReject:
+		return member != "" || r.Attempt != 0
+	}
+	return true
+}

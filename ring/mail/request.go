@@ -52,7 +52,7 @@ const (
 	RequestLease
 	// RequestUnlease takes Partition off lease subscription (Conn, ID); leases that are out stay.
 	// Partition 0 ends the subscription on this shard: its leases are given back, and its credit is
-	// forgotten. It has no answer.
+	// forgotten. Their attempts count unless Body is ReleaseLeases. It has no answer.
 	RequestUnlease
 	// RequestLeaseCredit lends Records of credit to lease subscription (Conn, ID) on this shard. It
 	// has no answer. A shard that does not know the subscription forgets it.
@@ -64,7 +64,8 @@ const (
 	RequestLeaseRecall
 	// RequestSettle carries a *Settle in Body for Partition. It is answered by AnswerSettle.
 	RequestSettle
-	// RequestQueue asks how a queue group stands in Partition; Body is its name, a string.
+	// RequestQueue asks how a queue group stands in Partition; Body is its name, a string. The
+	// answer lists up to RecordsMax retrying jobs, starting at Offset.
 	RequestQueue
 	// RequestQueues asks a shard, and no partition, the same of all of its partitions that the
 	// group has begun in; Body is its name, a string.
@@ -154,6 +155,9 @@ type Request struct {
 	// Batches are given back by RequestReturn.
 	Batches *Batches
 }
+
+// ReleaseLeases is the Body of a RequestUnlease from a member that shuts down gracefully.
+type ReleaseLeases struct{}
 
 // Gaps says how a reader is told of offsets whose records have expired or were duplicates.
 type Gaps uint8

@@ -20,6 +20,9 @@ const (
 
 	// queuePlacesMax is how many places of dead records it tells of a partition.
 	queuePlacesMax = 1000
+
+	// queueRetryingMax is the most retrying jobs that it lists for a partition.
+	queueRetryingMax = 100
 )
 
 // Describe answers how a group stands in one partition.
@@ -30,7 +33,7 @@ func (p *Partition) Describe(r *mail.Request) {
 		m.Refuse(r, err)
 		return
 	}
-	body := q.describe()
+	body := q.describe(r)
 	m.Answer = mail.Answer{Kind: mail.AnswerQueue, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received, Body: &body}
 	m.Send(r.Reactor)
@@ -46,7 +49,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	var found []proto.QueuePartition
 	for _, p := range m.partitions {
 		if q := p.byName[group]; q != nil && q.begun() && !p.Gone {
-			found = append(found, q.describe())
+			found = append(found, q.describe(r))
 		}
 	}
 	slices.SortFunc(found, func(a, b proto.QueuePartition) int {
@@ -62,7 +65,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 
 // describe adds the levels up. Their windows overlap: the fullest is told, and what lies behind
 // them counts once.
-func (q *queueGroup) describe() proto.QueuePartition {
+func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	p, g := q.partition, q.stands()
 	d := proto.QueuePartition{
 		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: math.MaxInt64,
@@ -70,6 +73,8 @@ func (q *queueGroup) describe() proto.QueuePartition {
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
 		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.hold(),
 		Blockers: q.blockers(),
+		Retrying: q.oldest(window.Look.Retrying, int64(r.Offset),
+			int(min(r.RecordsMax, queueRetryingMax))),
 	}
 	var places []window.Place
 	var unread int64
@@ -94,7 +99,8 @@ func (q *queueGroup) describe() proto.QueuePartition {
 // blockers are the oldest records that are not settled, in the order of their offsets. Dead ones
 // hold nothing up, so they do not hide the others.
 func (q *queueGroup) blockers() []proto.QueueBlocker {
-	living, dead := q.oldest(window.Look.Living), q.oldest(window.Look.Died)
+	living := q.oldest(window.Look.Living, 0, queueBlockersMax)
+	dead := q.oldest(window.Look.Died, 0, queueBlockersMax)
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
 	slices.SortFunc(list, byOffset)
@@ -103,22 +109,21 @@ func (q *queueGroup) blockers() []proto.QueueBlocker {
 
 func byOffset(a, b proto.QueueBlocker) int { return cmp.Compare(a.Offset, b.Offset) }
 
-// oldest are the first records of a kind that are not settled.
-func (q *queueGroup) oldest(which func(window.Look) bool) (list []proto.QueueBlocker) {
+// oldest returns up to limit unsettled records of a kind, starting at an offset.
+func (q *queueGroup) oldest(which func(window.Look) bool, start int64,
+	limit int) (list []proto.QueueBlocker) {
 	for _, v := range q.levels {
-		for from, n := int64(0), 0; n < queueBlockersMax; n++ {
+		for from, n := max(start, 0), 0; n < limit; n++ {
 			look, ok := v.window.Find(from, which)
 			if !ok {
 				break
 			}
-			b := q.blocker(&look)
-			b.Reason = cmp.Or(b.Reason, v.lastErrors.byOffset[look.Offset])
-			list = append(list, b)
+			list = append(list, q.blocker(&look))
 			from = look.Offset + 1
 		}
 	}
 	slices.SortStableFunc(list, byOffset)
-	return list[:min(len(list), queueBlockersMax)]
+	return list[:min(len(list), limit)]
 }
 
 func (q *queueGroup) blocker(look *window.Look) proto.QueueBlocker {
@@ -137,6 +142,7 @@ func (q *queueGroup) blocker(look *window.Look) proto.QueueBlocker {
 		b.State = proto.QueueRecordStateAvailable
 	}
 	if look.Rests {
+		b.Reason = "the lease expired or the worker disconnected"
 		b.UntilMs = (m.Wall + look.Lease - m.Now) / int64(time.Millisecond)
 	}
 	if look.Leased {

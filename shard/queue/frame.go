@@ -294,7 +294,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 		q.loadLevels()
 		q.void()
 		q.levels[0].trimmed = 0
-		q.levels[0].forgetNotes()
+		q.levels[0].expiries = jobExpiries{}
 		for _, s := range slices.Clone(q.shares) {
 			if s.begun && s.owner < e.Epoch {
 				s.fail(group.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))

@@ -217,6 +217,11 @@ func (m *Shard) Unlease(r *mail.Request) {
 	if l == nil {
 		return
 	}
+	if _, graceful := r.Body.(mail.ReleaseLeases); graceful {
+		for _, s := range slices.Concat(l.Shares, l.left) {
+			s.release()
+		}
+	}
 	if r.Partition == 0 {
 		l.End()
 	} else if s := l.Find(r.Partition, nil); s != nil {
@@ -361,7 +366,7 @@ func (s *leaseShare) end(back bool) {
 	if len(q.shares) == 0 {
 		for _, v := range q.levels {
 			if v.window.Rest(); v.window.Records() == 0 {
-				v.forgetNotes()
+				v.expiries = jobExpiries{}
 			}
 		}
 	}

@@ -15,6 +15,14 @@ const (
 	// searchMax is how long the first member waits at most until the higher levels have been read
 	// up to their first records. After that the lower ones are delivered meanwhile.
 	searchMax = time.Second
+
+	// A window grows for the jobs that a per-key limit holds back, so that they do not block other
+	// keys. Each needs its own slot, one for the finished jobs after it, and room for the finished
+	// jobs that collect between compactions.
+	slotsPerWaitingJob = 3
+
+	// roomForOtherGroups is the number of a partition's slots that such growth leaves free.
+	roomForOtherGroups = core.QueueWindowMax
 )
 
 // level is a group's way through the records of one priority in a partition. Each has a window of
@@ -32,8 +40,7 @@ type level struct {
 	served      int64             // records, in this round of the levels
 	expiredRun  int               // records that have just expired in a row
 
-	lastErrors jobNotes[string] // the reasons that workers gave with their nacks
-	expiries   jobNotes[int64]  // in Unix milliseconds
+	expiries jobExpiries
 }
 
 // loadLevels follows the windows that the table has for the group.
@@ -139,8 +146,12 @@ func (v *level) quantum() int64 { return queueShareMin << (levelWeightBits * v.n
 // claimLimits is what a delivery of so many records may take at most.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
-	room := q.config().WindowMax
-	if grow := p.Cursors.Table.QueueRoom(); grow < room-v.window.Records() {
+	room, grow := q.config().WindowMax, p.Cursors.Table.QueueRoom()
+	if waiting := v.window.KeyWaiting(); waiting > 0 && q.settings.LimitsKeys() {
+		room = max(room, min(room+slotsPerWaitingJob*waiting, core.QueueWindowMax,
+			v.window.Records()+grow-roomForOtherGroups))
+	}
+	if grow < room-v.window.Records() {
 		room = v.window.Records() + max(0, grow)
 	}
 	return window.ClaimLimits{Records: int(min(records, queueGrantRecordsMax)),

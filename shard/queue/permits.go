@@ -56,7 +56,7 @@ func (q *queueGroup) backedUp() bool {
 	for _, v := range q.levels {
 		claimed += v.window.Claims()
 	}
-	return claimed > q.settings.RateMax/10
+	return core.Rate(claimed) > q.settings.RateMax/core.PerSecond/10
 }
 
 // wantPermits asks for as many as could be used at once.

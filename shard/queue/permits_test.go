@@ -97,6 +97,19 @@ func TestRateHoldsOverPartitions(t *testing.T) {
 	m.wantLeased(295, 306, proto.QueueHoldRate)
 }
 
+func TestASlowRateCanBeRaisedAtOnce(t *testing.T) {
+	m := newTeam(t, "max.rate=30/m")
+	m.wantLeased(1, 1, proto.QueueHoldRate)
+	m.pass(4 * time.Second)
+	m.wantLeased(3, 3, proto.QueueHoldRate)
+	alter(m.Node, "max.rate=1/h")
+	m.pass(4 * time.Second)
+	m.wantLeased(4, 4, proto.QueueHoldRate)
+	alter(m.Node, "max.rate=10")
+	m.pass(time.Second)
+	m.wantLeased(12, 15, proto.QueueHoldRate)
+}
+
 func TestBreakerOpensAndCloses(t *testing.T) {
 	m := newTeam(t, "max.in.flight=10", "breaker.failure.percent=50", "breaker.pause.ms=2s")
 	m.settle(proto.SettlementNack)

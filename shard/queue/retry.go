@@ -10,9 +10,7 @@ import (
 )
 
 const (
-	// lastErrorsMax bounds the jobs of a level whose last error is remembered. When it is reached,
-	// further jobs show none. lastErrorBytesMax bounds each text.
-	lastErrorsMax     = 1024
+	// lastErrorBytesMax bounds the text that is kept of a nack's reason until the next attempt.
 	lastErrorBytesMax = 256
 
 	// jitteredMax keeps a jittered delay below the longest one that a window accepts.
@@ -27,27 +25,66 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 		delay = config.Backoff.After(int(r.Attempt)).Milliseconds()
 		jitter = max(0, min(delay*int64(config.JitterPercent)/100, jitteredMax-delay))
 	}
-	text := r.Reason
-	if len(text) > lastErrorBytesMax {
-		text = strings.ToValidUTF8(text[:lastErrorBytesMax], "") + "…"
+	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
+	if (r.Reason != "" || v.window.HasLastErrors()) && m.writes(core.LevelSafeguards) {
+		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > lastErrorBytesMax {
+			op.Text = strings.ToValidUTF8(op.Text[:lastErrorBytesMax], "") + "…"
+		}
 	}
-	for offset := base; offset < end; offset++ { // add merges the ops that are equal
-		op := window.Op{Kind: window.Retry, Base: offset, Next: offset + 1,
-			Attempts: uint16(r.Attempt)}
+	for offset := base; offset < end; offset++ {
 		wait := delay
 		if jitter > 0 {
 			wait += int64(v.scatter(offset, r.Attempt) % uint64(jitter+1))
 		}
-		if wait = v.untilExpiry(offset, wait); wait > 0 {
-			// what has passed of this millisecond is not counted: none comes early
-			op.Time = m.SteadyWall() + wait + 1
-		}
-		v.add(op)
-		if text == "" {
-			delete(v.lastErrors.byOffset, offset)
-		} else {
-			v.lastErrors.put(v.window, offset, text, lastErrorsMax)
-		}
+		v.postpone(op, offset, wait)
+	}
+}
+
+// snooze adds the ops for released jobs that are to wait. Their attempt does not count.
+func (v *level) snooze(base, end int64, r *proto.SettledRange) {
+	for offset := base; offset < end; offset++ {
+		v.postpone(window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt) - 1}, offset,
+			int64(r.DelayMs))
+	}
+}
+
+// postpone adds op for one job, which is to wait for a number of milliseconds. Equal ops for
+// adjacent jobs are merged.
+func (v *level) postpone(op window.Op, offset, wait int64) {
+	op.Base, op.Next = offset, offset+1
+	if wait = v.untilExpiry(offset, wait); wait > 0 {
+		// The rest of the current millisecond is not counted, so that no job is early.
+		op.Time = v.queue.shard().SteadyWall() + wait + 1
+	}
+	v.add(op)
+}
+
+// endDelays retries or rejects the waiting jobs in a range, and returns how many there were.
+func (v *level) endDelays(r *proto.SettledRange) (records int64) {
+	// The op has a time, because after a restart an attempted job without one waits for its backoff.
+	now := v.queue.shard().SteadyWall()
+	v.window.TakeRetrying(r.BaseOffset, r.NextOffset, v.queue.attemptsMax(),
+		func(offset int64, attempts uint16) {
+			if records++; r.Outcome == proto.SettlementReject {
+				v.giveUp(offset, offset+1, attempts, window.Rejected, r.Reason)
+				return
+			}
+			v.add(window.Op{Kind: window.Retry, Base: offset, Next: offset + 1, Attempts: attempts,
+				Time: now})
+		})
+	return records
+}
+
+// release returns the share's leased jobs to the queue without counting their attempts.
+func (s *leaseShare) release() {
+	if s.queue.partition.Gone || s.queue.shard().Stopping {
+		return
+	}
+	for _, v := range s.queue.levels {
+		v.window.TakeAll(s.holder, func(offset int64, attempts uint16) {
+			v.add(window.Op{Kind: window.Retry, Base: offset, Next: offset + 1,
+				Attempts: attempts - 1})
+		})
 	}
 }
 
@@ -65,7 +102,7 @@ func (v *level) noteExpiry(r *proto.Record) {
 		return
 	}
 	if a, _ := proto.AttributesOf(r.Headers); a.ExpiresAt != 0 {
-		v.expiries.put(v.window, r.Offset, a.ExpiresAt, core.QueueWindowMax)
+		v.expiries.put(v.window, r.Offset, a.ExpiresAt)
 	}
 }
 

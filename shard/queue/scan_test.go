@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,43 @@ func TestRateOfAKey(t *testing.T) {
 		want = append(want, i, 5000+i)
 	}
 	wantOffsets(t, "in three seconds", w.Fresh(), want...)
+}
+
+func TestSlowRateOfAKey(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 0)
+	alter(n, "key.max.rate=6/m")
+	produce(n, id, proto.CodecNone, "aaab")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(10)
+	wantOffsets(t, "within a second", w.Wait(time.Second), 0, 3)
+	wantOffsets(t, "9 seconds later", w.Wait(9*time.Second))
+	wantOffsets(t, "11 seconds later", w.Wait(2*time.Second), 1)
+}
+
+func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
+	for _, c := range []struct{ limit, window, jobs string }{
+		{"key.max.rate=5", "10000", strings.Repeat("a", 12_000) + "b"},
+		{"key.max.in.flight=1", "20", strings.Repeat("a...", 500) + "b"},
+	} {
+		n, id := shardtest.NewQueue(t, 0, "queue.window.max", c.window)
+		alter(n, c.limit)
+		for part := range slices.Chunk([]byte(c.jobs), 4000) {
+			produce(n, id, proto.CodecNone, string(part))
+		}
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		arrived := false
+		for got := append(w.Credit(20_000), w.Wait(time.Second)...); len(got) > 0; got = w.Fresh() {
+			arrived = arrived || slices.Contains(got,
+				shardtest.Delivered{Offset: int64(len(c.jobs) - 1), Attempt: 1})
+			settleAll(w, proto.SettlementAck, slices.DeleteFunc(got,
+				func(d shardtest.Delivered) bool { return c.jobs[d.Offset] == 'a' }))
+		}
+		if !arrived {
+			t.Errorf("%s: the other key's job is still waiting: %+v", c.limit, w.Describe())
+		}
+	}
 }
 
 // ackAll acknowledges until nothing more comes, and returns what has come.

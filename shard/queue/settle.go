@@ -44,7 +44,9 @@ func (p *Partition) Settle(r *mail.Request) {
 		if q.dies(&b.Ranges[i]) && q.config().DeadLetterTopic == "" {
 			results[i].Dead = uint32(n)
 		}
-		q.result(&results[i], &b.Ranges[i], n)
+		if results[i].Settled = uint32(n); mail.NeedsLease(b.Member, &b.Ranges[i]) {
+			reportLost(&results[i], &b.Ranges[i])
+		}
 	}
 	if !written {
 		if q.permits != nil {
@@ -74,9 +76,9 @@ func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 		core.Quote(group), p.Number, p.Topic.Name)
 }
 
-func (q *queueGroup) result(result *proto.SettledResult, r *proto.SettledRange, n int64) {
-	result.Settled = uint32(n)
-	if lost := r.NextOffset - r.BaseOffset - n; lost > 0 && r.Outcome != proto.SettlementDiscard {
+// reportLost sets LEASE_LOST if the outcome did not take effect for the whole range.
+func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
+	if lost := r.NextOffset - r.BaseOffset - int64(result.Settled); lost > 0 {
 		result.Error = *proto.CodeLeaseLost.Errorf("lease lost: %d of the jobs from offset %d up to but not including %d are no longer leased to this worker for attempt %d",
 			lost, r.BaseOffset, r.NextOffset, r.Attempt)
 	}
@@ -95,6 +97,10 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 			records += end - base
 			from = end
 		}
+	}
+	if !mail.NeedsLease(member, r) {
+		records = v.endDelays(r)
+		return records, records > 0
 	}
 	if r.Attempt > window.AttemptsMax {
 		return 0, false
@@ -147,6 +153,10 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 		v.giveUp(base, end, attempts, window.Rejected, r.Reason)
 		return
 	case proto.SettlementRelease:
+		if r.DelayMs > 0 {
+			v.snooze(base, end, r)
+			return
+		}
 		op.Kind, op.Attempts = window.Retry, attempts-1
 	case proto.SettlementNack:
 		q.countOutcomes(0, int(end-base))

@@ -39,6 +39,31 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 	return submit(w, r, ops, &proto.CancelScheduledResponse{})
 }
 
+func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.Error {
+	if len(matches) > 0 {
+		return proto.CodeInvalidRequest.Errorf("cannot cancel all messages and also %d keys and IDs: give only one of the two",
+			len(matches))
+	}
+	if err := needsSafeguards(w, "canceling all scheduled messages"); err != nil {
+		return err
+	}
+	if w.table.Cancels.Bytes+state.CancelBytesExtra > cancelBytesMax {
+		return errCancels
+	}
+	var ops state.Ops
+	ops.CancelAll(w.Replica.LogEndOffset())
+	return submit(w, r, ops, &proto.CancelScheduledResponse{})
+}
+
+// needsSafeguards refuses a feature that release 0.2 could not read, until the upgrade is final.
+func needsSafeguards(w *writer, feature string) *proto.Error {
+	if view := w.Shard.Ports.View(); view != nil && view.Level() >= core.LevelSafeguards {
+		return nil
+	}
+	return proto.CodeInvalidRequest.Errorf("%s needs feature %v: run pulsectl upgrade finalize first",
+		feature, core.LevelSafeguards)
+}
+
 func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.Error {
 	s := body.Schedule
 	if len(s.Name) > scheduleNameBytesMax || core.TopicNameProblem(s.Name) != "" {
@@ -51,10 +76,10 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 		return submit(w, &r, ops,
 			&proto.AlterScheduleResponse{Existed: w.table.Schedule(s.Name) != nil, NextDueMs: -1})
 	}
-	if view := w.Shard.Ports.View(); cron.IsInterval(s.Cron) &&
-		(view == nil || view.Level() < core.LevelSafeguards) {
-		return proto.CodeInvalidRequest.Errorf("@every needs feature %v: run pulsectl upgrade finalize first",
-			core.LevelSafeguards)
+	if syntax := cron.NewSyntax(s.Cron); syntax != "" {
+		if err := needsSafeguards(w, syntax); err != nil {
+			return err
+		}
 	}
 	job := &parseJob{text: s.Cron, zone: s.TimeZone, parse: parserFor(&s, w.table.Schedule(s.Name))}
 	job.done = func(e *cron.Expression, err error) {

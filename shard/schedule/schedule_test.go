@@ -90,6 +90,26 @@ func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{"a1", "b2"})
 }
 
+func TestCancelAllSparesLaterMessagesAndSchedules(t *testing.T) {
+	n := newNode(t, 64, 1)
+	n.schedule(record("a", "a1", after(time.Hour)), record("", "no key", after(2*time.Hour)))
+	n.Settle() // these two are in a run, and the next is in the memtable
+	n.schedule(record("b", "b1", after(time.Minute)))
+	n.must(n.command(&proto.AlterScheduleRequest{
+		Schedule: proto.RecurringSchedule{Name: "rare", Cron: "0 0 * 2 MON#5",
+			Message: proto.ScheduledMessage{Partition: -1}}}))
+	n.must(n.command(&proto.CancelScheduledRequest{All: true}))
+	n.schedule(record("a", "a2", after(3*time.Hour)))
+	n.crash(1, 0)
+	same(t, "listed", n.listed(), []string{"a2"})
+	n.pass(11 * time.Second)
+	if s := n.stats(); s.Messages != 1 || s.Cancels != 0 || s.Schedules != 1 {
+		t.Fatalf("%+v", s)
+	}
+	n.crash(2, 4*time.Hour)
+	same(t, "delivered", n.delivered(), []string{"a2"})
+}
+
 func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	large := strings.Repeat("k", proto.CancelBytesMax)

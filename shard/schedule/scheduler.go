@@ -44,6 +44,9 @@ func (s *Scheduler) Admit(batch proto.Batch) *proto.Error {
 func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
 	switch body := r.Body.(type) {
 	case *proto.CancelScheduledRequest:
+		if body.All {
+			return cancelAll(s.engine.writer, r, body.Matches)
+		}
 		return cancel(s.engine.writer, r, body.Matches)
 	case *proto.AlterScheduleRequest:
 		return alter(s.engine.writer, *r, body)

@@ -6,9 +6,6 @@ import "time"
 // full rate is reached.
 const Burst = 50 * time.Millisecond
 
-// Interval is the time between two deliveries at a rate, nanoseconds.
-func Interval(perSecond int) int64 { return (int64(time.Second)-1)/int64(perSecond) + 1 }
-
 // Bucket is a token bucket, kept as the time at which its next token is due.
 type Bucket struct{ Due int64 }
 

@@ -105,7 +105,7 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	return h.answered
 }
 
-func (l *Limiter) interval() int64 { return Interval(l.config.RateMax) }
+func (l *Limiter) interval() int64 { return l.config.RateMax.Interval() }
 
 func (l *Limiter) unreserve(h *holder) {
 	l.bucket.Refund(l.interval(), h.reserved)
@@ -115,6 +115,8 @@ func (l *Limiter) unreserve(h *holder) {
 
 // distribute shares what is free among those who wait, the longest first.
 func (l *Limiter) distribute(now int64, reporting *holder) {
+	// After the rate is raised, the next token must not wait for the old interval.
+	l.bucket.Due = min(l.bucket.Due, max(now, l.readyAt)+l.interval())
 	for free, _ := l.free(now); free > 0 && l.waiting.Len() > 0; {
 		even := (free-1)/l.waiting.Len() + 1
 		h := l.waiting.Pop()
@@ -131,7 +133,7 @@ func (l *Limiter) distribute(now int64, reporting *holder) {
 // free is how many permits can be given now, and what allows no more.
 func (l *Limiter) free(now int64) (int, proto.QueueHold) {
 	free, hold := l.config.InFlightMax-l.held, proto.QueueHoldConcurrency
-	if l.config.RateMax != core.CountUnlimited {
+	if l.config.RateMax != core.RateUnlimited {
 		if tokens := l.bucket.Tokens(now-now%rateStep, l.interval()); tokens < free {
 			free, hold = tokens, proto.QueueHoldRate
 		}

@@ -28,6 +28,7 @@
 //	7 add level  identity u64                                 the level's window begins at base
 //	8 compact                                                 each run of settled ones takes one slot (slot.go)
 //	9, 10                                                     nothing: the group's circuit breaker is open, closed
+//	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
 //
 // An op that does not fit a record's state leaves the record alone; what is settled stays settled.
 //

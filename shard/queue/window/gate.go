@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
 // hold is why a gate keeps a record from being claimed, whatever its state and mark.
@@ -27,14 +26,14 @@ type gated struct {
 	locked         bool // it has its key's lock
 }
 
-// KeyLimits bound each key of a window; core.CountUnlimited does not.
+// KeyLimits bound each key of a window; the unlimited values do not.
 type KeyLimits struct {
-	Active int // records that have had their turn and have not ended
-	Rate   int // claims a second
+	Active int       // records that have had their turn and have not ended
+	Rate   core.Rate // of claims
 }
 
 // NoKeyLimits are those of a group that does not look at keys.
-var NoKeyLimits = KeyLimits{core.CountUnlimited, core.CountUnlimited}
+var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 
 // gate keeps the records of a window from being claimed until they have been read and admitted, in
 // the order of their offsets, and then for as long as their keys say. Like marks it is lost with
@@ -62,9 +61,9 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	g := &gate{ring: make([]gated, len(w.ring)), admitted: w.low, due: never,
 		settled: w.byState[Settled], locks: locks,
 		keys: keys{byHash: map[uint64]*key{}, activeMax: limits.Active}}
-	if limits.Rate != core.CountUnlimited {
-		g.interval = limit.Interval(limits.Rate)
-		g.firstDue = now + g.interval
+	if limits.Rate != core.RateUnlimited {
+		g.interval = limits.Rate.Interval()
+		g.firstDue = now + min(g.interval, int64(time.Second))
 	}
 	for i := w.nextReady(w.low); i < w.high; i = w.nextReady(i + 1) {
 		g.at(i).ready = true
@@ -115,7 +114,7 @@ func (w *Window) Admit(hash uint64, now int64) {
 		return
 	}
 	w.joinKey(i, w.gate.find(hash, now))
-	if (r.attempts > 0 || r.mark != free) && w.gate.at(i).hold == open {
+	if (r.attempts > 0 || r.state == Delayed || r.mark != free) && w.gate.at(i).hold == open {
 		w.lock(i) // it had it before this gate
 	}
 }

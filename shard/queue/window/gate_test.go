@@ -15,7 +15,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 		ended, w, active := make([]bool, len(keys)), New(0, 0), 0
 		gate := func(t *rapid.T) {
 			active = rapid.IntRange(1, 3).Draw(t, "active")
-			w.Gate(KeyLimits{active, core.CountUnlimited}, nil, 0)
+			w.Gate(KeyLimits{active, core.RateUnlimited}, nil, 0)
 		}
 		gate(t)
 		t.Repeat(map[string]func(*rapid.T){
@@ -60,7 +60,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 
 func TestKeysWithARateAreForgotten(t *testing.T) {
 	w := New(0, 0)
-	w.Gate(KeyLimits{1, 1}, nil, 0)
+	w.Gate(KeyLimits{1, core.PerSecond}, nil, 0)
 	for o := range int64(10_000) { // a hundred new keys a second
 		now := 1e9 + o*10e6
 		w.Admit(uint64(o+1), now)
@@ -77,7 +77,7 @@ func TestKeysWithARateAreForgotten(t *testing.T) {
 
 func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
 	w := New(0, 0)
-	w.Gate(KeyLimits{1, core.CountUnlimited}, nil, 0)
+	w.Gate(KeyLimits{1, core.RateUnlimited}, nil, 0)
 	for o := range uint64(2000) { // the first three have one key
 		w.Admit(max(o, 2), 0)
 	}
@@ -91,4 +91,16 @@ func TestRecordsWhoseTurnHasComeGatherForAMoment(t *testing.T) {
 	w.Apply(&Op{Kind: Settle, Base: 0, Next: 1}, 0)
 	claim(gatherTime-1, 4)
 	claim(gatherTime, 1)
+}
+
+func TestKeysWithASlowRateAreBounded(t *testing.T) {
+	ks := keys{byHash: map[uint64]*key{}, interval: core.PerDay.Interval()}
+	const count, step = 2 * idleKeysMax, int64(400e6) // nearly a day's worth
+	for i := range int64(count) {
+		ks.find(uint64(i), i*step).bucket.Take(i*step, ks.interval, 1)
+	}
+	ks.sweep(count * step)
+	if n := len(ks.byHash); n > idleKeysMax || ks.byHash[count-1] == nil {
+		t.Errorf("%d keys are kept, and the newest is %v", n, ks.byHash[count-1])
+	}
 }

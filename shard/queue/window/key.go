@@ -1,6 +1,10 @@
 package window
 
-import "github.com/pulsemq/pulsemq/shard/queue/limit"
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/shard/queue/limit"
+)
 
 // noRecord ends a list of records.
 const noRecord = -1
@@ -8,6 +12,10 @@ const noRecord = -1
 // sweepFactor is by how much the keys grow before idle ones are forgotten. To delete each with its
 // last record misses the processor's cache once more, and most keys come again.
 const sweepFactor = 4
+
+// idleKeysMax bounds the keys that are remembered only because their next token is not due yet.
+// With a rate such as one per day, there could otherwise be any number of them.
+const idleKeysMax = 100_000
 
 // key is the records of a window with one hash that have not ended. The earliest are active; the
 // others are behind them, in a list through the gate's ring.
@@ -30,6 +38,7 @@ type keys struct {
 	activeMax int
 	interval  int64 // between two claims of a key; 0 without a rate
 	// firstDue is when a key has its first token: it may have had one just before the gate began.
+	// It waits a second at most, so that a slow rate does not delay every key after a restart.
 	firstDue int64
 }
 
@@ -51,15 +60,29 @@ func (ks *keys) find(hash uint64, now int64) *key {
 	return k
 }
 
-// sweep forgets the keys that are as good as new.
+// sweep forgets the idle keys that have a token. If too many remain, it also forgets those whose
+// tokens are due soonest.
 func (ks *keys) sweep(now int64) {
+	idle := ks.forgetIdle(now)
+	for kept := ks.interval / 2; idle > idleKeysMax && ks.interval > int64(time.Second); kept /= 2 {
+		idle = ks.forgetIdle(now + int64(limit.Burst) + ks.interval - kept)
+	}
+	ks.sweepAt = min(sweepFactor*len(ks.byHash), len(ks.byHash)+3*idleKeysMax) + ringMin
+}
+
+// forgetIdle forgets the idle keys whose buckets are full at a time, and counts the other idle ones.
+func (ks *keys) forgetIdle(at int64) (left int) {
 	for hash, k := range ks.byHash {
-		if k.active == 0 && (ks.interval == 0 || k.bucket.Full(now)) {
+		switch {
+		case k.active > 0:
+		case ks.interval == 0 || k.bucket.Full(at):
 			delete(ks.byHash, hash)
 			ks.spare = append(ks.spare, k)
+		default:
+			left++
 		}
 	}
-	ks.sweepAt = sweepFactor*len(ks.byHash) + ringMin
+	return left
 }
 
 // joinKey makes a record the latest of its key.

@@ -30,6 +30,29 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 	return next, next
 }
 
+// TakeAll is Take for everything that a holder has leased. It calls each for every record.
+func (w *Window) TakeAll(holder uint32, each func(offset int64, attempts uint16)) {
+	for i := w.low; i < w.high && w.byMark[leased] > 0; i++ {
+		if r := w.at(i); r.mark == leased && r.tag == holder {
+			w.set(i, r, Available, settling, false)
+			each(w.offsetOf(i), r.attempts)
+		}
+	}
+}
+
+// TakeRetrying marks the records in [from, next) that wait for another attempt, so that an op can
+// end their delay. It calls each for every record.
+func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
+	each func(offset int64, attempts uint16)) {
+	for i, to := w.slots(from, next); i < to; i++ {
+		r := w.at(i)
+		if w.waits(i, r) || r.mark == resting && (attemptsMax == 0 || r.attempts < attemptsMax) {
+			w.set(i, r, r.state, closing, false)
+			each(w.offsetOf(i), r.attempts)
+		}
+	}
+}
+
 func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
 	r := w.at(i)
 	if holder == Nobody {

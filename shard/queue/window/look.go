@@ -47,7 +47,7 @@ type Look struct {
 	Delay    int64  // of one that is delayed: until when, milliseconds
 	Rests    bool   // it is delayed because its last lease was lost: Lease says until when
 	Reason   Reason
-	Text     string
+	Text     string // why it died, or the last error of a record that has not ended
 }
 
 // Died says that nobody gets the record any more.
@@ -55,6 +55,9 @@ func (l Look) Died() bool { return l.State == Dead }
 
 // Living says that somebody gets it still, or the dead-letter topic.
 func (l Look) Living() bool { return l.State != Dead }
+
+// Retrying reports whether the record waits for a retry delay or a snooze to end.
+func (l Look) Retrying() bool { return l.State == Delayed }
 
 // Blocker is the first record from an offset on that is not settled; those that low has passed are
 // dead.
@@ -89,11 +92,13 @@ func (w *Window) look(i slot, r *record) Look {
 	} else if l.Leased {
 		l.Holder, l.Lease = r.tag, r.at
 	} else if r.state == Delayed {
-		if l.Delay = r.at; w.nextReady(i) == i {
+		if l.Delay = r.at; !w.waits(i, r) {
 			l.State, l.Delay = Available, 0 // its time is over, which is counted so too
 		}
 	}
-	l.Reason, l.Text = w.causes.of(r)
+	if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
+		l.Text = w.errors.byOffset[l.Offset]
+	}
 	return l
 }
 

@@ -34,6 +34,8 @@ const (
 	OpenBreaker OpKind = 9
 	// CloseBreaker notes that it has closed.
 	CloseBreaker OpKind = 10
+	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
+	Fail OpKind = 11
 )
 
 // kindBits is how much of an op's first byte is its kind; the rest is its level.
@@ -77,10 +79,10 @@ type Op struct {
 	Kind       OpKind
 	Level      uint8  // of priority: which window of the group it is for
 	Reason     Reason // of MarkDying and MarkDead
-	Attempts   uint16 // of Lease and Retry: afterwards
+	Attempts   uint16 // of Lease, Retry and Fail: afterwards
 	Base, Next int64
-	Time       int64  // of Retry: until when, milliseconds; 0 now
-	Text       string // of MarkDying and MarkDead: what the member said
+	Time       int64  // of Retry and Fail: until when, milliseconds; 0 now
+	Text       string // of MarkDying, MarkDead and Fail: what the member said
 	Identity   uint64 // of Begin and AddLevel
 }
 
@@ -130,9 +132,11 @@ func (op *Op) Append(b []byte, behind int64) []byte {
 		b = binary.BigEndian.AppendUint64(b, op.Identity)
 	case Lease:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
-	case Retry:
+	case Retry, Fail:
 		b = binary.AppendUvarint(b, uint64(op.Attempts))
-		b = binary.AppendVarint(b, op.Time)
+		if b = binary.AppendVarint(b, op.Time); op.Kind == Fail {
+			b = appendReason(b, Nacked, op.Text)
+		}
 	case MarkDying, MarkDead:
 		b = appendReason(b, op.Reason, op.Text)
 	}
@@ -249,9 +253,11 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 		case Lease:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
 		case Settle, Compact, OpenBreaker, CloseBreaker:
-		case Retry:
+		case Retry, Fail:
 			op.Attempts = uint16(r.uvarint(AttemptsMax))
-			op.Time = r.time()
+			if op.Time = r.time(); op.Kind == Fail {
+				_, op.Text = r.reason()
+			}
 		case MarkDying, MarkDead:
 			op.Reason, op.Text = r.reason()
 		default:

@@ -114,7 +114,7 @@ func (w *Window) Oldest() int64 {
 func (w *Window) PassDead() { w.advance() }
 
 func (w *Window) appendPassed(b []byte) []byte {
-	if len(w.passed) == 0 && !w.BreakerOpen {
+	if len(w.passed) == 0 && w.flags() == 0 {
 		return b
 	}
 	b = binary.AppendUvarint(b, uint64(len(w.passed)))

@@ -24,10 +24,16 @@ import (
 //
 // From core.LevelWindows on a run may have the state compactedRun, and then counts as one record in
 // the head; and behind the places, of which there may be 0, may come the byte breakerOpenFlag.
+//
+// From core.LevelSafeguards on, that byte may also have lastErrorsFlag. A count follows then, and
+// that many last errors:
+//
+//	error  offset, from that of the error before: uvarint | reason u8, text
 
 const (
 	compactedRun    = 0x80 | Settled
 	breakerOpenFlag = 1
+	lastErrorsFlag  = 2
 )
 
 // durable is a record as a snapshot has it.
@@ -75,7 +81,7 @@ const (
 
 // Bytes is what a snapshot takes at most.
 func (w *Window) Bytes() int {
-	return headBytes + RecordBytes*w.Records() + w.PlaceBytes() + w.causes.bytes
+	return headBytes + RecordBytes*w.Records() + w.PlaceBytes() + w.TextBytes()
 }
 
 // AppendSnapshot appends the window to b.
@@ -115,10 +121,23 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
-	if b = w.appendPassed(b); w.BreakerOpen {
-		b = append(b, breakerOpenFlag)
+	if b = w.appendPassed(b); w.flags() != 0 {
+		b = append(b, w.flags())
+	}
+	if w.HasLastErrors() {
+		b = w.errors.append(b)
 	}
 	return b
+}
+
+func (w *Window) flags() (flags byte) {
+	if w.BreakerOpen {
+		flags |= breakerOpenFlag
+	}
+	if w.HasLastErrors() {
+		flags |= lastErrorsFlag
+	}
+	return flags
 }
 
 // Restore is the window that AppendSnapshot wrote.
@@ -174,8 +193,11 @@ func Restore(b []byte) (*Window, error) {
 	if r.err == nil && len(r.b) > 0 {
 		w.readPassed(&r)
 	}
-	if w.BreakerOpen = len(r.b) == 1 && r.b[0] == breakerOpenFlag; w.BreakerOpen {
-		r.u8()
+	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= breakerOpenFlag|lastErrorsFlag {
+		flags := r.u8()
+		if w.BreakerOpen = flags&breakerOpenFlag != 0; flags&lastErrorsFlag != 0 {
+			w.readLastErrors(&r)
+		}
 	}
 	if len(r.b) > 0 {
 		r.fail(fmt.Errorf("%d bytes behind its end", len(r.b)))

@@ -1,6 +1,7 @@
 package window
 
 import (
+	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -88,6 +89,7 @@ type Window struct {
 	numbered uint64            // that have been numbered
 	dying    core.Queue[int64] // offsets
 	causes   causes
+	errors   lastErrors
 
 	passed      []passed // dead records below low, ascending
 	passedCount int      // of them
@@ -186,6 +188,18 @@ func (w *Window) setReady(i slot, ready bool) (was bool) {
 		w.readyCount--
 	}
 	return was
+}
+
+// waits reports whether a record waits for its retry delay to end.
+func (w *Window) waits(i slot, r *record) bool {
+	switch {
+	case r.state != Delayed || r.mark != free:
+		return false
+	case w.gate != nil:
+		return !w.gate.at(i).ready
+	}
+	place := uint64(i) & uint64(len(w.ring)-1)
+	return w.ready[place/64]>>(place%64)&1 == 0
 }
 
 // nextReady is the lowest slot from which on that can be leased; high when there is none.
@@ -302,19 +316,24 @@ func (w *Window) Apply(op *Op, room int) {
 			w.lease(i, r, op.Attempts)
 		case Settle:
 			w.causes.drop(r)
+			w.forgetError(i)
 			w.set(i, r, Settled, free, false)
 		case Retry:
 			w.retry(i, r, op)
+		case Fail:
+			if w.retry(i, r, op); !r.state.ended() && r.attempts > 0 {
+				room = w.errors.put(w.offsetOf(i), op.Text, room)
+			}
 		case MarkDying:
 			if r.state != Dying && r.state != Dead {
-				room -= w.die(r, op, room)
+				room -= w.die(i, r, op, room)
 				r.at = int64(w.numbered)
 				w.numbered++
 				w.set(i, r, Dying, free, false)
 				w.dying.Push(w.offsetOf(i))
 			}
 		case MarkDead:
-			room -= w.die(r, op, room)
+			room -= w.die(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
 		}
@@ -342,6 +361,9 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 		return
 	}
 	r.attempts, r.at, r.tag = op.Attempts, op.Time, 0
+	if r.attempts == 0 {
+		w.forgetError(i)
+	}
 	if op.Time == 0 {
 		w.set(i, r, Available, free, true)
 		return
@@ -351,8 +373,9 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 }
 
 // die keeps why a record died, and returns how many bytes that takes.
-func (w *Window) die(r *record, op *Op, room int) int {
+func (w *Window) die(i slot, r *record, op *Op, room int) int {
 	w.causes.drop(r)
+	w.forgetError(i)
 	text := op.Text
 	if len(text) > room {
 		text = ""
@@ -369,7 +392,7 @@ func (w *Window) pass(next slot) {
 		w.set(i, r, Settled, free, false)
 	}
 	w.advance()
-	w.low, w.high, w.first = next, next, next
+	w.low, w.high, w.first, w.errors = next, next, next, lastErrors{}
 	w.dying = core.Queue[int64]{} // after a Reset the same offsets may die again
 }
 
@@ -381,6 +404,7 @@ func (w *Window) Truncate(next int64) {
 		w.high--
 		r := w.at(w.high)
 		w.causes.drop(r)
+		w.forgetError(w.high)
 		w.set(w.high, r, Available, free, false)
 		w.byState[Available]--
 		w.byMark[free]--
@@ -398,8 +422,8 @@ func (w *Window) Reset(offset int64) {
 	w.leaseDue, w.delayDue = never, never
 }
 
-// TextBytes is what the window keeps of what members said of dead records.
-func (w *Window) TextBytes() int { return w.causes.bytes }
+// TextBytes is the size of the failure reasons that the window keeps.
+func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes }
 
 // Clone is a window of its own, without marks.
 func (w *Window) Clone() *Window {
@@ -419,5 +443,6 @@ func (w *Window) Clone() *Window {
 		c.passed = append(c.passed, p)
 	}
 	c.passedCount = w.passedCount
+	c.errors = lastErrors{maps.Clone(w.errors.byOffset), w.errors.bytes}
 	return c
 }

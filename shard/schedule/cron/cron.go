@@ -39,6 +39,7 @@ var notANumber = regexp.MustCompile(`^failed to parse int from (\S*): `)
 // Expression is a cron expression in its time zone. Times are Unix milliseconds.
 type Expression struct {
 	fields *robfig.SpecSchedule // asked in UTC only, as a calendar without changes of the clock
+	days   *monthDays           // nil without L and #
 	zone   *time.Location
 	every  int64 // the interval of @every, which has no fields; otherwise 0
 }
@@ -54,23 +55,38 @@ func Parse(text, zone string) (*Expression, error) {
 	if len(text) > expressionBytesMax || strings.Contains(text, "=") {
 		return nil, fmt.Errorf("invalid cron expression %s: %s", core.Quote(text), allowed)
 	}
-	if IsInterval(text) {
+	if strings.HasPrefix(text, intervalPrefix) {
 		return parseInterval(text, location)
 	}
-	parsed, err := parser.Parse(withSundayZero(text))
+	days, plain := takeMonthDays(text)
+	parsed, err := parser.Parse(withSundayZero(plain))
 	if err != nil {
 		if token := notANumber.FindStringSubmatch(err.Error()); token != nil {
-			err = fmt.Errorf("%s is not a valid value (L, W and # are not supported)",
+			err = fmt.Errorf("%s is not a valid value (use L for the last day of the month, FRI#2 for its second Friday and FRIL for its last; W is not supported)",
 				core.Quote(token[1]))
 		}
 		return nil, fmt.Errorf("invalid cron expression %s: %v; %s", core.Quote(text), err, allowed)
 	}
-	e := &Expression{fields: parsed.(*robfig.SpecSchedule), zone: location}
+	e := &Expression{fields: parsed.(*robfig.SpecSchedule), zone: location, days: days}
+	if days != nil {
+		days.takeOver(e.fields)
+	}
 	// A field of commas alone is empty, and the library would try every second of five years.
 	if e.fields.Second == 0 || e.fields.Minute == 0 || e.Next(0) == Never {
 		return nil, fmt.Errorf("cron expression %s does not match any date", core.Quote(text))
 	}
 	return e, nil
+}
+
+// NewSyntax names the part of an expression that needs core.LevelSafeguards, or returns "".
+func NewSyntax(text string) string {
+	if strings.HasPrefix(text, intervalPrefix) {
+		return intervalPrefix
+	}
+	if days, _ := takeMonthDays(text); days != nil {
+		return "a cron expression with L or #"
+	}
+	return ""
 }
 
 func unknownZone(zone string) error {
@@ -125,7 +141,7 @@ func (e *Expression) Next(after int64) int64 {
 		}
 	}
 	for { // over the stretches in which the zone keeps its offset
-		next := e.fields.Next(passed)
+		next := e.nextReading(passed)
 		if next.IsZero() {
 			return Never
 		}

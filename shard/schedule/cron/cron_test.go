@@ -25,6 +25,22 @@ func TestTimes(t *testing.T) {
 			"2018-11-03T00:00-03 2018-11-04T01:00-02 2018-11-05T00:00-02"},
 		{"leap years", "0 0 29 2 *", "Europe/Berlin",
 			"2036-03-01T00:00+01 2040-02-29T00:00+01 2044-02-29T00:00+01"},
+		{"last day", "0 18 L * ?", "Europe/Berlin",
+			"2028-01-31T17:59+01 2028-01-31T18:00+01 2028-02-29T18:00+01 2028-03-31T18:00+02 2028-04-30T18:00+02"},
+		{"last day in a list", "0 0 15,l 2 *", "",
+			"2027-01-01T00:00+00 2027-02-15T00:00+00 2027-02-28T00:00+00 2028-02-15T00:00+00"},
+		{"last day in a gap", "30 2 L * *", "Europe/Berlin",
+			"2024-03-01T00:00+01 2024-03-31T03:00+02 2024-04-30T02:30+02"},
+		{"second Tuesday", "0 0 9 ? * TUE#2", "",
+			"2026-11-30T00:00+00 2026-12-08T09:00+00 2027-01-12T09:00+00"},
+		{"first and last Sunday", "0 0 * * 7#1,SUNL", "",
+			"2026-10-31T00:00+00 2026-11-01T00:00+00 2026-11-29T00:00+00 2026-12-06T00:00+00"},
+		{"a week and a plain weekday", "0 0 * * 1#1,6-7", "",
+			"2026-11-30T00:00+00 2026-12-05T00:00+00 2026-12-06T00:00+00 2026-12-07T00:00+00 2026-12-12T00:00+00"},
+		{"fifth Monday of February", "0 0 * 2 MON#5", "",
+			"2026-01-01T00:00+00 2044-02-29T00:00+00 2072-02-29T00:00+00 2112-02-29T00:00+00"},
+		{"last day or last Friday", "0 0 L * 5L", "",
+			"2026-12-01T00:00+00 2026-12-25T00:00+00 2026-12-31T00:00+00"},
 		{"day or weekday", "0 0 13 * FRI", "",
 			"2026-01-08T00:00+00 2026-01-09T00:00+00 2026-01-13T00:00+00"},
 	} {
@@ -69,7 +85,9 @@ func TestLatestIsWhereNextLeads(t *testing.T) {
 func TestBadExpressionsAndZones(t *testing.T) {
 	for _, text := range []string{"", "* * *", "0 0 30 2 *", "@every 1ms", "@every", "@every 1.5s",
 		"@every 367d", "TZ=UTC", ", * * * * *",
-		"*/0 * * * *", "* * * * 8", "* * * * 17", "* * * * 8-7", "* * * * 1-7/0"} {
+		"*/0 * * * *", "* * * * 8", "* * * * 17", "* * * * 8-7", "* * * * 1-7/0",
+		"* * * * L", "* * * * 5#0", "* * * * 5#6", "* * * * 8#1", "* * * * 1-5#2", "* * L-2 * *",
+		"* * L/2 * *", "L * * * *", "* * 5#2 * *", "* * L , *"} {
 		if _, err := Parse(text, ""); err == nil {
 			t.Errorf("expression %q is taken", text)
 		}
@@ -82,8 +100,8 @@ func TestBadExpressionsAndZones(t *testing.T) {
 }
 
 func TestUnsupportedValueIsNamed(t *testing.T) {
-	const want = `"L" is not a valid value (L, W and # are not supported)`
-	if _, err := Parse("0 0 L * *", ""); err == nil || !strings.Contains(err.Error(), want) {
+	const want = `"15W" is not a valid value (use L for the last day of the month`
+	if _, err := Parse("0 0 15W * *", ""); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want an error that contains %q", err, want)
 	}
 }
@@ -103,7 +121,7 @@ func TestNewSchedulesMustMeanWhatTheySay(t *testing.T) {
 	}
 	for _, text := range []string{"*/60 */24 * * *", "0 0 12 * * ?", "0 0 12 ? * MON-FRI/2",
 		"0 0 */2 * *", "0 0 1-31/2 * MON", "0 0 13 * 5", "@daily", "0 0 9 ? * 1-5",
-		"0 0 */2 * MON", "0 0 1-7 * */7", "0 ? * * *"} {
+		"0 0 */2 * MON", "0 0 1-7 * */7", "0 ? * * *", "0 0 L * *", "0 0 9 ? * FRI#3"} {
 		if _, err := ParseNew(text, "Europe/Berlin"); err != nil {
 			t.Errorf("%q is rejected: %v", text, err)
 		}
@@ -127,5 +145,14 @@ func TestIntervalsCountFromTheEpoch(t *testing.T) {
 	}
 	if _, err := ParseNew("@every 1d", "Europe/Berlin"); err == nil {
 		t.Error("an interval with a time zone is accepted")
+	}
+}
+
+func TestNewSyntaxIsRecognized(t *testing.T) {
+	for text, want := range map[string]bool{"@every 1m": true, "0 0 1,L * *": true,
+		"0 0 0 ? * 5#2": true, "0 0 * * FRIL": true, "0 0 1 JUL *": false, "@daily": false} {
+		if got := NewSyntax(text) != ""; got != want {
+			t.Errorf("%q needs a new feature level: %t, want %t", text, got, want)
+		}
 	}
 }

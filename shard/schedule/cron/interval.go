@@ -13,9 +13,6 @@ const (
 	intervalMax    = 366 * core.Day
 )
 
-// IsInterval reports whether an expression uses @every, which needs core.LevelSafeguards.
-func IsInterval(text string) bool { return strings.HasPrefix(text, intervalPrefix) }
-
 // parseInterval reads "@every 90m". The schedule runs at the multiples of the interval since the
 // Unix epoch, so every leader computes the same times.
 func parseInterval(text string, zone *time.Location) (*Expression, error) {

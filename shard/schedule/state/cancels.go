@@ -13,6 +13,7 @@ const CancelBytesExtra = 16
 const (
 	byKey = 0
 	byID  = 1
+	byAll = 2 // every message; it needs core.LevelSafeguards
 )
 
 // cancel stands for the messages with a key or id that were produced below an offset.
@@ -26,7 +27,7 @@ type cancel struct {
 type Cancels struct {
 	Bytes int
 	list  []cancel                  // oldest first
-	below [2]map[string]core.Offset // by key and by id; of the newest cancel
+	below [3]map[string]core.Offset // by what is compared; of the newest cancel
 }
 
 // Len counts them.
@@ -34,7 +35,8 @@ func (c *Cancels) Len() int { return len(c.list) }
 
 // Has says whether a message is cancelled.
 func (c *Cancels) Has(offset core.Offset, key, id []byte) bool {
-	return offset < c.below[byKey][string(key)] || offset < c.below[byID][string(id)]
+	return offset < c.below[byKey][string(key)] || offset < c.below[byID][string(id)] ||
+		offset < c.below[byAll][""]
 }
 
 // Below counts the oldest cancels that concern no message from an offset on.

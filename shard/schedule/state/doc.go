@@ -13,7 +13,7 @@
 //	5 stage        offset, partition, count, due
 //	6 delivered    offset
 //	7 sequence     sequence
-//	8 cancel       below, 1 for an id or 0 for a key                 the key or id
+//	8 cancel       below, 0 for a key, 1 for an id or 2 for all      the key or id
 //	9 forget       count
 //	10 set                                                           an ALTER_SCHEDULE request
 //	11 recur       due, next due                                     the schedule's name

@@ -72,6 +72,9 @@ func (o *Ops) Cancel(m proto.ScheduledMatch, below core.Offset) {
 	o.add(opCancel, string(m.Value), int64(below), by)
 }
 
+// CancelAll cancels every message that was produced below an offset.
+func (o *Ops) CancelAll(below core.Offset) { o.add(opCancel, "", int64(below), byAll) }
+
 // Forget drops the oldest cancels.
 func (o *Ops) Forget(count int) { o.add(opForget, "", int64(count)) }
 
