@@ -2,7 +2,7 @@ namespace PulseMQ;
 
 public sealed partial class Admin
 {
-    /// <summary>Returns the names of all groups, sorted.</summary>
+    /// <inheritdoc/>
     public Task<string[]> ListGroupsAsync(CancellationToken cancel = default)
     {
         return Ask(async () =>
@@ -24,7 +24,7 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>Returns a group's state, its consumers and their partitions.</summary>
+    /// <inheritdoc/>
     public async Task<GroupInfo> DescribeGroupAsync(
         string group, CancellationToken cancel = default)
     {
@@ -42,7 +42,7 @@ public sealed partial class Admin
                 [.. Ownership.Of(member.Assignment).Select(each => each.Partition)]);
     }
 
-    /// <summary>Returns a group's committed offsets, sorted by topic and partition.</summary>
+    /// <inheritdoc/>
     public async Task<GroupOffset[]> GetGroupOffsetsAsync(
         string group, CancellationToken cancel = default)
     {
@@ -62,7 +62,7 @@ public sealed partial class Admin
         return [.. offsets];
     }
 
-    /// <summary>Returns a queue group's job counts, sorted by topic and partition.</summary>
+    /// <inheritdoc/>
     public async Task<QueueInfo[]> DescribeQueueAsync(
         string group, CancellationToken cancel = default)
     {
@@ -86,10 +86,7 @@ public sealed partial class Admin
         return [.. found];
     }
 
-    /// <summary>
-    /// Resets a group's committed offset, forward or backward. If the group has active consumers,
-    /// this fails with <c>GroupNotEmpty</c> unless <c>force</c> is true, which removes them.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task SeekGroupAsync(
         string group,
         Partition partition,
@@ -112,10 +109,7 @@ public sealed partial class Admin
         }, cancel).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Changes queue group settings, such as <c>order</c> or <c>max.rate</c>. A null value resets a
-    /// setting to its default.
-    /// </summary>
+    /// <inheritdoc/>
     public Task AlterQueueAsync(
         string group,
         IReadOnlyDictionary<string, string?> settings,
@@ -133,18 +127,15 @@ public sealed partial class Admin
         return cluster.Loop.Run(() => cluster.CallAny<AlterQueueResponse>(request.Write), cancel);
     }
 
-    /// <summary>
-    /// Pauses delivery to all workers of a queue group. Workers can still ack or nack the jobs they
-    /// have.
-    /// </summary>
+    /// <inheritdoc/>
     public Task PauseQueueAsync(string group, CancellationToken cancel = default) =>
         AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = "true" }, cancel);
 
-    /// <summary>Resumes delivery for a paused queue group.</summary>
+    /// <inheritdoc/>
     public Task ResumeQueueAsync(string group, CancellationToken cancel = default) =>
         AlterQueueAsync(group, new Dictionary<string, string?> { ["paused"] = null }, cancel);
 
-    /// <summary>Returns all settings of a queue group.</summary>
+    /// <inheritdoc/>
     public Task<Dictionary<string, string>> GetQueueConfigAsync(
         string group, CancellationToken cancel = default)
     {
@@ -156,9 +147,7 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>
-    /// Deletes a group and its committed offsets. The group must have no active consumers.
-    /// </summary>
+    /// <inheritdoc/>
     public Task DeleteGroupAsync(string group, CancellationToken cancel = default) =>
         AtCoordinator<DeleteGroupResponse>(
             group, new DeleteGroupRequest { Group = group }.Write, cancel);

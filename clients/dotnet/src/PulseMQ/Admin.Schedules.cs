@@ -4,27 +4,17 @@ namespace PulseMQ;
 
 public sealed partial class Admin
 {
-    /// <summary>
-    /// Cancels the pending delayed messages that have any of these keys. One call accepts up to
-    /// 1,000 keys.
-    /// </summary>
+    /// <inheritdoc/>
     public Task CancelByKeyAsync(
         string topic, IEnumerable<byte[]> keys, CancellationToken cancel = default) =>
         Cancel(topic, false, keys, cancel);
 
-    /// <summary>
-    /// Cancels the pending delayed messages that have any of these IDs. One call accepts up to
-    /// 1,000 IDs.
-    /// </summary>
+    /// <inheritdoc/>
     public Task CancelByIdAsync(
         string topic, IEnumerable<string> ids, CancellationToken cancel = default) =>
         Cancel(topic, true, ids.Select(id => Encoding.UTF8.GetBytes(id)), cancel);
 
-    /// <summary>
-    /// Lists up to 1,000 delayed messages in delivery order. Pass null as the cursor for the first
-    /// page, and the previous page's cursor after that. A limit of 0 does not require the
-    /// <c>consume</c> permission.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task<Scheduled> DescribeScheduledAsync(
         string topic, int limit = 100, byte[]? cursor = null, CancellationToken cancel = default)
     {
@@ -49,11 +39,7 @@ public sealed partial class Admin
         }.Write;
     }
 
-    /// <summary>
-    /// Creates or replaces a cron schedule and returns its next delivery time. That time is kept if
-    /// the expression and time zone are unchanged, so every instance of an application can call
-    /// this at startup. The message can have a priority, but no ID, delay or TTL.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task<DateTimeOffset> SetScheduleAsync(
         Schedule schedule, ProducerRecord record, CancellationToken cancel = default)
     {
@@ -61,7 +47,7 @@ public sealed partial class Admin
         return DateTimeOffset.FromUnixTimeMilliseconds(answer.NextDueMs);
     }
 
-    /// <summary>Deletes a cron schedule and returns whether it existed.</summary>
+    /// <inheritdoc/>
     public async Task<bool> DeleteScheduleAsync(
         string topic, string name, CancellationToken cancel = default) =>
         await HasScheduleTopic(topic, cancel).ConfigureAwait(false)

@@ -5,7 +5,7 @@ namespace PulseMQ;
 /// A topic change is sent only once, so it may have taken effect even if it fails with a retriable
 /// error.
 /// </summary>
-public sealed partial class Admin
+public sealed partial class Admin : IAdmin
 {
     private readonly Cluster cluster;
 
@@ -13,7 +13,7 @@ public sealed partial class Admin
 
     private uint TimeoutMs => (uint)cluster.Options.RequestTimeout.TotalMilliseconds;
 
-    /// <summary>Returns the cluster ID and the addresses of its brokers.</summary>
+    /// <inheritdoc/>
     public Task<ClusterInfo> DescribeClusterAsync(CancellationToken cancel = default)
     {
         return Ask(async () =>
@@ -25,25 +25,11 @@ public sealed partial class Admin
         }, cancel);
     }
 
-    /// <summary>Creates a topic. It fails with <c>TopicExists</c> if the name is taken.</summary>
-    public Task CreateTopicAsync(NewTopic topic, CancellationToken cancel = default)
-    {
-        var request = new CreateTopicRequest
-        {
-            Name = topic.Name,
-            Partitions = (uint)Require.Within(topic.Partitions, 0, int.MaxValue, "Partitions"),
-            Replicas = topic.Replicas,
-            Configs = [.. topic.Settings.Select(each => Config(each.Key, each.Value))],
-            ValidateOnly = false,
-            TimeoutMs = TimeoutMs,
-        };
-        return Change<CreateTopicResponse>(topic.Name, request.Write, cancel);
-    }
+    /// <inheritdoc/>
+    public Task CreateTopicAsync(NewTopic topic, CancellationToken cancel = default) =>
+        CreateTopic(topic, validateOnly: false, cancel);
 
-    /// <summary>
-    /// Atomically changes a topic's settings and increases its partition count. A null value resets
-    /// a setting to the broker's default.
-    /// </summary>
+    /// <inheritdoc/>
     public Task AlterTopicAsync(
         string name,
         IReadOnlyDictionary<string, string?>? settings = null,
@@ -64,7 +50,7 @@ public sealed partial class Admin
         return Change<AlterTopicResponse>(name, request.Write, cancel);
     }
 
-    /// <summary>Deletes a topic and all of its messages.</summary>
+    /// <inheritdoc/>
     public Task DeleteTopicAsync(string name, CancellationToken cancel = default)
     {
         var request = new DeleteTopicRequest
@@ -76,14 +62,11 @@ public sealed partial class Admin
         return Change<DeleteTopicResponse>(name, request.Write, cancel);
     }
 
-    /// <summary>Returns the names of all topics, sorted.</summary>
+    /// <inheritdoc/>
     public Task<string[]> ListTopicsAsync(CancellationToken cancel = default) =>
         Ask(async () => (await Topics(null)).Select(topic => topic.Name).ToArray(), cancel);
 
-    /// <summary>
-    /// Returns the partitions of a topic. It fails with <c>UnknownTopic</c> if the topic does not
-    /// exist.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task<Partition[]> GetPartitionsAsync(
         string topic, CancellationToken cancel = default)
     {
@@ -91,7 +74,7 @@ public sealed partial class Admin
         return [.. found.Leaders.Select((_, number) => new Partition(topic, number))];
     }
 
-    /// <summary>Returns a topic's partition count, replica count and settings.</summary>
+    /// <inheritdoc/>
     public async Task<TopicInfo> DescribeTopicAsync(string name, CancellationToken cancel = default)
     {
         var request = new DescribeTopicRequest { Name = name, TopicId = Guid.Empty };
@@ -101,15 +84,12 @@ public sealed partial class Admin
         return new(name, answer.TopicId, answer.Partitions.Count, answer.Replicas, settings);
     }
 
-    /// <summary>Resolves a position to an offset.</summary>
+    /// <inheritdoc/>
     public Task<long> GetOffsetAsync(
         Partition partition, Position position, CancellationToken cancel = default) =>
         AtLeader(partition, () => cluster.Offset(partition, position), cancel);
 
-    /// <summary>
-    /// Permanently deletes the messages before an offset, and returns the partition's new start
-    /// offset.
-    /// </summary>
+    /// <inheritdoc/>
     public Task<long> DeleteRecordsAsync(
         Partition partition, long before, CancellationToken cancel = default)
     {
@@ -131,6 +111,20 @@ public sealed partial class Admin
 
     private static TopicConfig Config(string key, string value) =>
         new() { Key = key, Value = value };
+
+    private Task CreateTopic(NewTopic topic, bool validateOnly, CancellationToken cancel)
+    {
+        var request = new CreateTopicRequest
+        {
+            Name = topic.Name,
+            Partitions = (uint)Require.Within(topic.Partitions, 0, int.MaxValue, "Partitions"),
+            Replicas = topic.Replicas,
+            Configs = [.. topic.Settings.Select(each => Config(each.Key, each.Value))],
+            ValidateOnly = validateOnly,
+            TimeoutMs = TimeoutMs,
+        };
+        return Change<CreateTopicResponse>(topic.Name, request.Write, cancel);
+    }
 
     private Task Change<T>(string topic, Action<Writer> request, CancellationToken cancel)
         where T : IMessage<T>

@@ -46,10 +46,18 @@ public sealed record ClientOptions
     public Action<ConsumerRecord>? OnReceive { get; init; }
 
     /// <summary>
-    /// Gets the callback that logs errors from which the client recovers automatically.
+    /// Gets the callback that logs failed sends and the errors from which the client recovers
+    /// automatically. The default writes to standard error and to <see cref="Trace"/>.
     /// </summary>
-    public Action<string, Exception?> OnWarning { get; init; } =
-        (text, cause) => Trace.TraceWarning(cause is null ? text : $"{cause.Message}; {text}");
+    public Action<string, Exception?> OnWarning { get; init; } = (text, cause) =>
+    {
+        var line = cause is null ? text : $"{cause.Message}; {text}";
+        Trace.TraceWarning(line);
+        Console.Error.WriteLine($"pulsemq: {line}");
+    };
+
+    /// <summary>Gets the serializer for objects. The default writes JSON.</summary>
+    public ISerializer Serializer { get; init; } = new JsonMessageSerializer();
 
     internal void Validate()
     {

@@ -4,7 +4,7 @@ namespace PulseMQ;
 /// A consumer that reads the partitions you assign to it and does not commit offsets. It is
 /// thread-safe.
 /// </summary>
-public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable
+public sealed class Consumer : IConsumer
 {
     private readonly Cluster cluster;
     private readonly Fetcher fetcher;
@@ -19,14 +19,14 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
 
     private Fetcher Open => closed ? throw MqException.Closed("consumer") : fetcher;
 
-    /// <summary>Assigns all current partitions of a topic to this consumer.</summary>
+    /// <inheritdoc/>
     public async Task AssignAsync(string topic, Position from, CancellationToken cancel = default)
     {
         var all = await new Admin(cluster).GetPartitionsAsync(topic, cancel).ConfigureAwait(false);
         await Task.WhenAll(all.Select(p => AssignAsync(p, from, cancel))).ConfigureAwait(false);
     }
 
-    /// <summary>Adds a partition to the assignment.</summary>
+    /// <inheritdoc/>
     public async Task AssignAsync(
         Partition partition, Position from, CancellationToken cancel = default)
     {
@@ -37,9 +37,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>
-    /// Moves the read position of a partition and discards its prefetched messages.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task SeekAsync(
         Partition partition, Position to, CancellationToken cancel = default)
     {
@@ -50,7 +48,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Removes a partition from the assignment.</summary>
+    /// <inheritdoc/>
     public void Unassign(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -59,7 +57,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Stops returning messages from a partition until it is resumed.</summary>
+    /// <inheritdoc/>
     public void Pause(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -68,7 +66,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>Resumes reading a paused partition.</summary>
+    /// <inheritdoc/>
     public void Resume(Partition partition)
     {
         lock (cluster.Loop.Gate)
@@ -77,11 +75,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
         }
     }
 
-    /// <summary>
-    /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
-    /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
-    /// being read.
-    /// </summary>
+    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
     {
@@ -116,4 +110,7 @@ public sealed class Consumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposabl
 
         return default;
     }
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 }

@@ -41,7 +41,7 @@ public record ConsumerOptions
 
 /// <summary>
 /// A callback for changes to a consumer's partitions. Polls return no messages while it runs. If it
-/// throws, the consumer leaves the group permanently.
+/// throws, the exception is reported as a warning and the consumer continues.
 /// </summary>
 public delegate Task RebalanceCallback(GroupConsumer consumer, IReadOnlyList<Partition> partitions);
 

@@ -12,7 +12,7 @@ namespace PulseMQ;
 /// pausing an unassigned partition does nothing, because a rebalance can move a partition at any
 /// time.
 /// </remarks>
-public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable
+public sealed class GroupConsumer : IGroupConsumer
 {
     private readonly Cluster cluster;
     private readonly Fetcher fetcher;
@@ -38,10 +38,10 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         cluster.Loop.Start(member.Run);
     }
 
-    /// <summary>Gets the group name.</summary>
+    /// <inheritdoc/>
     public string Group { get; }
 
-    /// <summary>Gets the partitions currently assigned to this consumer.</summary>
+    /// <inheritdoc/>
     public IReadOnlyList<Partition> Assignment
     {
         get
@@ -53,11 +53,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>
-    /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
-    /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
-    /// being read. Any other <see cref="MqException"/> is permanent.
-    /// </summary>
+    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
     {
@@ -95,9 +91,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>
-    /// Calls the handler for each message, inside an activity that continues the sender's trace.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task HandleAsync(
         Func<ConsumerRecord, CancellationToken, Task> handler, CancellationToken cancel = default)
     {
@@ -108,10 +102,15 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>
-    /// Marks this message and all earlier ones in its partition as processed, so the next commit
-    /// includes them.
-    /// </summary>
+    /// <inheritdoc/>
+    public Task HandleAsync<T>(
+        Func<T, ConsumerRecord, CancellationToken, Task> handler,
+        CancellationToken cancel = default) =>
+        HandleAsync(
+            (record, stop) => handler(cluster.Options.Serializer.Decode<T>(record), record, stop),
+            cancel);
+
+    /// <inheritdoc/>
     public void MarkProcessed(ConsumerRecord record)
     {
         lock (cluster.Loop.Gate)
@@ -120,7 +119,7 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>Commits every message returned so far.</summary>
+    /// <inheritdoc/>
     public async Task CommitAsync(CancellationToken cancel = default)
     {
         bool owned;
@@ -136,13 +135,11 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>Commits only the messages marked as processed.</summary>
+    /// <inheritdoc/>
     public Task CommitMarkedAsync(CancellationToken cancel = default) =>
         cluster.Loop.Run(() => offsets.Commit(), cancel);
 
-    /// <summary>
-    /// Moves the read position of a partition. The committed offset never moves backward.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task SeekAsync(
         Partition partition, Position to, CancellationToken cancel = default)
     {
@@ -153,18 +150,13 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
         }
     }
 
-    /// <summary>
-    /// Stops returning messages from a partition until it is resumed or reassigned.
-    /// </summary>
+    /// <inheritdoc/>
     public void Pause(Partition partition) => SetPaused(partition, true);
 
-    /// <summary>Resumes reading a paused partition.</summary>
+    /// <inheritdoc/>
     public void Resume(Partition partition) => SetPaused(partition, false);
 
-    /// <summary>
-    /// Waits for the loop to finish its current message, then commits and leaves the group. It
-    /// throws if the commit fails. Do not await it from inside the loop.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task CloseAsync(TimeSpan timeout)
     {
         if (await Close(timeout).ConfigureAwait(false) is { } failure)
@@ -177,6 +169,9 @@ public sealed class GroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisp
     /// Closes the consumer, waiting up to 30 seconds. A failed commit is only logged as a warning.
     /// </summary>
     public ValueTask DisposeAsync() => new(Close(Deadline.CloseTimeout));
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private Task<MqException?> Close(TimeSpan timeout) =>
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));

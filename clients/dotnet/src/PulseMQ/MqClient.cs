@@ -3,7 +3,7 @@ namespace PulseMQ;
 /// <summary>
 /// A client for one PulseMQ cluster. It is thread-safe, so an application needs only one.
 /// </summary>
-public sealed class MqClient : IAsyncDisposable
+public sealed class MqClient : IMqClient
 {
     private readonly Cluster cluster;
 
@@ -20,7 +20,7 @@ public sealed class MqClient : IAsyncDisposable
         Admin = new Admin(cluster);
     }
 
-    /// <summary>Gets the admin API for topics and groups.</summary>
+    /// <inheritdoc cref="IMqClient.Admin"/>
     public Admin Admin { get; }
 
     /// <summary>
@@ -43,31 +43,72 @@ public sealed class MqClient : IAsyncDisposable
         }
     }
 
-    /// <summary>Creates a producer that can send to any topic.</summary>
+    /// <inheritdoc cref="IMqClient.CreateProducer(ProducerOptions)"/>
     public Producer CreateProducer(ProducerOptions? options = null) =>
         new(cluster, options ?? new());
 
-    /// <summary>Creates a consumer whose partitions the application assigns.</summary>
+    /// <inheritdoc cref="IMqClient.CreateProducer{T}"/>
+    public Producer<T> CreateProducer<T>(string topic, ProducerOptions? options = null) =>
+        new(CreateProducer(options), cluster.Options.Serializer, topic);
+
+    /// <inheritdoc cref="IMqClient.CreateConsumer"/>
     public Consumer CreateConsumer(ConsumerOptions? options = null) =>
         new(cluster, options ?? new());
 
-    /// <summary>Creates a consumer that joins a consumer group in the background.</summary>
+    /// <inheritdoc cref="IMqClient.CreateGroupConsumer"/>
     public GroupConsumer CreateGroupConsumer(
         string group, IEnumerable<string> topics, GroupOptions? options = null) =>
         new(cluster, group, [.. topics], options ?? new());
 
-    /// <summary>Creates a worker that joins a queue group in the background.</summary>
+    /// <inheritdoc cref="IMqClient.CreateQueueConsumer"/>
     public QueueConsumer CreateQueueConsumer(
         string group, IEnumerable<string> topics, QueueOptions? options = null) =>
         new(cluster, group, [.. topics], options ?? new());
 
-    /// <summary>
-    /// Closes the client's producers and consumers, and then its connections. It does not wait for
-    /// running handlers; close a consumer first if you need that.
-    /// </summary>
+    /// <inheritdoc cref="IMqClient.CreateRequesterAsync"/>
+    public async Task<Requester> CreateRequesterAsync(
+        string replyTopic, CancellationToken cancel = default)
+    {
+        var partitions = await Admin.GetPartitionsAsync(replyTopic, cancel).ConfigureAwait(false);
+        var replies = partitions[Random.Shared.Next(partitions.Length)];
+        var end = await Admin.GetOffsetAsync(replies, Position.Latest, cancel).ConfigureAwait(false);
+        var consumer = CreateConsumer(new() { Reset = Position.Earliest, SkipDamaged = true });
+        await consumer.AssignAsync(replies, Position.At(end), CancellationToken.None)
+            .ConfigureAwait(false);
+        return new(CreateProducer(), consumer, cluster.Options.Serializer, replies);
+    }
+
+    /// <inheritdoc/>
+    public T Decode<T>(ConsumerRecord record) => cluster.Options.Serializer.Decode<T>(record);
+
+    /// <inheritdoc/>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => cluster.Close(Deadline.After(timeout)));
 
     /// <summary>Closes the client, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    IAdmin IMqClient.Admin => Admin;
+
+    IProducer IMqClient.CreateProducer(ProducerOptions? options) => CreateProducer(options);
+
+    IProducer<T> IMqClient.CreateProducer<T>(string topic, ProducerOptions? options) =>
+        CreateProducer<T>(topic, options);
+
+    IConsumer IMqClient.CreateConsumer(ConsumerOptions? options) => CreateConsumer(options);
+
+    IGroupConsumer IMqClient.CreateGroupConsumer(
+        string group, IEnumerable<string> topics, GroupOptions? options) =>
+        CreateGroupConsumer(group, topics, options);
+
+    IQueueConsumer IMqClient.CreateQueueConsumer(
+        string group, IEnumerable<string> topics, QueueOptions? options) =>
+        CreateQueueConsumer(group, topics, options);
+
+    async Task<IRequester> IMqClient.CreateRequesterAsync(
+        string replyTopic, CancellationToken cancel) =>
+        await CreateRequesterAsync(replyTopic, cancel).ConfigureAwait(false);
 }

@@ -9,10 +9,11 @@ namespace PulseMQ;
 /// throws <see cref="SendException"/>. You can reuse the key and value arrays as soon as a call
 /// returns.
 /// </summary>
-public sealed class Producer : IAsyncDisposable
+public sealed class Producer : IProducer
 {
     private readonly Cluster cluster;
     private readonly SendBuffer buffer;
+    private int warned;
 
     internal Producer(Cluster cluster, ProducerOptions options)
     {
@@ -21,9 +22,10 @@ public sealed class Producer : IAsyncDisposable
         buffer = new(cluster, options);
         cluster.Register(buffer, buffer.Close, options.DeliveryTimeout);
         cluster.Loop.Start(buffer.Expire);
+        AppDomain.CurrentDomain.ProcessExit += buffer.FlushAtExit;
     }
 
-    /// <summary>Sends a UTF-8 string and waits until it is stored.</summary>
+    /// <inheritdoc/>
     public Task<SendResult> SendAsync(
         string topic, string value, string? key = null, CancellationToken cancel = default)
     {
@@ -31,10 +33,7 @@ public sealed class Producer : IAsyncDisposable
         return SendAsync(new(topic, Encoding.UTF8.GetBytes(value)) { Key = keyBytes }, cancel);
     }
 
-    /// <summary>
-    /// Sends a message and waits until it is stored. Canceling does not recall a message that is
-    /// already buffered.
-    /// </summary>
+    /// <inheritdoc/>
     public async Task<SendResult> SendAsync(
         ProducerRecord record, CancellationToken cancel = default)
     {
@@ -42,9 +41,7 @@ public sealed class Producer : IAsyncDisposable
         return await result.WaitAsync(cancel).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Buffers a message, waiting only if the buffer is full, and returns a task for its result.
-    /// </summary>
+    /// <inheritdoc/>
     public async ValueTask<Task<SendResult>> SubmitAsync(
         ProducerRecord record, CancellationToken cancel = default)
     {
@@ -62,9 +59,7 @@ public sealed class Producer : IAsyncDisposable
         return pending.Task;
     }
 
-    /// <summary>
-    /// Buffers a message without waiting. It returns false if the buffer is full.
-    /// </summary>
+    /// <inheritdoc/>
     public bool TrySend(ProducerRecord record, [NotNullWhen(true)] out Task<SendResult>? result)
     {
         var pending = Prepare(record);
@@ -76,21 +71,19 @@ public sealed class Producer : IAsyncDisposable
         return result is not null;
     }
 
-    /// <summary>
-    /// Waits until every message sent so far has succeeded or failed. It does not report failures.
-    /// </summary>
+    /// <inheritdoc/>
     public Task FlushAsync(CancellationToken cancel = default) =>
         cluster.Loop.Run(buffer.Flush, cancel);
 
-    /// <summary>
-    /// Stops accepting messages and sends the buffered ones. Messages that are still unacknowledged
-    /// after the timeout fail.
-    /// </summary>
+    /// <inheritdoc/>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => buffer.Close(Deadline.After(timeout)));
 
     /// <summary>Closes the producer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private PendingRecord Prepare(ProducerRecord record)
     {
@@ -101,6 +94,11 @@ public sealed class Producer : IAsyncDisposable
         {
             throw new ArgumentException(
                 "A delayed message cannot use a custom Partitioner: set Partition.");
+        }
+
+        if (SentHeaders.Warning(record) is { } warning && Interlocked.Exchange(ref warned, 1) == 0)
+        {
+            cluster.Loop.Warn(warning);
         }
 
         var activity = Telemetry.Sending(ref record);

@@ -6,7 +6,7 @@ namespace PulseMQ;
 /// A worker in a queue group. Each job is leased to one worker and acknowledged individually.
 /// Delivery is at least once, and unordered by default. Any number of tasks can read from it.
 /// </summary>
-public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposable
+public sealed class QueueConsumer : IQueueConsumer
 {
     private readonly Cluster cluster;
     private readonly QueueMember member;
@@ -21,14 +21,10 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         member = new(cluster, join, options);
     }
 
-    /// <summary>Gets the group name.</summary>
+    /// <inheritdoc/>
     public string Group { get; }
 
-    /// <summary>
-    /// Waits for at least one job and returns up to <c>max</c>. The list is empty if the timeout
-    /// expires. The caller must ack, nack, reject or release each job. After a
-    /// <see cref="PartitionException"/>, the other partitions are still being read.
-    /// </summary>
+    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<QueueMessage>> PollAsync(
         int max, TimeSpan timeout, CancellationToken cancel = default)
     {
@@ -41,7 +37,8 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
 
     /// <summary>
     /// Yields each job as it arrives, until the consumer is closed. Unless you choose another
-    /// outcome, a job is acked when the loop continues and nacked when the loop exits early.
+    /// outcome, a job is acked when the loop continues and nacked when the loop exits early. If
+    /// it exits after the token was canceled, the job is released without counting an attempt.
     /// </summary>
     public async IAsyncEnumerator<QueueMessage> GetAsyncEnumerator(
         CancellationToken cancellationToken = default)
@@ -56,17 +53,14 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
             }
             finally
             {
-                _ = message.NackAsync(reason: "the worker's loop exited before the job finished");
+                _ = cancellationToken.IsCancellationRequested
+                    ? message.ReleaseAsync()
+                    : message.NackAsync(reason: "the worker's loop exited before the job finished");
             }
         }
     }
 
-    /// <summary>
-    /// Runs up to <c>Concurrency</c> handlers at a time until the consumer is closed. A job is
-    /// acked when the handler returns and nacked when it throws, unless the handler already chose
-    /// an outcome. A job whose handler is canceled through the token is released without counting
-    /// an attempt. To let running jobs finish instead, close the consumer.
-    /// </summary>
+    /// <inheritdoc/>
     public Task HandleAsync(
         Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default)
     {
@@ -84,20 +78,48 @@ public sealed class QueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDispos
         });
     }
 
-    /// <summary>Stops leasing jobs and releases the prefetched ones.</summary>
+    /// <inheritdoc/>
+    public Task HandleAsync<T>(
+        Func<T, QueueMessage, CancellationToken, Task> handler,
+        CancellationToken cancel = default) =>
+        HandleAsync((job, stop) => handler(job.ValueAs<T>(), job, stop), cancel);
+
+    /// <inheritdoc/>
+    public async Task RespondAsync<TReply>(
+        IEnumerable<string> replyTopics,
+        Func<QueueMessage, CancellationToken, Task<TReply>> handler,
+        CancellationToken cancel = default)
+    {
+        string[] allowed = [.. replyTopics];
+        Require.Positive(allowed.Length, "replyTopics.Count");
+        var producer = new Producer(cluster, new());
+        await using (producer.ConfigureAwait(false))
+        {
+            var responder = new Responder(producer, allowed);
+            await HandleAsync(
+                (job, stop) => responder.Handle(job, work => Respond(job, work), stop),
+                cancel).ConfigureAwait(false);
+        }
+
+        async Task<byte[]?> Respond(QueueMessage job, CancellationToken work) =>
+            cluster.Options.Serializer.Encode(await handler(job, work).ConfigureAwait(false));
+    }
+
+    /// <inheritdoc/>
     public void Pause() => member.Pause(true);
 
-    /// <summary>Resumes leasing jobs.</summary>
+    /// <inheritdoc/>
     public void Resume() => member.Pause(false);
 
-    /// <summary>
-    /// Releases the prefetched jobs, waits for the running ones, and leaves the group.
-    /// </summary>
+    /// <inheritdoc/>
     public Task CloseAsync(TimeSpan timeout) =>
         cluster.Loop.Run(() => member.Close(Deadline.After(timeout), true));
 
     /// <summary>Closes the consumer, waiting up to 30 seconds.</summary>
     public ValueTask DisposeAsync() => new(CloseAsync(Deadline.CloseTimeout));
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     private async Task Process(QueueMessage message, Func<Task> handler, CancellationToken stop)
     {

@@ -1,8 +1,8 @@
 namespace PulseMQ;
 
 /// <summary>
-/// A job leased to this worker. The client extends the lease until you ack, nack, reject or release
-/// the job, and only the first of these calls counts.
+/// A job leased to this worker. The client extends the lease until you ack, nack, reject, snooze or
+/// release the job, and only the first of these calls counts.
 /// </summary>
 /// <remarks>
 /// The returned task completes when the outcome is on the broker's disk, and awaiting it is
@@ -10,13 +10,27 @@ namespace PulseMQ;
 /// </remarks>
 public sealed class QueueMessage
 {
-    private readonly Inbox inbox;
+    private readonly Inbox? inbox;
+    private readonly ISerializer serializer;
 
-    internal QueueMessage(Inbox inbox, Settler settler, ConsumerRecord record, LeasedRange range)
+    /// <summary>
+    /// Creates a job for testing a handler. It has no broker, and only records its
+    /// <see cref="Outcome"/>.
+    /// </summary>
+    public QueueMessage(
+        ConsumerRecord record,
+        int attempt = 1,
+        bool isLastAttempt = false,
+        ISerializer? serializer = null)
     {
-        (this.inbox, Settler, Record) = (inbox, settler, record);
-        (Attempt, IsLastAttempt) = ((int)range.Attempt, range.Last);
+        (Record, Attempt, IsLastAttempt) = (record, attempt, isLastAttempt);
+        this.serializer = serializer ?? new JsonMessageSerializer();
     }
+
+    internal QueueMessage(
+        Inbox inbox, Settler settler, ConsumerRecord record, LeasedRange range, ISerializer serializer)
+        : this(record, (int)range.Attempt, range.Last, serializer) =>
+        (this.inbox, Settler) = (inbox, settler);
 
     /// <summary>Gets the underlying message, with its offset, key, value and headers.</summary>
     public ConsumerRecord Record { get; }
@@ -27,14 +41,25 @@ public sealed class QueueMessage
     /// <summary>Gets whether the job fails permanently if this attempt fails.</summary>
     public bool IsLastAttempt { get; }
 
-    internal Settler Settler { get; }
+    /// <summary>
+    /// Gets how the job was settled, or null if it is still open. A snooze is a <c>Release</c>.
+    /// </summary>
+    public Settlement? Outcome { get; internal set; }
+
+    internal Settler Settler { get; } = null!;
     internal TimeSpan Lease { get; set; }
     internal Deadline RenewAt { get; set; }
     internal Deadline HandleBy { get; set; }
-    internal Task? Outcome { get; set; }
+    internal Task? Settled { get; set; }
+
+    /// <summary>
+    /// Reads the value, using the client's serializer. It throws a
+    /// <see cref="DeserializationException"/> if the value is null or does not match the type.
+    /// </summary>
+    public T ValueAs<T>() => serializer.Decode<T>(Record);
 
     /// <summary>Acknowledges the job as done.</summary>
-    public Task AckAsync() => inbox.Settle(this, Settlement.Ack);
+    public Task AckAsync() => Settle(Settlement.Ack);
 
     /// <summary>
     /// Retries the job after a delay of up to 7 days, or dead-letters it if no attempts are left. A
@@ -43,16 +68,41 @@ public sealed class QueueMessage
     public Task NackAsync(TimeSpan delay = default, string reason = "")
     {
         Require.Within(delay, TimeSpan.Zero, TimeSpan.FromDays(7), nameof(delay));
-        return inbox.Settle(this, Settlement.Nack, delay, reason);
+        return Settle(Settlement.Nack, delay, reason);
     }
 
     /// <summary>Dead-letters the job immediately, even if it has attempts left.</summary>
-    public Task RejectAsync(string reason) => inbox.Settle(this, Settlement.Reject, reason: reason);
+    public Task RejectAsync(string reason) => Settle(Settlement.Reject, reason: reason);
 
     /// <summary>Returns the job to the queue immediately, without counting this attempt.</summary>
-    public Task ReleaseAsync() => inbox.Settle(this, Settlement.Release);
+    public Task ReleaseAsync() => Settle(Settlement.Release);
+
+    /// <summary>
+    /// Returns the job to the queue after a delay of up to 7 days, without counting this attempt. A
+    /// 0.2 broker fails the task with <c>InvalidRequest</c>.
+    /// </summary>
+    public Task SnoozeAsync(TimeSpan delay)
+    {
+        Require.Within(delay, TimeSpan.FromTicks(1), TimeSpan.FromDays(7), nameof(delay));
+        return Settle(
+            Settlement.Release, TimeSpan.FromMilliseconds(Math.Ceiling(delay.TotalMilliseconds)));
+    }
 
     /// <summary>Restarts the lease with a new duration between 100 ms and 24 hours.</summary>
-    public Task ExtendAsync(TimeSpan length) =>
-        inbox.Extend(this, Require.Lease(length, nameof(length)));
+    public Task ExtendAsync(TimeSpan length)
+    {
+        Require.Lease(length, nameof(length));
+        return inbox?.Extend(this, length) ?? Task.CompletedTask;
+    }
+
+    private Task Settle(Settlement outcome, TimeSpan delay = default, string reason = "")
+    {
+        if (inbox is not null)
+        {
+            return inbox.Settle(this, outcome, delay, reason);
+        }
+
+        Outcome ??= outcome;
+        return Task.CompletedTask;
+    }
 }

@@ -35,6 +35,9 @@ internal sealed class ClientVerbs(MqClient client)
             "close" => client.CloseAsync(r.Timeout),
             "create_topic" =>
                 admin.CreateTopicAsync(new(r.Topic, partitions ?? 0) { Settings = settings }),
+            "create_queue" => admin.CreateQueueAsync(
+                new(r.Topic, partitions ?? 0) { Settings = settings }, r.Group),
+            "request" => Request(r),
             "alter_topic" => admin.AlterTopicAsync(r.Topic, settings!, partitions),
             "delete_topic" => admin.DeleteTopicAsync(r.Topic),
             "delete_records" => admin.DeleteRecordsAsync(r.Partition, r.Number("before") ?? 0),
@@ -46,6 +49,19 @@ internal sealed class ClientVerbs(MqClient client)
                 r.Group, settings.ToDictionary(s => s.Key, s => s.Value == "" ? null : s.Value)),
             _ => Ask(r),
         };
+    }
+
+    private async Task<string> Request(Request r)
+    {
+        await using var requester = await client.CreateRequesterAsync(r["reply_to"]!);
+        try
+        {
+            return "value=" + await requester.RequestAsync<string>(r.Topic, r["value"], r.Timeout);
+        }
+        catch (ReplyException e)
+        {
+            return e.Message.Contains("refused") ? "refused=true" : "refused=false";
+        }
     }
 
     private async Task<string> Ask(Request r)

@@ -40,12 +40,16 @@ internal static class ConsumerVerbs
             SessionTimeout = made.Time("session_timeout") ?? Defaults.SessionTimeout,
             PollInterval = made.Time("poll_interval") ?? Defaults.PollInterval,
             CommitInterval = made.Time("commit_interval") ?? Defaults.CommitInterval,
-            OnAssigned = (_, partitions) => Task.FromResult(assigned += partitions.Count),
-            OnRevoked = (_, partitions) => Task.FromResult(revoked += partitions.Count),
-            OnLost = (_, partitions) => Task.FromResult(lost += partitions.Count),
+            OnAssigned = (_, partitions) => Counted(assigned += partitions.Count),
+            OnRevoked = (_, partitions) => Counted(revoked += partitions.Count),
+            OnLost = (_, partitions) => Counted(lost += partitions.Count),
         };
         var consumer = client.CreateGroupConsumer(made.Group, [made.Topic], options);
-        var next = Steps(consumer, Describe);
+        var next = Steps(consumer, record =>
+        {
+            _ = made["decode"] == "json" ? client.Decode<long>(record) : 0;
+            return Describe(record);
+        });
         return r => r.Verb switch
         {
             "next" => next(),
@@ -58,6 +62,10 @@ internal static class ConsumerVerbs
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
         };
+
+        Task<int> Counted(int count) => made["callbacks"] == "throw"
+            ? throw new InvalidOperationException("the callback failed")
+            : Task.FromResult(count);
     }
 
     public static Verbs Queue(MqClient client, Request made)
@@ -83,11 +91,21 @@ internal static class ConsumerVerbs
             "nack" => last.NackAsync(r.Time("delay") ?? default, r["reason"] ?? ""),
             "reject" => last.RejectAsync(r["reason"] ?? ""),
             "release" => last.ReleaseAsync(),
+            "snooze" => last.SnoozeAsync(r.Time("delay") ?? default),
+            "handle" => Task.Run(() => { _ = Handle(consumer, r); }),
             "extend" => last.ExtendAsync(r.Time("delay") ?? default),
             "close" => consumer.CloseAsync(r.Timeout),
             _ => throw new NotSupportedException(r.Verb),
         };
     }
+
+    private static Task Handle(QueueConsumer consumer, Request r) => r["reply_to"] is { } replies
+        ? consumer.RespondAsync([replies], (job, _) => job.Record.Text == "throw"
+            ? throw new InvalidOperationException("refused")
+            : Task.FromResult(job.Record.Value))
+        : consumer.HandleAsync<long>((number, _, _) => number < 0
+            ? throw new InvalidOperationException("the number is negative")
+            : Task.CompletedTask);
 
     /// <summary>Takes one step of the loop at each call; after an error it is begun anew.</summary>
     private static Func<Task<string>> Steps<T>(IAsyncEnumerable<T> items, Func<T, string> describe)
@@ -99,8 +117,9 @@ internal static class ConsumerVerbs
             {
                 return await loop.MoveNextAsync() ? describe(loop.Current) : "error=CLOSED";
             }
-            catch (MqException)
+            catch (Exception e) when (e is MqException or DeserializationException)
             {
+                await loop.DisposeAsync();
                 loop = items.GetAsyncEnumerator();
                 throw;
             }

@@ -58,6 +58,10 @@ internal sealed class ProducerVerbs(MqClient client, Request made)
                 Priority = r.Count("priority") ?? 0,
             };
             results.Add(await Take(record));
+            if (r["reuse"] == "true")
+            {
+                Array.Fill(record.Value!, (byte)'#');
+            }
         }
     }
 

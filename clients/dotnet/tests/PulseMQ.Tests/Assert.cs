@@ -4,6 +4,8 @@ namespace PulseMQ.Tests;
 
 internal static class Assert
 {
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
+
     /// <summary>Compares by content.</summary>
     public static void Equal<T>(T wanted, T got, string what = "")
     {

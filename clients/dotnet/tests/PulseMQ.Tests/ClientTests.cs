@@ -11,14 +11,14 @@ internal static class ClientTests
     private static readonly ProducerOptions Patient = new()
     {
         BatchRecords = 5,
-        DeliveryTimeout = Broker.Patience,
+        DeliveryTimeout = Assert.Patience,
     };
 
     public static async Task ProducerAndMembersFollowTheLeaders()
     {
-        string[] seeds = [Broker.FreeAddress(), Broker.FreeAddress(), Broker.FreeAddress()];
+        string[] seeds = [TestBroker.FreeAddress(), TestBroker.FreeAddress(), TestBroker.FreeAddress()];
         var brokers = await Task.WhenAll(seeds.Select(StartNode));
-        using Broker first = brokers[0], second = brokers[1], third = brokers[2];
+        using TestBroker first = brokers[0], second = brokers[1], third = brokers[2];
         await using var client = new MqClient(first.Address);
         await client.Admin.CreateTopicAsync(new("t", 3, 3));
         var producer = client.CreateProducer(Patient);
@@ -41,11 +41,11 @@ internal static class ClientTests
                 Assert.True(await stream.MoveNextAsync() && await queue.MoveNextAsync(), "ended");
             }
 
-            await broker.Restart();
+            await broker.RestartAsync();
         }
 
-        Task<Broker> StartNode(string own, int index) =>
-            Broker.Start(
+        Task<TestBroker> StartNode(string own, int index) =>
+            TestBroker.StartAsync(
                 $"broker.node-id={index + 1}",
                 $"cluster.listen={own}",
                 "cluster.seeds=" + string.Join(',', seeds),
@@ -66,7 +66,7 @@ internal static class ClientTests
 
     public static async Task ARecordThatWaitsForRoomCanBeCancelled()
     {
-        using var broker = await Broker.Start();
+        using var broker = await TestBroker.StartAsync();
         await using var client = new MqClient(broker.Address);
         await client.Admin.CreateTopicAsync(new("t", 1));
         var producer = client.CreateProducer(Patient with { BufferRecords = 1 });
@@ -77,7 +77,7 @@ internal static class ClientTests
         var last = producer.SendAsync("t", "last");
         await cancel.CancelAsync();
         await Assert.Fails<OperationCanceledException>(withdrawn);
-        await broker.Restart();
+        await broker.RestartAsync();
         Assert.Equal(1, (await last).Offset);
     }
 
@@ -133,12 +133,12 @@ internal static class ClientTests
 
     public static async Task AFailingReceiveHookSkipsNothing()
     {
-        using var broker = await Broker.Start();
+        using var broker = await TestBroker.StartAsync();
         await using var client =
             new MqClient(broker.Address, new() { OnReceive = _ => throw new IOException() });
         await client.Admin.CreateTopicAsync(new("t", 1));
         await client.CreateProducer().SendAsync("t", "one");
-        var records = await client.CreateGroupConsumer("g", ["t"]).PollAsync(1, Broker.Patience);
+        var records = await client.CreateGroupConsumer("g", ["t"]).PollAsync(1, Assert.Patience);
         Assert.Equal("one", records[0].Text);
     }
 
@@ -165,7 +165,7 @@ internal static class ClientTests
     /// <summary>Runs a test with a topic "t" that has so many partitions and records.</summary>
     private static async Task With(int partitions, int records, Func<MqClient, Task> test)
     {
-        using var broker = await Broker.Start();
+        using var broker = await TestBroker.StartAsync();
         await using var client = new MqClient(broker.Address);
         await client.Admin.CreateTopicAsync(new("t", partitions));
         var producer = client.CreateProducer(Patient);

@@ -21,7 +21,7 @@ internal static class Program
             try
             {
                 var running = method.Invoke(null, null) as Task ?? Task.CompletedTask;
-                await running.WaitAsync(Broker.Patience);
+                await running.WaitAsync(Assert.Patience);
                 passed++;
             }
             catch (Exception e)

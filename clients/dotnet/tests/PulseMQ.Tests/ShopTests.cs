@@ -5,7 +5,7 @@ internal static class ShopTests
 {
     public static async Task OrdersAreBilled()
     {
-        using var broker = await Broker.Start();
+        using var broker = await TestBroker.StartAsync();
         var address = broker.Address;
 
         await using var client = await MqClient.ConnectAsync(address);
@@ -25,7 +25,7 @@ internal static class ShopTests
 
     public static async Task EmailsAreRetriedAndReplayed()
     {
-        using var broker = await Broker.Start();
+        using var broker = await TestBroker.StartAsync();
         await using var client = await MqClient.ConnectAsync(broker.Address);
         var (serverIsUp, sent) = (false, new TaskCompletionSource<string?>());
 

@@ -53,7 +53,7 @@ internal sealed class StreamMember(
         }
         catch (Exception e)
         {
-            handout.End(new(ErrorKind.Callback, "a rebalance callback failed", e));
+            handout.End(new(ErrorKind.Callback, "the consumer stopped unexpectedly", e));
         }
 
         Assigned(null);
@@ -234,7 +234,15 @@ internal sealed class StreamMember(
         if (callback is not null && partitions.Count > 0)
         {
             handout.Withheld = true;
-            await Task.Run(() => callback(consumer, partitions));
+            try
+            {
+                await Task.Run(() => callback(consumer, partitions));
+            }
+            catch (Exception e)
+            {
+                cluster.Loop.Warn($"a rebalance callback of group '{consumer.Group}' failed", e);
+            }
+
             handout.Withheld = false;
             fetcher.Changed.Pulse();
         }

@@ -94,7 +94,8 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             handled += working.Remove(message) ? 1 : 0;
             Changed.Pulse();
-            return message.Outcome ??= message.Settler.Add(
+            message.Outcome ??= outcome;
+            return message.Settled ??= message.Settler.Add(
                 message.Record.Offset, message.Attempt, outcome, delay, reason);
         }
     }
@@ -155,7 +156,8 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         }
     }
 
-    private bool Take(List<QueueMessage> messages, int max)
+    /// <summary>Throws the error that the next poll would throw, if any.</summary>
+    public void ThrowFailure()
     {
         if (end is not null)
         {
@@ -166,7 +168,11 @@ internal sealed class Inbox(Loop loop, QueueOptions options)
         {
             throw notice;
         }
+    }
 
+    private bool Take(List<QueueMessage> messages, int max)
+    {
+        ThrowFailure();
         while (messages.Count < max && waiting.First?.Value is { } message)
         {
             waiting.RemoveFirst();

@@ -65,7 +65,7 @@ internal sealed class LeaseSource(Cluster cluster, QueueSession session, Ownersh
                 else
                 {
                     inbox.Add(
-                        new(inbox, settler, record, range),
+                        new(inbox, settler, record, range, cluster.Options.Serializer),
                         TimeSpan.FromMilliseconds(push.TimeoutMs));
                 }
             }

@@ -45,12 +45,12 @@ internal sealed class LeaseSubscription
         await Send(Request(await id) with { Remove = [removed] });
     }
 
-    public async Task Close()
+    public async Task Close(bool release)
     {
         closed = true;
         session.Inbox.Changed.Pulse();
         leader.Unsubscribe(await id);
-        await Send(Request(await id) with { Close = true });
+        await Send(Request(await id) with { Close = true, Release = release });
     }
 
     private async Task Grant()

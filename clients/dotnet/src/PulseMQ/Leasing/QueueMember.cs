@@ -52,7 +52,10 @@ internal sealed class QueueMember
         await Inbox.Changed.Until(
             () => sessions.SelectMany(session => session.Sources).All(source => source.IsDrained),
             deadline.AtLeast(Deadline.Grace));
-        sessions.ForEach(session => session.Close());
+
+        // The broker releases what is still in transit, unless that would include a running job.
+        var closed = Task.WhenAll(sessions.ConvertAll(s => s.Close(release: !Inbox.IsWorking)));
+        await Task.WhenAny(closed, Task.Delay(Deadline.Grace));
         await membership.Leave(false, deadline);
         cluster.Unregister(this);
     }
@@ -80,7 +83,7 @@ internal sealed class QueueMember
             {
                 if (former.Sources.All(source => source.IsDrained && !source.HoldsMessages))
                 {
-                    former.Close();
+                    _ = former.Close(release: false);
                     sessions.Remove(former);
                 }
             }

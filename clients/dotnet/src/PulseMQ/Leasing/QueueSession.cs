@@ -35,13 +35,11 @@ internal sealed class QueueSession(
         }
     }
 
-    public void Close()
+    /// <summary>Closes the subscriptions. The task ends with their responses and never fails.</summary>
+    public Task Close(bool release)
     {
-        foreach (var subscription in byNode.Values)
-        {
-            Loop.Forget(subscription.Close());
-        }
-
+        var closed = Task.WhenAll(byNode.Values.Select(each => each.Close(release)).ToList());
         byNode.Clear();
+        return closed.ContinueWith(done => done.Exception, TaskScheduler.Default);
     }
 }

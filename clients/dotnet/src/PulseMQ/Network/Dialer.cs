@@ -172,13 +172,33 @@ internal sealed class Dialer(Loop loop, ClientOptions options)
     private async Task Renew(Connection connection, ulong lifetimeMs)
     {
         var due = TimeSpan.FromMilliseconds(Math.Clamp(0.8 * lifetimeMs, 1000, int.MaxValue));
-        try
+        var retry = TimeSpan.FromMilliseconds(Math.Max(1000, due.TotalMilliseconds / 16));
+
+        // Retries end with the connection, which the broker closes when the token expires.
+        for (; !await EndsWithin(due); due = retry)
         {
-            await connection.Ended.WaitAsync(due);
+            try
+            {
+                await LogIn(connection, Deadline.After(options.RequestTimeout));
+                return;
+            }
+            catch (MqException e)
+            {
+                loop.Warn("cannot renew the token", e);
+            }
         }
-        catch (TimeoutException)
+
+        async Task<bool> EndsWithin(TimeSpan time)
         {
-            await LogIn(connection, Deadline.After(options.RequestTimeout));
+            try
+            {
+                await connection.Ended.WaitAsync(time);
+                return true;
+            }
+            catch (TimeoutException)
+            {
+                return false;
+            }
         }
     }
 }

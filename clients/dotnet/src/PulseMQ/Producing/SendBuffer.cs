@@ -5,12 +5,17 @@ namespace PulseMQ.Producing;
 /// <summary>The records of a producer that have no result, within a bound.</summary>
 internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
 {
+    private static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(5);
+
     private readonly Dictionary<string, TopicSender> topics = [];
 
     // Callers that wait for room, in order: their records must not overtake each other.
     private readonly LinkedList<(PendingRecord Record, TaskCompletionSource Taken)> blocked = new();
     private readonly HashSet<Partition> numbered = [];
     private Task<InitProducerResponse>? producerId;
+    private Task warnings = Task.CompletedTask;
+    private (int Count, SendException? First) unreported;
+    private long failures;
     private long bytes;
     private int count;
     private bool closing;
@@ -24,7 +29,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         if (closing)
         {
-            record.Fail(new(record.Topic, MqException.Closed("producer")));
+            Report(record, new(record.Topic, MqException.Closed("producer")));
         }
         else if (blocked.Count == 0 && Fits(record))
         {
@@ -70,7 +75,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public void Fail(PendingRecord record, SendException failure)
     {
         Release(record);
-        record.Fail(failure);
+        Report(record, failure);
     }
 
     public void AdmitBlocked()
@@ -114,7 +119,8 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         var open = topics.Values.SelectMany(t => t.Open).Concat(blocked.Select(b => b.Record));
         await Task.WhenAll(open.Select(record => (Task)record.Task))
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            .ContinueWith(done => done.Exception, TaskScheduler.Default);
+        await Reported();
     }
 
     public async Task Close(Deadline deadline)
@@ -130,7 +136,56 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         }
 
         Closed = true;
+        AppDomain.CurrentDomain.ProcessExit -= FlushAtExit;
         cluster.Unregister(this);
+        await Reported();
+    }
+
+    /// <summary>Flushes a producer that was never closed, and reports what is lost.</summary>
+    public void FlushAtExit(object? sender, EventArgs e)
+    {
+        var failedBefore = Interlocked.Read(ref failures);
+        cluster.Loop.Run(Flush).Wait(ExitTimeout);
+        if (Interlocked.Read(ref failures) - failedBefore + Volatile.Read(ref count) is > 0 and var lost)
+        {
+            // The application's logger may be disposed already.
+            Console.Error.WriteLine(
+                "pulsemq: the process is exiting, and messages may not have been stored "
+                + $"(count: {lost}); dispose the client before exiting");
+        }
+    }
+
+    /// <summary>Fails a record. Records that fail together share one warning.</summary>
+    private void Report(PendingRecord record, SendException failure)
+    {
+        Interlocked.Increment(ref failures);
+        unreported = (unreported.Count + 1, unreported.First ?? failure);
+        if (unreported.Count == 1)
+        {
+            warnings = warnings.ContinueWith(_ => Warn(), TaskScheduler.Default);
+        }
+
+        record.Fail(failure);
+    }
+
+    private void Warn()
+    {
+        (int Count, SendException? First) failed;
+        lock (cluster.Loop.Gate)
+        {
+            (failed, unreported) = (unreported, default);
+        }
+
+        cluster.Options.OnWarning($"sends failed (count: {failed.Count})", failed.First);
+    }
+
+    /// <summary>Waits for the warnings, but not for a callback that blocks.</summary>
+    private async Task Reported()
+    {
+        if (!warnings.IsCompleted)
+        {
+            await Task.WhenAny(warnings, Task.Delay(Deadline.Grace));
+        }
     }
 
     private void FailWhere(
@@ -139,7 +194,7 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
         while (blocked.First?.Value is var (record, taken) && due(record))
         {
             blocked.RemoveFirst();
-            record.Fail(new(record.Topic, new(ifBlocked, "the producer's buffer is full")));
+            Report(record, new(record.Topic, new(ifBlocked, "the producer's buffer is full")));
             taken.SetResult();
         }
 

@@ -13,19 +13,43 @@ internal static class SentHeaders
     private static readonly string[] LeftOut =
     [
         "mq-topic", "mq-partition", "mq-offset", "mq-timestamp", "mq-group", "mq-attempts",
-        "mq-reason", "mq-schedule", "mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at",
-        "mq-priority",
+        "mq-reason", "mq-schedule", "mq-id", "mq-expires-at", "mq-priority",
     ];
 
     public static Header[] Of(ProducerRecord record)
     {
         Header[] own = [.. record.Headers.Where(h => !LeftOut.Contains(h.Name))];
-        if (own.Any(h => h.Name.StartsWith("mq-", StringComparison.Ordinal)))
+        if (Array.Find(own, h => h.Name.StartsWith("mq-", StringComparison.Ordinal)).Name is { } name)
         {
-            throw new ArgumentException("Header names that start with mq- are reserved.");
+            throw new ArgumentException(
+                name is "mq-delay" or "mq-deliver-at"
+                    ? $"The header {name} is reserved: set Delay or DeliverAt instead."
+                    : $"The header {name} uses the reserved prefix mq-: choose another name.");
         }
 
         return record.HasAttributes ? [.. own, .. Attributes(record)] : own;
+    }
+
+    /// <summary>Returns a warning about a dropped header whose attribute is not set either.</summary>
+    public static string? Warning(ProducerRecord record)
+    {
+        for (var i = 0; i < record.Headers.Count; i++)
+        {
+            var property = record.Headers[i].Name switch
+            {
+                "mq-id" when record.Id is null or "" => "Id",
+                "mq-expires-at" when record.ExpiresAt is null && record.Ttl == default =>
+                    "Ttl or ExpiresAt",
+                "mq-priority" when record.Priority == 0 => "Priority",
+                _ => null,
+            };
+            if (property is not null)
+            {
+                return $"the header {record.Headers[i].Name} is not sent: set {property} instead";
+            }
+        }
+
+        return null;
     }
 
     private static List<Header> Attributes(ProducerRecord r)

@@ -1,0 +1,35 @@
+namespace PulseMQ;
+
+/// <summary>The interface of <see cref="Consumer"/>, for dependency injection and mocks.</summary>
+public interface IConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable, IDisposable
+{
+    /// <summary>Assigns all current partitions of a topic to this consumer.</summary>
+    Task AssignAsync(string topic, Position from, CancellationToken cancel = default);
+
+    /// <summary>Adds a partition to the assignment.</summary>
+    Task AssignAsync(
+        Partition partition, Position from, CancellationToken cancel = default);
+
+    /// <summary>
+    /// Moves the read position of a partition and discards its prefetched messages.
+    /// </summary>
+    Task SeekAsync(
+        Partition partition, Position to, CancellationToken cancel = default);
+
+    /// <summary>Removes a partition from the assignment.</summary>
+    void Unassign(Partition partition);
+
+    /// <summary>Stops returning messages from a partition until it is resumed.</summary>
+    void Pause(Partition partition);
+
+    /// <summary>Resumes reading a paused partition.</summary>
+    void Resume(Partition partition);
+
+    /// <summary>
+    /// Waits for at least one message and returns up to <c>max</c>. The list is empty if the
+    /// timeout expires. After a <see cref="PartitionException"/>, the other partitions are still
+    /// being read.
+    /// </summary>
+    ValueTask<IReadOnlyList<ConsumerRecord>> PollAsync(
+        int max, TimeSpan timeout, CancellationToken cancel = default);
+}

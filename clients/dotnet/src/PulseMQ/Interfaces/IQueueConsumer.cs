@@ -1,0 +1,55 @@
+namespace PulseMQ;
+
+/// <summary>The interface of <see cref="QueueConsumer"/>, for dependency injection and mocks.</summary>
+public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposable, IDisposable
+{
+    /// <summary>Gets the group name.</summary>
+    string Group { get; }
+
+    /// <summary>
+    /// Waits for at least one job and returns up to <c>max</c>. The list is empty if the timeout
+    /// expires. The caller must ack, nack, reject or release each job. After a
+    /// <see cref="PartitionException"/>, the other partitions are still being read.
+    /// </summary>
+    ValueTask<IReadOnlyList<QueueMessage>> PollAsync(
+        int max, TimeSpan timeout, CancellationToken cancel = default);
+
+    /// <summary>
+    /// Runs up to <c>Concurrency</c> handlers at a time until the consumer is closed. A job is
+    /// acked when the handler returns and nacked when it throws, unless the handler already chose
+    /// an outcome. A job whose handler is canceled through the token is released without counting
+    /// an attempt. To let running jobs finish instead, close the consumer.
+    /// </summary>
+    Task HandleAsync(
+        Func<QueueMessage, CancellationToken, Task> handler, CancellationToken cancel = default);
+
+    /// <summary>
+    /// Runs handlers that also receive each job's deserialized value. A job that cannot be
+    /// deserialized is nacked.
+    /// </summary>
+    Task HandleAsync<T>(
+        Func<T, QueueMessage, CancellationToken, Task> handler,
+        CancellationToken cancel = default);
+
+    /// <summary>
+    /// Replies to requests until the consumer is closed. A request is acked once its reply is
+    /// stored, and rejected unless its reply topic is one of <c>replyTopics</c>. The handler's token
+    /// is canceled at the request's deadline. The message of an exception is sent to the requester.
+    /// If the handler nacks, snoozes or otherwise settles the job, no reply is sent.
+    /// </summary>
+    Task RespondAsync<TReply>(
+        IEnumerable<string> replyTopics,
+        Func<QueueMessage, CancellationToken, Task<TReply>> handler,
+        CancellationToken cancel = default);
+
+    /// <summary>Stops leasing jobs and releases the prefetched ones.</summary>
+    void Pause();
+
+    /// <summary>Resumes leasing jobs.</summary>
+    void Resume();
+
+    /// <summary>
+    /// Releases the prefetched jobs, waits for the running ones, and leaves the group.
+    /// </summary>
+    Task CloseAsync(TimeSpan timeout);
+}

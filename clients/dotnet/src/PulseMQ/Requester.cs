@@ -1,0 +1,134 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+
+namespace PulseMQ;
+
+/// <summary>
+/// An error that a responder returned instead of a value. The message is the responder's text.
+/// </summary>
+public sealed class ReplyException(string message) : Exception(message);
+
+/// <summary>Sends requests and receives their replies. It is thread-safe.</summary>
+public sealed class Requester : IRequester
+{
+    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord>> pending = [];
+    private readonly Producer producer;
+    private readonly Consumer consumer;
+    private readonly ISerializer serializer;
+    private readonly Partition replies;
+    private readonly Task<MqException> ended;
+
+    internal Requester(
+        Producer producer, Consumer consumer, ISerializer serializer, Partition replies)
+    {
+        (this.producer, this.consumer) = (producer, consumer);
+        (this.serializer, this.replies) = (serializer, replies);
+        ended = Task.Run(Read);
+    }
+
+    /// <inheritdoc/>
+    public async Task<TReply> RequestAsync<TReply>(
+        string topic, object? payload, TimeSpan timeout, CancellationToken cancel = default)
+    {
+        var request = new ProducerRecord(topic, serializer.Encode(payload));
+        return serializer.Decode<TReply>(
+            await RequestAsync(request, timeout, cancel).ConfigureAwait(false));
+    }
+
+    /// <inheritdoc/>
+    public async Task<ConsumerRecord> RequestAsync(
+        ProducerRecord record, TimeSpan timeout, CancellationToken cancel = default)
+    {
+        Require.Positive(timeout, nameof(timeout));
+        if (record.Topic == replies.Topic)
+        {
+            throw new ArgumentException(
+                $"A request to topic '{record.Topic}' would be mistaken for its own reply: "
+                + "use a different topic for replies.");
+        }
+
+        var id = Guid.NewGuid().ToString();
+        var reply = pending[id] = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancel);
+        limit.CancelAfter(timeout);
+        var duplicate = false;
+        try
+        {
+            if (!ended.IsCompleted)
+            {
+                var sent = producer.SendAsync(Addressed(record, id, timeout), limit.Token);
+                duplicate = (await sent.ConfigureAwait(false)).Duplicate;
+            }
+
+            var replied = reply.Task.WaitAsync(limit.Token);
+            if (await Task.WhenAny(replied, ended).ConfigureAwait(false) == ended)
+            {
+                throw new MqException("cannot receive replies", await ended.ConfigureAwait(false));
+            }
+
+            var first = await replied.ConfigureAwait(false);
+            return first.Header(Responder.Error) is { } text ? throw new ReplyException(text) : first;
+        }
+        catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
+        {
+            throw new MqException(
+                ErrorKind.Timeout,
+                $"no reply to a request to topic '{record.Topic}'"
+                + (duplicate ? ", which may have been dropped as a duplicate" : ""));
+        }
+        finally
+        {
+            pending.TryRemove(id, out _);
+        }
+    }
+
+    /// <summary>Closes the requester immediately. Pending requests fail with <c>Closed</c>.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await consumer.DisposeAsync().ConfigureAwait(false);
+        await producer.CloseAsync(TimeSpan.Zero).ConfigureAwait(false);
+    }
+
+    /// <summary>Works like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private ProducerRecord Addressed(ProducerRecord record, string id, TimeSpan timeout) =>
+        record with
+        {
+            Ttl = default,
+            ExpiresAt = DateTimeOffset.UtcNow + timeout,
+            Headers =
+            [
+                .. record.Headers,
+                Header.Of(Responder.ReplyTo, replies.Topic),
+                Header.Of(
+                    Responder.ReplyPartition, replies.Number.ToString(CultureInfo.InvariantCulture)),
+                Header.Of(Responder.CorrelationId, id),
+            ],
+        };
+
+    /// <summary>Returns the error that ended the reading.</summary>
+    private async Task<MqException> Read()
+    {
+        while (true)
+        {
+            try
+            {
+                foreach (var reply in await consumer.PollAsync(500, Timeout.InfiniteTimeSpan))
+                {
+                    if (pending.TryGetValue(reply.Header(Responder.CorrelationId) ?? "", out var to))
+                    {
+                        to.TrySetResult(reply);
+                    }
+                }
+            }
+            catch (MqException e)
+            {
+                if (e is not PartitionException { Stopped: false })
+                {
+                    return e;
+                }
+            }
+        }
+    }
+}

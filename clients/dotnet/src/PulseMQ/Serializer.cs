@@ -1,0 +1,94 @@
+using System.Text;
+using System.Text.Json;
+
+namespace PulseMQ;
+
+/// <summary>
+/// Converts objects to message values and back. Implementations must be thread-safe. The client
+/// never passes a string, bytes or null to a serializer.
+/// </summary>
+public interface ISerializer
+{
+    /// <summary>Returns the message value for an object.</summary>
+    byte[] Serialize<T>(T value);
+
+    /// <summary>
+    /// Reads a message value. The text of an exception is logged, so it should not quote the value.
+    /// </summary>
+    T? Deserialize<T>(byte[] data);
+}
+
+/// <summary>
+/// A serializer that uses System.Text.Json. By default, it writes camelCase names, reads names in
+/// any case, and ignores unknown fields.
+/// </summary>
+public sealed class JsonMessageSerializer(JsonSerializerOptions? options = null) : ISerializer
+{
+    private readonly JsonSerializerOptions options = options ?? JsonSerializerOptions.Web;
+
+    /// <inheritdoc/>
+    public byte[] Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, options);
+
+    /// <inheritdoc/>
+    public T? Deserialize<T>(byte[] data)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize<T>(data, options);
+        }
+        catch (JsonException e)
+        {
+            // The original text can quote the value.
+            throw new DeserializationException(
+                $"it is not valid JSON or does not match the type at {e.Path}");
+        }
+    }
+}
+
+/// <summary>
+/// An exception that reports that a message's value cannot be read as the requested type.
+/// </summary>
+public sealed class DeserializationException(string message, Exception? cause = null)
+    : Exception(message, cause);
+
+/// <summary>Passes bytes and strings through, and gives other types to the serializer.</summary>
+internal static class Payloads
+{
+    public static byte[]? Encode<T>(this ISerializer serializer, T value) => value switch
+    {
+        null => null,
+        byte[] bytes => bytes,
+        string text => Encoding.UTF8.GetBytes(text),
+        Memory<byte> memory => memory.ToArray(),
+        ReadOnlyMemory<byte> memory => memory.ToArray(),
+        ArraySegment<byte> segment => segment.ToArray(),
+        ProducerRecord or ConsumerRecord =>
+            throw new ArgumentException("A record cannot be a payload: pass its value."),
+        _ => serializer.Serialize(value),
+    };
+
+    public static T Decode<T>(this ISerializer serializer, ConsumerRecord record)
+    {
+        try
+        {
+            var value = record.Value switch
+            {
+                null => null,
+                var bytes when typeof(T) == typeof(byte[]) => bytes,
+                var bytes when typeof(T) == typeof(Memory<byte>) => bytes.AsMemory(),
+                var bytes when typeof(T) == typeof(ReadOnlyMemory<byte>) =>
+                    new ReadOnlyMemory<byte>(bytes),
+                var bytes when typeof(T) == typeof(ArraySegment<byte>) =>
+                    new ArraySegment<byte>(bytes),
+                _ when typeof(T) == typeof(string) => record.Text,
+                var bytes => (object?)serializer.Deserialize<T>(bytes),
+            };
+            return (T)(value ?? throw new DeserializationException("the value is null"));
+        }
+        catch (Exception e)
+        {
+            throw new DeserializationException(
+                $"cannot read the value of {record} as {typeof(T).Name}: {e.Message}", e);
+        }
+    }
+}

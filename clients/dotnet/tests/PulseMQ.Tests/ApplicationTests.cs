@@ -1,0 +1,98 @@
+using System.Collections.Concurrent;
+
+namespace PulseMQ.Tests;
+
+/// <summary>Typed payloads, shutdown, and what an application's own tests need.</summary>
+internal static class ApplicationTests
+{
+    public static async Task AHandlerCanBeTestedWithoutABroker()
+    {
+        var job = Job("""{"id":"a","removed":true}"""u8.ToArray());
+        Assert.Equal(new Order("a", 0), job.ValueAs<Order>());
+        Assert.Throws<ArgumentOutOfRangeException>(() => job.SnoozeAsync(TimeSpan.Zero));
+        await job.RejectAsync("no");
+        await job.AckAsync();
+        Assert.Equal(Settlement.Reject, job.Outcome);
+    }
+
+    public static void DecodingErrorsDoNotQuoteTheValue()
+    {
+        foreach (var value in (byte[]?[])[[.. "nsecret"u8], [.. """{"count":"secret"}"""u8], [], null])
+        {
+            var e = Assert.Throws<DeserializationException>(() => Job(value).ValueAs<Order>());
+            Assert.True(e.Message.Contains("t/0@0") && !$"{e}".Contains("secret"), $"got {e}");
+        }
+    }
+
+    public static async Task ObjectsAreSentRequestedAndReleased()
+    {
+        using var broker = await TestBroker.StartAsync();
+        using var concrete = new MqClient(broker.Address);
+        await Run(concrete);
+
+        static async Task Run(IMqClient client)
+        {
+            await client.Admin.CreateQueueAsync(new("t", 1));
+            await client.Admin.CreateTopicAsync(new("replies", 2));
+            await client.CreateProducer<Order>("t").SendAsync(new("a", 1));
+            await client.Admin.CreateQueueAsync(new("t"));
+
+            // A canceled loop does not use up the attempt.
+            for (var i = 0; i < 2; i++)
+            {
+                using var worker = client.CreateQueueConsumer("t", ["t"]);
+                using var stopping = new CancellationTokenSource();
+                await foreach (var job in worker.WithCancellation(stopping.Token))
+                {
+                    Assert.Equal("""{"id":"a","count":1}""", job.Record.Text);
+                    Assert.Equal(1, job.Attempt);
+                    await stopping.CancelAsync();
+                    break;
+                }
+            }
+
+            var service = client.CreateQueueConsumer("t", ["t"]);
+            var serving = service.RespondAsync(
+                ["replies"], (job, _) => Task.FromResult(new byte[job.ValueAs<Order>().Count]));
+            var requester = await client.CreateRequesterAsync("replies");
+            Assert.Equal(3, (await Request(3)).Length);
+            var tooLarge = await Assert.Fails<ReplyException>(Request(20 << 20));
+            Assert.True(tooLarge.Message.Contains("too large"), $"got {tooLarge}");
+            await service.DisposeAsync();
+            await serving;
+
+            var pending = Request(1);
+            requester.Dispose();
+            Assert.Equal(ErrorKind.Closed, (await Assert.Fails<MqException>(pending)).Kind);
+
+            Task<byte[]> Request(int count) =>
+                requester.RequestAsync<byte[]>("t", new Order("b", count), Assert.Patience);
+        }
+    }
+
+    public static async Task FailedSendsAndDroppedHeadersAreReported()
+    {
+        using var broker = await TestBroker.StartAsync();
+        ConcurrentQueue<string> warnings = [];
+        var dropped = new TaskCompletionSource();
+        await using var client = new MqClient(broker.Address, new() { OnWarning = Warn });
+        var producer = client.CreateProducer();
+        producer.TrySend(new("missing", []) { Headers = [Header.Of("mq-id", "1")] }, out _);
+        await producer.FlushAsync();
+        Assert.True(warnings.Any(text => text.Contains("UnknownTopic")), "wanted a failed send");
+        await dropped.Task;
+
+        void Warn(string text, Exception? cause)
+        {
+            warnings.Enqueue($"{text} {cause?.Message}");
+            if (text.Contains("mq-id"))
+            {
+                dropped.SetResult();
+            }
+        }
+    }
+
+    private static QueueMessage Job(byte[]? value) => new(new(new("t", 0), 0, 0, null, value, []));
+
+    private sealed record Order(string Id, int Count);
+}
