@@ -124,8 +124,8 @@ jobs:
           MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
           REPOSITORY: releases::${{ vars.MAVEN_REPOSITORY }}
         run: |
-          mvn -B -f clients/java -pl '!conformance' deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
-          mvn -B -f clients/spring deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
+          mvn -B -f clients/java -P release -pl '!conformance' deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
+          mvn -B -f clients/spring -P release -pl '!boot3-test' deploy -DskipTests "-DaltDeploymentRepository=$REPOSITORY"
 
   dotnet:
     needs: [ci, versions]
@@ -140,4 +140,5 @@ jobs:
           NUGET_TOKEN: ${{ secrets.NUGET_TOKEN }}
         run: |
           dotnet pack clients/dotnet/src/PulseMQ --configuration Release --output dist
+          dotnet pack clients/dotnet/src/PulseMQ.Testing --configuration Release --output dist
           dotnet nuget push dist/*.nupkg --source "$NUGET_SOURCE" --api-key "$NUGET_TOKEN"

@@ -134,7 +134,35 @@ public sealed class QueueConsumer : IQueueConsumer
         catch (Exception e)
         {
             cluster.Loop.Warn($"the handler failed for {message.Record}", e);
+            if (e is DeserializationException && message.IsLastAttempt)
+            {
+                await SnoozeUnlessDeadLettered(message);
+            }
+
             _ = message.NackAsync(reason: $"{e.GetType().Name}: {e.Message}");
         }
+    }
+
+    /// <summary>Keeps a job that cannot be read from being skipped.</summary>
+    private async Task SnoozeUnlessDeadLettered(QueueMessage message)
+    {
+        MqException? unknown = null;
+        try
+        {
+            var topic = await new Admin(cluster).DescribeTopicAsync(message.Record.Partition.Topic);
+            if (topic.Settings.GetValueOrDefault("dead.letter.topic", "") != "")
+            {
+                return;
+            }
+        }
+        catch (MqException e)
+        {
+            unknown = e;
+        }
+
+        cluster.Loop.Warn(
+            $"{message.Record} cannot be read or dead-lettered, and will be retried in a minute",
+            unknown);
+        _ = message.SnoozeAsync(TimeSpan.FromMinutes(1));
     }
 }

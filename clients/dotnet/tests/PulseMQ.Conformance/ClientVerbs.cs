@@ -37,7 +37,7 @@ internal sealed class ClientVerbs(MqClient client)
                 admin.CreateTopicAsync(new(r.Topic, partitions ?? 0) { Settings = settings }),
             "create_queue" => admin.CreateQueueAsync(
                 new(r.Topic, partitions ?? 0) { Settings = settings }, r.Group),
-            "request" => Request(r),
+            "request" => SendRequest(r),
             "alter_topic" => admin.AlterTopicAsync(r.Topic, settings!, partitions),
             "delete_topic" => admin.DeleteTopicAsync(r.Topic),
             "delete_records" => admin.DeleteRecordsAsync(r.Partition, r.Number("before") ?? 0),
@@ -51,7 +51,7 @@ internal sealed class ClientVerbs(MqClient client)
         };
     }
 
-    private async Task<string> Request(Request r)
+    private async Task<string> SendRequest(Request r)
     {
         await using var requester = await client.CreateRequesterAsync(r["reply_to"]!);
         try

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 
 namespace PulseMQ.Tests;
 
@@ -30,6 +31,7 @@ internal static class ApplicationTests
         using var concrete = new MqClient(broker.Address);
         await Run(concrete);
 
+        [SuppressMessage("Performance", "CA1859", Justification = "It tests the interfaces.")]
         static async Task Run(IMqClient client)
         {
             await client.Admin.CreateQueueAsync(new("t", 1));

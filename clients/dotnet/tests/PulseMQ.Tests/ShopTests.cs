@@ -26,39 +26,38 @@ internal static class ShopTests
     public static async Task EmailsAreRetriedAndReplayed()
     {
         using var broker = await TestBroker.StartAsync();
-        await using var client = await MqClient.ConnectAsync(broker.Address);
+        await using var shop = await MqClient.ConnectAsync(broker.Address);
         var (serverIsUp, sent) = (false, new TaskCompletionSource<string?>());
 
-        await client.Admin.CreateTopicAsync(new("emails.dead"));
-        await client.Admin.CreateTopicAsync(
-            new("emails") { Settings = { ["dead.letter.topic"] = "emails.dead" } });
+        await shop.Admin.CreateQueueAsync(new("emails") { Settings = { ["queue.backoff.ms"] = "1" } });
 
         using var host = new CancellationTokenSource();
-        var working = Work(host.Token);
+        var working = Work(broker.Address, host.Token);
 
-        var producer = client.CreateProducer();
-        await producer.SendAsync("emails", "welcome");
-        var letter = await client.CreateGroupConsumer("replay", ["emails.dead"]).FirstAsync();
-        Assert.Equal("5", letter.Header("mq-attempts"));
+        await shop.CreateProducer<Email>("emails").SendAsync(new("ann"));
+        var letter = await shop.CreateGroupConsumer("replay", ["emails.dead"]).FirstAsync();
+        Assert.Equal("10", letter.Header("mq-attempts"));
         serverIsUp = true;
-        await producer.SendAsync(
+        await shop.CreateProducer().SendAsync(
             new(letter.Header("mq-topic")!, letter.Value) { Headers = letter.Headers });
-        Assert.Equal("welcome", await sent.Task);
+        Assert.Equal("ann", await sent.Task);
         await host.CancelAsync();
         await working;
 
-        async Task Work(CancellationToken stopping)
+        async Task Work(string address, CancellationToken stopping)
         {
+            await using var client = new MqClient(address);
+            await client.Admin.CreateQueueAsync(new("emails"), cancel: stopping);
             await using var worker =
-                client.CreateQueueConsumer("senders", ["emails"], new() { Concurrency = 16 });
+                client.CreateQueueConsumer("emails", ["emails"], new() { Concurrency = 16 });
             using var stop = stopping.Register(() => worker.CloseAsync(TimeSpan.FromSeconds(30)));
-            await worker.HandleAsync(
-                (job, cancel) => SendEmail(job.Record.Text, cancel), CancellationToken.None);
+            await worker.HandleAsync<Email>(
+                (email, job, cancel) => SendEmail(email, cancel), CancellationToken.None);
         }
 
-        Task SendEmail(string? text, CancellationToken cancel) =>
+        Task SendEmail(Email email, CancellationToken cancel) =>
             serverIsUp
-                ? Task.Run(() => sent.SetResult(text), cancel)
+                ? Task.Run(() => sent.SetResult(email.To), cancel)
                 : throw new IOException("the mail server is down");
     }
 
@@ -70,4 +69,6 @@ internal static class ShopTests
 
         static string Squeeze(string text) => string.Concat(text.Split());
     }
+
+    private sealed record Email(string To);
 }

@@ -1,6 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace PulseMQ;
 
 /// <summary>The interface of <see cref="Admin"/>, for dependency injection and mocks.</summary>
+[SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IAdmin
 {
     /// <summary>Returns the cluster ID and the addresses of its brokers.</summary>

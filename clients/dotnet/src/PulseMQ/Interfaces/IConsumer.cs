@@ -1,6 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace PulseMQ;
 
 /// <summary>The interface of <see cref="Consumer"/>, for dependency injection and mocks.</summary>
+[SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable, IDisposable
 {
     /// <summary>Assigns all current partitions of a topic to this consumer.</summary>

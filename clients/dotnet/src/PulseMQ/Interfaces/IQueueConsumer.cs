@@ -1,6 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace PulseMQ;
 
 /// <summary>The interface of <see cref="QueueConsumer"/>, for dependency injection and mocks.</summary>
+[SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposable, IDisposable
 {
     /// <summary>Gets the group name.</summary>
@@ -25,7 +28,8 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
 
     /// <summary>
     /// Runs handlers that also receive each job's deserialized value. A job that cannot be
-    /// deserialized is nacked.
+    /// deserialized is nacked. If its topic has no dead-letter topic, it is snoozed on its last
+    /// attempt instead, so that it is never skipped.
     /// </summary>
     Task HandleAsync<T>(
         Func<T, QueueMessage, CancellationToken, Task> handler,

@@ -37,6 +37,9 @@ internal sealed class Settler(
         return result.Task;
     }
 
+    private static bool IsSnooze(SettledRange range) =>
+        range is { Outcome: Settlement.Release, DelayMs: > 0 };
+
     private static string Shorten(string reason)
     {
         Span<byte> room = stackalloc byte[ReasonBytesMax];
@@ -56,8 +59,12 @@ internal sealed class Settler(
         {
             // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
             SortedList<long, (SettledRange Range, TaskCompletionSource Result)> sent = [];
+
+            // A 0.2 broker rejects a whole request that has a snooze, so those are sent separately.
+            var snoozes = IsSnooze(gathered.Peek().Range);
             while (sent.Count < RangesMax
                 && gathered.TryPeek(out var next)
+                && IsSnooze(next.Range) == snoozes
                 && sent.TryAdd(next.Range.BaseOffset, next))
             {
                 gathered.Dequeue();

@@ -12,6 +12,7 @@ import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.GroupKind;
+import io.pulsemq.serialization.DeserializationException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -117,7 +118,8 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
 
   /**
    * Works like {@link #handle(Handler)}, and passes each job's value as the given type. A job that
-   * cannot be deserialized is nacked.
+   * cannot be deserialized is nacked. If its topic has no dead-letter topic, it is snoozed on its
+   * last attempt instead, so that it is never skipped.
    */
   public <T> void handle(Class<T> type, Handler<? super T> handler) {
     handle(job -> handler.handle(job.value(type)));
@@ -145,6 +147,9 @@ public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
           .onProcess(message.record(), group(), () -> handler.handle(message));
     } catch (Exception | StackOverflowError | AssertionError e) {
       LOG.log(Level.WARNING, "the handler failed for " + message, e);
+      if (e instanceof DeserializationException && message.isLastAttempt()) {
+        message.snoozeUnlessDeadLettered();
+      }
       message.nack(Duration.ZERO, e.toString());
     } catch (Error e) {
       message.nack(Duration.ZERO, e.toString());

@@ -1,10 +1,15 @@
 package io.pulsemq.queue;
 
+import io.pulsemq.MqException;
+import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.Settlement;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -18,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  * LEASE_LOST} if the job has gone to another worker.
  */
 public class QueueMessage {
+  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   final Settler settler;
@@ -115,6 +121,27 @@ public class QueueMessage {
   public CompletableFuture<Void> snooze(Duration delay) {
     Require.within("delay", delay, Duration.ofNanos(1), DELAY_MAX);
     return inbox.settle(this, Settlement.RELEASE, delay.plusNanos(999_999), "");
+  }
+
+  /**
+   * Snoozes the job for a minute and returns true, unless its topic is known to have a dead-letter
+   * topic. Call this before giving up on a job that cannot be deserialized, so that it is not
+   * skipped. This method blocks while it asks the broker.
+   */
+  public boolean snoozeUnlessDeadLettered() {
+    Cluster cluster = settler.context.cluster();
+    String reason = "its topic has no dead.letter.topic";
+    try {
+      var topic = new Admin(cluster, cluster.settings().requestTimeout()).describeTopic(record.topic());
+      if (!topic.settings().getOrDefault("dead.letter.topic", "").isEmpty()) {
+        return false;
+      }
+    } catch (MqException e) {
+      reason = e.getMessage();
+    }
+    LOG.log(Level.ERROR, record + " cannot be read and will be retried in a minute: " + reason);
+    snooze(Duration.ofMinutes(1));
+    return true;
   }
 
   /** Returns whether the job was already acked, nacked, rejected, snoozed or released. */

@@ -17,6 +17,7 @@ import io.pulsemq.protocol.SettleRequest;
 import io.pulsemq.protocol.SettleResponse;
 import io.pulsemq.protocol.SettledRange;
 import io.pulsemq.protocol.SettledResult;
+import io.pulsemq.protocol.Settlement;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.nio.ByteBuffer;
@@ -50,7 +51,11 @@ final class Settler {
   /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
   boolean disconnected;
 
-  private record Outcome(SettledRange range, Deadline deadline, CompletableFuture<Void> result) {}
+  private record Outcome(SettledRange range, Deadline deadline, CompletableFuture<Void> result) {
+    boolean isSnooze() {
+      return range.outcome() == Settlement.RELEASE && range.delayMs() > 0;
+    }
+  }
 
   Settler(QueueContext context, String memberId, Ownership ownership) {
     this.context = context;
@@ -92,7 +97,10 @@ final class Settler {
     if (sent.isEmpty()) {
       // Ranges may not overlap: an outcome behind an extension of its record waits a turn.
       Map<Long, Outcome> byOffset = new TreeMap<>();
+      // A 0.2 broker rejects a whole request that has a snooze, so snoozes are sent separately.
+      boolean snoozes = !gathered.isEmpty() && gathered.peek().isSnooze();
       while (!gathered.isEmpty()
+          && gathered.peek().isSnooze() == snoozes
           && byOffset.size() < RANGES_MAX
           && byOffset.putIfAbsent(gathered.peek().range.baseOffset(), gathered.peek()) == null) {
         gathered.remove();

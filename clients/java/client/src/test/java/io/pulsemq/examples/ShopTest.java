@@ -9,11 +9,18 @@ import io.pulsemq.admin.GroupOffset;
 import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
+import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.queue.QueueMessage;
+import io.pulsemq.reply.Requester;
+import io.pulsemq.reply.Responder;
 import io.pulsemq.test.TestBroker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
@@ -53,37 +60,63 @@ class ShopTest {
   void emailsAreRetriedAndReplayed() throws InterruptedException {
     var serverIsUp = new AtomicBoolean();
     var sent = new LinkedBlockingQueue<String>();
-    Handler<QueueMessage> sendEmail =
-        job -> {
+    Handler<Email> sendEmail =
+        email -> {
           if (!serverIsUp.get()) {
             throw new IOException("the mail server is down");
           }
-          sent.add(job.text());
+          sent.add(email.to());
         };
     try (MqClient client = MqClient.connect(address)) {
-      client.admin().createTopic("emails.dead", 1);
-      client
-          .admin()
-          .createTopic(new NewTopic("emails", 2).with("dead.letter.topic", "emails.dead"));
+      var emails = new NewTopic("emails", 2).with("queue.backoff.ms", "1");
+      client.admin().createQueue(emails, "emails");
 
-      new Thread(() -> work(client, sendEmail)).start();
+      var worker = new FutureTask<Void>(() -> work(address, sendEmail), null);
+      new Thread(worker).start();
 
-      client.producer("emails").send("welcome");
+      client.producer("emails").send(new Email("ann"));
       ConsumerRecord letter = client.consumer("emails.dead", Position.EARLIEST).iterator().next();
-      assertThat(letter.header("mq-attempts")).contains("5");
+      assertThat(letter.header("mq-attempts")).contains("10");
       assertThat(letter.header("mq-reason").orElseThrow()).contains("the mail server is down");
 
       serverIsUp.set(true);
       assertThat(client.admin().replayDeadLetters("emails.dead")).isOne();
-      assertThat(sent.take()).isEqualTo("welcome");
+      assertThat(sent.take()).isEqualTo("ann");
       assertThat(client.admin().replayDeadLetters("emails.dead")).isZero();
+      worker.cancel(true);
     }
   }
 
-  private static void work(MqClient client, Handler<QueueMessage> sendEmail) {
-    var worker = client.newQueueConsumer("senders").topics("emails").concurrency(16).build();
+record Email(String to) {}
+
+static void work(String address, Handler<Email> sendEmail) {
+  try (MqClient client = MqClient.connect(address)) {
+    client.admin().createQueue("emails");
+    var worker = client.newQueueConsumer("emails").topics("emails").concurrency(16).build();
     Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
-    worker.handle(sendEmail);
+    worker.handle(Email.class, sendEmail);
+  }
+}
+
+  @Test
+  void aChairHasAPrice() {
+    try (MqClient client = MqClient.connect(address)) {
+      client.admin().createTopic("prices", 1);
+      client.admin().createTopic("prices.replies", 1);
+      var service = client.queueConsumer("pricing", "prices");
+      new Thread(() -> serve(client, service, Map.of("chair", 40))).start();
+try (Requester requester = client.requester("prices.replies")) {
+  int dollars = requester.request("prices", "chair", int.class, Duration.ofSeconds(30)).join();
+  System.out.println("a chair costs $" + dollars);
+}
+      assertThat(client.consumer("prices.replies", Position.EARLIEST).iterator().next().text())
+          .isEqualTo("40");
+    }
+  }
+
+  private static void serve(MqClient client, QueueConsumer service, Map<String, Integer> prices) {
+var replies = client.newProducer().build();
+service.handle(new Responder(replies, List.of("prices.replies"), job -> prices.get(job.text())));
   }
 
   @Test

@@ -40,7 +40,4 @@ class ShopApplication {
       return order;
     }
   }
-
-  @Component
-  static class Unrelated {}
 }

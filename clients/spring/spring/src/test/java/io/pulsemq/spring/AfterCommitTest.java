@@ -27,7 +27,7 @@ class AfterCommitTest extends BrokerFixture {
 
     @Override
     protected Object doGetTransaction() {
-      return Mockito.mock(SavepointManager.class, call -> new Object());
+      return Mockito.mock(SavepointManager.class, call -> call.getMethod().getName().equals("createSavepoint") ? new Object() : null);
     }
 
     @Override
@@ -71,6 +71,26 @@ class AfterCommitTest extends BrokerFixture {
               });
         });
     assertThat(stored()).containsExactly("immediate", "a", "b", "c");
+  }
+
+  @Test
+  void aFailingCallbackDoesNotHoldBackMessages() {
+    var failing =
+        new TransactionSynchronization() {
+          @Override
+          public void afterCommit() {
+            throw new IllegalStateException("another callback failed");
+          }
+        };
+    assertThatIllegalStateException()
+        .isThrownBy(
+            () ->
+                transaction.executeWithoutResult(
+                    status -> {
+                      TransactionSynchronizationManager.registerSynchronization(failing);
+                      template.afterCommit().send(topic, "committed");
+                    }));
+    assertThat(stored()).containsExactly("committed");
   }
 
   @Test

@@ -19,6 +19,7 @@ import org.springframework.core.MethodParameter;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.messaging.Message;
 import org.springframework.messaging.handler.annotation.Header;
+import org.springframework.messaging.handler.annotation.Payload;
 import org.springframework.messaging.handler.annotation.SendTo;
 import org.springframework.messaging.handler.invocation.HandlerMethodArgumentResolver;
 import org.springframework.validation.beanvalidation.LocalValidatorFactoryBean;
@@ -120,6 +121,36 @@ class ListenerFeaturesTest extends BrokerFixture {
     client.admin().alterTopic(topic, Map.of("dead.letter.topic", topic + ".dead"));
     assertThat(take(1)).containsExactly(new Order("a", 1));
     assertThat(deadLetter().text()).isEqualTo("<xml>");
+  }
+
+  @Test
+  void anUndecodableJobIsSnoozedWithoutADeadLetterTopic() {
+    client.admin().alterTopic(topic, Map.of(), "dead.letter.topic");
+    send("<xml>");
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", queue = true)
+          void on(Order order) {
+            seen.add(order);
+          }
+        });
+    send(new Order("a", 1));
+    take(1);
+    eventually(() -> client.admin().describeQueue(topic).get(0).delayed() == 1);
+  }
+
+  @Test
+  void tombstonesInAValidatedBatchAreNull() {
+    context.registerBean(LocalValidatorFactoryBean.class);
+    send(null, "{}");
+    listen(
+        new Object() {
+          @MqListener(topic = "${t}", batch = true)
+          void on(@Valid @Payload(required = false) List<User> users) {
+            users.forEach(user -> seen.add(user == null));
+          }
+        });
+    assertThat(take(2)).containsExactly(true, false);
   }
 
   @Test

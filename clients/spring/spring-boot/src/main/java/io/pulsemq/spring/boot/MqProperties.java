@@ -88,8 +88,7 @@ public record MqProperties(
    * @param missingTopicsFatal Whether startup fails if a listener's topic does not exist.
    * @param shutdownTimeout Time to wait for listeners at shutdown before interrupting them.
    * @param observationEnabled Whether listener calls are timed and traced.
-   * @param skipUndecodable Whether a consumer group skips a message that it can neither read nor
-   *     dead-letter.
+   * @param skipUndecodable Whether to skip messages that can be neither read nor dead-lettered.
    */
   public record Listener(
       @DefaultValue("1") int concurrency,

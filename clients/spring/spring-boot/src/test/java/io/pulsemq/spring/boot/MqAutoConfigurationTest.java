@@ -160,7 +160,7 @@ class MqAutoConfigurationTest {
     runner
         .withBean(Orders.class)
         .withBean(NewTopic.class, () -> new NewTopic(topic, 1))
-        .withPropertyValues("spring.threads.virtual.enabled=true")
+        .withPropertyValues("spring.threads.virtual.enabled=true", "mq.listener.concurrency=8")
         .run(
             context -> {
               context.getBean(MqTemplate.class).send(topic, new Order("a"));

@@ -98,8 +98,8 @@ public final class ContainerProperties implements Cloneable {
   }
 
   /**
-   * Sets whether a consumer group skips a message that it cannot deserialize or validate, if the
-   * topic has no dead-letter topic. By default, the partition waits.
+   * Sets whether a listener skips a message that it cannot deserialize or validate, if the topic
+   * has no dead-letter topic. By default, the message is retried until it can be read.
    */
   public void setSkipUndecodable(boolean skip) {
     skipUndecodable = skip;

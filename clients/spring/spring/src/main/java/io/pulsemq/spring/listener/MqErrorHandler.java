@@ -22,8 +22,8 @@ public interface MqErrorHandler {
 
   /**
    * Sends the message to the topic's {@code dead.letter.topic}. If there is none, the message is
-   * logged and skipped. With a {@link DefaultErrorHandler}, a consumer group waits at a message
-   * that it cannot deserialize instead of skipping it.
+   * logged and skipped. With a {@link DefaultErrorHandler}, a message that cannot be deserialized
+   * is retried instead of skipped.
    */
   record Reject() implements Outcome {}
 

@@ -27,10 +27,7 @@ abstract class OpenDelivery implements Delivery {
   abstract void reject(String reason);
 
   /** Rejects the message, or retries it and returns false if rejecting would skip it. */
-  boolean rejectUndecodable(String reason) {
-    reject(reason);
-    return true;
-  }
+  abstract boolean rejectUndecodable(String reason);
 
   /** Snoozes the job if it has no outcome yet. */
   void snooze(Duration delay) {

@@ -150,6 +150,15 @@ final class QueueListenerContainer extends MqListenerContainer {
     }
 
     @Override
+    boolean rejectUndecodable(String reason) {
+      if (message.snoozeUnlessDeadLettered()) {
+        return false;
+      }
+      reject(reason);
+      return true;
+    }
+
+    @Override
     void snooze(Duration delay) {
       Assert.isTrue(
           delay.compareTo(Duration.ZERO) > 0 && delay.compareTo(DELAY_MAX) <= 0,
