@@ -47,7 +47,8 @@ public sealed partial class Admin
         topic = topic with { Settings = new(topic.Settings) };
         topic.Settings.TryAdd("queue.max.deliveries", "10");
         topic.Settings.TryAdd("queue.backoff.ms", "1s,10s,1m,5m,15m,1h");
-        var dead = topic.Settings.Remove(DeadLetterTopic, out var given) ? given : $"{topic.Name}.dead";
+        topic.Settings.Remove(DeadLetterTopic, out var dead);
+        dead ??= $"{topic.Name}.dead";
         if (dead == topic.Name)
         {
             throw new ArgumentException($"Topic '{dead}' cannot be its own dead-letter topic.");
@@ -64,7 +65,8 @@ public sealed partial class Admin
 
         if (dead != "")
         {
-            NewTopic letters = new(dead, 1, topic.Replicas) { Settings = { ["retention.ms"] = "30d" } };
+            var letters = new NewTopic(dead, 1, topic.Replicas);
+            letters.Settings["retention.ms"] = "30d";
             await Tolerate(Code.TopicExists, CreateTopicAsync(letters, cancel));
             topic.Settings[DeadLetterTopic] = dead;
         }

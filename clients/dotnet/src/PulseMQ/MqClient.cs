@@ -71,7 +71,8 @@ public sealed class MqClient : IMqClient
     {
         var partitions = await Admin.GetPartitionsAsync(replyTopic, cancel).ConfigureAwait(false);
         var replies = partitions[Random.Shared.Next(partitions.Length)];
-        var end = await Admin.GetOffsetAsync(replies, Position.Latest, cancel).ConfigureAwait(false);
+        var end = await Admin.GetOffsetAsync(replies, Position.Latest, cancel)
+            .ConfigureAwait(false);
         var consumer = CreateConsumer(new() { Reset = Position.Earliest, SkipDamaged = true });
         await consumer.AssignAsync(replies, Position.At(end), CancellationToken.None)
             .ConfigureAwait(false);

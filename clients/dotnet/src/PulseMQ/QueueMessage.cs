@@ -28,7 +28,11 @@ public sealed class QueueMessage
     }
 
     internal QueueMessage(
-        Inbox inbox, Settler settler, ConsumerRecord record, LeasedRange range, ISerializer serializer)
+        Inbox inbox,
+        Settler settler,
+        ConsumerRecord record,
+        LeasedRange range,
+        ISerializer serializer)
         : this(record, (int)range.Attempt, range.Last, serializer) =>
         (this.inbox, Settler) = (inbox, settler);
 

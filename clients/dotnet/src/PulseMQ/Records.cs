@@ -40,7 +40,8 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
     /// <summary>
     /// Gets the headers. The prefix <c>mq-</c> is reserved: headers that a consumed message can
     /// have, such as <c>mq-id</c>, are dropped so that you can forward it, and the producer warns
-    /// about the first dropped ID, expiration or priority. Other names with that prefix are rejected.
+    /// about the first dropped ID, expiration or priority. Other names with that prefix are
+    /// rejected.
     /// </summary>
     public IReadOnlyList<Header> Headers { get; init; } = [];
 

@@ -11,7 +11,8 @@ public sealed class ReplyException(string message) : Exception(message);
 /// <summary>Sends requests and receives their replies. It is thread-safe.</summary>
 public sealed class Requester : IRequester
 {
-    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord>> pending = [];
+    private readonly ConcurrentDictionary<string, TaskCompletionSource<ConsumerRecord>> pending =
+        [];
     private readonly Producer producer;
     private readonly Consumer consumer;
     private readonly ISerializer serializer;
@@ -67,7 +68,9 @@ public sealed class Requester : IRequester
             }
 
             var first = await replied.ConfigureAwait(false);
-            return first.Header(Responder.Error) is { } text ? throw new ReplyException(text) : first;
+            return first.Header(Responder.Error) is { } text
+                ? throw new ReplyException(text)
+                : first;
         }
         catch (OperationCanceledException) when (!cancel.IsCancellationRequested)
         {
@@ -82,7 +85,9 @@ public sealed class Requester : IRequester
         }
     }
 
-    /// <summary>Closes the requester immediately. Pending requests fail with <c>Closed</c>.</summary>
+    /// <summary>
+    /// Closes the requester immediately. Pending requests fail with <c>Closed</c>.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await consumer.DisposeAsync().ConfigureAwait(false);
@@ -102,7 +107,8 @@ public sealed class Requester : IRequester
                 .. record.Headers,
                 Header.Of(Responder.ReplyTo, replies.Topic),
                 Header.Of(
-                    Responder.ReplyPartition, replies.Number.ToString(CultureInfo.InvariantCulture)),
+                    Responder.ReplyPartition,
+                    replies.Number.ToString(CultureInfo.InvariantCulture)),
                 Header.Of(Responder.CorrelationId, id),
             ],
         };
@@ -116,7 +122,8 @@ public sealed class Requester : IRequester
             {
                 foreach (var reply in await consumer.PollAsync(500, Timeout.InfiniteTimeSpan))
                 {
-                    if (pending.TryGetValue(reply.Header(Responder.CorrelationId) ?? "", out var to))
+                    var id = reply.Header(Responder.CorrelationId) ?? "";
+                    if (pending.TryGetValue(id, out var to))
                     {
                         to.TrySetResult(reply);
                     }

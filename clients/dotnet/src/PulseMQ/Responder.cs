@@ -66,7 +66,8 @@ internal sealed class Responder(Producer producer, string[] replyTopics)
     private static ProducerRecord Failed(ProducerRecord reply, string text) => reply with
     {
         Value = null,
-        Headers = [reply.Headers[0], Header.Of(Error, text[..Math.Min(text.Length, ErrorCharsMax)])],
+        Headers =
+            [reply.Headers[0], Header.Of(Error, text[..Math.Min(text.Length, ErrorCharsMax)])],
     };
 
     private static long? Number(ConsumerRecord request, string name, long max) =>

@@ -18,7 +18,8 @@ internal static class ApplicationTests
 
     public static void DecodingErrorsDoNotQuoteTheValue()
     {
-        foreach (var value in (byte[]?[])[[.. "nsecret"u8], [.. """{"count":"secret"}"""u8], [], null])
+        byte[]?[] values = [[.. "nsecret"u8], [.. """{"count":"secret"}"""u8], [], null];
+        foreach (var value in values)
         {
             var e = Assert.Throws<DeserializationException>(() => Job(value).ValueAs<Order>());
             Assert.True(e.Message.Contains("t/0@0") && !$"{e}".Contains("secret"), $"got {e}");

@@ -16,7 +16,8 @@ internal static class ClientTests
 
     public static async Task ProducerAndMembersFollowTheLeaders()
     {
-        string[] seeds = [TestBroker.FreeAddress(), TestBroker.FreeAddress(), TestBroker.FreeAddress()];
+        string[] seeds =
+            [TestBroker.FreeAddress(), TestBroker.FreeAddress(), TestBroker.FreeAddress()];
         var brokers = await Task.WhenAll(seeds.Select(StartNode));
         using TestBroker first = brokers[0], second = brokers[1], third = brokers[2];
         await using var client = new MqClient(first.Address);

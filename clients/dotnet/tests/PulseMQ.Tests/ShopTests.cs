@@ -29,7 +29,8 @@ internal static class ShopTests
         await using var shop = await MqClient.ConnectAsync(broker.Address);
         var (serverIsUp, sent) = (false, new TaskCompletionSource<string?>());
 
-        await shop.Admin.CreateQueueAsync(new("emails") { Settings = { ["queue.backoff.ms"] = "1" } });
+        await shop.Admin.CreateQueueAsync(
+            new("emails") { Settings = { ["queue.backoff.ms"] = "1" } });
 
         using var host = new CancellationTokenSource();
         var working = Work(broker.Address, host.Token);

@@ -104,10 +104,10 @@ public interface IAdmin
 
     /// <summary>
     /// Creates a work queue, like <c>pulsectl queue create</c>: the topic, a queue group that has
-    /// the topic's name by default, and the dead-letter topic <c>NAME.dead</c>, which keeps messages
-    /// for 30 days. A job gets 10 attempts, with a backoff from 1 second to 1 hour. The topic's
-    /// settings override these defaults. Existing topics are left unchanged, so you can call this
-    /// method at every startup.
+    /// the topic's name by default, and the dead-letter topic <c>NAME.dead</c>, which keeps
+    /// messages for 30 days. A job gets 10 attempts, with a backoff from 1 second to 1 hour. The
+    /// topic's settings override these defaults. Existing topics are left unchanged, so you can
+    /// call this method at every startup.
     /// </summary>
     Task CreateQueueAsync(
         NewTopic topic, string? group = null, CancellationToken cancel = default);

@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace PulseMQ;
 
-/// <summary>The interface of <see cref="GroupConsumer"/>, for dependency injection and mocks.</summary>
+/// <summary>
+/// The interface of <see cref="GroupConsumer"/>, for dependency injection and mocks.
+/// </summary>
 [SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IGroupConsumer : IAsyncEnumerable<ConsumerRecord>, IAsyncDisposable, IDisposable
 {

@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace PulseMQ;
 
-/// <summary>The interface of <see cref="QueueConsumer"/>, for dependency injection and mocks.</summary>
+/// <summary>
+/// The interface of <see cref="QueueConsumer"/>, for dependency injection and mocks.
+/// </summary>
 [SuppressMessage("Naming", "CA1716", Justification = "The names match the released class.")]
 public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposable, IDisposable
 {
@@ -37,9 +39,9 @@ public interface IQueueConsumer : IAsyncEnumerable<QueueMessage>, IAsyncDisposab
 
     /// <summary>
     /// Replies to requests until the consumer is closed. A request is acked once its reply is
-    /// stored, and rejected unless its reply topic is one of <c>replyTopics</c>. The handler's token
-    /// is canceled at the request's deadline. The message of an exception is sent to the requester.
-    /// If the handler nacks, snoozes or otherwise settles the job, no reply is sent.
+    /// stored, and rejected unless its reply topic is one of <c>replyTopics</c>. The handler's
+    /// token is canceled at the request's deadline. The message of an exception is sent to the
+    /// requester. If the handler nacks, snoozes or otherwise settles the job, no reply is sent.
     /// </summary>
     Task RespondAsync<TReply>(
         IEnumerable<string> replyTopics,

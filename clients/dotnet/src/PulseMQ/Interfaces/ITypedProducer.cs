@@ -1,6 +1,8 @@
 namespace PulseMQ;
 
-/// <summary>The interface of <see cref="Producer{T}"/>, for dependency injection and mocks.</summary>
+/// <summary>
+/// The interface of <see cref="Producer{T}"/>, for dependency injection and mocks.
+/// </summary>
 public interface IProducer<T> : IAsyncDisposable, IDisposable
 {
     /// <summary>

@@ -35,7 +35,9 @@ internal sealed class QueueSession(
         }
     }
 
-    /// <summary>Closes the subscriptions. The task ends with their responses and never fails.</summary>
+    /// <summary>
+    /// Closes the subscriptions. The task ends with their responses and never fails.
+    /// </summary>
     public Task Close(bool release)
     {
         var closed = Task.WhenAll(byNode.Values.Select(each => each.Close(release)).ToList());

@@ -146,7 +146,8 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     {
         var failedBefore = Interlocked.Read(ref failures);
         cluster.Loop.Run(Flush).Wait(ExitTimeout);
-        if (Interlocked.Read(ref failures) - failedBefore + Volatile.Read(ref count) is > 0 and var lost)
+        var lost = Interlocked.Read(ref failures) - failedBefore + Volatile.Read(ref count);
+        if (lost > 0)
         {
             // The application's logger may be disposed already.
             Console.Error.WriteLine(

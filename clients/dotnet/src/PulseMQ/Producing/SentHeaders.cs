@@ -19,7 +19,8 @@ internal static class SentHeaders
     public static Header[] Of(ProducerRecord record)
     {
         Header[] own = [.. record.Headers.Where(h => !LeftOut.Contains(h.Name))];
-        if (Array.Find(own, h => h.Name.StartsWith("mq-", StringComparison.Ordinal)).Name is { } name)
+        var reserved = Array.Find(own, h => h.Name.StartsWith("mq-", StringComparison.Ordinal));
+        if (reserved.Name is { } name)
         {
             throw new ArgumentException(
                 name is "mq-delay" or "mq-deliver-at"
@@ -30,7 +31,9 @@ internal static class SentHeaders
         return record.HasAttributes ? [.. own, .. Attributes(record)] : own;
     }
 
-    /// <summary>Returns a warning about a dropped header whose attribute is not set either.</summary>
+    /// <summary>
+    /// Returns a warning about a dropped header whose attribute is not set either.
+    /// </summary>
     public static string? Warning(ProducerRecord record)
     {
         for (var i = 0; i < record.Headers.Count; i++)

@@ -132,7 +132,8 @@ public class QueueMessage {
     Cluster cluster = settler.context.cluster();
     String reason = "its topic has no dead.letter.topic";
     try {
-      var topic = new Admin(cluster, cluster.settings().requestTimeout()).describeTopic(record.topic());
+      var topic =
+          new Admin(cluster, cluster.settings().requestTimeout()).describeTopic(record.topic());
       if (!topic.settings().getOrDefault("dead.letter.topic", "").isEmpty()) {
         return false;
       }

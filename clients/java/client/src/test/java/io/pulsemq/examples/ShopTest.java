@@ -10,7 +10,6 @@ import io.pulsemq.admin.NewTopic;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.consumer.GroupConsumer;
 import io.pulsemq.queue.QueueConsumer;
-import io.pulsemq.queue.QueueMessage;
 import io.pulsemq.reply.Requester;
 import io.pulsemq.reply.Responder;
 import io.pulsemq.test.TestBroker;
@@ -87,16 +86,16 @@ class ShopTest {
     }
   }
 
-record Email(String to) {}
+  record Email(String to) {}
 
-static void work(String address, Handler<Email> sendEmail) {
-  try (MqClient client = MqClient.connect(address)) {
-    client.admin().createQueue("emails");
-    var worker = client.newQueueConsumer("emails").topics("emails").concurrency(16).build();
-    Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
-    worker.handle(Email.class, sendEmail);
+  static void work(String address, Handler<Email> sendEmail) {
+    try (MqClient client = MqClient.connect(address)) {
+      client.admin().createQueue("emails");
+      var worker = client.newQueueConsumer("emails").topics("emails").concurrency(16).build();
+      Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
+      worker.handle(Email.class, sendEmail);
+    }
   }
-}
 
   @Test
   void aChairHasAPrice() {
@@ -105,18 +104,20 @@ static void work(String address, Handler<Email> sendEmail) {
       client.admin().createTopic("prices.replies", 1);
       var service = client.queueConsumer("pricing", "prices");
       new Thread(() -> serve(client, service, Map.of("chair", 40))).start();
-try (Requester requester = client.requester("prices.replies")) {
-  int dollars = requester.request("prices", "chair", int.class, Duration.ofSeconds(30)).join();
-  System.out.println("a chair costs $" + dollars);
-}
+      try (Requester requester = client.requester("prices.replies")) {
+        int dollars =
+            requester.request("prices", "chair", int.class, Duration.ofSeconds(30)).join();
+        System.out.println("a chair costs $" + dollars);
+      }
       assertThat(client.consumer("prices.replies", Position.EARLIEST).iterator().next().text())
           .isEqualTo("40");
     }
   }
 
   private static void serve(MqClient client, QueueConsumer service, Map<String, Integer> prices) {
-var replies = client.newProducer().build();
-service.handle(new Responder(replies, List.of("prices.replies"), job -> prices.get(job.text())));
+    var replies = client.newProducer().build();
+    service.handle(
+        new Responder(replies, List.of("prices.replies"), job -> prices.get(job.text())));
   }
 
   @Test

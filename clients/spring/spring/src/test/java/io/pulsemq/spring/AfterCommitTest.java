@@ -27,7 +27,9 @@ class AfterCommitTest extends BrokerFixture {
 
     @Override
     protected Object doGetTransaction() {
-      return Mockito.mock(SavepointManager.class, call -> call.getMethod().getName().equals("createSavepoint") ? new Object() : null);
+      return Mockito.mock(
+          SavepointManager.class,
+          call -> call.getMethod().getName().equals("createSavepoint") ? new Object() : null);
     }
 
     @Override
