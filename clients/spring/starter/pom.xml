@@ -6,10 +6,14 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-spring-boot-starter</artifactId>
   <description>The one dependency that an application needs</description>
+
+  <properties>
+    <module.name>io.pulsemq.spring.boot.starter</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
@@ -18,12 +22,19 @@
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-jackson</artifactId>
+      <artifactId>spring-boot-starter-json</artifactId>
     </dependency>
     <dependency>
       <groupId>io.github.pulsemq</groupId>
       <artifactId>pulsemq-spring-boot</artifactId>
       <version>${project.version}</version>
+      <exclusions>
+        <!-- spring-boot-starter-json selects Jackson 2 or 3 to match Spring Boot. -->
+        <exclusion>
+          <groupId>tools.jackson.core</groupId>
+          <artifactId>jackson-databind</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
   </dependencies>
 </project>

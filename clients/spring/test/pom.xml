@@ -6,16 +6,27 @@
   <parent>
     <groupId>io.github.pulsemq</groupId>
     <artifactId>pulsemq-spring-parent</artifactId>
-    <version>0.1.0-SNAPSHOT</version>
+    <version>0.3.0-SNAPSHOT</version>
   </parent>
   <artifactId>pulsemq-spring-boot-test</artifactId>
   <description>@MqTest: listeners and template against a real broker</description>
+
+  <properties>
+    <module.name>io.pulsemq.spring.test</module.name>
+  </properties>
 
   <dependencies>
     <dependency>
       <groupId>io.github.pulsemq</groupId>
       <artifactId>pulsemq-spring-boot</artifactId>
       <version>${project.version}</version>
+      <exclusions>
+        <!-- spring-boot-starter-json selects Jackson 2 or 3 to match Spring Boot. -->
+        <exclusion>
+          <groupId>tools.jackson.core</groupId>
+          <artifactId>jackson-databind</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.github.pulsemq</groupId>
@@ -25,6 +36,10 @@
     <dependency>
       <groupId>org.springframework.boot</groupId>
       <artifactId>spring-boot-starter-test</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>spring-boot-starter-json</artifactId>
     </dependency>
   </dependencies>
 </project>

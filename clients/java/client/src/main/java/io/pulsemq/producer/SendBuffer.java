@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
@@ -35,10 +36,12 @@ final class SendBuffer {
   private final Producer.Settings settings;
   private final ExecutorService results;
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
+  private final AtomicBoolean warned = new AtomicBoolean();
   private volatile @Nullable Thread resultThread;
   private List<PendingRecord> incoming = new ArrayList<>();
   private long bytes;
   private int count;
+  private long failures;
   private boolean closed;
 
   /** The records between two flushes: a flush does not wait for those that come after it. */
@@ -59,6 +62,10 @@ final class SendBuffer {
   /** Takes a record; true if the producer's thread has to be told. */
   boolean add(ProducerRecord record, CompletableFuture<SendResult> result, boolean wait) {
     byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
+    String warning = record.attributes().warning();
+    if (warning != null && warned.compareAndSet(false, true)) {
+      LOG.log(Level.WARNING, warning);
+    }
     byte[] key = record.placedBy();
     boolean scheduled = record.attributes().scheduled();
     if (scheduled
@@ -115,6 +122,15 @@ final class SendBuffer {
     return bytes;
   }
 
+  synchronized int count() {
+    return count;
+  }
+
+  /** Returns how many buffered records have failed so far. */
+  synchronized long failures() {
+    return failures;
+  }
+
   synchronized List<PendingRecord> drain() {
     List<PendingRecord> taken = incoming;
     incoming = new ArrayList<>();
@@ -126,7 +142,13 @@ final class SendBuffer {
   }
 
   void fail(List<PendingRecord> records, SendException failure) {
-    results.execute(() -> log(failure, records.size()));
+    results.execute(
+        () -> {
+          synchronized (this) {
+            failures += records.size();
+          }
+          log(failure, records.size());
+        });
     complete(records, i -> records.get(i).result().completeExceptionally(failure));
   }
 

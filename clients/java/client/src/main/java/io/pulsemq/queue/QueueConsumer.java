@@ -12,6 +12,7 @@ import io.pulsemq.internal.Membership;
 import io.pulsemq.internal.PollingIterator;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.GroupKind;
+import io.pulsemq.serialization.DeserializationException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
@@ -26,7 +27,7 @@ import java.util.concurrent.Executor;
  * A worker in a queue group. Each job is leased to one worker and acknowledged individually.
  * Delivery is at least once, and unordered by default. Any number of threads can poll.
  */
-public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
+public class QueueConsumer implements Iterable<QueueMessage>, AutoCloseable {
   private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
 
   private final Cluster cluster;
@@ -115,6 +116,15 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
     }
   }
 
+  /**
+   * Works like {@link #handle(Handler)}, and passes each job's value as the given type. A job that
+   * cannot be deserialized is nacked. If its topic has no dead-letter topic, it is snoozed on its
+   * last attempt instead, so that it is never skipped.
+   */
+  public <T> void handle(Class<T> type, Handler<? super T> handler) {
+    handle(job -> handler.handle(job.value(type)));
+  }
+
   private void work(Handler<QueueMessage> handler) {
     while (true) {
       try {
@@ -135,12 +145,18 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
           .settings()
           .interceptor()
           .onProcess(message.record(), group(), () -> handler.handle(message));
-    } catch (Exception e) {
+    } catch (Exception | StackOverflowError | AssertionError e) {
       LOG.log(Level.WARNING, "the handler failed for " + message, e);
+      if (e instanceof DeserializationException && message.isLastAttempt()) {
+        message.snoozeUnlessDeadLettered();
+      }
       message.nack(Duration.ZERO, e.toString());
     } catch (Error e) {
       message.nack(Duration.ZERO, e.toString());
       throw e;
+    } finally {
+      // Handlers restore the flag after catching InterruptedException. It would stop the worker.
+      Thread.interrupted();
     }
   }
 
@@ -162,7 +178,7 @@ public final class QueueConsumer implements Iterable<QueueMessage>, AutoCloseabl
 
   /**
    * Releases the prefetched jobs, waits for the jobs running on other threads, and leaves the
-   * group.
+   * group. An interrupt does not shorten the wait.
    */
   public void close(Duration timeout) {
     close(Deadline.after(timeout), true);

@@ -1,23 +1,29 @@
 package io.pulsemq.queue;
 
+import io.pulsemq.MqException;
+import io.pulsemq.admin.Admin;
 import io.pulsemq.consumer.ConsumerRecord;
+import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Require;
 import io.pulsemq.protocol.LeasedRange;
 import io.pulsemq.protocol.Settlement;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
  * A job leased to this worker. The client extends the lease until you call {@code ack}, {@code
- * nack}, {@code reject} or {@code release}. Only the first of these calls counts, and later calls
- * return the same future.
+ * nack}, {@code reject}, {@code snooze} or {@code release}. Only the first of these calls counts,
+ * and later calls return the same future.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
  * LEASE_LOST} if the job has gone to another worker.
  */
-public final class QueueMessage {
+public class QueueMessage {
+  private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());
   private static final Duration DELAY_MAX = Duration.ofDays(7);
 
   final Settler settler;
@@ -50,6 +56,16 @@ public final class QueueMessage {
   /** Returns the value decoded as UTF-8, or null if there is no value. */
   public @Nullable String text() {
     return record.text();
+  }
+
+  /**
+   * Reads the value as the given type, using the client's serializer.
+   *
+   * @throws io.pulsemq.serialization.DeserializationException if the value is null or does not
+   *     match the type
+   */
+  public <T> T value(Class<T> type) {
+    return settler.context.cluster().settings().payloads().decode(record, type);
   }
 
   /** Returns the attempt number, starting at 1. The broker keeps the count. */
@@ -96,6 +112,42 @@ public final class QueueMessage {
   /** Returns the job to the queue immediately, without counting this attempt. */
   public CompletableFuture<Void> release() {
     return inbox.settle(this, Settlement.RELEASE, Duration.ZERO, "");
+  }
+
+  /**
+   * Returns the job to the queue after a delay of up to 7 days, without counting this attempt. A
+   * 0.2 broker fails the future with {@code INVALID_REQUEST}.
+   */
+  public CompletableFuture<Void> snooze(Duration delay) {
+    Require.within("delay", delay, Duration.ofNanos(1), DELAY_MAX);
+    return inbox.settle(this, Settlement.RELEASE, delay.plusNanos(999_999), "");
+  }
+
+  /**
+   * Snoozes the job for a minute and returns true, unless its topic is known to have a dead-letter
+   * topic. Call this before giving up on a job that cannot be deserialized, so that it is not
+   * skipped. This method blocks while it asks the broker.
+   */
+  public boolean snoozeUnlessDeadLettered() {
+    Cluster cluster = settler.context.cluster();
+    String reason = "its topic has no dead.letter.topic";
+    try {
+      var topic =
+          new Admin(cluster, cluster.settings().requestTimeout()).describeTopic(record.topic());
+      if (!topic.settings().getOrDefault("dead.letter.topic", "").isEmpty()) {
+        return false;
+      }
+    } catch (MqException e) {
+      reason = e.getMessage();
+    }
+    LOG.log(Level.ERROR, record + " cannot be read and will be retried in a minute: " + reason);
+    snooze(Duration.ofMinutes(1));
+    return true;
+  }
+
+  /** Returns whether the job was already acked, nacked, rejected, snoozed or released. */
+  public boolean isSettled() {
+    return inbox.isSettled(this);
   }
 
   /** Restarts the lease with a new duration between 100 ms and 24 hours. */
