@@ -7,7 +7,7 @@ import (
 
 // A replay writes a dead letter to the topic in its mq-topic header, with the permissions of whoever
 // runs the replay. Several topics can share a dead-letter topic, so its producers must not be able
-// to name each other's topics. See ADR 72.
+// to name each other's topics. See ADR 64.
 
 // deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
 const deadLetterBytesMax = 4 << 20

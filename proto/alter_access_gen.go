@@ -34,12 +34,15 @@ const (
 	AccessOpUnassign AccessOp = 9
 	// Replaces the quota. The principal `default` has the default quota (feature level 5).
 	AccessOpSetQuota AccessOp = 10
+	// Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept. A verifier with
+	// only a mechanism removes that mechanism. Needs feature level 5.
+	AccessOpSetVerifier AccessOp = 11
 )
 
 // Valid reports whether the value is defined.
 func (v AccessOp) Valid() bool {
 	switch v {
-	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota:
+	case AccessOpCreate, AccessOpDelete, AccessOpDisable, AccessOpEnable, AccessOpSetSecret, AccessOpDropOldSecret, AccessOpGrant, AccessOpRevoke, AccessOpAssign, AccessOpUnassign, AccessOpSetQuota, AccessOpSetVerifier:
 		return true
 	}
 	return false
@@ -70,6 +73,8 @@ func (v AccessOp) String() string {
 		return "unassign"
 	case AccessOpSetQuota:
 		return "set_quota"
+	case AccessOpSetVerifier:
+		return "set_verifier"
 	}
 	return strconv.Itoa(int(v))
 }
@@ -311,6 +316,8 @@ type AccessChange struct {
 	KeepOldMs uint64
 	// For set_quota. (Tag 4; omitted if nil.)
 	Quota *AccessQuota
+	// For set_verifier. (Tag 5; omitted if nil.)
+	Verifier *AccessVerifier
 }
 
 // size is the number of bytes that append writes.
@@ -338,6 +345,10 @@ func (m *AccessChange) size() int {
 		tags++
 		n += sizeTag(4, m.Quota.size())
 	}
+	if m.Verifier != nil {
+		tags++
+		n += sizeTag(5, m.Verifier.size())
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -362,6 +373,9 @@ func (m *AccessChange) append(b []byte) []byte {
 	if m.Quota != nil {
 		tags++
 	}
+	if m.Verifier != nil {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.Grant != nil {
 		b = appendTag(b, 0, m.Grant.size())
@@ -383,6 +397,10 @@ func (m *AccessChange) append(b []byte) []byte {
 		b = appendTag(b, 4, m.Quota.size())
 		b = m.Quota.append(b)
 	}
+	if m.Verifier != nil {
+		b = appendTag(b, 5, m.Verifier.size())
+		b = m.Verifier.append(b)
+	}
 	return b
 }
 
@@ -395,6 +413,7 @@ func (m *AccessChange) decode(r *reader) {
 	m.Secret = nil
 	m.KeepOldMs = 0
 	m.Quota = nil
+	m.Verifier = nil
 	tags := r.tags("access_change")
 	for tags.next(r) {
 		switch tags.tag {
@@ -411,6 +430,9 @@ func (m *AccessChange) decode(r *reader) {
 		case 4:
 			m.Quota = new(AccessQuota)
 			m.Quota.decode(r)
+		case 5:
+			m.Verifier = new(AccessVerifier)
+			m.Verifier.decode(r)
 		default:
 			tags.skip(r)
 		}
@@ -499,7 +521,7 @@ func (m *AccessGrant) decode(r *reader) {
 // AccessSecret is the SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
 // sent.
 type AccessSecret struct {
-	// 16 bytes.
+	// 16 bytes. Empty if the password has only the verifiers in `verifiers`.
 	Salt []byte
 	// 32 bytes. Empty in responses.
 	StoredKey []byte
@@ -509,6 +531,9 @@ type AccessSecret struct {
 	CreatedMs uint64
 	// When a replaced password expires. Set by the broker. (Tag 1; omitted if 0.)
 	ExpiresMs uint64
+	// Verifiers for another mechanism, salt length or iteration count. They are stored from feature level 5. (Tag 2;
+	// omitted if empty.)
+	Verifiers []AccessVerifier
 }
 
 // size is the number of bytes that append writes.
@@ -526,6 +551,15 @@ func (m *AccessSecret) size() int {
 		tags++
 		n += sizeTag(1, 8)
 	}
+	if len(m.Verifiers) > 0 {
+		tags++
+		body := 0
+		body += sizeUvarint(uint64(len(m.Verifiers)))
+		for i := range m.Verifiers {
+			body += m.Verifiers[i].size()
+		}
+		n += sizeTag(2, body)
+	}
 	n += sizeUvarint(tags)
 	return n
 }
@@ -542,6 +576,9 @@ func (m *AccessSecret) append(b []byte) []byte {
 	if m.ExpiresMs != 0 {
 		tags++
 	}
+	if len(m.Verifiers) > 0 {
+		tags++
+	}
 	b = binary.AppendUvarint(b, tags)
 	if m.CreatedMs != 0 {
 		b = appendTag(b, 0, 8)
@@ -550,6 +587,18 @@ func (m *AccessSecret) append(b []byte) []byte {
 	if m.ExpiresMs != 0 {
 		b = appendTag(b, 1, 8)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.ExpiresMs))
+	}
+	if len(m.Verifiers) > 0 {
+		body := 0
+		body += sizeUvarint(uint64(len(m.Verifiers)))
+		for i := range m.Verifiers {
+			body += m.Verifiers[i].size()
+		}
+		b = appendTag(b, 2, body)
+		b = binary.AppendUvarint(b, uint64(len(m.Verifiers)))
+		for i := range m.Verifiers {
+			b = m.Verifiers[i].append(b)
+		}
 	}
 	return b
 }
@@ -561,6 +610,7 @@ func (m *AccessSecret) decode(r *reader) {
 	m.ServerKey = r.bytes("access_secret.server_key")
 	m.CreatedMs = 0
 	m.ExpiresMs = 0
+	m.Verifiers = m.Verifiers[:0]
 	tags := r.tags("access_secret")
 	for tags.next(r) {
 		switch tags.tag {
@@ -568,10 +618,62 @@ func (m *AccessSecret) decode(r *reader) {
 			m.CreatedMs = r.u64("access_secret.created_ms")
 		case 1:
 			m.ExpiresMs = r.u64("access_secret.expires_ms")
+		case 2:
+			m.Verifiers = grow(m.Verifiers, r.count("access_secret.verifiers", 9))
+			for i := range m.Verifiers {
+				m.Verifiers[i].decode(r)
+				if r.failed() {
+					return
+				}
+			}
 		default:
 			tags.skip(r)
 		}
 	}
+}
+
+// AccessVerifier is the verifier of a password for one SCRAM mechanism.
+type AccessVerifier struct {
+	// SCRAM-SHA-256 or SCRAM-SHA-512.
+	Mechanism string
+	// 4,096 to 16,384.
+	Iterations uint32
+	// 1 to 256 bytes.
+	Salt []byte
+	// As long as the mechanism's hash. Empty in responses.
+	StoredKey []byte
+	// As long as the mechanism's hash. Empty in responses.
+	ServerKey []byte
+}
+
+// size is the number of bytes that append writes.
+func (m *AccessVerifier) size() int {
+	n := 5 // fixed fields and the count of tags
+	n += sizeBytes(len(m.Mechanism))
+	n += sizeBytes(len(m.Salt))
+	n += sizeBytes(len(m.StoredKey))
+	n += sizeBytes(len(m.ServerKey))
+	return n
+}
+
+// append writes the fields and the tags.
+func (m *AccessVerifier) append(b []byte) []byte {
+	b = appendBytes(b, m.Mechanism)
+	b = binary.BigEndian.AppendUint32(b, uint32(m.Iterations))
+	b = appendBytes(b, m.Salt)
+	b = appendBytes(b, m.StoredKey)
+	b = appendBytes(b, m.ServerKey)
+	return append(b, 0) // no tags
+}
+
+// decode reads what append writes. After a failure the fields are undefined.
+func (m *AccessVerifier) decode(r *reader) {
+	m.Mechanism = r.string("access_verifier.mechanism")
+	m.Iterations = r.u32("access_verifier.iterations")
+	m.Salt = r.bytes("access_verifier.salt")
+	m.StoredKey = r.bytes("access_verifier.stored_key")
+	m.ServerKey = r.bytes("access_verifier.server_key")
+	r.skipTags("access_verifier")
 }
 
 // AccessQuota is the limits of a principal. 0 means that the default quota applies, or no limit if there is

@@ -35,7 +35,7 @@ func (c *cluster) forcedRecovery() {
 		}
 	}
 	c.until(c.clock.monotonic+c.between(1e9, 2e9), nil)
-	abandon := &proto.AlterClusterRequest{Action: proto.ClusterActionAbandon, TimeoutMs: orderTimeout / 1e6}
+	abandon := &proto.AlterClusterRequest{Action: proto.ClusterActionAbandon, TimeoutMs: 10_000}
 	for _, n := range lost {
 		c.note("lost permanently", int64(n.id))
 		n.held = true

@@ -31,6 +31,11 @@ export const AccessOp = {
   unassign: 9,
   /** Replaces the quota. The principal `default` has the default quota (feature level 5). */
   setQuota: 10,
+  /**
+   * Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept.
+   * A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+   */
+  setVerifier: 11,
 } as const;
 
 /** The type of resource that a permission applies to. Unknown values are preserved as numbers. */
@@ -153,6 +158,8 @@ export interface AccessChange {
   keepOldMs?: bigint;
   /** For set_quota. */
   quota?: AccessQuota;
+  /** For set_verifier. */
+  verifier?: AccessVerifier;
 }
 
 export function readAccessChange(r: Reader): AccessChange {
@@ -176,6 +183,9 @@ export function readAccessChange(r: Reader): AccessChange {
         return true;
       case 4:
         m.quota = readAccessQuota(r);
+        return true;
+      case 5:
+        m.verifier = readAccessVerifier(r);
         return true;
       default:
         return false;
@@ -216,6 +226,12 @@ export function writeAccessChange(w: Writer, m: AccessChange): void {
   if (quota !== undefined) {
     tags.add(4, (t) => {
       writeAccessQuota(t, quota);
+    });
+  }
+  const verifier = m.verifier;
+  if (verifier !== undefined) {
+    tags.add(5, (t) => {
+      writeAccessVerifier(t, verifier);
     });
   }
   w.tags(tags);
@@ -285,7 +301,7 @@ export function writeAccessGrant(w: Writer, m: AccessGrant): void {
  * sent.
  */
 export interface AccessSecret {
-  /** 16 bytes. */
+  /** 16 bytes. Empty if the password has only the verifiers in `verifiers`. */
   salt: Uint8Array;
   /** 32 bytes. Empty in responses. */
   storedKey: Uint8Array;
@@ -295,6 +311,11 @@ export interface AccessSecret {
   createdMs?: bigint;
   /** When a replaced password expires. Set by the broker. */
   expiresMs?: bigint;
+  /**
+   * Verifiers for another mechanism, salt length or iteration count. They are stored from
+   * feature level 5.
+   */
+  verifiers?: AccessVerifier[];
 }
 
 export function readAccessSecret(r: Reader): AccessSecret {
@@ -310,6 +331,9 @@ export function readAccessSecret(r: Reader): AccessSecret {
         return true;
       case 1:
         m.expiresMs = r.u64('access_secret.expires_ms');
+        return true;
+      case 2:
+        m.verifiers = r.list('access_secret.verifiers', 9, () => readAccessVerifier(r));
         return true;
       default:
         return false;
@@ -335,7 +359,50 @@ export function writeAccessSecret(w: Writer, m: AccessSecret): void {
       t.u64(expiresMs);
     });
   }
+  const verifiers = m.verifiers;
+  if (verifiers !== undefined && verifiers.length > 0) {
+    tags.add(2, (t) => {
+      t.list(verifiers, (x) => {
+    writeAccessVerifier(t, x);
+  });
+    });
+  }
   w.tags(tags);
+}
+
+/** The verifier of a password for one SCRAM mechanism. */
+export interface AccessVerifier {
+  /** SCRAM-SHA-256 or SCRAM-SHA-512. */
+  mechanism: string;
+  /** 4,096 to 16,384. */
+  iterations: number;
+  /** 1 to 256 bytes. */
+  salt: Uint8Array;
+  /** As long as the mechanism's hash. Empty in responses. */
+  storedKey: Uint8Array;
+  /** As long as the mechanism's hash. Empty in responses. */
+  serverKey: Uint8Array;
+}
+
+export function readAccessVerifier(r: Reader): AccessVerifier {
+  const m: AccessVerifier = {
+    mechanism: r.string('access_verifier.mechanism'),
+    iterations: r.u32('access_verifier.iterations'),
+    salt: r.bytes('access_verifier.salt'),
+    storedKey: r.bytes('access_verifier.stored_key'),
+    serverKey: r.bytes('access_verifier.server_key'),
+  };
+  r.skipTags('access_verifier');
+  return m;
+}
+
+export function writeAccessVerifier(w: Writer, m: AccessVerifier): void {
+  w.string(m.mechanism);
+  w.u32(m.iterations);
+  w.bytes(m.salt);
+  w.bytes(m.storedKey);
+  w.bytes(m.serverKey);
+  w.noTags();
 }
 
 /**

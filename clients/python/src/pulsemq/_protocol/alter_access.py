@@ -30,6 +30,9 @@ class AccessOp:
     UNASSIGN: Unassigns a role.
     SET_QUOTA: Replaces the quota. The principal `default` has the default quota
         (feature level 5).
+    SET_VERIFIER: Sets a user's password for one SCRAM mechanism, and revokes an older
+        password that was kept. A verifier with only a mechanism removes that mechanism.
+        Needs feature level 5.
     """
 
     CREATE = 0
@@ -43,6 +46,7 @@ class AccessOp:
     ASSIGN = 8
     UNASSIGN = 9
     SET_QUOTA = 10
+    SET_VERIFIER = 11
 
 
 class Resource:
@@ -182,6 +186,7 @@ class AccessChange(Structure):
     keep_old_ms: For set_secret: how long the old password stays valid. At most one
         year.
     quota: For set_quota.
+    verifier: For set_verifier.
     """
 
     __slots__ = (
@@ -192,6 +197,7 @@ class AccessChange(Structure):
         "secret",
         "keep_old_ms",
         "quota",
+        "verifier",
     )
 
     def __init__(
@@ -203,6 +209,7 @@ class AccessChange(Structure):
         secret: AccessSecret | None = None,
         keep_old_ms: int = 0,
         quota: AccessQuota | None = None,
+        verifier: AccessVerifier | None = None,
     ) -> None:
         self.op = op
         self.principal = principal
@@ -211,6 +218,7 @@ class AccessChange(Structure):
         self.secret = secret
         self.keep_old_ms = keep_old_ms
         self.quota = quota
+        self.verifier = verifier
 
     @classmethod
     def read(cls, r: Reader) -> AccessChange:
@@ -221,6 +229,7 @@ class AccessChange(Structure):
         secret: AccessSecret | None = None
         keep_old_ms: int = 0
         quota: AccessQuota | None = None
+        verifier: AccessVerifier | None = None
         for tag in r.tags("access_change"):
             if tag == 0:
                 grant = AccessGrant.read(r)
@@ -232,6 +241,8 @@ class AccessChange(Structure):
                 keep_old_ms = r.one(_L1, "access_change.keep_old_ms")
             elif tag == 4:
                 quota = AccessQuota.read(r)
+            elif tag == 5:
+                verifier = AccessVerifier.read(r)
             else:
                 r.skip_value()
         return cls(
@@ -242,6 +253,7 @@ class AccessChange(Structure):
             secret,
             keep_old_ms,
             quota,
+            verifier,
         )
 
     def write(self, b: bytearray) -> None:
@@ -268,6 +280,10 @@ class AccessChange(Structure):
             value = bytearray()
             self.quota.write(value)
             tags.add(4, value)
+        if self.verifier is not None:
+            value = bytearray()
+            self.verifier.write(value)
+            tags.add(5, value)
         tags.end(b)
 
 
@@ -350,11 +366,13 @@ class AccessSecret(Structure):
     """The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is
     never sent.
 
-    salt: 16 bytes.
+    salt: 16 bytes. Empty if the password has only the verifiers in `verifiers`.
     stored_key: 32 bytes. Empty in responses.
     server_key: 32 bytes. Empty in responses.
     created_ms: Creation time in Unix milliseconds. Set by the broker.
     expires_ms: When a replaced password expires. Set by the broker.
+    verifiers: Verifiers for another mechanism, salt length or iteration count. They are
+        stored from feature level 5.
     """
 
     __slots__ = (
@@ -363,6 +381,7 @@ class AccessSecret(Structure):
         "server_key",
         "created_ms",
         "expires_ms",
+        "verifiers",
     )
 
     def __init__(
@@ -372,12 +391,14 @@ class AccessSecret(Structure):
         server_key: Data,
         created_ms: int = 0,
         expires_ms: int = 0,
+        verifiers: list[AccessVerifier] | None = None,
     ) -> None:
         self.salt = salt
         self.stored_key = stored_key
         self.server_key = server_key
         self.created_ms = created_ms
         self.expires_ms = expires_ms
+        self.verifiers = verifiers
 
     @classmethod
     def read(cls, r: Reader) -> AccessSecret:
@@ -386,11 +407,14 @@ class AccessSecret(Structure):
         server_key = r.bytes("access_secret.server_key")
         created_ms: int = 0
         expires_ms: int = 0
+        verifiers: list[AccessVerifier] | None = None
         for tag in r.tags("access_secret"):
             if tag == 0:
                 created_ms = r.one(_L1, "access_secret.created_ms")
             elif tag == 1:
                 expires_ms = r.one(_L1, "access_secret.expires_ms")
+            elif tag == 2:
+                verifiers = [AccessVerifier.read(r) for _ in range(r.count("access_secret.verifiers", 9))]
             else:
                 r.skip_value()
         return cls(
@@ -399,6 +423,7 @@ class AccessSecret(Structure):
             server_key,
             created_ms,
             expires_ms,
+            verifiers,
         )
 
     def write(self, b: bytearray) -> None:
@@ -414,7 +439,70 @@ class AccessSecret(Structure):
             value = bytearray()
             value += _L1.pack(self.expires_ms)
             tags.add(1, value)
+        if self.verifiers:
+            value = bytearray()
+            put_uvarint(value, len(self.verifiers))
+            for a_verifiers in self.verifiers:
+                a_verifiers.write(value)
+            tags.add(2, value)
         tags.end(b)
+
+
+class AccessVerifier(Structure):
+    """The verifier of a password for one SCRAM mechanism.
+
+    mechanism: SCRAM-SHA-256 or SCRAM-SHA-512.
+    iterations: 4,096 to 16,384.
+    salt: 1 to 256 bytes.
+    stored_key: As long as the mechanism's hash. Empty in responses.
+    server_key: As long as the mechanism's hash. Empty in responses.
+    """
+
+    __slots__ = (
+        "mechanism",
+        "iterations",
+        "salt",
+        "stored_key",
+        "server_key",
+    )
+
+    def __init__(
+        self,
+        mechanism: str,
+        iterations: int,
+        salt: Data,
+        stored_key: Data,
+        server_key: Data,
+    ) -> None:
+        self.mechanism = mechanism
+        self.iterations = iterations
+        self.salt = salt
+        self.stored_key = stored_key
+        self.server_key = server_key
+
+    @classmethod
+    def read(cls, r: Reader) -> AccessVerifier:
+        mechanism = r.text("access_verifier.mechanism")
+        iterations = r.one(_L0, "access_verifier.iterations")
+        salt = r.bytes("access_verifier.salt")
+        stored_key = r.bytes("access_verifier.stored_key")
+        server_key = r.bytes("access_verifier.server_key")
+        r.skip_tags("access_verifier")
+        return cls(
+            mechanism,
+            iterations,
+            salt,
+            stored_key,
+            server_key,
+        )
+
+    def write(self, b: bytearray) -> None:
+        put_bytes(b, self.mechanism.encode())
+        b += _L0.pack(self.iterations)
+        put_bytes(b, self.salt)
+        put_bytes(b, self.stored_key)
+        put_bytes(b, self.server_key)
+        b.append(0)
 
 
 class AccessQuota(Structure):

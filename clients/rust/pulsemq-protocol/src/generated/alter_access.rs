@@ -35,6 +35,9 @@ impl AccessOp {
     pub const UNASSIGN: Self = Self(9);
     /// Replaces the quota. The principal `default` has the default quota (feature level 5).
     pub const SET_QUOTA: Self = Self(10);
+    /// Sets a user's password for one SCRAM mechanism, and revokes an older password that was
+    /// kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+    pub const SET_VERIFIER: Self = Self(11);
 }
 
 /// The type of resource that a permission applies to. Unknown values are preserved.
@@ -172,6 +175,8 @@ pub struct AccessChange {
     pub keep_old_ms: u64,
     /// For set_quota.
     pub quota: Option<AccessQuota>,
+    /// For set_verifier.
+    pub verifier: Option<AccessVerifier>,
 }
 
 impl Structure for AccessChange {
@@ -188,6 +193,7 @@ impl Structure for AccessChange {
                 2 => m.secret = Some(AccessSecret::read(r)?),
                 3 => m.keep_old_ms = r.u64("access_change.keep_old_ms")?,
                 4 => m.quota = Some(AccessQuota::read(r)?),
+                5 => m.verifier = Some(AccessVerifier::read(r)?),
                 _ => r.skip(),
             }
             Ok(())
@@ -213,6 +219,9 @@ impl Structure for AccessChange {
         }
         if let Some(x) = &self.quota {
             tags.add(4, |b| x.write(b));
+        }
+        if let Some(x) = &self.verifier {
+            tags.add(5, |b| x.write(b));
         }
         b.put_tags(&tags);
     }
@@ -275,7 +284,7 @@ impl Structure for AccessGrant {
 /// sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessSecret {
-    /// 16 bytes.
+    /// 16 bytes. Empty if the password has only the verifiers in `verifiers`.
     pub salt: Bytes,
     /// 32 bytes. Empty in responses.
     pub stored_key: Bytes,
@@ -285,6 +294,9 @@ pub struct AccessSecret {
     pub created_ms: u64,
     /// When a replaced password expires. Set by the broker.
     pub expires_ms: u64,
+    /// Verifiers for another mechanism, salt length or iteration count. They are stored from
+    /// feature level 5.
+    pub verifiers: Vec<AccessVerifier>,
 }
 
 impl Structure for AccessSecret {
@@ -299,6 +311,7 @@ impl Structure for AccessSecret {
             match tag {
                 0 => m.created_ms = r.u64("access_secret.created_ms")?,
                 1 => m.expires_ms = r.u64("access_secret.expires_ms")?,
+                2 => m.verifiers = r.list("access_secret.verifiers", 9, AccessVerifier::read)?,
                 _ => r.skip(),
             }
             Ok(())
@@ -317,7 +330,48 @@ impl Structure for AccessSecret {
         if self.expires_ms != u64::default() {
             tags.add(1, |b| b.put_number(self.expires_ms));
         }
+        if !self.verifiers.is_empty() {
+            tags.add(2, |b| b.put_list(&self.verifiers, |b, x| x.write(b)));
+        }
         b.put_tags(&tags);
+    }
+}
+
+/// The verifier of a password for one SCRAM mechanism.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AccessVerifier {
+    /// SCRAM-SHA-256 or SCRAM-SHA-512.
+    pub mechanism: String,
+    /// 4,096 to 16,384.
+    pub iterations: u32,
+    /// 1 to 256 bytes.
+    pub salt: Bytes,
+    /// As long as the mechanism's hash. Empty in responses.
+    pub stored_key: Bytes,
+    /// As long as the mechanism's hash. Empty in responses.
+    pub server_key: Bytes,
+}
+
+impl Structure for AccessVerifier {
+    fn read(r: &mut Reader) -> Result<Self, Malformed> {
+        let m = Self {
+            mechanism: r.string("access_verifier.mechanism")?,
+            iterations: r.u32("access_verifier.iterations")?,
+            salt: r.bytes("access_verifier.salt")?,
+            stored_key: r.bytes("access_verifier.stored_key")?,
+            server_key: r.bytes("access_verifier.server_key")?,
+        };
+        r.skip_tags("access_verifier")?;
+        Ok(m)
+    }
+
+    fn write(&self, b: &mut BytesMut) {
+        b.put_sized(self.mechanism.as_bytes());
+        b.put_number(self.iterations);
+        b.put_sized(&self.salt);
+        b.put_sized(&self.stored_key);
+        b.put_sized(&self.server_key);
+        b.put_no_tags();
     }
 }
 
