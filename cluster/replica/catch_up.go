@@ -34,6 +34,10 @@ func (r *Replicator) stream(s Slot, p *partition, other int, behindOf core.Index
 	if f.to == nil {
 		return // its link is gone, and the next one asks again
 	}
+	if r.holdsBack(p, f, behindOf) {
+		r.later = append(r.later, followerID{s, uint32(other), f.stream})
+		return
+	}
 	f.first, f.next = true, min(behindOf, p.closed.Index)+1
 	f.held = f.next - 1
 	if f.next > p.closed.Index {

@@ -125,7 +125,7 @@ func (r *Replicator) open(s Slot, p *partition) {
 		return // the next second tries again
 	}
 	p.Open(first)
-	p.opened, p.closed = true, last
+	p.opened, p.closed, p.openedAt = true, last, r.now
 	for i := range p.others {
 		if f := &p.others[i]; f.answered && f.parted {
 			r.stream(s, p, i, f.part)

@@ -92,6 +92,13 @@ func (r *Replicator) startReported(c *contact, start logStart) {
 	}
 }
 
+// holdsBack reports whether a new leader waits before it sends older entries to a follower with room.
+// It may be about to discard them, and that follower would bring them back in the next epoch.
+func (r *Replicator) holdsBack(p *partition, f *follower, held core.Index) bool {
+	return p.commit < p.first && held+1 < p.first && r.now < p.openedAt+2*fullFor &&
+		r.now >= f.to.fullUntil && p.stored != nil && p.stored.LacksRoom()
+}
+
 // LacksRoom reports whether full disks keep this leader from committing records.
 func (l *Replicated) LacksRoom() bool {
 	r := l.replicator

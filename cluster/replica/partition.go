@@ -43,6 +43,7 @@ type partition struct {
 
 	// Of a leader.
 	closed   Position // the last entry that may be sent: what lies behind gathers still
+	openedAt int64    // monotonic
 	newsTold core.Index
 	others   []follower
 	round    uint32 // of confirmations, that runs or ran last

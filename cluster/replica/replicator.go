@@ -126,6 +126,11 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	}
 	if a.Active {
 		p.Activate(a)
+		if p.Opens() && a.Epoch == p.Promise.Epoch {
+			// abandon has activated the epoch, so its old base will never promise it.
+			p.Resign()
+			r.forget(s, p)
+		}
 		r.touch(s, p) // what the voters hold waits for the base no longer
 	}
 	left := p.Leave(a)

@@ -31,3 +31,15 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 		t.Errorf("restored frames in the epochs %v and %v, want %v", leader.restored, follower.restored, want)
 	}
 }
+
+// The lost nodes may be back with empty directories at once, so they never fall silent.
+func TestLeaderResignsFromAnEpochThatAbandonActivated(t *testing.T) {
+	s := newStored(t, Voters{1, 2})
+	leader := s.nodes[0]
+	a := Appointment{Epoch: 1 + core.LeaderEpochGap, Leader: 1, Voters: Voters{1}, Base: Voters{1, 2}}
+	leader.replicator.Appointed(0, a)
+	a.Active, a.Base = true, Voters{}
+	if leader.replicator.Appointed(0, a); !leader.State().HasResigned(a) {
+		t.Error("the leader still waits for the promises of the abandoned nodes")
+	}
+}
