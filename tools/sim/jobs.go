@@ -70,6 +70,7 @@ func (j *jobRun) createTopic() {
 	t := j.newTopic()
 	t.partitions, t.factor, t.forgets = t.partitions[:1], min(3, len(j.nodes)), true
 	j.log = t.partitions[0]
+	j.log.inspect = func(proto.Batch) {} // a read fault adds a consumer, which knows no jobs
 	t.set("retention.ms", jobRetention.Milliseconds())
 	t.set("segment.ms", 1000) // each segment has a snapshot of the groups
 	t.set("queue.max.deliveries", "unlimited")
