@@ -73,10 +73,18 @@ def test_call_while_the_lock_is_held() -> None:
         loop.end()
 
 
-@pytest.mark.parametrize("threads", [True, False])
-def test_gevent(shared_broker: Broker, topic: str, threads: bool) -> None:
+def test_gevent_with_real_threads(shared_broker: Broker, topic: str) -> None:
     program = f"""
-from gevent import monkey; monkey.patch_all(thread={threads})
+from gevent import monkey; monkey.patch_all(thread=False)
+import pulsemq.sync
+print(pulsemq.sync.connect({shared_broker.address!r}).producer({topic!r}).submit(1).result().offset)
+"""
+    assert run("-c", program) == "0\n"
+
+
+def test_gevent(shared_broker: Broker, topic: str) -> None:
+    program = f"""
+from gevent import monkey; monkey.patch_all()
 import asyncio, gevent, pulsemq.sync
 first, second = (pulsemq.sync.connect({shared_broker.address!r}) for _ in range(2))
 reader = gevent.spawn(second.consumer({topic!r}).poll)

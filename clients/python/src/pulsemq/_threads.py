@@ -20,17 +20,15 @@ from pulsemq._tasks import log
 T = TypeVar("T")
 
 
-def _gevent() -> Any:
-    """Return the gevent module if it has patched threading or selectors, and None otherwise."""
+def _gevent(module: str = "threading") -> Any:
+    """Return the gevent module if it has patched a standard module, and None otherwise."""
     monkey = sys.modules.get("gevent.monkey")
-    if monkey and (monkey.is_module_patched("threading") or monkey.is_module_patched("selectors")):
-        return sys.modules["gevent"]
-    return None
+    return sys.modules["gevent"] if monkey and monkey.is_module_patched(module) else None
 
 
 def new_event_loop() -> asyncio.AbstractEventLoop:
     """Return an event loop that another thread can run."""
-    if gevent := _gevent():  # its selector would be tied to the current thread
+    if gevent := _gevent("selectors"):  # its selector would be tied to the current thread
         selector = gevent.monkey.get_original("selectors", "DefaultSelector")
         return asyncio.SelectorEventLoop(selector())
     return asyncio.new_event_loop()
