@@ -188,6 +188,9 @@ components:
     Cancel:
       additionalProperties: false
       properties:
+        all:
+          description: Cancel all of the topic's scheduled messages, but no cron schedule.
+          type: boolean
         execute:
           description: Set to true to make the change. The default is a dry run.
           type: boolean
@@ -257,9 +260,12 @@ components:
           items:
             $ref: "#/components/schemas/ClusterNode"
           type: array
+        quorum:
+          $ref: "#/components/schemas/Quorum"
       required:
         - health
         - nodes
+        - quorum
         - moves
         - bytes
       type: object
@@ -524,6 +530,34 @@ components:
         - items
         - total
       type: object
+    CreatedQueue:
+      additionalProperties: false
+      properties:
+        attempts:
+          type: string
+        backoff:
+          type: string
+        dead_letter_topic:
+          type: string
+        group:
+          type: string
+        partitions:
+          format: int64
+          type: integer
+        topic:
+          type: string
+        topic_existed:
+          description: If true, the topic's settings were left as they were.
+          type: boolean
+      required:
+        - topic
+        - partitions
+        - group
+        - dead_letter_topic
+        - attempts
+        - backoff
+        - topic_existed
+      type: object
     Damage:
       additionalProperties: false
       properties:
@@ -551,7 +585,7 @@ components:
           format: int64
           type: integer
         replayed:
-          description: The number of messages that an unfiltered replay has sent. The sum of waiting and replayed is the total.
+          description: The number of messages that were sent by an unfiltered replay or on their own. The sum of waiting and replayed is the total.
           format: int64
           type: integer
         sources:
@@ -583,6 +617,10 @@ components:
     Effect:
       additionalProperties: false
       properties:
+        dropped_jobs:
+          description: At most this many unfinished jobs of a queue group would never run. Dry runs only.
+          format: int64
+          type: integer
         executed:
           type: boolean
         incomplete:
@@ -594,6 +632,10 @@ components:
           type: array
         records:
           description: The number of messages deleted or skipped. A negative number means that messages will be read again.
+          format: int64
+          type: integer
+        rerun_jobs:
+          description: At most this many finished jobs of a queue group would run again. Dry runs only.
           format: int64
           type: integer
         scheduled:
@@ -611,6 +653,18 @@ components:
           type: array
       required:
         - records
+        - executed
+      type: object
+    EndedRetries:
+      additionalProperties: false
+      properties:
+        executed:
+          type: boolean
+        jobs:
+          format: int64
+          type: integer
+      required:
+        - jobs
         - executed
       type: object
     EndedSchedule:
@@ -972,9 +1026,35 @@ components:
         - time
         - value_bytes
       type: object
+    JobRef:
+      additionalProperties: false
+      properties:
+        offset:
+          format: int64
+          minimum: 0
+          type: integer
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        topic:
+          type: string
+      required:
+        - topic
+        - partition
+        - offset
+      type: object
     Jobs:
       additionalProperties: false
       properties:
+        acks:
+          description: Jobs acked per second, over the last 10 seconds.
+          format: double
+          type: number
+        failures:
+          description: Nacks, rejections and expired leases per second, over the last 10 seconds.
+          format: double
+          type: number
         in_flight:
           description: Jobs that are leased to a worker.
           format: int64
@@ -991,6 +1071,8 @@ components:
         - ready
         - in_flight
         - retrying
+        - acks
+        - failures
       type: object
     KeyShare:
       additionalProperties: false
@@ -1071,7 +1153,7 @@ components:
         lease_seconds:
           description: How long the worker has to finish a job before it is redelivered. The default is the topic's queue.ack.timeout.ms.
           format: int64
-          maximum: 43200
+          maximum: 86400
           minimum: 1
           type: integer
         max:
@@ -1229,6 +1311,19 @@ components:
         items:
           items:
             $ref: "#/components/schemas/QueueSetting"
+          type: array
+        next:
+          description: Pass this as the after parameter to get the next page. Absent on the last page.
+          type: string
+      required:
+        - items
+      type: object
+    ListQueueSummary:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/QueueSummary"
           type: array
         next:
           description: Pass this as the after parameter to get the next page. Absent on the last page.
@@ -1487,6 +1582,30 @@ components:
       required:
         - messages
       type: object
+    NewQueue:
+      additionalProperties: false
+      properties:
+        group:
+          description: The name of the queue group. The default is the topic's name.
+          type: string
+        name:
+          type: string
+        partitions:
+          format: int32
+          minimum: 0
+          type: integer
+        replicas:
+          format: int32
+          maximum: 65535
+          minimum: 0
+          type: integer
+        settings:
+          additionalProperties:
+            type: string
+          type: object
+      required:
+        - name
+      type: object
     NewReplay:
       additionalProperties: false
       properties:
@@ -1499,7 +1618,7 @@ components:
         filters:
           additionalProperties:
             type: string
-          description: Replay only matching messages. The keys are topic, partition, offset, group, reason, text, attempts, key, id and header.NAME.
+          description: Replay only matching messages. The keys are message (one message, as PARTITION@OFFSET in the dead-letter topic), topic, partition, offset, group, reason, text, attempts, key, id and header.NAME.
           type: object
         rate:
           description: The maximum number of messages per second.
@@ -1638,9 +1757,9 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For extend, the new lease duration (default: the previous one). Other outcomes ignore it: a release always takes effect at once."
+          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). An ack ignores it, and a reject must not have it."
           format: int64
-          maximum: 43200
+          maximum: 604800
           minimum: 0
           type: integer
       required:
@@ -1986,6 +2105,98 @@ components:
         - own
         - doc
       type: object
+    QueueSummary:
+      additionalProperties: false
+      properties:
+        dead:
+          format: int64
+          type: integer
+        dead_letter_topics:
+          items:
+            type: string
+          type: array
+        dead_lettered:
+          description: Messages in the dead-letter topics that have not been replayed, including those of other groups that share these topics. Absent if they cannot be counted.
+          format: int64
+          type: integer
+        dying:
+          format: int64
+          type: integer
+        group:
+          type: string
+        hold:
+          description: Why deliveries are stopped or throttled.
+          enum:
+            - paused
+            - breaker
+            - concurrency
+            - rate
+            - coordinator
+          type: string
+        in_flight:
+          format: int64
+          type: integer
+        incomplete:
+          description: Why some counts are incomplete.
+          type: string
+        ready:
+          format: int64
+          type: integer
+        retrying:
+          format: int64
+          type: integer
+        scheduled:
+          description: Messages that are scheduled for the group's topics. Canceled ones count until they are cleaned up.
+          format: int64
+          type: integer
+        topics:
+          items:
+            type: string
+          type: array
+        workers:
+          format: int64
+          type: integer
+      required:
+        - group
+        - topics
+        - workers
+        - scheduled
+        - dead_letter_topics
+        - ready
+        - in_flight
+        - retrying
+        - dying
+        - dead
+      type: object
+    Quorum:
+      additionalProperties: false
+      properties:
+        critical_racks:
+          description: The racks whose loss would leave no majority of the voters.
+          items:
+            type: string
+          type: array
+        summary:
+          type: string
+        tolerates:
+          description: How many more voters can fail before the cluster loses its controller.
+          format: int64
+          type: integer
+        voters:
+          items:
+            $ref: "#/components/schemas/Voter"
+          type: array
+        wanted:
+          description: How many voters the cluster should have.
+          format: int64
+          type: integer
+      required:
+        - voters
+        - wanted
+        - tolerates
+        - critical_racks
+        - summary
+      type: object
     Quota:
       additionalProperties: false
       properties:
@@ -2168,6 +2379,14 @@ components:
           items:
             $ref: "#/components/schemas/ReplayTarget"
           type: array
+        repeats:
+          description: How many of the records were already sent by another replay, so that their jobs run again.
+          format: int64
+          type: integer
+        singles:
+          description: Messages that are skipped because they were already replayed on their own.
+          format: int64
+          type: integer
         targets:
           items:
             $ref: "#/components/schemas/ReplayTarget"
@@ -2183,6 +2402,61 @@ components:
         - filtered
         - foreign
         - executed
+      type: object
+    Retries:
+      additionalProperties: false
+      properties:
+        items:
+          items:
+            $ref: "#/components/schemas/RetryingJob"
+          type: array
+        more:
+          description: True if the limit cut the list short.
+          type: boolean
+      required:
+        - items
+        - more
+      type: object
+    RetrySelection:
+      additionalProperties: false
+      properties:
+        all:
+          type: boolean
+        execute:
+          description: Set to true to make the change. The default is a dry run.
+          type: boolean
+        job:
+          $ref: "#/components/schemas/JobRef"
+      type: object
+    RetryingJob:
+      additionalProperties: false
+      properties:
+        attempts:
+          description: The number of attempts that the job has used.
+          format: int64
+          type: integer
+        due:
+          format: date-time
+          type: string
+        error:
+          description: The reason of the last nack, or that the lease was lost.
+          type: string
+        offset:
+          format: int64
+          minimum: 0
+          type: integer
+        partition:
+          format: int32
+          minimum: 0
+          type: integer
+        topic:
+          type: string
+      required:
+        - attempts
+        - due
+        - topic
+        - partition
+        - offset
       type: object
     Rotation:
       additionalProperties: false
@@ -2604,6 +2878,37 @@ components:
         - ok
         - objections
         - notes
+      type: object
+    Voter:
+      additionalProperties: false
+      properties:
+        controller:
+          type: boolean
+        epoch:
+          description: The metadata epoch that the node has applied, or 0 if it is unreachable.
+          format: int64
+          minimum: 0
+          type: integer
+        lag:
+          description: How many metadata changes the node is behind the newest node, or 0 if it is unreachable.
+          format: int64
+          minimum: 0
+          type: integer
+        node:
+          format: int32
+          minimum: 0
+          type: integer
+        rack:
+          type: string
+        up:
+          type: boolean
+      required:
+        - node
+        - controller
+        - up
+        - rack
+        - epoch
+        - lag
       type: object
   securitySchemes:
     token:
@@ -3267,6 +3572,37 @@ paths:
       summary: Describe a group
       tags:
         - groups
+  /api/v1/groups/{group}/cancel:
+    post:
+      operationId: cancelRetries
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RetrySelection"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EndedRetries"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Dead-letter jobs that are waiting for a retry
+      tags:
+        - groups
   /api/v1/groups/{group}/discard:
     post:
       operationId: discardDead
@@ -3369,6 +3705,71 @@ paths:
                 $ref: "#/components/schemas/Problem"
           description: Error
       summary: Resume a paused queue group
+      tags:
+        - groups
+  /api/v1/groups/{group}/retries:
+    get:
+      operationId: listRetries
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Retries"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List the jobs that are waiting for a retry, with their last errors
+      tags:
+        - groups
+  /api/v1/groups/{group}/retry:
+    post:
+      operationId: retryNow
+      parameters:
+        - in: path
+          name: group
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RetrySelection"
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EndedRetries"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Retry waiting jobs now
       tags:
         - groups
   /api/v1/groups/{group}/seek:
@@ -3637,6 +4038,73 @@ paths:
       summary: Grant or revoke permissions and roles, or disable or enable a principal
       tags:
         - principals
+  /api/v1/queues:
+    get:
+      operationId: listQueues
+      parameters:
+        - description: List only items whose name contains this text.
+          explode: false
+          in: query
+          name: match
+          schema:
+            description: List only items whose name contains this text.
+            type: string
+        - description: The value of the next field in the previous page.
+          explode: false
+          in: query
+          name: after
+          schema:
+            description: The value of the next field in the previous page.
+            type: string
+        - explode: false
+          in: query
+          name: limit
+          schema:
+            default: 100
+            format: int64
+            maximum: 1000
+            minimum: 1
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListQueueSummary"
+          description: OK
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: List the queue groups and their depth
+      tags:
+        - queues
+    post:
+      operationId: createQueue
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/NewQueue"
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/CreatedQueue"
+          description: Created
+        default:
+          content:
+            application/problem+json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+          description: Error
+      summary: Create a topic with retries, its dead-letter topic and a queue group
+      tags:
+        - queues
   /api/v1/quotas:
     get:
       operationId: listQuotas
@@ -4387,7 +4855,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Cancel scheduled messages by key or ID
+      summary: Cancel scheduled messages by key or ID, or all of them
       tags:
         - topics
   /api/v1/topics/{topic}/schedules:

@@ -53,6 +53,7 @@ export interface Broker {
 }
 
 export interface Cancel {
+  all?: boolean;
   execute?: boolean;
   id?: string;
   key?: string;
@@ -80,6 +81,7 @@ export interface Cluster {
   health: ClusterHealth;
   moves: PlannedMove[];
   nodes: ClusterNode[];
+  quorum: Quorum;
 }
 
 export interface ClusterFollower {
@@ -157,6 +159,16 @@ export interface Connections {
   total: number;
 }
 
+export interface CreatedQueue {
+  attempts: string;
+  backoff: string;
+  dead_letter_topic: string;
+  group: string;
+  partitions: number;
+  topic: string;
+  topic_existed: boolean;
+}
+
 export interface Damage {
   base: number;
   next: number;
@@ -178,13 +190,20 @@ export interface Deleted {
 }
 
 export interface Effect {
+  dropped_jobs?: number;
   executed: boolean;
   incomplete?: string;
   moves?: Move[];
   records: number;
+  rerun_jobs?: number;
   scheduled?: number;
   schedules?: number;
   unfinished?: GroupJobs[];
+}
+
+export interface EndedRetries {
+  executed: boolean;
+  jobs: number;
 }
 
 export interface EndedSchedule {
@@ -304,7 +323,15 @@ export interface Job {
   value_bytes: number;
 }
 
+export interface JobRef {
+  offset: number;
+  partition: number;
+  topic: string;
+}
+
 export interface Jobs {
+  acks: number;
+  failures: number;
   in_flight: number;
   ready: number;
   retrying: number;
@@ -393,6 +420,11 @@ export interface ListQueueSetting {
   next?: string;
 }
 
+export interface ListQueueSummary {
+  items: QueueSummary[];
+  next?: string;
+}
+
 export interface ListSetting {
   items: Setting[];
   next?: string;
@@ -475,6 +507,14 @@ export interface NewMessage {
 
 export interface NewMessages {
   messages: NewMessage[];
+}
+
+export interface NewQueue {
+  group?: string;
+  name: string;
+  partitions?: number;
+  replicas?: number;
+  settings?: Record<string, string>;
 }
 
 export interface NewReplay {
@@ -621,6 +661,30 @@ export interface QueueSetting {
   value: string;
 }
 
+export interface QueueSummary {
+  dead: number;
+  dead_letter_topics: string[];
+  dead_lettered?: number;
+  dying: number;
+  group: string;
+  hold?: "paused" | "breaker" | "concurrency" | "rate" | "coordinator";
+  in_flight: number;
+  incomplete?: string;
+  ready: number;
+  retrying: number;
+  scheduled: number;
+  topics: string[];
+  workers: number;
+}
+
+export interface Quorum {
+  critical_racks: string[];
+  summary: string;
+  tolerates: number;
+  voters: Voter[];
+  wanted: number;
+}
+
 export interface Quota {
   connections?: number;
   fetch_bytes?: number;
@@ -675,7 +739,29 @@ export interface Replayed {
   incomplete?: string;
   records: number;
   refused?: ReplayTarget[];
+  repeats?: number;
+  singles?: number;
   targets: ReplayTarget[];
+  topic: string;
+}
+
+export interface Retries {
+  items: RetryingJob[];
+  more: boolean;
+}
+
+export interface RetrySelection {
+  all?: boolean;
+  execute?: boolean;
+  job?: JobRef;
+}
+
+export interface RetryingJob {
+  attempts: number;
+  due: string;
+  error?: string;
+  offset: number;
+  partition: number;
   topic: string;
 }
 
@@ -821,6 +907,15 @@ export interface Verdict {
   ok: boolean;
 }
 
+export interface Voter {
+  controller: boolean;
+  epoch: number;
+  lag: number;
+  node: number;
+  rack: string;
+  up: boolean;
+}
+
 export interface Operations {
   getAccess: {
     input: {  };
@@ -906,6 +1001,10 @@ export interface Operations {
     input: { execute?: boolean; group: string };
     output: Effect;
   };
+  cancelRetries: {
+    input: { body: RetrySelection; group: string };
+    output: EndedRetries;
+  };
   discardDead: {
     input: { body: Confirmation; group: string };
     output: Effect;
@@ -921,6 +1020,14 @@ export interface Operations {
   resumeQueue: {
     input: { group: string };
     output: undefined;
+  };
+  listRetries: {
+    input: { group: string; limit?: number };
+    output: Retries;
+  };
+  retryNow: {
+    input: { body: RetrySelection; group: string };
+    output: EndedRetries;
   };
   seekGroup: {
     input: { body: Seek; group: string };
@@ -957,6 +1064,14 @@ export interface Operations {
   deletePrincipal: {
     input: { execute?: boolean; principal: string };
     output: Deleted;
+  };
+  listQueues: {
+    input: { after?: string; limit?: number; match?: string };
+    output: ListQueueSummary;
+  };
+  createQueue: {
+    input: { body: NewQueue };
+    output: CreatedQueue;
   };
   listQuotas: {
     input: {  };
@@ -1114,10 +1229,13 @@ export const routes = {
   listGroups: ["GET", "/api/v1/groups"],
   getGroup: ["GET", "/api/v1/groups/{group}"],
   deleteGroup: ["DELETE", "/api/v1/groups/{group}"],
+  cancelRetries: ["POST", "/api/v1/groups/{group}/cancel"],
   discardDead: ["POST", "/api/v1/groups/{group}/discard"],
   leaseJobs: ["POST", "/api/v1/groups/{group}/lease"],
   pauseQueue: ["POST", "/api/v1/groups/{group}/pause"],
   resumeQueue: ["POST", "/api/v1/groups/{group}/resume"],
+  listRetries: ["GET", "/api/v1/groups/{group}/retries"],
+  retryNow: ["POST", "/api/v1/groups/{group}/retry"],
   seekGroup: ["POST", "/api/v1/groups/{group}/seek"],
   listQueueSettings: ["GET", "/api/v1/groups/{group}/settings"],
   alterQueue: ["PATCH", "/api/v1/groups/{group}/settings"],
@@ -1127,6 +1245,8 @@ export const routes = {
   getOverview: ["GET", "/api/v1/overview"],
   alterPrincipal: ["PATCH", "/api/v1/principals/{principal}"],
   deletePrincipal: ["DELETE", "/api/v1/principals/{principal}"],
+  listQueues: ["GET", "/api/v1/queues"],
+  createQueue: ["POST", "/api/v1/queues"],
   listQuotas: ["GET", "/api/v1/quotas"],
   getReplay: ["GET", "/api/v1/replays/{id}"],
   createRole: ["POST", "/api/v1/roles"],
