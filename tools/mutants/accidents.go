@@ -4,6 +4,13 @@ package main
 // metadata.
 var accidents = []mutant{
 	{
+		Name:  "accident-abandoned-epoch-resigned",
+		Rule:  "A leader resigns from an epoch that abandon has activated.",
+		Find:  "if p.Opens() && a.Epoch == p.Promise.Epoch {",
+		Put:   "if false {",
+		Tests: []string{"TestLeaderResignsFromAnEpochThatAbandonActivated"},
+	},
+	{
 		Name:  "accident-full-majority-rejects",
 		Rule:  "A leader rejects records while no majority has room for them.",
 		Find:  "r.replicated != nil && r.replicated.LacksRoom() {",
