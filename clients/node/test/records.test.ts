@@ -80,7 +80,7 @@ void test('SCRAM follows RFC 7677, and believes no broker that does not', async 
     return scram(step, 'user', 'pencil', 'rOprNGfwEbeRWgbNEkqO');
   };
   await exchange('', '');
-  await assert.rejects(exchange('i=4096', 'i=4095'), /unsafe/);
-  await assert.rejects(exchange('r=rO', 'r=xx'), /unsafe/);
+  await assert.rejects(exchange('i=4096', 'i=4095'), /SCRAM challenge is invalid/);
+  await assert.rejects(exchange('r=rO', 'r=xx'), /SCRAM challenge is invalid/);
   await assert.rejects(exchange('v=6', 'v=7'), /signature is invalid/);
 });
