@@ -11,9 +11,9 @@ void test('the package is installed and used', async (t) => {
   t.after(stop);
   const run = (command: string, ...flags: string[]): string =>
     execFileSync(command, flags, { cwd: folder, encoding: 'utf8', timeout: 120_000 }).trim();
-  const program = (source: string): string[] => {
+  const program = (source: string, at = address): string[] => {
     writeFileSync(`${folder}/program.mjs`, source.replace('localhost:9090', address));
-    return run('node', 'program.mjs', address).split('\n');
+    return run('node', 'program.mjs', at).split('\n');
   };
   writeFileSync(`${folder}/package.json`, '{}');
   const packed = run('npm', 'pack', '--silent', '--ignore-scripts', process.cwd());
@@ -39,12 +39,13 @@ void test('the package is installed and used', async (t) => {
   });
 
   const blocks = readFileSync('README.md', 'utf8').match(/(?<=```js\n)[^]*?(?=```)/g) ?? [];
-  assert.deepEqual(blocks.flatMap(program), [
-    '0n two chairs',
-    'sent to anna in attempt 2',
-    'sent to anna',
-  ]);
-  assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8')), [
+  assert.deepEqual(
+    blocks.flatMap((block) => program(block)),
+    ['0n two chairs', 'sent to anna in attempt 2', 'sent to anna'],
+  );
+  const empty = await startBroker(); // the shop creates some of the same topics
+  t.after(empty.stop);
+  assert.deepEqual(program(readFileSync('build/examples/shop.js', 'utf8'), empty.address), [
     'billed anna for two chairs',
     'billed bert for a table',
     'mailed anna in attempt 2',
