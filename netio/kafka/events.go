@@ -83,6 +83,7 @@ func (s *session) Tick() {
 		return
 	}
 	if s.call != nil {
+		s.releaseJoin()
 		s.call.resume()
 	}
 	s.advance() // the client may have read what requests waited for

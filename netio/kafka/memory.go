@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"reflect"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,6 +29,9 @@ const (
 	// stepBytes covers a step of a plan, and createdTopicBytes a new topic's settings in a response.
 	stepBytes         = 384
 	createdTopicBytes = 6 << 10
+
+	// joinReservedTime is how long a JoinGroup request keeps its reservation.
+	joinReservedTime = int64(time.Second)
 )
 
 // costOf estimates the memory that serving a decoded request needs.
@@ -105,6 +109,15 @@ func (w *memoryWait) resume() {
 
 func (*memoryWait) answer(core.ShardID, int, *mail.Answer) {}
 func (*memoryWait) drop()                                  {}
+
+// releaseJoin ends the reservation of a JoinGroup request that is waiting for a rebalance. That can
+// take minutes, and the other members may need the memory to commit and rejoin. The coordinator has
+// accepted the member by now, and counts it toward its own limit.
+func (s *session) releaseJoin() {
+	if x := *s.exchanges.Front(); x.api == apiJoinGroup && s.reactor.Now()-x.received >= joinReservedTime {
+		s.reactor.Release(&x.memory)
+	}
+}
 
 // chargeResponse counts memory that the oldest exchange has gathered for its response.
 func (s *session) chargeResponse(bytes int) {
