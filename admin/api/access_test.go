@@ -26,7 +26,8 @@ func everyRequest() map[string]string {
 		"movePartition": `{"to":[1]}`, "transferLeader": `{"to":1}`, "createUser": `{"name":"n"}`,
 		"createRole": `{"name":"n"}`, "alterPrincipal": `{"grant":["role:admin"]}`,
 		"cancelScheduled": `{"id":"i","execute":true}`, "alterQueue": `{"set":{"max.rate":"1"}}`,
-		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`}
+		"setSchedule": `{"name":"s","cron":"@yearly","message":{}}`, "createQueue": `{"name":"n"}`,
+		"retryNow": `{"all":true}`, "cancelRetries": `{"all":true}`}
 	names := strings.NewReplacer(Prefix, "", "{topic}", "t", "{group}", "g", "{partition}", "0",
 		"{schedule}", "s", "{user}", "viewer", "{principal}", "user:viewer",
 		"{offset}", "0", "{node}", "1", "{id}", "1.0.0.1", "/history",
@@ -165,7 +166,7 @@ func TestWithLoginsTheCallersOwnRightsDecide(t *testing.T) {
 			"decommissionNode", "replaceNode", "setReplicas", "movePartition", "transferLeader",
 			"createUser", "createRole", "rotateSecret", "alterPrincipal", "deletePrincipal",
 			"listScheduled", "getSchedule", "cancelScheduled", "setSchedule", "alterQueue",
-			"countKeys":
+			"countKeys", "createQueue":
 			viewer.expect(request, "403")
 		default:
 			nobody.expect(request, `(40[349]|200 {"items":\[\]})`)

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"net"
 	"net/http"
 	"reflect"
 	"strconv"
@@ -39,6 +40,8 @@ const (
 	readsMax    = 8
 	// signInsMax limits the requests that wait for their credentials to be verified.
 	signInsMax = requestsMax / 2
+	// strangersMax limits the requests to routes that read a body without authentication.
+	strangersMax = requestsMax / 4
 )
 
 // Options configures an API.
@@ -75,6 +78,7 @@ type API struct {
 	replays      replays
 	requests     limit // counted on arrival, before the caller is known
 	admitted     limit // the same requests, by principal
+	strangers    limit // see admitStranger
 	reads, tails limit
 	memory       memory
 }
@@ -82,7 +86,7 @@ type API struct {
 // New creates an API. The caller must close it.
 func New(o Options) *API {
 	a := &API{options: o, requests: limit{max: 2 * requestsMax}, admitted: limit{max: requestsMax},
-		reads: limit{max: readsMax}, tails: limit{max: readsMax}}
+		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
 	a.memory = memory{max: cmp.Or(o.MemoryLimit, math.MaxInt) / memoryShare,
@@ -226,12 +230,16 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 		defer a.admitted.leave(c.principal)
 		account := &account{memory: &a.memory, principal: c.principal}
 		defer account.release()
-		if err := account.charge(ctx.Context(), bodyCost(e.r.ContentLength), memoryWait); err != nil {
+		r, _ := humago.Unwrap(ctx)
+		if err := measureSmallBody(r, deadlines); err != nil {
+			WriteProblem(e.w, err)
+			return
+		}
+		if err := account.charge(ctx.Context(), bodyCost(r.ContentLength), memoryWait); err != nil {
 			refuse(err)
 			return
 		}
 		_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
-		r, _ := humago.Unwrap(ctx)
 		defer account.decoded()
 		if err := account.receiveBody(r); err != nil {
 			WriteProblem(e.w, err)
@@ -239,6 +247,27 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 		}
 		next(turnContext{huma.WithValue(ctx, accountKey{}, account), account})
 	}
+}
+
+// signInOperation describes a route that needs no authentication and has a small body.
+func (a *API) signInOperation(pattern, id, summary string) huma.Operation {
+	op := operation(pattern, id, summary)
+	op.MaxBodyBytes, op.Middlewares = loginBytesMax, huma.Middlewares{a.admitStranger}
+	return op
+}
+
+// admitStranger counts an unauthenticated request toward the share of its address, so that slow
+// bodies cannot use up the requests that authenticated callers need.
+func (a *API) admitStranger(ctx huma.Context, next func(huma.Context)) {
+	host, _, _ := net.SplitHostPort(ctx.RemoteAddr())
+	if err := a.strangers.enter(host); err != nil {
+		w := exchangeOf(ctx.Context()).w
+		w.Header().Set("Connection", "close") // or the server would wait for the body
+		WriteProblem(w, err)
+		return
+	}
+	defer a.strangers.leave(host)
+	next(ctx)
 }
 
 // response is an answer with a body of JSON.

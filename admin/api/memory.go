@@ -24,6 +24,8 @@ const (
 	// freeBytesMax is the cost up to which a body or a response is not counted, so that the console
 	// and small requests work when the budget is exhausted.
 	freeBytesMax = 128 << 10
+	// bodyCopies is how many times its length a body needs while it is read and decoded.
+	bodyCopies = 8
 )
 
 var errNoMemory = pulsemq.ErrOverloaded.Errorf(
@@ -92,18 +94,22 @@ func (a *account) charge(ctx context.Context, cost int, wait time.Duration) erro
 	return nil
 }
 
-func (a *account) release() {
-	if a.bytes == 0 {
+func (a *account) release() { a.keep(0) }
+
+// keep returns to the budget whatever the account has above the given amount.
+func (a *account) keep(bytes int) {
+	surplus := a.bytes - bytes
+	if surplus <= 0 {
 		return
 	}
 	m := a.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.total -= a.bytes
-	if m.byPrincipal[a.principal] -= a.bytes; m.byPrincipal[a.principal] == 0 {
+	m.total -= surplus
+	if m.byPrincipal[a.principal] -= surplus; m.byPrincipal[a.principal] == 0 {
 		delete(m.byPrincipal, a.principal)
 	}
-	if a.bytes = 0; m.freed != nil {
+	if a.bytes = bytes; m.freed != nil {
 		close(m.freed)
 		m.freed = nil
 	}
@@ -111,11 +117,37 @@ func (a *account) release() {
 
 // bodyCost estimates the memory for reading and decoding a body. The length is -1 if it is unknown.
 func bodyCost(length int64) int {
-	const copies = 8
 	if length < 0 || length > bodyBytesMax {
 		length = bodyBytesMax
 	}
-	return copies * int(length)
+	return bodyCopies * int(length)
+}
+
+// measureSmallBody sets the length of a chunked body that is small enough to be free. Many HTTP
+// libraries send every body in chunks, and each would otherwise be charged as the largest possible.
+func measureSmallBody(r *http.Request, deadlines *http.ResponseController) error {
+	const freeLengthMax = freeBytesMax / bodyCopies
+	if r.ContentLength >= 0 {
+		return nil
+	}
+	_ = deadlines.SetReadDeadline(time.Now().Add(bodyTime))
+	start, err := io.ReadAll(io.LimitReader(r.Body, freeLengthMax+1))
+	if err != nil {
+		return bodyProblem(err)
+	}
+	_ = deadlines.SetReadDeadline(time.Time{})
+	if len(start) <= freeLengthMax {
+		r.ContentLength = int64(len(start))
+	}
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(start), r.Body))
+	return nil
+}
+
+func bodyProblem(err error) error {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return problemf(http.StatusRequestTimeout, "the body did not arrive within %v", bodyTime)
+	}
+	return problemf(http.StatusBadRequest, "cannot read the body: %v", err)
 }
 
 // receiveBody reads a request's body ahead of its handler. For a dense body, it then waits for the
@@ -125,12 +157,10 @@ func (a *account) receiveBody(r *http.Request) error {
 		return nil
 	}
 	body := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), bodyBytesMax)+bytes.MinRead))
-	_, err := body.ReadFrom(io.LimitReader(r.Body, bodyBytesMax+1))
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return problemf(http.StatusRequestTimeout, "the body did not arrive within %v", bodyTime)
-	} else if err != nil {
-		return problemf(http.StatusBadRequest, "cannot read the body: %v", err)
+	if _, err := body.ReadFrom(io.LimitReader(r.Body, bodyBytesMax+1)); err != nil {
+		return bodyProblem(err)
 	}
+	a.keep(bodyCost(int64(body.Len()))) // a chunked body was charged as the largest possible
 	r.Body = io.NopCloser(body)
 	if isDense(body.Bytes()) {
 		a.memory.decoding.Lock()

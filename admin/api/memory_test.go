@@ -66,7 +66,7 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	body := `{"messages":[{}` + strings.Repeat(",{}", 10_000) + "]}"
 	release := a.exhaust()
 	for _, op := range described().operations {
-		if op.RequestBody == nil || op.OperationID == "logIn" { // which has a small limit of its own
+		if op.RequestBody == nil || op.MaxBodyBytes == loginBytesMax { // see the test of sign-ins
 			continue
 		}
 		path := regexp.MustCompile(`{\w+}`).ReplaceAllString(strings.TrimPrefix(op.Path, Prefix), "0")
@@ -125,6 +125,46 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	}
 	if a.memory.total != 0 {
 		t.Errorf("%d bytes stay charged", a.memory.total)
+	}
+}
+
+func TestAChunkedBodyIsChargedByItsLength(t *testing.T) {
+	a := newSmallAPI(t)
+	chunked := func(body string) *http.Request {
+		r := newRequest(t.Context(), "POST", "/topics", body)
+		r.ContentLength = -1
+		return r
+	}
+	release := a.exhaust()
+	a.expect(chunked(`{"name":"small"}`), http.StatusCreated)
+	release()
+	large := `{"name":` + strings.Repeat(" ", 100<<10) + `"large"}`
+	a.expect(chunked(large), http.StatusCreated)
+
+	held := &account{memory: &a.memory}
+	held.take(bodyCost(-1))
+	must(0, held.receiveBody(chunked(large)))
+	if want := bodyCost(int64(len(large))); a.memory.total != want {
+		t.Errorf("%d bytes are charged after the body was read, want %d", a.memory.total, want)
+	}
+}
+
+func TestSignInsHaveASharePerAddress(t *testing.T) {
+	a := New(Options{})
+	defer a.Close()
+	for range shareOf(strangersMax) {
+		must(0, a.strangers.enter("127.0.0.2"))
+	}
+	for _, op := range described().operations {
+		if op.MaxBodyBytes != loginBytesMax {
+			continue
+		}
+		for address, status := range map[string]int{"127.0.0.2:1": http.StatusServiceUnavailable,
+			"127.0.0.3:1": http.StatusUnprocessableEntity} {
+			r := newRequest(t.Context(), op.Method, strings.TrimPrefix(op.Path, Prefix), "{}")
+			r.RemoteAddr = address
+			smallAPI{a, t}.expect(r, status)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 	// principalSessionsMax keeps one user's sign-ins from ending everyone else's sessions.
 	principalSessionsMax = 64
 
-	// loginBytesMax bounds the only body that is read before a login. The longest token fits.
+	// loginBytesMax bounds a body that is read without authentication. The longest token fits.
 	loginBytesMax = 20 << 10
 )
 
@@ -57,8 +57,7 @@ func (a *API) sessionRoutes() {
 				Certificate: login.Chain != "",
 				ViewOnly:    anonymous && a.options.Anonymous < all}, err
 		})
-	logIn := operation("POST /session", "logIn", "Sign in and start a 12-hour browser session")
-	logIn.MaxBodyBytes = loginBytesMax
+	logIn := a.signInOperation("POST /session", "logIn", "Sign in and start a 12-hour browser session")
 	huma.Register(a.routes, logIn,
 		func(ctx context.Context, in *struct{ Body Login }) (*struct{}, error) {
 			if (in.Body.User == "") == (in.Body.Token == "") {

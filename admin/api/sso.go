@@ -45,8 +45,7 @@ func (a *API) ssoRoutes() {
 			return &response[SignOn]{http.StatusOK, SignOn{provider != nil}}, nil
 		})
 
-	start := operation("POST /sso/attempts", "startSignOn", "Start a sign-in at the identity provider")
-	start.MaxBodyBytes = loginBytesMax
+	start := a.signInOperation("POST /sso/attempts", "startSignOn", "Start a sign-in at the identity provider")
 	huma.Register(a.routes, start,
 		func(_ context.Context, in *struct{ Body SignOnRequest }) (*response[SignOnAttempt], error) {
 			if provider == nil {
@@ -59,9 +58,8 @@ func (a *API) ssoRoutes() {
 			return &response[SignOnAttempt]{http.StatusOK, SignOnAttempt{url, state, verifier}}, nil
 		})
 
-	finish := operation("POST /sso/session", "finishSignOn",
+	finish := a.signInOperation("POST /sso/session", "finishSignOn",
 		"Finish a sign-in at the identity provider and start a 12-hour browser session")
-	finish.MaxBodyBytes = loginBytesMax
 	huma.Register(a.routes, finish,
 		func(ctx context.Context, in *struct{ Body SignOnResult }) (*struct{}, error) {
 			if provider == nil {
