@@ -1,0 +1,139 @@
+package security
+
+import (
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/admin/backup"
+	"github.com/pulsemq/pulsemq/bench/link"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+	"github.com/pulsemq/pulsemq/tools/process"
+	"github.com/pulsemq/pulsemq/tools/process/processtest"
+)
+
+// Kafka's error codes.
+const (
+	kafkaInvalidRequest      = 42
+	kafkaGroupMaxSizeReached = 81
+)
+
+// askKafka sends a request whose version has no tagged fields.
+func askKafka(conn *tls.Conn, m kmsg.Request) kmsg.Response {
+	must(conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, m, 1)))
+	var size int32
+	check(binary.Read(conn, binary.BigEndian, &size))
+	body, response := make([]byte, size), m.ResponseKind()
+	must(io.ReadFull(conn, body))
+	check(response.ReadFrom(body[4:]))
+	return response
+}
+
+func (s *site) dialKafka(user string) *tls.Conn {
+	conn := must(tls.Dial("tcp", s.Kafka, s.tls()))
+	s.Cleanup(func() { conn.Close() })
+	check(conn.SetDeadline(time.Now().Add(testTime)))
+	askKafka(conn, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+	askKafka(conn, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00" + user + "\x00" + secret)})
+	return conn
+}
+
+func TestARestoredDefaultQuotaAppliesOnEveryNodeAndPort(t *testing.T) {
+	t.Parallel()
+	s := prepare(t)
+	c := must(process.NewCluster(processtest.Broker(t), s.path("cluster"), 3, s.arguments...))
+	t.Cleanup(c.Destroy)
+	for _, n := range c.Nodes {
+		port := must(process.FreeAddress())[len("127.0.0.1:"):]
+		n.Arguments = append(n.Arguments, set("kafka.port="+port)...)
+	}
+	c.Client = []pulsemq.ClientOption{pulsemq.ClientCA(s.authority.Cert), pulsemq.ClientUser("ops", secret)}
+	check(c.Start())
+	s.Process = c.Nodes[0].Process
+	s.ops = s.client(pulsemq.ClientUser("ops", secret))
+
+	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpSetQuota,
+		Principal: access.Default, Quota: &proto.AccessQuota{Topics: 3, Partitions: 4, Groups: 4}}))
+	job := &backup.Job{Client: s.ops, Folder: s.path("backup"), Timeout: testTime}
+	must(job.BackUpUsers(s.ctx))
+	check(s.ops.Admin().AlterAccess(s.ctx, proto.AccessChange{Op: proto.AccessOpDelete, Principal: access.Default}))
+	must(job.RestoreUsers(s.ctx))
+	must(s.ops.Admin().CreateUser(s.ctx, "team", secret))
+	s.change(proto.AccessOpGrant, "user:team", "manage on topic:team.*", "consume on topic:team.*",
+		"join on group:team.*")
+
+	var native []*link.Link
+	var kafka []*tls.Conn
+	for _, n := range c.Nodes {
+		s.Process = n.Process
+		s.topic(fmt.Sprint("other.", n.ID)) // so the node has applied the changes above
+		native = append(native, s.dial(s.tls(), sasl.Secret("team", constant(secret))))
+		kafka = append(kafka, s.dialKafka("team"))
+	}
+
+	createTopic := func(node int, name string) int16 {
+		return askKafka(kafka[node], &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 60_000,
+			Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: -1}},
+		}).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+	}
+	for node := range c.Nodes {
+		if code := createTopic(node, fmt.Sprint("team.", node)); code != 0 {
+			t.Fatalf("a topic within the quota: got Kafka error %d", code)
+		}
+	}
+	for node, l := range native {
+		if code := createTopic(node, "team.more"); code != kafkaInvalidRequest {
+			t.Errorf("a topic above the quota: got Kafka error %d, want %d", code, kafkaInvalidRequest)
+		}
+		text, _ := s.ask(l, &proto.CreateTopicRequest{Name: "team.more", Partitions: 1})
+		s.says(text, "already manages 3 topics")
+		text, _ = s.ask(l, &proto.AlterTopicRequest{Name: "team.0", Partitions: 3})
+		s.says(text, "would manage 5 partitions")
+	}
+
+	// Both functions try each node until the group's coordinator gives a final response.
+	joinNative := func(group string) (code proto.Code) {
+		node := 0
+		s.await("a coordinator responds for "+group, func() bool {
+			node++
+			_, code = s.ask(native[node%len(native)], join(group, "", "team.0"))
+			return code == proto.CodeGroupFull || !code.Retriable()
+		})
+		return code
+	}
+	joinKafka := func(group string) (code int16) {
+		const coordinatorLoading, notCoordinator = 14, 16 // and 15, COORDINATOR_NOT_AVAILABLE
+		node := 0
+		s.await("a coordinator responds for "+group, func() bool {
+			node++
+			code = askKafka(kafka[node%len(kafka)], &kmsg.JoinGroupRequest{Version: 1, Group: group,
+				SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "test",
+				Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}}}).(*kmsg.JoinGroupResponse).ErrorCode
+			return code < coordinatorLoading || code > notCoordinator
+		})
+		return code
+	}
+	for i := range 5 {
+		wantNative, wantKafka := proto.CodeNone, int16(0)
+		if i >= 2 {
+			wantNative, wantKafka = proto.CodeGroupFull, kafkaGroupMaxSizeReached
+		}
+		if got := joinNative(fmt.Sprint("team.native", i)); got != wantNative {
+			t.Errorf("native group %d: got %v, want %v", i, got, wantNative)
+		}
+		if got := joinKafka(fmt.Sprint("team.kafka", i)); got != wantKafka {
+			t.Errorf("Kafka group %d: got error %d, want %d", i, got, wantKafka)
+		}
+	}
+	if got := joinNative("team.native0"); got != proto.CodeNone {
+		t.Errorf("an existing group: got %v", got)
+	}
+}
