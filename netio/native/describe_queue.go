@@ -69,29 +69,25 @@ func (d *queueParts) failed(i int, e *proto.Error) {
 
 func (d *queueParts) answered(i int, a *mail.Answer) {
 	d.response.Items[i] = *a.Body.(*proto.QueuePartition)
+	// A request can name one partition many times, so the lists must not pile up until the end.
+	boundBlockers(&d.response.Items[i], len(d.response.Items))
 }
 
-func (d *queueParts) finish() proto.Message {
-	boundBlockers(d.response.Items)
-	return &d.response
-}
+func (d *queueParts) finish() proto.Message { return &d.response }
 
 // blockersBytesMax bounds what an answer tells of the oldest records of all partitions together, so
 // that one about as many as a topic may have is still a frame.
 const blockersBytesMax = 512 << 10
 
-// boundBlockers leaves out the later ones of each partition that has more than its part, and the
-// later places of dead records.
-func boundBlockers(items []proto.QueuePartition) {
-	for i := range items {
-		room := blockersBytesMax / len(items)
-		items[i].Blockers = fitting(items[i].Blockers, room)
-		items[i].Retrying = fitting(items[i].Retrying, room)
-		for k := range items[i].DeadPlaces {
-			if room -= blockerBytes + len(items[i].DeadPlaces[k].Reason); room < 0 {
-				items[i].DeadPlaces = items[i].DeadPlaces[:k]
-				break
-			}
+// boundBlockers cuts a partition's lists to its share of a response with the given number of
+// partitions. The shortened lists are copies, so that the rest can be freed.
+func boundBlockers(p *proto.QueuePartition, partitions int) {
+	room := blockersBytesMax / partitions
+	p.Blockers, p.Retrying = fitting(p.Blockers, room), fitting(p.Retrying, room)
+	for i := range p.DeadPlaces {
+		if room -= blockerBytes + len(p.DeadPlaces[i].Reason); room < 0 {
+			p.DeadPlaces = slices.Clone(p.DeadPlaces[:i])
+			break
 		}
 	}
 }
@@ -100,7 +96,7 @@ func boundBlockers(items []proto.QueuePartition) {
 func fitting(list []proto.QueueBlocker, room int) []proto.QueueBlocker {
 	for i := range list {
 		if room -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); room < 0 {
-			return list[:i]
+			return slices.Clone(list[:i])
 		}
 	}
 	return list
@@ -148,6 +144,8 @@ func (o *allQueueParts) finish() proto.Message {
 		}
 		return int(a.Partition) - int(b.Partition)
 	})
-	boundBlockers(o.found)
+	for i := range o.found {
+		boundBlockers(&o.found[i], len(o.found))
+	}
 	return &proto.DescribeQueueResponse{Items: o.found}
 }

@@ -419,8 +419,8 @@ func TestSettle(t *testing.T) {
 			m.MemberID = strings.Repeat("m", 65)
 		},
 		"work without a member ID": func(m *proto.SettleRequest) { m.MemberID = "" },
-		"range 0 (from 5 up to":      one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
-		"range 0 (from -1":           one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
+		"range 0 (from 5 up to":    one(proto.SettledRange{BaseOffset: 5, NextOffset: 5}),
+		"range 0 (from -1":         one(proto.SettledRange{BaseOffset: -1, NextOffset: 5}),
 		"range 1 (from 1 up to": func(m *proto.SettleRequest) {
 			m.Ranges = []proto.SettledRange{{BaseOffset: 0, NextOffset: 2},
 				{BaseOffset: 1, NextOffset: 3}}
@@ -495,7 +495,9 @@ func TestDescribeQueueFitsAFrame(t *testing.T) {
 						Reason: strings.Repeat("x", core.SettleReasonBytesMax)})
 			}
 		}
-		boundBlockers(items)
+		for i := range items {
+			boundBlockers(&items[i], len(items))
+		}
 		if frame := proto.AppendFrame(nil, 1,
 			&proto.DescribeQueueResponse{Items: items}); len(frame) > core.FrameBytesMax {
 			t.Errorf("%d partitions: a frame of %d bytes", partitions, len(frame))

@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
 // worstCases has a request of each command. The test fills each of its lists, nested ones included,
@@ -113,6 +114,19 @@ func checkMemory(t *testing.T, name string, frame []byte) {
 	}
 	if c.Close(); b.reactor.Reserved() != 0 {
 		t.Errorf("%s: %d bytes stay reserved after the connection closed", name, b.reactor.Reserved())
+	}
+}
+
+func TestDescribingAQueueKeepsOnlyWhatFitsTheResponse(t *testing.T) {
+	const items = 2000
+	parts := &queueParts{response: proto.DescribeQueueResponse{Items: make([]proto.QueuePartition, items)}}
+	used := netiotest.Measure(func() {
+		for i := range items {
+			parts.answered(i, &mail.Answer{Body: &proto.QueuePartition{Retrying: make([]proto.QueueBlocker, 100)}})
+		}
+	})
+	if used.Retained > items*itemBytes || len(parts.response.Items[0].Retrying) == 0 {
+		t.Errorf("%v, want a few jobs of each partition within %d KiB", used, items*itemBytes>>10)
 	}
 }
 
