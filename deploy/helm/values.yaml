@@ -2,10 +2,9 @@
 # scale down.
 replicas: 1
 
-# Whether a single broker runs as a cluster of one node, which can grow. This can't be undone.
-# `auto` does so, unless the release already runs a standalone broker, or has TLS for clients but
-# not between nodes. With more than one replica, the brokers are always clustered.
-clustered: auto
+# Run a single broker as a cluster of one node, so that you can raise `replicas` later. This opens
+# the cluster port and can't be undone. With more than one replica, the brokers are always clustered.
+clustered: false
 
 image:
   repository: "" # required: where you pushed the image from `make image`

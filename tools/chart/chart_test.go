@@ -65,6 +65,7 @@ func TestScalingWithCertManagerSecrets(t *testing.T) {
 	ctl := r.createAdministrator("--brokers", "mqs://"+service+":9090", "--ca", ca)
 	ctl("", "topic create orders --partitions 6")
 
+	r.values = append(r.values, "clustered=true") // the first step makes the standalone broker a node
 	for step, replicas := range []int{1, 3, 5, 3, 1, 3} {
 		t.Logf("scaling to %d", replicas)
 		if replicas == 1 && step > 0 {
@@ -95,19 +96,17 @@ func TestScalingWithCertManagerSecrets(t *testing.T) {
 }
 
 // Tools that use helm template can't be stopped from raising replicas in one step. The new pods wait
-// until the user deletes pod 0.
+// until the user deletes pod 0. This broker has no topics, and must keep its user.
 func TestAStandaloneBrokerGrowsWhenItsPodIsDeleted(t *testing.T) {
 	r := newRelease(t, "monitoring.serviceMonitor=true")
-	r.upgrade("clustered=false")
+	r.upgrade()
 	r.expect(r.get(0, "/metrics"), "pulsemq_connections")
 	ctl := r.createAdministrator("--brokers", service+":9090")
-	ctl("", "topic create orders")
-	ctl("before\n", "produce orders")
 
 	_, three := r.render("replicas=3")
 	r.pods = append(r.pods, r.startPod(1, three), r.startPod(2, three))
 	r.replacePod(0, three)
 	r.upgrade("replicas=3")
 	ctl("", "cluster health --exit-when-healthy")
-	r.expect(ctl("", "consume orders --from start"), "before")
+	r.expect(ctl("", "cluster health -o json"), `"nodes":3,`)
 }

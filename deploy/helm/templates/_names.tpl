@@ -8,6 +8,11 @@
 {{- end -}}
 {{- end }}
 
+{{/* Non-empty if the brokers run as cluster nodes. */}}
+{{- define "pulsemq.clustered" -}}
+{{ if or .Values.clustered (gt (int .Values.replicas) 1) }}true{{ end }}
+{{- end }}
+
 {{- define "pulsemq.labels" -}}
 app.kubernetes.io/name: pulsemq
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

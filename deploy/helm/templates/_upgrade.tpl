@@ -15,14 +15,6 @@ so it is always empty under `helm template`.
 {{ if or (not (include "pulsemq.clientTLS" .)) $nodeTLS $plaintext }}true{{ end }}
 {{- end }}
 
-{{/* Non-empty if the brokers run as cluster nodes. */}}
-{{- define "pulsemq.clustered" -}}
-{{- $choice := toString .Values.clustered -}}
-{{- $running := include "pulsemq.running" . -}}
-{{- $auto := or (eq $running "clustered") (and (not $running) (include "pulsemq.nodesSecured" .)) -}}
-{{ if or (gt (int .Values.replicas) 1) (eq $choice "true") (and (ne $choice "false") $auto) }}true{{ end }}
-{{- end }}
-
 {{/*
 Rejects values that would leave pods waiting or crashing. A StatefulSet replaces pod 0 only after
 the new pods are ready, and they become ready only by joining pod 0. So pod 0 must be a cluster node
@@ -35,7 +27,7 @@ before the others are added.
   {{- fail "this release runs a standalone broker. To make it a cluster, first upgrade with --set replicas=1 --set clustered=true --wait, and then raise replicas" }}
 {{- end }}
 {{- if and (eq $running "clustered") (not $clustered) }}
-  {{- fail "a cluster node cannot become a standalone broker again: remove clustered=false" }}
+  {{- fail "a cluster node cannot become a standalone broker again: add --set clustered=true" }}
 {{- end }}
 {{- if and $clustered (not (include "pulsemq.nodesSecured" .)) }}
   {{- fail "a cluster with TLS for clients needs TLS between nodes too: set tls.nodeSecret" }}

@@ -18,9 +18,6 @@
 {{- if and (.Values.tls).nodeSecret (include "pulsemq.clustered" .) }}
   {{- $_ := merge $config (dict "cluster.cert-file" "/tls/nodes/tls.crt" "cluster.key-file" "/tls/nodes/tls.key" "cluster.ca-file" "/tls/nodes/ca.crt") }}
 {{- end }}
-{{- if include "pulsemq.tokenSecret" . }}
-  {{- $_ := set $config "security.metrics-token-file" "/metrics-token/token" }}
-{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -56,6 +56,10 @@ spec:
             - --config=/etc/pulsemq/pulsemq.yaml
             # A flag is needed because the image's environment overrides the file.
             - --set=security.login={{ get .Values.config "security.login" | default "required" }}
+            {{- if and (include "pulsemq.tokenSecret" .) (not (hasKey .Values.config "security.metrics-token-file")) }}
+            # An old pod that restarts during an upgrade reads the new ConfigMap, but lacks this file.
+            - --set=security.metrics-token-file=/metrics-token/token
+            {{- end }}
             {{- if not (hasKey .Values.config "network.advertised-host") }}
             - --set=network.advertised-host=$(POD).{{ include "pulsemq.domain" . }}
             {{- end }}
