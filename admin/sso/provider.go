@@ -129,8 +129,8 @@ func (p *Provider) withClient(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.client)
 }
 
-// explain tells the provider's refusal from its failure. It omits the response body, which the
-// library's error would quote.
+// explain returns a *refusal or ErrUnavailable. It omits the response body, which the library's
+// error would quote.
 func (p *Provider) explain(err error) error {
 	e, responded := errors.AsType[*oauth2.RetrieveError](err)
 	switch {
@@ -141,8 +141,14 @@ func (p *Provider) explain(err error) error {
 		return p.unavailable(fmt.Errorf("the token endpoint returned HTTP status %d",
 			e.Response.StatusCode))
 	}
-	return fmt.Errorf("the identity provider returned the error %.60q: %.200q", e.ErrorCode,
-		e.ErrorDescription)
+	return &refusal{e.ErrorCode, e.ErrorDescription}
+}
+
+// refusal is an OAuth error response. Never log its description, which can quote a token.
+type refusal struct{ code, description string }
+
+func (r *refusal) Error() string {
+	return fmt.Sprintf("the identity provider returned the error %.60q: %.200q", r.code, r.description)
 }
 
 func (p *Provider) unavailable(cause error) error {

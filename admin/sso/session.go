@@ -144,12 +144,12 @@ func (s *Session) renew(refresh string) {
 	defer s.mu.Unlock()
 	close(s.renewing)
 	s.renewing = nil
-	switch {
-	case errors.Is(err, ErrUnavailable):
-		s.renewAt = p.now().Add(retryPause)
-	case err != nil: // the user has signed out at the provider, or was removed
-		p.log.Info("the identity provider ended a console session", "reason", err.Error())
+	switch r, refused := errors.AsType[*refusal](err); {
+	case refused: // the user has signed out at the provider, or was removed
+		p.log.Info("the identity provider ended a console session", "reason", core.Quote(r.code))
 		s.refresh, s.expiry = "", time.Time{}
+	case err != nil:
+		s.renewAt = p.now().Add(retryPause)
 	case !s.store(tokens):
 		p.log.Warn("a console session cannot be renewed, because the identity provider returned no new token for its user; try oidc.console-token=access")
 		s.refresh = ""

@@ -57,7 +57,7 @@ func (f *fixture) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			TokenURL: issuer + "/token", Scopes: []string{"openid", "email", "phone"}})
 	case f.status != 0 || refresh != "" && refresh != fmt.Sprint(f.issued):
 		w.WriteHeader(http.StatusBadRequest)
-		fmt.Fprint(w, `{"error":"invalid_grant"}`)
+		fmt.Fprintf(w, `{"error":"invalid_grant","error_description":"unknown token %s"}`, refresh)
 	default:
 		f.issued++
 		claims := map[string]any{"iss": issuer, "aud": "console", "sub": "a", "jti": fmt.Sprint(f.issued),
@@ -146,7 +146,12 @@ func TestRenewal(t *testing.T) {
 	f.renewWait = time.Hour
 	expect("it has responded", 0, "5")
 	f.status = http.StatusBadRequest
+	var log strings.Builder
+	f.log = slog.New(slog.NewTextHandler(&log, nil))
 	expect("the user was removed", 59*time.Minute, ErrEnded)
+	if got := log.String(); !strings.Contains(got, "invalid_grant") || strings.Contains(got, "unknown token") {
+		t.Errorf("the log must have the error code, but not the refresh token: %s", got)
+	}
 
 	for when, spoil := range map[string]func(){
 		"no new ID token": func() { f.noIDToken = true },
