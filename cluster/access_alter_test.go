@@ -28,7 +28,13 @@ func TestAccessWaitsForItsLevelAndIsStored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if !m.Unused() {
+		t.Error("new metadata counts as used")
+	}
 	m.Apply(read)
+	if m.Unused() {
+		t.Error("the role would be lost by joining a cluster")
+	}
 	restored := newTestMetadata(t)
 	if err := restored.Restore(m.AppendSnapshot(nil)); err != nil ||
 		access.Of(restored.View()).Entry("role:r") == nil {

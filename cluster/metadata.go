@@ -110,9 +110,11 @@ func (m *Metadata) FeatureLevel() core.Level { return max(m.featureLevel, core.L
 // Partitions is the number of partitions of all topics.
 func (m *Metadata) Partitions() int { return m.partitions }
 
-// Unused says that nothing was ever made here: there is nothing to lose.
+// Unused reports whether there is nothing to lose: no topic, producer or user was ever created, and
+// there are no roles, grants or quotas.
 func (m *Metadata) Unused() bool {
-	return m.partitionNext == core.PartitionIDFirst && m.producerNext == 0
+	return m.partitionNext == core.PartitionIDFirst && m.producerNext == 0 &&
+		!m.access.HadUser() && m.access.Bytes() == 0
 }
 
 // Nodes are the registered nodes in ascending order of ids. The slice is read-only.

@@ -11,8 +11,8 @@ import (
 
 // How a member begins: with what its log has kept, or by founding a cluster.
 
-// ErrHasTopics ends the startup of a standalone broker that has topics and was given seeds.
-var ErrHasTopics = errors.New("this data directory already has topics, so it can bootstrap a cluster but cannot join one")
+// ErrHasData ends the startup of a standalone broker that has topics or users and was given seeds.
+var ErrHasData = errors.New("this data directory already has topics, users or grants, so it can bootstrap a cluster but cannot join one")
 
 // open goes on where the last start has ended, before partitions are opened.
 func (m *member) open() error {
@@ -34,7 +34,7 @@ func (m *member) open() error {
 	case options.Cluster.Seeds == 0 && len(a.metadata.Nodes()) > 0: // it was a standalone broker
 		m.found()
 	case !a.metadata.Unused():
-		return ErrHasTopics
+		return ErrHasData
 	default:
 		a.metadata = cluster.NewMetadata(m.options())
 		m.show()

@@ -297,11 +297,15 @@ func TestClusterGrowsFromOneBroker(t *testing.T) {
 	sendTo(t, client, "new", []uint32{0, 1}, 10)
 	wantRecords(t, connect(t, first.broker), "new", 20)
 
-	// Another broker with topics can't join, and remains usable as a standalone broker.
+	// A broker with a user and no topics can't join, and remains usable as a standalone broker.
 	other := &node{data: dataDir(t), clients: freeAddress(t), flags: append([]string{"--set",
 		"broker.node-id=3"}, smallBroker...)}
 	startAll(t, other)
-	createTopic(t, connect(t, other.broker), "other", 1)
+	socket := connect(t, &broker{address: "unix:" + other.data + "/admin.sock"})
+	if _, err := socket.Admin().CreateUser(within(t), "ops", pulsemq.NewSecret(), "role:admin"); err != nil {
+		t.Fatal(err)
+	}
+	socket.Close()
 	other.stop()
 	own, seed := freeAddress(t), strings.TrimPrefix(withSeeds[3], "cluster.listen=")
 	refused(other.data, append([]string{"--set", "cluster.listen=" + own, "--set",

@@ -18,12 +18,12 @@ const (
 	seedWarnPause  = 10 * time.Second
 )
 
-// startNode starts the shards. A standalone broker that has topics and is one of its own seeds
+// startNode starts the shards. A standalone broker that has data and is one of its own seeds
 // bootstraps the cluster once it has seen that the other seeds are empty. It doesn't listen until
 // then, so the other seeds can't bootstrap a cluster without it.
 func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Node, error) {
 	node, err := reactor.Start(o)
-	if !errors.Is(err, shard.ErrHasTopics) {
+	if !errors.Is(err, shard.ErrHasData) {
 		return node, err
 	}
 	c := &b.config.Cluster
@@ -53,7 +53,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		switch {
 		case inCluster, refused && refusal.Reason == link.ReasonIncarnation:
 			return fmt.Errorf("%w, and the seed %s already belongs to a cluster: to join it, use an empty data directory",
-				shard.ErrHasTopics, seed)
+				shard.ErrHasData, seed)
 		case refused:
 			return fmt.Errorf("the seed %s refused this node: %w", seed, err)
 		case err == nil:
@@ -61,7 +61,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		case time.Since(warned) >= seedWarnPause:
 			warned = time.Now()
 			b.log.Warn("the start waits for other nodes of the cluster", "reason", fmt.Sprintf(
-				"this broker has topics, and bootstraps a cluster once all other seeds are up and empty; %s: %v",
+				"this broker has topics, users or grants, and bootstraps a cluster once all other seeds are up with empty data directories; %s: %v",
 				seed, err))
 		}
 		select {

@@ -183,10 +183,10 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
-		o.Cluster.MayRecover = o.Cluster.Seeds > 0 && n.level >= core.LevelSafeguards
-		if joined.Bootstrap {
+		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0
 		}
+		o.Cluster.MayRecover = o.Cluster.Seeds > 0 && n.level >= core.LevelSafeguards
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
