@@ -25,14 +25,6 @@ func (c *AccessAlter) changes() string {
 	return string((&proto.AlterAccessRequest{Changes: c.Changes}).AppendTo(nil))
 }
 
-func (c *AccessAlter) level() core.Level {
-	level := core.LevelCluster
-	for i := range c.Changes {
-		level = max(level, access.Level(&c.Changes[i]))
-	}
-	return level
-}
-
 func (c *AccessAlter) decode(r *reader) {
 	c.By, c.AtMs = r.text(), r.u64()
 	copy(c.Key[:], r.take(len(c.Key)))

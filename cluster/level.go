@@ -14,7 +14,7 @@ func levelOf(c Command) core.Level {
 		return core.LevelSafeguards
 	}
 	if alter, ok := c.(*AccessAlter); ok {
-		return max(alter.level(), alter.QuotaLevel())
+		return alter.Level()
 	}
 	if alter, ok := c.(*QueueAlter); ok {
 		return alter.level()

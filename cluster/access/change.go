@@ -3,6 +3,7 @@ package access
 import (
 	"slices"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -31,6 +32,20 @@ type Alteration struct {
 	Changes []proto.AccessChange
 
 	MetadataEpoch uint64 // that the client has seen; it is not stored
+}
+
+// Level returns the feature level that is needed to store the alteration.
+func (a *Alteration) Level() core.Level {
+	for _, c := range a.Changes {
+		newVerifier := c.Op == proto.AccessOpSetVerifier || c.Verifier != nil ||
+			c.Secret != nil && len(c.Secret.Verifiers) > 0
+		newQuota := c.Principal == Default ||
+			c.Quota != nil && c.Quota.Topics|c.Quota.Partitions|c.Quota.Groups != 0
+		if newVerifier || newQuota {
+			return core.LevelSafeguards
+		}
+	}
+	return core.LevelCluster
 }
 
 var invalid = proto.CodeInvalidRequest.Errorf

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -51,14 +50,4 @@ func (p *Permissions) Creatable(resource proto.Resource) (names, prefixes []stri
 	}
 	slices.Sort(names)
 	return names, prefixes
-}
-
-// QuotaLevel returns the feature level that the quotas of an alteration need.
-func (a *Alteration) QuotaLevel() core.Level {
-	for _, c := range a.Changes {
-		if q := c.Quota; c.Principal == Default || q != nil && q.Topics|q.Partitions|q.Groups != 0 {
-			return core.LevelSafeguards
-		}
-	}
-	return core.LevelFirst
 }

@@ -15,15 +15,6 @@ const (
 	saltBytesMax  = 256
 )
 
-// Level is the feature level that is needed to store a change.
-func Level(c *proto.AccessChange) core.Level {
-	if c.Op == proto.AccessOpSetVerifier || c.Verifier != nil ||
-		c.Secret != nil && len(c.Secret.Verifiers) > 0 {
-		return core.LevelSafeguards
-	}
-	return core.LevelCluster
-}
-
 // WithoutExtraVerifiers returns changes in which each password has only its standard SCRAM-SHA-256
 // verifier, which is all that can be stored below core.LevelSafeguards.
 func WithoutExtraVerifiers(changes []proto.AccessChange) []proto.AccessChange {
