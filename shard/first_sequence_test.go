@@ -6,15 +6,16 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// As in Kafka, an unknown producer may start at any sequence only if the partition has had records.
-func TestEmptyPartitionWantsSequenceZero(t *testing.T) {
+// The producer of a topic that was deleted and recreated continues its sequence in an empty partition.
+// An earlier sequence is then an error, because that batch was never stored.
+func TestKafkaProducerStartsAtAnySequence(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	for _, c := range []struct {
 		producer int64
 		sequence int32
 		stored   bool
-	}{{1, 1, false}, {1, 0, true}, {1, 1, true}, {2, 50, true}} {
+	}{{1, 7, true}, {1, 6, false}, {1, 8, true}, {2, 50, true}} {
 		batch := n.Batch(shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})
 		batch.SetProducer(c.producer, 0, c.sequence)
 		r := n.ProduceBatch(id, batch)

@@ -45,8 +45,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	}
 	idempotent := batch.ProducerID() != proto.ProducerIDNone
 	if idempotent {
-		// A partition that has never had a record cannot have forgotten a producer.
-		verdict, original, err := p.producers.check(last, r.AnySequence && p.Log.EndOffset() > 0)
+		verdict, original, err := p.producers.check(last, r.AnySequence)
 		switch verdict {
 		case producerRefuse:
 			return err

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"time"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -10,13 +12,24 @@ import (
 // it in the pipeline must be rejected too, or they would overtake its retry. So a session remembers
 // the partitions to which it has sent sequence 0, until one of them stores a batch.
 
-// firstBatchesMax bounds that memory. Beyond it, only a partition that has never had a record
-// insists on sequence 0, as in Kafka.
-const firstBatchesMax = 10_000
+const (
+	// firstBatchesMax bounds that memory. Further partitions accept any first sequence, as in Kafka.
+	firstBatchesMax = 1024
+	// firstBatchWait is how long a first batch is remembered. Its retry may have gone to another
+	// leader, and then this session never sees it stored.
+	firstBatchWait = int64(time.Minute)
+)
 
 type topicPartition struct {
 	topic  string
 	number int32
+}
+
+// awaitsFirstBatch reports whether a partition must reject a producer that it does not know, unless
+// the batch has sequence 0.
+func (s *session) awaitsFirstBatch(p topicPartition) bool {
+	sent, found := s.firstBatches[p]
+	return found && s.reactor.Awake()-sent < firstBatchWait
 }
 
 // noteHeader collects the header of the batch that is arriving, even if the batch is rejected.
@@ -34,9 +47,10 @@ func (s *session) noteHeader(piece []byte) {
 		return
 	}
 	if s.firstBatches == nil {
-		s.firstBatches = make(map[topicPartition]bool)
+		s.firstBatches = make(map[topicPartition]int64)
 	}
-	s.firstBatches[topicPartition{in.topic.name, in.exchange.parts[len(in.exchange.parts)-1].number}] = true
+	number := in.exchange.parts[len(in.exchange.parts)-1].number
+	s.firstBatches[topicPartition{in.topic.name, number}] = s.reactor.Awake()
 }
 
 // noteStored forgets the first batch of a partition that has stored a batch.

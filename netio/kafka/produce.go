@@ -134,7 +134,7 @@ func (s *session) parseFields(r *reader) {
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.taken, in.skipping = phaseBatch, max(size, 0), false, false
-	in.headBytes, in.to.AnySequence = 0, !s.firstBatches[topicPartition{in.topic.name, number}]
+	in.headBytes, in.to.AnySequence = 0, !s.awaitsFirstBatch(topicPartition{in.topic.name, number})
 	x := in.exchange
 	in.to.Request = requestID(x.number, len(x.parts))
 	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,

@@ -45,6 +45,14 @@ func TestSecondBatchCannotOvertakeRejectedFirst(t *testing.T) {
 	if send(0); !send(1) {
 		t.Error("after a batch was stored, a producer that the partition forgets cannot continue")
 	}
+
+	// The first batch goes to another leader, and much later this node leads the partition.
+	b.failing = proto.CodeNotLeader.Errorf("not the leader")
+	send(0)
+	b.failing = nil
+	if b.clock.now += firstBatchWait; !send(500) {
+		t.Error("a first batch that was stored elsewhere is still awaited")
+	}
 }
 
 func TestOnlyKnownLibrariesAreTrustedWithTimestamps(t *testing.T) {

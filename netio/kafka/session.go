@@ -41,9 +41,9 @@ type session struct {
 	unacked   int    // bytes of their batches that are with shards
 	held      int    // bytes of requests beside those
 
-	firstBatches map[topicPartition]bool // see noteHeader
-	exactTimes   bool                    // the client library is known to write exact batch headers
-	unaudited    []proto.AccessChange    // changes of users and grants that await their outcome
+	firstBatches map[topicPartition]int64 // when sequence 0 was sent; see noteHeader
+	exactTimes   bool                     // the client library is known to write exact batch headers
+	unaudited    []proto.AccessChange     // changes of users and grants that await their outcome
 
 	call      call
 	sasl      sasl
