@@ -160,8 +160,8 @@ func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
 			operation)
 	case len(rights) > 0:
 		return rights, nil
-	case operation == kmsg.ACLOperationIdempotentWrite:
-		return nil, invalidACL("%v is not supported and not needed: WRITE on any topic is enough", operation)
+	case resource == proto.ResourceCluster && operation == kmsg.ACLOperationIdempotentWrite:
+		return nil, nil // as in Kafka, Write on any topic is enough
 	}
 	return nil, invalidACL("%v on a %v has no equivalent permission; see the table of ACLs in docs/kafka.md",
 		operation, resource)

@@ -6,13 +6,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// aclsMax bounds the ACLs in one response.
-const aclsMax = 100_000
+// aclBytes covers an ACL in a response, and the change that deletes it.
+const aclBytes = 512
 
-var errTooManyACLs = invalidACL("more than %d ACLs match: filter by principal or resource", aclsMax)
+// aclsMax bounds the ACLs in one response.
+func (s *session) aclsMax() int { return min(100_000, s.reactor.ReservationMax()/aclBytes) }
+
+func (s *session) tooManyACLs() *proto.Error {
+	return invalidACL("more than %d ACLs match: filter by principal or resource", s.aclsMax())
+}
+
+// errACLsHidden has the code SECURITY_DISABLED, which release 0.2 gave to every caller. A console
+// takes it to mean that there are no ACLs to show, and can fail on an authorization error.
+var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure permission on the cluster")
+
+// allowListing is allowSecurity for DescribeAcls. It audits no denial, because consoles keep asking.
+func (s *session) allowListing() *proto.Error {
+	if s.conn.Principal != netio.Anonymous && !s.conn.Permissions().Administers() {
+		return errACLsHidden
+	}
+	return s.allowSecurity()
+}
 
 // matchingACLs visits the ACLs that a filter selects. It leaves out the built-in roles, as Kafka
 // leaves out its super users.
@@ -39,12 +57,11 @@ func (s *session) describeACLs(m *kmsg.DescribeACLsRequest) {
 		ResourcePatternType: m.ResourcePatternType, Principal: m.Principal, Host: m.Host,
 		Operation: m.Operation, PermissionType: m.PermissionType}
 	response := &kmsg.DescribeACLsResponse{}
-	e := cmp.Or(s.allowSecurity(), f.check())
+	e := cmp.Or(s.allowListing(), f.check())
 	if e == nil {
 		places, count := make(map[aclTarget]int), 0
 		s.matchingACLs(f, func(t aclTarget, a acl, _ []proto.Right) {
-			if count++; count > aclsMax {
-				e, response.Resources = errTooManyACLs, nil
+			if count++; count > s.aclsMax() {
 				return
 			}
 			t.principal = ""
@@ -58,6 +75,9 @@ func (s *session) describeACLs(m *kmsg.DescribeACLsRequest) {
 			r.ACLs = append(r.ACLs, kmsg.DescribeACLsResponseResourceACL{Principal: a.Principal,
 				Host: a.Host, Operation: a.Operation, PermissionType: a.PermissionType})
 		})
+		if count > s.aclsMax() {
+			e, response.Resources = s.tooManyACLs(), nil
+		}
 	}
 	response.ErrorCode, response.ErrorMessage = errorOf(e)
 	s.answer(response)
@@ -78,11 +98,18 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 	}
 	grants := newGrantEdit(proto.AccessOpGrant)
 	for i, t := range targets {
-		if rejected[i] == nil {
-			var rights []proto.Right
-			rights, rejected[i] = rightsFor(t.resource, m.Creations[i].Operation, requested[t])
-			grants.add(t, rights)
+		if rejected[i] != nil {
+			continue
 		}
+		operation := m.Creations[i].Operation
+		rights, e := rightsFor(t.resource, operation, requested[t])
+		if e != nil && operation == kmsg.ACLOperationCreate && s.isProducer(t, requested[t]) {
+			s.reactor.log.Warn("a producer's Create ACL grants nothing: creating a topic needs the manage permission",
+				"principal", t.principal, "topic", t.acl(operation).ResourceName)
+			continue
+		}
+		rejected[i] = e
+		grants.add(t, rights)
 	}
 	s.applyEdit(&grants.edit, func(failed map[string]*proto.Error) {
 		results := make([]kmsg.CreateACLsResponseResult, len(targets))
@@ -94,10 +121,19 @@ func (s *session) createACLs(m *kmsg.CreateACLsRequest) {
 	})
 }
 
+// isProducer reports whether a principal has or is getting the Write ACL on a topic. kafka-acls.sh
+// --producer asks for Create along with Write, and leaves out Write if that ACL exists.
+func (s *session) isProducer(t aclTarget, requested operationSet) bool {
+	e, write := s.policy().Entry(t.principal), t.change(proto.AccessOpGrant, proto.RightProduce).Grant
+	return t.resource == proto.ResourceTopic &&
+		(requested.has(kmsg.ACLOperationWrite) || e != nil && access.IndexOfGrant(e.Grants, write) >= 0)
+}
+
 func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 	denied := s.allowSecurity()
 	results := make([]kmsg.DeleteACLsResponseResult, len(m.Filters))
-	revocations, room := newGrantEdit(proto.AccessOpRevoke), aclsMax
+	revocations, room := newGrantEdit(proto.AccessOpRevoke), s.aclsMax()
+	tooMany := s.tooManyACLs()
 	for i := range m.Filters {
 		f, result := (*aclFilter)(&m.Filters[i]), &results[i]
 		e, count := cmp.Or(denied, f.check()), 0
@@ -105,12 +141,14 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 			s.matchingACLs(f, func(aclTarget, acl, []proto.Right) { count++ })
 		}
 		if count > room {
-			e = errTooManyACLs
+			e = tooMany
 		}
 		if result.ErrorCode, result.ErrorMessage = errorOf(e); e != nil {
 			continue
 		}
 		room -= count
+		s.chargeResponse(count * aclBytes)
+		result.MatchingACLs = make([]kmsg.DeleteACLsResponseResultMatchingACL, 0, count)
 		s.matchingACLs(f, func(t aclTarget, a acl, rights []proto.Right) {
 			revocations.add(t, rights)
 			result.MatchingACLs = append(result.MatchingACLs,

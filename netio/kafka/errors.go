@@ -143,7 +143,7 @@ func codeOf(e *proto.Error) code {
 		return codeClusterNotAllowed
 	case e == errUnknownTopicID:
 		return codeUnknownTopicID
-	case e == errSecurityDisabled:
+	case e == errSecurityDisabled || e == errACLsHidden:
 		return codeSecurityDisabled
 	case e == errAcks:
 		return codeInvalidRequiredAcks

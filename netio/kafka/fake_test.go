@@ -6,11 +6,14 @@ import (
 	"net"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/pulsemq/pulsemq/cluster/access"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio"
+	"github.com/pulsemq/pulsemq/netio/login"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -78,6 +81,10 @@ func (a *testSlabs) Put(s *core.Slab) {
 }
 func (a *testSlabs) Discard(s *core.Slab) { s.Release() }
 
+type noAudit struct{}
+
+func (noAudit) Record(core.AuditEvent) {}
+
 type noKicks struct{}
 
 func (noKicks) Kick() {}
@@ -86,7 +93,10 @@ func (noKicks) Kick() {}
 type testView struct {
 	core.View
 	topics []*core.Topic
+	policy *access.Policy
 }
+
+func (v *testView) Access() *access.Policy { return v.policy }
 
 func (v *testView) Brokers() []core.Broker { return []core.Broker{{ID: 1}} }
 func (v *testView) ClusterID() string      { return "test-cluster" }
@@ -152,18 +162,26 @@ type bench struct {
 	moves      []proto.PartitionMove // that are pending
 }
 
-func newBench(t testing.TB) *bench { return newBenchWithMemory(t, 0) }
+func newBench(t testing.TB) *bench { return newBenchWith(t, 0, nil) }
 
-func newBenchWithMemory(t testing.TB, requestMemory int) *bench {
+// newBenchWith requires authentication if it is given a policy.
+func newBenchWith(t testing.TB, requestMemory int, policy *access.Policy) *bench {
 	b := &bench{t: t, clock: &testClock{now: 1e9}, views: &mail.Views{}, slabs: &testSlabs{},
-		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}},
+		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}, policy: policy},
 		logs: map[core.PartitionID][][]byte{}}
 	b.views.Publish(b.view)
 	b.link = &mail.Link{Requests: ring.NewSPSC[mail.Request](4096),
 		Answers: ring.NewSPSC[mail.Answer](4096), Shard: noKicks{}, Reactor: noKicks{},
 		Arena: b.slabs}
+	var security *netio.Security
+	if policy != nil {
+		security = &netio.Security{Audit: noAudit{}, Timeout: time.Minute, Logins: login.New(
+			&core.Config{Security: core.SecurityConfig{Login: core.LoginRequired},
+				Network: core.NetworkConfig{Plaintext: true}}, nil, nil)}
+	}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
-		Links: []*mail.Link{b.link}, Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10,
+		Security: security, Links: []*mail.Link{b.link},
+		Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10, StrangersMax: 16,
 			RequestMemory: requestMemory, SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,

@@ -64,10 +64,11 @@ func itemsCost(v reflect.Value) (bytes int) {
 }
 
 // listsState reports whether a small request can have a response as large as the broker's state,
-// which it gathers from shards. Such a request waits while the budget is exhausted.
+// which it keeps while it waits for shards. Such a request waits while the budget is exhausted.
 func listsState(a api) bool {
 	return a == apiListGroups || a == apiDescribeGroups || a == apiDescribeConsumerGroups ||
-		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs
+		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs ||
+		a == apiDeleteACLs
 }
 
 // reserve returns true if the oldest exchange has the memory to be served now. Otherwise it is

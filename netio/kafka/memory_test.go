@@ -9,6 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/netiotest"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -36,6 +37,8 @@ var worstCases = []kmsg.Request{
 	&kmsg.InitProducerIDRequest{},
 	&kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "orders"}}},
 	&kmsg.DescribeACLsRequest{},
+	&kmsg.CreateACLsRequest{Creations: []acl{aclTarget{principal: "user:app", name: "t"}.acl(kmsg.ACLOperationAll)}},
+	&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filterFor(nil)}},
 	&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig}}},
 	&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders"}}},
 	&kmsg.DescribeLogDirsRequest{},
@@ -46,6 +49,9 @@ var worstCases = []kmsg.Request{
 	&kmsg.AlterPartitionAssignmentsRequest{Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "orders"}}},
 	&kmsg.ListPartitionReassignmentsRequest{},
 	&kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "orders"}}},
+	&kmsg.DescribeUserSCRAMCredentialsRequest{},
+	&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "app",
+		Mechanism: 2, Iterations: proto.ScramIterations, Salt: []byte{1}, SaltedPassword: make([]byte, 64)}}},
 	&kmsg.DescribeClusterRequest{},
 	&kmsg.ConsumerGroupHeartbeatRequest{Group: "g"},
 	&kmsg.ConsumerGroupDescribeRequest{},
@@ -67,9 +73,18 @@ const (
 )
 
 func newMemoryBench(t *testing.T) *bench {
-	b := newBenchWithMemory(t, testRequestMemory)
+	b := newBenchWith(t, testRequestMemory, nil)
 	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
 	return b
+}
+
+// benchFor returns a bench whose client is allowed to send a request.
+func benchFor(t *testing.T, a api) *bench {
+	switch a {
+	case apiDescribeACLs, apiCreateACLs, apiDeleteACLs, apiDescribeSCRAMUsers, apiAlterSCRAMUsers:
+		return newAdminBench(t)
+	}
+	return newMemoryBench(t)
 }
 
 func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
@@ -96,7 +111,7 @@ func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
 				})
 				for n := range map[int]bool{read: true, served: true} {
 					list.Fill(n)
-					checkMemory(t, fmt.Sprintf("%s with %d items", name, n), request(1, m))
+					checkMemory(t, benchFor(t, known.api), fmt.Sprintf("%s with %d items", name, n), request(1, m))
 				}
 			}
 		}
@@ -109,8 +124,7 @@ func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
 }
 
 // checkMemory sends a request to shards that do not respond.
-func checkMemory(t *testing.T, name string, request []byte) {
-	b := newMemoryBench(t)
+func checkMemory(t *testing.T, b *bench, name string, request []byte) {
 	b.socket.forgets = true
 	used := netiotest.Measure(func() {
 		b.receive(request)

@@ -104,6 +104,12 @@ func (s *secured) testACLs(t *testing.T) {
 	expect(create(admin, "Cert:tool create topic t", "Cert:tool alter topic t",
 		"Cert:tool alter_configs topic t", "Cert:tool delete topic t"), "")
 
+	// kafka-acls.sh --producer --idempotent, and its second run. Create must not grant manage.
+	expect(create(admin, "User:shop write topic t", "User:shop describe topic t",
+		"User:shop create topic t", "User:shop idempotent_write cluster kafka-cluster"), "")
+	expect(create(admin, "User:shop create topic t"), "")
+	expect(list("User:shop", nil), "[WRITE:t DESCRIBE:t DESCRIBE_CONFIGS:t]")
+
 	deny, host := parseACL(t, "User:app read topic t"), parseACL(t, "User:app read topic t")
 	deny.PermissionType, host.Host = kmsg.ACLPermissionTypeDeny, "10.0.0.1"
 	for want, a := range map[string]kmsg.CreateACLsRequestCreation{

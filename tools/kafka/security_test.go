@@ -182,8 +182,9 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 		"Completed")
 	s.tool("AclCommand", as+" --add --allow-principal User:alice --consumer --topic orders --group billing",
 		"Adding ACLs")
+	s.tool("AclCommand", as+" --add --allow-principal User:alice --producer --topic orders", "Adding ACLs")
 	s.tool("AclCommand", as+" --list --topic orders", "principal=User:alice, host=*, operation=READ")
 	createTopic(t, newClient(t, s.broker), "orders", 1)
-	consume(t, newMember(t, s.as(s.login("alice", "secret")...), "alice"),
-		spread(t, s.broker, "orders", "a")...)
+	alice := s.as(s.login("alice", "secret")...)
+	consume(t, newMember(t, alice, "alice"), spread(t, alice, "orders", "a")...)
 }
