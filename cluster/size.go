@@ -12,8 +12,12 @@ import (
 const (
 	// partitionsBytesMax is the size up to which topics, partitions and replicas can be added.
 	partitionsBytesMax = 12 << 20
-	// settingsBytesMax is higher, so that an operator can still change settings and grants then.
+	// settingsBytesMax is higher, so that existing topics can still get their internal topics then,
+	// and an operator can still change settings and grants.
 	settingsBytesMax = 13 << 20
+	// snapshotBytesMax replaces settingsBytesMax for metadata that is already larger, because
+	// release 0.2 had no limit. It applies to the snapshot's real size, and only when planning.
+	snapshotBytesMax = core.StateOwnerBytesMax - 512<<10
 )
 
 // footprint is an upper estimate of the bytes that topics take in a snapshot.
@@ -43,12 +47,12 @@ func (m *Metadata) sizeBytes() int {
 	return bytes
 }
 
-// sizeLimit returns the size beyond which a command must not grow the metadata, or 0 for a command
-// that cannot grow it.
+// sizeLimit returns the estimate beyond which a command must not grow the metadata, or 0 if there
+// is none.
 func sizeLimit(c Command) int {
 	switch c := c.(type) {
 	case *TopicCreate:
-		if c.Name == core.GroupsTopic {
+		if _, scheduled := proto.ScheduledFor(c.Name); scheduled || c.Name == core.GroupsTopic {
 			return settingsBytesMax
 		}
 		return partitionsBytesMax
@@ -67,20 +71,34 @@ func sizeLimit(c Command) int {
 
 // Fits returns an error if a command would make the metadata too large for a snapshot.
 func (m *Metadata) Fits(c Command) *proto.Error {
-	if sizeLimit(c) == 0 {
+	// Finalizing can add a setting to every topic.
+	if _, finalizes := c.(*FeatureFinalize); !finalizes && sizeLimit(c) == 0 {
 		return nil
 	}
 	after := m.Clone()
 	_ = after.apply(c, new(Change)) // a command that is rejected adds nothing
-	return after.outgrown(m, c)
+	if err := after.outgrown(m, c); err != nil {
+		return err
+	}
+	if after.sizeBytes() > max(settingsBytesMax, m.sizeBytes()) {
+		if size := len(after.AppendSnapshot(nil)); size > snapshotBytesMax {
+			return tooLarge(size, snapshotBytesMax)
+		}
+	}
+	return nil
 }
 
 // outgrown compares the state after a command with the one before it.
 func (m *Metadata) outgrown(before *Metadata, c Command) *proto.Error {
 	size, limit := m.sizeBytes(), sizeLimit(c)
-	if size <= limit || size <= before.sizeBytes() {
+	inherited := limit == settingsBytesMax && before.sizeBytes() > limit // see snapshotBytesMax
+	if limit == 0 || inherited || size <= max(limit, before.sizeBytes()) {
 		return nil
 	}
+	return tooLarge(size, limit)
+}
+
+func tooLarge(size, limit int) *proto.Error {
 	return proto.CodeInvalidRequest.Errorf(
 		"the change would grow the metadata to %d bytes, but the limit is %d: delete unused topics, users or grants, or use fewer partitions or replicas",
 		size, limit)
