@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -65,10 +66,20 @@ func (p *stopProbe) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		check = p.check(r.Context())
 	}
 	if len(check.Problems) > 0 {
-		writeJSON(w, http.StatusServiceUnavailable, stopResponse{false, check.Problems})
+		writeJSON(w, http.StatusServiceUnavailable, stopResponse{false, withoutTopics(check.Problems)})
 		return
 	}
 	writeJSON(w, http.StatusOK, stopResponse{true, []string{}})
+}
+
+// withoutTopics removes the topic that core.StopCheck gives as an example. The probe needs no
+// credentials, and topic names need a permission.
+func withoutTopics(problems []string) (public []string) {
+	for _, problem := range problems {
+		problem, _, _ = strings.Cut(problem, ", starting with ")
+		public = append(public, problem)
+	}
+	return public
 }
 
 // check asks the node for a new result.

@@ -30,6 +30,8 @@ func TestCanStopProbe(t *testing.T) {
 	lagging.Finish()
 	single.Partition("scratch", 0, 1, 0)
 	single.Finish()
+	// The probe needs no credentials, so it must not name the topic.
+	const unsafe = `{"safe":false,"problems":["1 partition would not have a majority of replicas in sync"]}`
 	for name, c := range map[string]struct {
 		query   string
 		results []core.StopCheck
@@ -37,10 +39,10 @@ func TestCanStopProbe(t *testing.T) {
 		body    string
 	}{
 		"safe":                {"", []core.StopCheck{safe}, 200, `{"safe":true,"problems":[]}`},
-		"a replica lags":      {"", []core.StopCheck{lagging, safe}, 503, "partition 0 of orders"},
+		"a replica lags":      {"", []core.StopCheck{lagging, safe}, 503, unsafe},
 		"it catches up":       {"?wait=1h", []core.StopCheck{lagging, lagging, safe}, 200, `"safe":true`},
-		"it never catches up": {"?wait=50ms", []core.StopCheck{lagging}, 503, "orders"},
-		"waiting cannot help": {"?wait=1h", []core.StopCheck{single}, 503, "scratch"},
+		"it never catches up": {"?wait=50ms", []core.StopCheck{lagging}, 503, unsafe},
+		"waiting cannot help": {"?wait=1h", []core.StopCheck{single}, 503, unsafe},
 		"no unit":             {"?wait=90", nil, 400, "such as 90s"},
 		"standalone":          {"?wait=1h", nil, 503, "standalone"},
 	} {
