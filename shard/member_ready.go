@@ -1,8 +1,6 @@
 package shard
 
-import (
-	"time"
-)
+import "time"
 
 const (
 	// votersWaitMax is how long the nodes of a new cluster wait for it to have its voters before
@@ -68,7 +66,7 @@ func (m *member) reportWaiting() {
 		m.founding = false
 	}
 	reason := ""
-	if !m.admin.ready || m.founding {
+	if !m.admin.ready && !m.registered() || m.founding {
 		reason = m.waitsFor()
 	}
 	if reason != m.waiting {

@@ -69,10 +69,12 @@ func (m *member) waitsFor() string {
 	case m.group.Status().Leader == 0:
 		return fmt.Sprintf("a majority of the metadata voters %v must be up; this node is connected to %v. If addresses have changed, list the new ones in cluster.seeds",
 			m.group.Members().Voters, m.living())
-	case m.registered():
+	case !m.registered():
+		return "the cluster has not registered this node yet"
+	case m.founding && !m.hasVoters():
 		return "the new cluster does not have all its metadata voters yet: start every node in cluster.seeds"
 	}
-	return "the cluster has not registered this node yet"
+	return "this node is still opening its partitions"
 }
 
 // register tells the cluster that this node has started, until it knows.
