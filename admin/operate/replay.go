@@ -89,6 +89,7 @@ type Replay struct {
 
 	destinations map[string]*destination
 	earlier      *topicReplays   // the other replays of the topic; empty if they cannot be read
+	unlisted     bool            // the groups could not be listed, so earlier lacks the filtered replays
 	only         *letterPosition // the message that a filter names, if one does
 
 	letters   int64        // that there are to go through
@@ -117,7 +118,10 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 		positions: map[uint32]int64{}, failed: make(chan error, 1),
 		done: Replayed{Topic: o.Topic, Group: replayGroup(o.Topic, o.To, o.Filters),
 			Targets: []ReplayTarget{}, Executed: o.Execute}}
-	if err := r.assign(ctx); err != nil {
+	if err = r.assign(ctx); err == nil {
+		err = r.findEarlier(ctx, min(readersTime, o.Timeout))
+	}
+	if err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -173,11 +177,6 @@ func (r *Replay) assign(ctx context.Context) error {
 			before[o.Partition] = o.Committed
 		}
 	}
-	if r.earlier, err = replaysOf(ctx, admin, r.options.Topic); errors.Is(err, pulsemq.ErrNotAllowed) {
-		r.earlier = &topicReplays{}
-	} else if err != nil {
-		return err
-	}
 	for _, f := range r.options.Filters {
 		if partition, offset, ok := f.position(); ok {
 			r.only = &letterPosition{partition, offset}
@@ -197,6 +196,43 @@ func (r *Replay) assign(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// findEarlier reads the progress of the topic's other replays. Listing their groups needs every
+// group coordinator, so the replay continues without the list if it does not arrive within wait.
+func (r *Replay) findEarlier(ctx context.Context, wait time.Duration) error {
+	admin := r.client.Admin()
+	short, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	groups, err := listReplayGroups(short, admin)
+	if r.unlisted = err != nil; r.unlisted {
+		groups = &replayGroups{targets: []string{""}}
+	}
+	ctx, cancel = context.WithTimeout(ctx, r.options.Timeout)
+	defer cancel()
+	if r.earlier, err = groups.of(ctx, admin, r.options.Topic); errors.Is(err, pulsemq.ErrNotAllowed) {
+		r.earlier, err = &topicReplays{}, nil
+	}
+	return err
+}
+
+// replayedAlone reports whether a message is to be skipped because it was replayed on its own.
+// Without the list of groups, it asks the message's partition, which stores that replay's progress.
+func (r *Replay) replayedAlone(ctx context.Context, l *Letter) (bool, error) {
+	if r.options.To != "" || r.options.AllGroups {
+		return false, nil
+	}
+	if !r.unlisted {
+		return r.earlier.singles[letterPosition{l.Partition, l.Offset}], nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
+	defer cancel()
+	group := replayGroup(r.options.Topic, "", []LetterFilter{positionFilter(l.Partition, l.Offset)})
+	places, err := placesOf(ctx, r.client.Admin(), group, r.options.Topic)
+	if errors.Is(err, pulsemq.ErrNotAllowed) {
+		return false, nil
+	}
+	return places[l.Partition] == l.Offset+1, err
 }
 
 // assignOnly starts at the one message to replay, unless the saved progress is past it.
@@ -254,11 +290,14 @@ func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 		r.done.Foreign++
 	case !AllHold(r.options.Filters, &l):
 		r.done.Filtered++
-	case r.options.To == "" && !r.options.AllGroups &&
-		r.earlier.singles[letterPosition{l.Partition, l.Offset}]:
-		r.done.Singles++
 	default:
-		if err := r.send(ctx, &l); err != nil {
+		alone, err := r.replayedAlone(ctx, &l)
+		if alone {
+			r.done.Singles++
+		} else if err == nil {
+			err = r.send(ctx, &l)
+		}
+		if err != nil {
 			return err
 		}
 	}
