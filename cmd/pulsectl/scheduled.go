@@ -157,7 +157,7 @@ without canceling them. A dry run reads all scheduled messages and must finish w
 --timeout.
 
 --all counts the topic's scheduled messages, and cancels them if you add --execute. It does
-not affect cron schedules, and it needs feature level 5.`,
+not affect cron schedules, and it needs the manage permission and feature level 5.`,
 		Example: `  pulsectl scheduled cancel emails --key cart-7 --id reminder-9
   pulsectl scheduled cancel emails --all --execute`,
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {

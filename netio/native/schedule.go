@@ -23,7 +23,9 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	also := s.scope().right
 	switch m := m.(type) {
 	case *proto.CancelScheduledRequest:
-		topicID, timeoutMs = m.TopicID, m.TimeoutMs
+		if topicID, timeoutMs = m.TopicID, m.TimeoutMs; m.All {
+			also = proto.RightManage // like a trim, it deletes the messages of every producer
+		}
 	case *proto.DescribeScheduledRequest:
 		if topicID = m.TopicID; m.MessagesMax > 0 {
 			also = proto.RightConsume

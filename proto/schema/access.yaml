@@ -17,7 +17,7 @@ access:
   - {command: LIST_OFFSETS, topic: see}
   - {command: INIT_PRODUCER, login: true, doc: 'The request names no topic, so the permission is checked on PRODUCE.'}
   - {command: PRODUCE, topic: produce}
-  - {command: CANCEL_SCHEDULED, topic: produce}
+  - {command: CANCEL_SCHEDULED, topic: produce, doc: 'Setting `all` also needs `manage`.'}
   - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Needs `consume` if messages_max is not 0.'}
   - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs `produce`.'}
   - {command: FETCH, topic: consume}
