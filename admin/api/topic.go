@@ -73,6 +73,13 @@ type TopicChange struct {
 	Partitions uint32            `json:"partitions,omitempty" doc:"The new total number of partitions. It can only increase."`
 	Set        map[string]string `json:"set,omitempty"`
 	Unset      []string          `json:"unset,omitempty" doc:"Settings to reset to their defaults."`
+	DryRun     bool              `json:"dry_run,omitempty" doc:"Validate the change without applying it, and estimate how many unfinished jobs it would delete."`
+}
+
+// AlteredTopic is a topic after a change. Only a dry run reports losses.
+type AlteredTopic struct {
+	ListedTopic
+	operate.Losses
 }
 
 // Trim says which records to delete.
@@ -152,10 +159,15 @@ func createTopic(ctx context.Context, c *caller, in *struct{ Body NewTopic }) (L
 func alterTopic(ctx context.Context, c *caller, in *struct {
 	TopicPath
 	Body TopicChange
-}) (ListedTopic, error) {
-	partitions, err := c.Admin().AlterTopic(ctx, in.Topic,
-		pulsemq.TopicChange{Set: in.Body.Set, Unset: in.Body.Unset, Partitions: in.Body.Partitions})
-	return ListedTopic{in.Topic, int(partitions)}, err
+}) (AlteredTopic, error) {
+	change := pulsemq.TopicChange{Set: in.Body.Set, Unset: in.Body.Unset,
+		Partitions: in.Body.Partitions, ValidateOnly: in.Body.DryRun}
+	partitions, err := c.Admin().AlterTopic(ctx, in.Topic, change)
+	altered := AlteredTopic{ListedTopic: ListedTopic{in.Topic, int(partitions)}}
+	if err == nil && change.ValidateOnly {
+		altered.Losses = operate.AlterLosses(ctx, c.Admin(), in.Topic, change)
+	}
+	return altered, err
 }
 
 func deleteTopic(ctx context.Context, c *caller, in *struct {

@@ -9,11 +9,11 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Losses is the pending work that deleting or trimming a topic would destroy.
+// Losses is the pending work that deleting, trimming or altering a topic would destroy.
 type Losses struct {
 	Scheduled  int64       `json:"scheduled,omitempty" doc:"The number of scheduled messages that would be deleted."`
 	Schedules  int         `json:"schedules,omitempty" doc:"The number of cron schedules that would be deleted."`
-	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound."`
+	Unfinished []GroupJobs `json:"unfinished,omitempty" doc:"The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate."`
 	Incomplete string      `json:"incomplete,omitempty" doc:"Why some scheduled messages or groups could not be counted."`
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -22,6 +23,9 @@ the broker's default.
 
 You can add partitions but not remove them. Existing messages stay in their partitions.
 You can change the number of replicas while the topic is in use.
+
+A lower retention or TTL also applies to existing messages. --dry-run estimates how many
+unfinished jobs each queue group would lose.
 
 ` + topicSettingsHelp(),
 		Example: `  pulsectl topic alter orders --config retention.ms=7d --config retention.bytes=10GB
@@ -60,6 +64,9 @@ You can change the number of replicas while the topic is in use.
 				if err != nil {
 					return err
 				}
+				if change.ValidateOnly {
+					result.Losses = operate.AlterLosses(ctx, a, args[0], change)
+				}
 				return s.printAltered(&result, change.ValidateOnly)
 			})
 		},
@@ -84,6 +91,7 @@ type alteredTopic struct {
 	Partitions uint32 `json:"partitions"`
 	Replicas   uint16 `json:"replicas,omitempty"`
 	*orderResult
+	operate.Losses
 }
 
 func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
@@ -97,6 +105,7 @@ func (s *session) printAltered(t *alteredTopic, dryRun bool) error {
 	if t.orderResult != nil {
 		shape += ", " + counted(t.Replicas, "replica") + "\n" + t.Result
 	}
-	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n", t.Topic, verb, shape)
+	_, err := fmt.Fprintf(s.out, "topic %s %s: %s\n%s", t.Topic, verb, shape,
+		lossesText(&t.Losses, true))
 	return err
 }

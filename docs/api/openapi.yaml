@@ -23,6 +23,34 @@ components:
         - complete
         - principals
       type: object
+    AlteredTopic:
+      additionalProperties: false
+      properties:
+        incomplete:
+          description: Why some scheduled messages or groups could not be counted.
+          type: string
+        name:
+          type: string
+        partitions:
+          format: int64
+          type: integer
+        scheduled:
+          description: The number of scheduled messages that would be deleted.
+          format: int64
+          type: integer
+        schedules:
+          description: The number of cron schedules that would be deleted.
+          format: int64
+          type: integer
+        unfinished:
+          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate.
+          items:
+            $ref: "#/components/schemas/GroupJobs"
+          type: array
+      required:
+        - name
+        - partitions
+      type: object
     Arrivals:
       additionalProperties: false
       properties:
@@ -647,7 +675,7 @@ components:
           format: int64
           type: integer
         unfinished:
-          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound.
+          description: The unfinished jobs that each queue group would lose. For a trim, each count is an upper bound. For a change of settings, it is an estimate.
           items:
             $ref: "#/components/schemas/GroupJobs"
           type: array
@@ -2811,6 +2839,9 @@ components:
     TopicChange:
       additionalProperties: false
       properties:
+        dry_run:
+          description: Validate the change without applying it, and estimate how many unfinished jobs it would delete.
+          type: boolean
         partitions:
           description: The new total number of partitions. It can only increase.
           format: int32
@@ -4463,7 +4494,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: "#/components/schemas/ListedTopic"
+                $ref: "#/components/schemas/AlteredTopic"
           description: OK
         default:
           content:

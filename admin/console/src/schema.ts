@@ -7,6 +7,15 @@ export interface Access {
   principals: Principal[];
 }
 
+export interface AlteredTopic {
+  incomplete?: string;
+  name: string;
+  partitions: number;
+  scheduled?: number;
+  schedules?: number;
+  unfinished?: GroupJobs[];
+}
+
 export interface Arrivals {
   items: Message[];
   looked: number;
@@ -883,6 +892,7 @@ export interface TopicActivity {
 }
 
 export interface TopicChange {
+  dry_run?: boolean;
   partitions?: number;
   set?: Record<string, string>;
   unset?: string[];
@@ -1123,7 +1133,7 @@ export interface Operations {
   };
   alterTopic: {
     input: { body: TopicChange; topic: string };
-    output: ListedTopic;
+    output: AlteredTopic;
   };
   deleteTopic: {
     input: { execute?: boolean; topic: string };

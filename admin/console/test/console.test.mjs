@@ -455,4 +455,16 @@ test("a queue is created, and its jobs are retried, canceled and replayed one at
   await see("Destination topic");
   await press("Replay");
   await see("0 waiting, 1 replayed");
+
+  await go("topics/hooks/settings");
+  await page
+    .getByRole("row", { name: /^message.ttl.ms/ })
+    .getByRole("button")
+    .click();
+  await fill("Value", "1ms");
+  await press("Save");
+  await see("up to 2 unfinished jobs of queue group hooks");
+  assert.doesNotMatch(broker.ctl("topic describe hooks"), /message.ttl.ms +1ms/);
+  await press("Save anyway");
+  await see("1ms custom");
 });

@@ -14,6 +14,12 @@ import { wholeNumber } from "./topics";
 const listed = 100;
 const cacheSeconds = 4;
 
+/** Creating a queue also names a dead-letter topic and joins the group once. */
+function mayCreate(): boolean {
+  const topic = (["manage", "produce", "consume"] as const).every((p) => may(p, "topic"));
+  return topic && may("join", "group");
+}
+
 function createQueue(): void {
   show({
     title: "Create queue",
@@ -88,7 +94,7 @@ export function queuesPage(): Page {
       next && "Search by name to find more",
     ];
     const incomplete = items.find((q) => q.incomplete)?.incomplete;
-    const create = action("Create queue", createQueue, may("manage", "topic"), "primary");
+    const create = action("Create queue", createQueue, mayCreate(), "primary");
     return () => html`${heading("Queues", status, create)}
       ${incomplete ? html`<p class="notice act">Some numbers are incomplete: ${incomplete}</p>` : nothing}
       <div class="row">${search}</div>

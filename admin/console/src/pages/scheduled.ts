@@ -125,7 +125,7 @@ export async function scheduledView({ name: topic }: Topic, route: Route): Promi
   const sent = (): void => location.assign(href(["topics", topic, "messages"]));
   const mayProduce = may("produce", "topic", topic);
   const actions = html`${action("Cancel by key or ID", () => askCancel(topic), mayProduce, "danger")}
-    ${action("Cancel all", () => cancelAll(topic), mayProduce && all.waiting > 0, "danger")}
+    ${action("Cancel all", () => cancelAll(topic), mayProduce && may("manage", "topic", topic) && all.waiting > 0, "danger")}
     ${action("Send message", () => send(topic, sent), mayProduce)}`;
   const later = page?.next && href(["topics", topic, "scheduled"], { after: page.next });
   const add = action(

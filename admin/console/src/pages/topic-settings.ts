@@ -75,8 +75,9 @@ function grow(t: Topic): void {
   });
 }
 
-function gone(effect: Effect): TemplateResult {
-  const bound = effect.moves ? "up to " : "";
+type Losses = Pick<Effect, "scheduled" | "schedules" | "unfinished" | "incomplete">;
+
+function lossesText(effect: Losses, bound: string): string {
   const losses = [
     effect.scheduled && counted(effect.scheduled, "scheduled message"),
     effect.schedules && counted(effect.schedules, "cron schedule"),
@@ -85,8 +86,26 @@ function gone(effect: Effect): TemplateResult {
     ),
     effect.incomplete && `possibly more (the count is incomplete: ${effect.incomplete})`,
   ].filter(Boolean);
+  return losses.length > 0 ? `You would lose ${losses.join(", ")}.` : "";
+}
+
+function gone(effect: Effect): TemplateResult {
+  const losses = lossesText(effect, effect.moves ? "up to " : "");
   return html`<p>This permanently deletes ${counted(effect.records, "message")}.</p>
-    ${losses.length > 0 ? html`<p>You would lose ${losses.join(", ")}.</p>` : ""}`;
+    ${losses ? html`<p>${losses}</p>` : ""}`;
+}
+
+/** Changes a topic's settings, and asks first if that would delete unfinished jobs. */
+async function alterTopic(topic: string, body: QueueChange): Promise<unknown> {
+  const save = () => call("alterTopic", { topic, body });
+  const dryRun = await call("alterTopic", { topic, body: { ...body, dry_run: true } });
+  const losses = lossesText(dryRun, "up to ");
+  if (!losses) return save();
+  return show({
+    title: `Delete unfinished jobs from ${topic}`,
+    body: html`<p>The new setting also applies to existing messages.</p><p>${losses}</p>`,
+    submit: [{ destructive: "Save anyway" }, save],
+  });
 }
 
 function trim(topic: string): void {
@@ -119,7 +138,7 @@ function remove(topic: string): void {
 
 export function settingsView(t: Topic): View {
   const allowed = may("manage", "topic", t.name);
-  const alter: Alter = (body) => call("alterTopic", { topic: t.name, body });
+  const alter: Alter = (body) => alterTopic(t.name, body);
   const deletion = html`<div class="row">
     ${action("Delete old messages", () => trim(t.name), allowed, "danger")}
     ${action("Delete topic", () => remove(t.name), allowed, "danger")}</div>`;
