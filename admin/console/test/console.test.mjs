@@ -330,7 +330,7 @@ test("a cluster changes a leader, drains a node, and shows one that is lost", as
   await accessible();
   await press("Rebalance");
 
-  await page.getByRole("link", { name: "Node 3", exact: true }).click();
+  await page.getByRole("link", { name: "Node 3", exact: true }).first().click();
   await press("Drain");
   await see("to copy.");
   assert.doesNotMatch(first.ctl("cluster nodes"), /draining/);
