@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/pulsemq/pulsemq/core"
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+)
 
 // A leader may be unable to read an entry that is not committed and that its followers lack. A
 // copy does not get them past it, as it holds committed entries only, and nothing behind it can be
@@ -56,14 +60,21 @@ func (p *partition) blocked(now int64) (first core.Index) {
 }
 
 // neverHeld says that a node has not acknowledged an entry in an earlier epoch. That its log
-// differs there is no proof, since damage may have taken a whole term from this one. The word of a
-// suspect is good enough for a topic without syncs.
+// differs there is no proof, since damage may have taken a whole term from this one. A suspect may
+// have acknowledged the entry and lost it. Its word counts only on a topic without syncs, and only if
+// this leader cannot read the entry either.
 func (p *partition) neverHeld(node core.NodeID, index core.Index, now int64) bool {
 	if !p.stopsAt(node, index, now) {
 		return false
 	}
 	f := &p.others[p.other(node)]
-	return f.last.before(Position{p.log.TermAt(index), index}) && !(f.answer.Suspect && p.synced)
+	return f.last.before(Position{p.log.TermAt(index), index}) &&
+		(!f.answer.Suspect || !p.synced && p.unreadable(index))
+}
+
+// unreadable reports whether this leader has failed to read an entry for a follower.
+func (p *partition) unreadable(index core.Index) bool {
+	return slices.ContainsFunc(p.others, func(f follower) bool { return f.mode == lacks && f.next == index })
 }
 
 // discardBlocked is due with each look at a leader.

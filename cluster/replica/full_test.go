@@ -46,6 +46,33 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	s.until("replication with free space", s.same)
 }
 
+// The follower may have acknowledged the batch before it lost power, so the leader's is the last copy.
+func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
+	both := Voters{1, 2}
+	s := newStored(t, both)
+	leader, follower := s.nodes[0], s.nodes[1]
+	for _, n := range s.nodes {
+		n.SetDurability(core.DurabilityBatch)
+	}
+	s.produce(2)
+	s.until("replication", s.same)
+	s.fill(follower)
+	s.append()
+	follower.State().Suspect = true
+	for range 10 { // a turn fails the test if a log is cut
+		if s.pass(1e9); !leader.InOffice() {
+			leader.Resign()
+			leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + 1,
+				Leader: 1, Voters: both, Base: both})
+		}
+	}
+	follower.fs.SetCapacity(1 << 50)
+	s.until("replication with free space", s.same)
+	if end := follower.log.EndOffset(); end != 3 {
+		t.Errorf("the follower has %d records, want 3", end)
+	}
+}
+
 // The follower is no voter, so the leader continues without it.
 func TestStuckFollowerFreesWhatItsLeaderTrimmed(t *testing.T) {
 	s := newStored(t, Voters{1})
