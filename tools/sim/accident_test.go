@@ -2,23 +2,24 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 )
 
-// checkAccident runs seeds until one has really had the accident.
-func checkAccident(t *testing.T, fault string, happened func(*injected) int) {
+// checkAccident runs seeds until one has really had the accident. faults is a comma-separated list.
+func checkAccident(t *testing.T, faults string, happened func(*injected) int) {
 	wanted := runs(1, 2)
 	if os.Getenv("PULSEMQ_MUTANTS") != "" {
 		wanted = 20
 	}
 	for seed := *firstSeed; wanted > 0; seed++ {
-		o := simulate(seed, options{nodes: 3, only: []string{fault}})
+		o := simulate(seed, options{nodes: 3, only: strings.Split(faults, ",")})
 		if o.failed != nil {
 			t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -faults %s -seed %d -v", o.trace,
-				o.failed, fault, seed)
+				o.failed, faults, seed)
 		}
 		if wanted -= min(1, happened(&o.faults)); seed == *firstSeed+100 {
-			t.Fatalf("the fault %q rarely happens", fault)
+			t.Fatalf("the accident rarely happens with the faults %q", faults)
 		}
 	}
 }
@@ -37,6 +38,10 @@ func TestClustersWithCorruptMetadata(t *testing.T) {
 
 func TestClustersWithFullDisks(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.full })
+}
+
+func TestClustersDeleteStuckReplicas(t *testing.T) {
+	checkAccident(t, "fill", func(i *injected) int { return i.deletedReplicas })
 }
 
 func TestClustersWithForcedRecovery(t *testing.T) {

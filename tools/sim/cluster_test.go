@@ -41,13 +41,8 @@ func TestClustersWithFailedReads(t *testing.T) { checkClusters(t, 3, "read") }
 func TestClustersOfFive(t *testing.T)          { checkClusters(t, 5) }
 
 func TestClustersAmongStrangers(t *testing.T) {
-	o := simulate(1, options{nodes: 3, only: []string{"address", "stranger"}})
-	if o.failed != nil {
-		t.Fatalf("%s\n%v", o.trace, o.failed)
-	}
-	if o.faults.strangers == 0 || o.faults.moved <= 2 {
-		t.Errorf("the run needs a second cluster and other address changes, but had: %v", &o.faults)
-	}
+	// A second cluster accounts for two of the changed addresses.
+	checkAccident(t, "address,stranger", func(i *injected) int { return min(i.strangers, max(0, i.moved-2)) })
 }
 
 func TestSameSeedSameCluster(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
+const deletedReplica = "deleting an outdated replica to free disk space; it will be copied from its leader"
+
 // someNodes draws a subset of the running nodes that is not empty.
 func (c *cluster) someNodes() (some []*node) {
 	for _, i := range c.random.Perm(len(c.nodes))[:1+c.random.IntN(len(c.nodes))] {

@@ -14,6 +14,7 @@ type injected struct {
 	cuts, pauses                        int // of ways between nodes, of processes
 	orders                              int // of an operator
 	oldCopies, recoveries, forced       int // starts on an old copy, fetched metadata, abandons
+	deletedReplicas                     int // by followers with full disks
 }
 
 func (i *injected) add(o *injected) {
@@ -39,6 +40,7 @@ func (i *injected) add(o *injected) {
 	i.oldCopies += o.oldCopies
 	i.recoveries += o.recoveries
 	i.forced += o.forced
+	i.deletedReplicas += o.deletedReplicas
 	i.lost += o.lost
 	i.doubled += o.doubled
 }
@@ -47,9 +49,10 @@ func (i *injected) String() string {
 	return fmt.Sprintf("%d power cuts, %d kills, %d stops, %d resets, %d stalls, %d clock jumps, %d full disks; "+
 		"of disk operations %d failed, %d short, %d torn, %d late, %d flipped; a disk's failure was told %d times and ended %d processes; "+
 		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator; "+
-		"%d old copies, %d recoveries of metadata, %d forced recoveries, %d changed addresses, %d second clusters",
+		"%d old copies, %d recoveries of metadata, %d forced recoveries, %d changed addresses, %d second clusters, "+
+		"%d replicas deleted for space",
 		i.powerCuts, i.kills, i.stops, i.resets, i.stalls, i.jumps, i.full,
 		i.diskFailures, i.diskShorts, i.diskTears, i.diskDelays, i.diskFlips, i.surfaced, i.deaths,
 		i.lost, i.doubled, i.cuts, i.pauses, i.orders, i.oldCopies, i.recoveries, i.forced,
-		i.moved, i.strangers)
+		i.moved, i.strangers, i.deletedReplicas)
 }

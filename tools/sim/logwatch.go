@@ -41,6 +41,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		}
 	case r.Message == recoveredMetadata:
 		l.world.faults.injected.recoveries++
+	case r.Message == deletedReplica:
+		l.world.faults.injected.deletedReplicas++
 	case r.Message == uncleanElection:
 		c.topicOf(r).unclean = true
 	case (r.Message == divergedReplica || r.Message == setAsideReplica) && !c.topicOf(r).mayDiverge():
