@@ -18,6 +18,11 @@ import (
 // fullFor is how long a report of a full disk counts. Reports are repeated well before that.
 const fullFor = int64(1500 * time.Millisecond)
 
+// outdatedPause is how long a replica that was deleted to make room is not deleted again. It copies
+// the leader's first segment with its trimmed records, which may fill the disk once more, and it then
+// needs time to free them.
+const outdatedPause = int64(30 * time.Second)
+
 // ErrFollowersFull is the core.ErrDiskFull of a leader whose own disk may have room.
 var ErrFollowersFull = fmt.Errorf("too few replicas have room: %w", core.ErrDiskFull)
 
@@ -82,13 +87,16 @@ func (r *Replicator) startReported(c *contact, start logStart) {
 		return
 	}
 	if l.store.FollowStart(l.log, start.offset) {
-		l.outdatedAt = r.now + fullFor // removing whole segments may be enough
+		l.outdatedAt = max(l.outdatedAt, r.now+fullFor) // removing whole segments may be enough
 		return
 	}
 	// A suspect may have helped to commit entries after its end, and an empty replica would forget that.
 	covered := start.commit > l.log.LastIndex() && !p.Suspect
 	if covered && r.now >= l.outdatedAt && l.log.MostlyTrimmed() {
 		r.ports.Owner.Outdated(s)
+		if s, known = r.slots[start.partition]; known {
+			r.partitions[s].stored.outdatedAt = r.now + outdatedPause
+		}
 	}
 }
 

@@ -103,7 +103,7 @@ func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
 		ahead   core.Index
 		suspect bool
 		want    string
-	}{{0, false, ""}, {1, true, ""}, {1, false, "2: outdated"}} {
+	}{{0, false, ""}, {1, true, ""}, {1, false, "2: outdated"}, {1, false, ""}} { // the last one is too soon
 		follower.State().Suspect = c.suspect
 		follower.replicator.startReported(follower.partition().leader.contact,
 			logStart{ask{17, 1}, follower.log.LastIndex() + c.ahead, 2})
