@@ -13,7 +13,13 @@ public sealed partial class Admin
         return cluster.Loop.Run(async () =>
         {
             await Tolerate(Code.UnknownGroup, RequireQueueGroup(group, cancel));
-            await Tolerate(Code.TopicExists, CreateQueueTopics(topic, cancel));
+
+            // Look first, so that an existing queue needs no permission to create topics.
+            if (!await Tolerate(Code.UnknownTopic, DescribeTopicAsync(topic.Name, cancel)))
+            {
+                await Tolerate(Code.TopicExists, CreateQueueTopics(topic, cancel));
+            }
+
             await StartQueueGroup(group, topic.Name, cancel);
         }, cancel);
     }

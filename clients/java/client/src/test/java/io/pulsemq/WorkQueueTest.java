@@ -2,6 +2,8 @@ package io.pulsemq;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.mockito.Mockito.mockingDetails;
+import static org.mockito.Mockito.spy;
 
 import io.pulsemq.admin.Admin;
 import io.pulsemq.admin.NewTopic;
@@ -67,6 +69,16 @@ class WorkQueueTest {
     var invalid = new NewTopic(topic + "-2", 1).with("queue.max.deliveries", "many");
     assertThatThrownBy(() -> admin.createQueue(invalid, "g")).hasMessageContaining("many");
     assertThat(admin.topics()).doesNotContain(topic + "-2.dead");
+  }
+
+  @Test
+  void anExistingQueueNeedsNoPermissionToCreateTopics() {
+    Admin watched = spy(admin);
+    watched.createQueue(topic);
+    assertThat(mockingDetails(watched).getInvocations())
+        .extracting(call -> call.getMethod().getName())
+        .contains("describeTopic")
+        .doesNotContain("createTopic");
   }
 
   @Test

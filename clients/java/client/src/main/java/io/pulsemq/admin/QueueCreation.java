@@ -14,7 +14,10 @@ record QueueCreation(Cluster cluster, Admin admin, NewTopic topic, String group)
 
   void run() {
     tolerate(Code.UNKNOWN_GROUP, this::requireQueueGroup);
-    tolerate(Code.TOPIC_EXISTS, this::createTopics);
+    // Look first, so that an existing queue needs no permission to create topics.
+    if (!tolerate(Code.UNKNOWN_TOPIC, () -> admin.describeTopic(topic.name()))) {
+      tolerate(Code.TOPIC_EXISTS, this::createTopics);
+    }
     int partitions = admin.partitions(topic.name()).size();
     GroupStarter.start(
         cluster, group, topic.name(), admin.deadline(), () -> startedPartitions() >= partitions);
