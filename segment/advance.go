@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// advance moves the log's written and durable points as far as the prefix rule
-// allows, and tells the owner when something moved.
+// advance moves the log's written and durable points as far as the prefix rule (see Log) allows,
+// and notifies the owner if either moved.
 func (s *logLists) advance(l *Log) {
 	r := &l.pending
 	moved := false
@@ -21,7 +21,7 @@ func (s *logLists) advance(l *Log) {
 		}
 		if l.opening != 0 && r.first >= l.opening && l.replica == nil {
 			l.opening = 0
-			s.kick(l) // what gathered behind it may be due
+			s.kick(l) // the frames that queued up after it may be due
 		}
 		r.pop()
 		moved = true

@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Append takes a batch into the log. On success the store has taken over one
-// reference to the entry's slab. ErrStoreBusy, core.ErrDiskFull and ErrLogFailed
-// leave everything as it was and may be tried again later.
+// Append adds a batch to the log. On success the store takes over one reference to the entry's
+// slab. After ErrStoreBusy, core.ErrDiskFull or ErrLogFailed nothing has changed, and the call may
+// be retried.
 func (s *Store) Append(l *Log, e *Entry) error {
 	if err := s.appendable(l); err != nil && !(e.Reserve && err == core.ErrDiskFull) {
 		return err
@@ -38,9 +38,8 @@ func (s *Store) Append(l *Log, e *Entry) error {
 	return nil
 }
 
-// AppendControl takes a frame without records: a log start, a cursor, a no-op.
-// It gets its own frame. reserve says that it may use the journal's reserve and
-// go on while the disk is full.
+// AppendControl appends a frame without records, such as a log start, a cursor or a no-op. If
+// reserve is set, the frame may use the journal's reserve and is accepted on a full disk.
 func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	reserve bool) error {
 	if err := s.appendable(l); err != nil && !(reserve && err == core.ErrDiskFull) {
@@ -62,7 +61,7 @@ func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, lev
 	return nil
 }
 
-// appendable says why nothing can be appended at the moment.
+// appendable returns an error if the log cannot accept a local append right now.
 func (s *Store) appendable(l *Log) error {
 	if err := s.takesFrames(l); err != nil {
 		return err
@@ -79,7 +78,7 @@ func (s *Store) appendable(l *Log) error {
 	return s.hasRoom(l)
 }
 
-// takesFrames says why a log takes no frame of any kind at the moment.
+// takesFrames returns an error if the log accepts no frames of any kind right now.
 func (s *Store) takesFrames(l *Log) error {
 	switch {
 	case l.state == logDropped:
@@ -94,11 +93,11 @@ func (s *Store) takesFrames(l *Log) error {
 	return nil
 }
 
-// hasRoom says why memory takes no more of a log at the moment.
+// hasRoom returns ErrStoreBusy if the log may not buffer more data right now.
 func (s *Store) hasRoom(l *Log) error {
 	switch {
 	case s.unsyncedFrames(l) >= pendingFramesMax:
-		s.logs.requestSync(l) // only a sync makes room
+		s.logs.requestSync(l) // only an fsync frees room
 		s.stats.Busy++
 		return ErrStoreBusy
 	case s.needsBurst(l) && !s.tails.cache.burst.takes(s.environment, l) ||
@@ -110,16 +109,16 @@ func (s *Store) hasRoom(l *Log) error {
 	return nil
 }
 
-// needsBurst says that a log may have more in memory only as part of a burst. What a burst does not
-// take counts against the cache, and must not fill that to where it holds up all logs.
+// needsBurst reports whether a log may buffer more data only as part of a burst. Data outside the
+// burst counts against the cache, and must not fill it so far that all logs stall.
 func (s *Store) needsBurst(l *Log) bool {
 	k := &s.tails.cache
 	return l.dirtyBytes >= logDirtyBytesMax ||
 		k.burst.held() > 0 && s.behind(l) && k.budgeted() > s.options.CacheBytes/4*5
 }
 
-// scarce says that an entry has to wait for the log's writes, since the memory in which it would
-// stay runs short. What is left of that is for the batches that are on their way.
+// scarce reports whether an entry must wait for the log's writes because the memory that would hold
+// it is running low. The remaining memory is kept for incoming batches.
 func (s *Store) scarce(l *Log, e *Entry) bool {
 	slab := l.tail.slab
 	if int(e.Bytes) >= core.DirectWriteBytesMin {
@@ -128,7 +127,7 @@ func (s *Store) scarce(l *Log, e *Entry) bool {
 	return l.dirtyBytes > s.options.FlushBytes && slab != nil && slab.Scarce()
 }
 
-// appended keeps the books of a log that got a frame.
+// appended updates the accounting after a frame was added to a log.
 func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 	if l.unsyncedSince == 0 {
 		l.unsyncedSince = s.mono
@@ -143,7 +142,7 @@ func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 	l.placeSync = l.placeSync || level == core.DurabilitySync
 	if level == core.DurabilitySync {
 		if l.listed.unsynced {
-			s.logs.requestSyncAll(l) // by the prefix rule it waits for those before it
+			s.logs.requestSyncAll(l) // by the prefix rule, the frame waits for all earlier ones
 		}
 		return
 	}
@@ -156,8 +155,8 @@ func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
 	}
 }
 
-// Lead has a log's frames carry a term from now on. Before the next one stands a no-op, the first
-// entry of the term; nothing of the term is acked or shown before that is durable.
+// Lead sets the term of the log's future frames. The next append is preceded by a no-op, the term's
+// first entry. Nothing in the term is acked or visible until that no-op is durable.
 func (s *Store) Lead(l *Log, term core.Term) {
 	core.Assert(term >= max(l.term, 1) && term <= core.TermMax,
 		"a term must never decrease and must fit in a leader epoch")
@@ -166,11 +165,11 @@ func (s *Store) Lead(l *Log, term core.Term) {
 	l.opening, l.openNeeded, l.recordNeeded = 0, true, false
 }
 
-// openTerm puts the record of the log's generation and a no-op before the first
-// frame of a term. Both go through the journal and are synced at any durability.
+// openTerm writes the log's generation record and a no-op before the first frame of a term. Both go
+// through the journal and are fsynced at every durability level.
 func (s *Store) openTerm(l *Log) error {
 	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
-		s.tails.closeChunk(c) // what follows must not go to the segment with what came before
+		s.tails.closeChunk(c) // later frames must not be written together with earlier ones
 	}
 	if err := s.appendFrame(l, format.FrameNoop, nil, core.DurabilitySync,
 		frameOpening); err != nil {
@@ -183,7 +182,7 @@ func (s *Store) openTerm(l *Log) error {
 	return nil
 }
 
-// appendFrame puts a frame of its own into the tail.
+// appendFrame adds a separate frame to the tail.
 func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	flags uint8) error {
 	if c := l.chunks.last(); c != nil && c.frameOpen {
@@ -206,7 +205,7 @@ func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level
 	return nil
 }
 
-// frameAdded takes note of a whole frame at the end of a chunk.
+// frameAdded records a complete frame at the end of a chunk.
 func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durability, next core.Offset,
 	flags uint8) {
 	l.index++
@@ -228,15 +227,15 @@ func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durabilit
 	}
 }
 
-// noteFrame keeps the epoch table: a term begins with the first frame that has it.
+// noteFrame updates the epoch table: a term starts at the first frame that carries it.
 func (l *Log) noteFrame(base core.Offset) {
 	if last, ok := l.epochs.Last(); !ok || last.Term < l.term {
 		l.epochs.Add(l.term, l.index, base)
 	}
 }
 
-// appendTail copies a small batch to the end of the partition's tail, into the
-// frame that gathers this turn's batches.
+// appendTail copies a small batch to the partition's tail, into the frame that collects this turn's
+// batches.
 func (s *Store) appendTail(l *Log, e *Entry) error {
 	batch := e.batch()
 	c := l.chunks.last()
@@ -283,7 +282,7 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 	return nil
 }
 
-// appendDirect takes a large batch where it lies, as a frame and a chunk of its own.
+// appendDirect appends a large batch without copying it, as its own frame and chunk.
 func (s *Store) appendDirect(l *Log, e *Entry) error {
 	end := int(format.AlignUp(int64(e.Start + e.Bytes)))
 	if e.Start != core.BatchRoomBytes || end > len(e.Slab.Bytes) {

@@ -3,28 +3,28 @@ package segment
 import "github.com/pulsemq/pulsemq/core"
 
 const (
-	// burstFreeShare is the part of the disk's free space that a burst may be ahead by.
+	// burstFreeShare limits a burst to 1/burstFreeShare of the free disk space.
 	burstFreeShare = 8
 
-	// burstCreditMax is how much a burst that is being slowed takes at once: a chain of writes.
+	// burstCreditMax is the most that a throttled burst accepts at once: one chain of writes.
 	burstCreditMax = 8 << 20
 )
 
-// burst is what none topics have in memory, beside the cache's budget, because it came faster than
-// the disk writes. A clean stop has to write it, so the disk's speed and room bound it, and not
-// only memory.
+// burst tracks data that topics with durability none buffer outside the cache budget because it
+// arrived faster than the disk writes. A clean shutdown must write it all, so it is bounded by disk
+// speed and free space as well as by memory.
 type burst struct {
-	bytes    int64 // not handed to the disk yet
-	issued   int64 // handed to the disk, and not synced yet
-	credit   int64 // bytes that it may still take; below 0 producers wait
+	bytes    int64 // not yet submitted to the disk
+	issued   int64 // submitted to the disk, not yet fsynced
+	credit   int64 // bytes that may still be accepted; producers wait while it is negative
 	earnedAt int64 // monotonic
 
-	// The disk does at least what either has seen. The first is blind to an idle time before the
-	// burst, the second remembers when a pause of the disk is what began it.
+	// The higher of two measurements is used as the disk's speed. own excludes idle time before the
+	// burst. recent keeps the earlier speed in case a disk stall caused the burst.
 	own, recent segmentMeter
 }
 
-// burstPart says as what a chunk counts in the burst.
+// burstPart is how a chunk is counted in the burst.
 type burstPart uint8
 
 const (
@@ -33,14 +33,14 @@ const (
 	burstIssued
 )
 
-// segmentMeter measures writes to segments from a point on.
+// segmentMeter measures segment write throughput since a point in time.
 type segmentMeter struct {
 	since   int64  // monotonic
-	written uint64 // Stats.SegmentBytes then
+	written uint64 // Stats.SegmentBytes at that time
 }
 
-// forget drops the older half of what is more than twice Options.BurstNanos. It has to be called
-// between bursts too, or the next would go by the mean of hours.
+// forget drops the older half of the window once it exceeds twice Options.BurstNanos. It must also
+// be called between bursts, or the next burst would use an average over hours.
 func (m *segmentMeter) forget(s *environment) {
 	if nanos := s.mono - m.since; nanos > 2*s.options.BurstNanos {
 		m.since += nanos / 2
@@ -48,23 +48,23 @@ func (m *segmentMeter) forget(s *environment) {
 	}
 }
 
-// speed is in bytes a nanosecond.
+// speed returns the throughput in bytes per nanosecond.
 func (m *segmentMeter) speed(s *environment) float64 {
 	m.forget(s)
 	return float64(s.stats.SegmentBytes-m.written) / float64(max(s.mono-m.since, 1))
 }
 
-// behind says that a log does not wait for the disk, and is ahead of it.
+// behind reports whether the disk lags behind a log whose producers do not wait for writes.
 func (s *environment) behind(l *Log) bool {
 	return l.options.Durability == core.DurabilityNone && l.replica == nil &&
 		l.dirtyBytes > s.options.FlushBytes && s.options.BurstNanos > 0
 }
 
-// held is the memory that the burst has. What is issued belongs to it: the cache cannot give that
-// up before its sync, and a few chains of writes would fill a small one.
+// held returns the burst's memory. That includes submitted chunks: the cache cannot evict them
+// before their fsync, and a few chains of writes would fill a small cache.
 func (b *burst) held() int64 { return b.bytes + b.issued }
 
-// takes says whether a log's next chunk is part of the burst.
+// takes reports whether a log's next chunk is admitted to the burst.
 func (b *burst) takes(s *environment, l *Log) bool {
 	most := min(s.options.BurstBytes, (s.room-int64(s.stats.SegmentBytes))/burstFreeShare)
 	if !s.behind(l) || b.held() >= most {
@@ -77,15 +77,15 @@ func (b *burst) takes(s *environment, l *Log) bool {
 	return b.credit >= 0
 }
 
-// earn lets the first half of a burst's bound fill freely, and then slows producers more and more.
-// At three quarters they get half of the disk's speed here and half in issue, and the last quarter
-// carries them over its pauses.
+// earn adds credit. The first half of the burst's limit fills freely, and then producers are
+// throttled progressively. At three quarters they get half of the disk's speed from earn and half
+// from issue. The last quarter absorbs disk stalls.
 func (b *burst) earn(s *environment, most int64) {
 	nanos := s.mono - b.earnedAt
 	b.earnedAt = s.mono
 	speed := max(b.own.speed(s), b.recent.speed(s))
 	held, bound := float64(b.bytes), min(float64(most), speed*float64(s.options.BurstNanos))
-	if held <= bound/2 || b.own.since == s.mono { // in its first turn nothing is known of the disk
+	if held <= bound/2 || b.own.since == s.mono { // the disk's speed is unknown in the first turn
 		b.credit = 0
 		return
 	}
@@ -100,9 +100,9 @@ func (b *burst) add(c *chunk) {
 	b.credit -= c.charged
 }
 
-// issue counts a chunk that goes to the disk. Half of it may come anew whatever the
-// bound is: a disk that slows down pulls that below what is held, and producers would stand still
-// for seconds.
+// issue counts a chunk that is submitted to the disk. Half of its size is credited regardless of
+// the limit: a slowing disk can push the limit below the current size, and producers would then
+// stall for seconds.
 func (b *burst) issue(c *chunk) {
 	if c.burst == burstWaiting {
 		c.burst = burstIssued
@@ -112,7 +112,7 @@ func (b *burst) issue(c *chunk) {
 	}
 }
 
-// remove takes back a chunk that is synced or given up.
+// remove stops counting a chunk that was fsynced or discarded.
 func (b *burst) remove(c *chunk) {
 	if b.issue(c); c.burst == burstIssued {
 		c.burst = burstNone
@@ -120,7 +120,8 @@ func (b *burst) remove(c *chunk) {
 	}
 }
 
-// unsyncedFrames is how many frames of a log wait for a sync, and not yet for their write.
+// unsyncedFrames returns the number of a log's frames that await an fsync. During a burst it
+// excludes those that still wait to be written.
 func (s *environment) unsyncedFrames(l *Log) int {
 	if s.behind(l) {
 		return l.pending.count - (l.chunks.len() - l.issued)
@@ -128,7 +129,7 @@ func (s *environment) unsyncedFrames(l *Log) int {
 	return l.pending.count
 }
 
-// unsyncedBytes is the same in bytes.
+// unsyncedBytes is like unsyncedFrames, but counts bytes.
 func (s *environment) unsyncedBytes(l *Log) int64 {
 	if s.behind(l) {
 		return l.unsynced - l.dirtyBytes

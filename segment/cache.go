@@ -1,49 +1,47 @@
 package segment
 
-// cache is the budget of the closed chunks in memory, first in, first out over all
-// partitions of the shard. Chunks that the segments hold durably are kept for
-// readers until the budget needs them; others are made durable first.
+// cache enforces the memory budget for closed chunks, in FIFO order across all of the shard's
+// partitions. Chunks that are durable in a segment stay for readers until the memory is needed.
+// Other chunks are flushed before they are evicted.
 type cache struct {
 	oldest, newest *chunk
-	bytes          int64 // of closed chunks and of what open tails hold
-	tails          int64 // of bytes, what open tails hold
-	burst          burst // of bytes, what the budget does not count
-	tailNext       int   // where evictOpen goes on in the active logs
+	bytes          int64 // in closed chunks and open tails
+	tails          int64 // the part of bytes that is in open tails
+	burst          burst // the part of bytes that is exempt from the budget
+	tailNext       int   // where evictOpen resumes in the active logs
 	evicting       bool
-	shedAt         *chunk // where shed goes on; nil: at the oldest
-	readUntil      int64  // monotonic; up to when somebody is said to read
+	shedAt         *chunk // where shed resumes; nil means the oldest chunk
+	readUntil      int64  // monotonic; readers are assumed to exist until then
 }
 
 const (
-	// evictLookMax bounds how many chunks one eviction looks at.
+	// evictLookMax limits the chunks that one eviction examines.
 	evictLookMax = 64
 
-	// evictTailsMax bounds the open tails that one eviction sends to their segments.
+	// evictTailsMax limits the open tails that one eviction flushes to their segments.
 	evictTailsMax = 8
 
-	// tailsLeast is what open tails may hold however small the budget is.
+	// tailsLeast is the memory that open tails may always use, however small the budget is.
 	tailsLeast = 8 << 20
 
-	// unreadBytes is how much of the budget is used while nobody reads: enough for who
-	// begins at the newest records. Memory that no reader asks for would be touched for
-	// nothing, and where the kernel, or a hypervisor below it, has to find and clear each
-	// page, that costs a producer more than everything else that is done with its bytes.
+	// unreadBytes is the cache size while there are no readers: enough for a consumer that starts
+	// at the newest records. Using more would touch memory for nothing, and where the kernel or a
+	// hypervisor must allocate and zero each page, that is the largest cost of producing.
 	unreadBytes = 64 << 20
 
-	// unreadNanos is after how long without a read nobody is said to read.
+	// unreadNanos is how long after the last read the cache assumes that there are no readers.
 	unreadNanos = 60e9
 
-	// unreadLookMax bounds how many chunks are looked at to keep to unreadBytes.
+	// unreadLookMax limits the chunks examined per attempt to shrink the cache to unreadBytes.
 	unreadLookMax = 8
 
-	// relieveBytes is how much one relief gives up. A block of memory can serve another
-	// size only when all of its slabs are home, so it is several blocks.
+	// relieveBytes is how much one Relieve call evicts. It spans several blocks of memory, because
+	// a block can be reused for another size class only after all of its slabs are returned.
 	relieveBytes = 16 << 20
 )
 
-// add takes a chunk that was closed. Open ones are not in the list: those of
-// partitions that seldom write would gather at its old end, and evict, which looks
-// at few, would never get past them.
+// add inserts a closed chunk. Open chunks are not listed: those of rarely written partitions would
+// pile up at the old end, and evict, which examines only a few, would never get past them.
 func (k *cache) add(c *chunk, bytes int64) {
 	c.charged = bytes
 	k.bytes += bytes
@@ -56,10 +54,10 @@ func (k *cache) add(c *chunk, bytes int64) {
 	k.newest = c
 }
 
-// read takes note that somebody reads.
+// read records that the cache has a reader.
 func (k *cache) read(now int64) { k.readUntil = now + unreadNanos }
 
-// remove forgets a chunk; one that is open was never added.
+// remove unlinks a chunk. It also accepts an open chunk, which was never added.
 func (k *cache) remove(c *chunk) {
 	k.burst.remove(c)
 	k.bytes -= c.charged
@@ -80,18 +78,18 @@ func (k *cache) remove(c *chunk) {
 	c.older, c.newer = nil, nil
 }
 
-// budgeted is what counts against the budget.
+// budgeted returns the bytes that count against the budget.
 func (k *cache) budgeted() int64 { return k.bytes - k.burst.held() }
 
-// overfull says that chunks which cannot be given up yet, or open tails, hold twice the
-// budget. A few open tails are always allowed: what is appended needs one.
+// overfull reports whether chunks that cannot be evicted yet, or open tails, exceed twice the
+// budget. A few open tails are always allowed, because every append needs one.
 func (k *cache) overfull(budget int64) bool {
 	most := 2 * budget
 	return k.budgeted()-k.tails > most || k.tails > max(most, tailsLeast)
 }
 
-// chargeTail counts the memory that a log's open tail holds: that of thousands of
-// quiet partitions is most of what they take.
+// chargeTail accounts for the memory of a log's open tail, which dominates when there are thousands
+// of quiet partitions.
 func (k *cache) chargeTail(l *Log, bytes int64) {
 	l.tail.charged += bytes
 	k.tails += bytes

@@ -13,37 +13,37 @@ type chunkState uint8
 const (
 	chunkOpen    chunkState = iota // frames may be added
 	chunkClosed                    // padded; waits for the writer
-	chunkIssued                    // its write is in flight
-	chunkWritten                   // in the segment, not synced
-	chunkSealed                    // synced; kept for readers
+	chunkIssued                    // write in flight
+	chunkWritten                   // in the segment, not fsynced
+	chunkSealed                    // fsynced; kept for readers
 )
 
-// chunkPointBytes is how far apart the entries of a chunk's directory are.
+// chunkPointBytes is the distance between entries in a chunk's sparse index of frames.
 const chunkPointBytes = 4 << 10
 
-// chunkPoint says where in the slab the frame with a base offset begins.
+// chunkPoint maps a frame's base offset to its position in the slab.
 type chunkPoint struct {
 	base core.Offset
 	at   int32
 }
 
-// chunk is a run of a log's frames in memory, laid out as it stands in the
-// segment: write mark, frames, zeros up to the disk's unit. A tail chunk gathers
-// small batches; a direct chunk is a large batch in the slab it arrived in.
+// chunk is a run of a log's frames in memory, laid out as in the segment: write mark, frames, and
+// zero padding to the disk alignment. A tail chunk collects small batches. A direct chunk is one
+// large batch in the slab that it arrived in.
 //
-// Invariants: start is a multiple of core.DiskAlignment; frames fill
-// [start+FrameHeaderBytes, used) without a gap.
+// Invariants: start is a multiple of core.DiskAlignment; frames fill [start+FrameHeaderBytes, used)
+// without a gap.
 type chunk struct {
 	log      *Log
 	slab     *core.Slab
-	start    int // of the write mark in the slab
+	start    int // position of the write mark in the slab
 	used     int // end of the last whole frame in the slab
-	placedAt int // up to where frames went to the journal, when that was told
-	pointAt  int // from where on a frame gets a point: the last point is looked up by readers alone
+	placedAt int // where copying to the journal last stopped, if recorded
+	pointAt  int // position from which the next point is due; saves appends from reading points
 	limit    int // how far the chunk may grow
 	state    chunkState
 
-	frameOpen bool // a gathering frame is open at used
+	frameOpen bool // a frame at used is still collecting batches
 	frameUsed int  // end of its payload so far
 	frameCRC  uint32
 	frameTime int64
@@ -51,14 +51,14 @@ type chunk struct {
 
 	firstIndex, lastIndex core.Index // lastIndex < firstIndex while there is no frame
 	base, next            core.Offset
-	maxTimestamp          int64 // of its records; TimestampNone without
-	direct                bool  // the slab came with its batch
+	maxTimestamp          int64 // greatest record timestamp, or TimestampNone
+	direct                bool  // the slab arrived with its batch
 	burst                 burstPart
 	level                 core.Durability
-	bypass                bool // some frame does not go through the journal
+	bypass                bool // at least one frame bypasses the journal
 
 	segment  *segment
-	position int64 // of the write mark in the segment's file; -1 before it is issued
+	position int64 // file position of the write mark; -1 until issued
 
 	snapshot *stateJob // derived state at the chunk's end, to become a .state file
 	points   []chunkPoint
@@ -67,12 +67,12 @@ type chunk struct {
 	charged      int64  // bytes charged to the cache budget
 }
 
-// bytes is what the chunk takes in the segment.
+// bytes returns the chunk's size in the segment.
 func (c *chunk) bytes() int { return int(format.AlignUp(int64(c.used))) - c.start }
 
 func (c *chunk) empty() bool { return c.used == c.start+format.FrameHeaderBytes }
 
-// notePoint keeps the directory of frames.
+// notePoint adds a frame to the chunk's sparse index if an entry is due.
 func (c *chunk) notePoint(base core.Offset, at int) {
 	if at >= c.pointAt {
 		c.points = append(c.points, chunkPoint{base: base, at: int32(at)})
@@ -80,7 +80,7 @@ func (c *chunk) notePoint(base core.Offset, at int) {
 	}
 }
 
-// cutPoints forgets the frames from a place on.
+// cutPoints removes the points at or after a slab position.
 func (c *chunk) cutPoints(at int) {
 	n := len(c.points)
 	for n > 0 && int(c.points[n-1].at) >= at {
@@ -92,7 +92,7 @@ func (c *chunk) cutPoints(at int) {
 	}
 }
 
-// find is where to begin to look for an offset.
+// find returns the slab position from which to scan for an offset.
 func (c *chunk) find(offset core.Offset) int {
 	i := sort.Search(len(c.points), func(i int) bool { return c.points[i].base > offset })
 	if i == 0 {
@@ -101,9 +101,8 @@ func (c *chunk) find(offset core.Offset) int {
 	return int(c.points[i-1].at)
 }
 
-// frameFields are the fields of a frame header that walking memory needs. What
-// stands in a chunk was made here or verified when it was read, so no checksum
-// is looked at.
+// frameFields holds the header fields needed to iterate over frames in memory. Checksums are not
+// verified, because a chunk's frames were built here or verified when they were read.
 type frameFields struct {
 	kind  format.FrameKind
 	index core.Index
@@ -125,7 +124,7 @@ func readFrameFields(b []byte) frameFields {
 	}
 }
 
-// readFrameHeader decodes a header that was made here or verified before.
+// readFrameHeader decodes a header that was built here or already verified.
 func readFrameHeader(b []byte) format.FrameHeader {
 	_ = b[format.FrameHeaderBytes-1]
 	return format.FrameHeader{
@@ -142,10 +141,10 @@ func readFrameHeader(b []byte) format.FrameHeader {
 	}
 }
 
-// chunkDeque is a list of chunks, oldest first, that keeps its memory.
+// chunkDeque is a list of chunks, oldest first, that reuses its memory.
 //
-// Invariant: newest is the last of the list, nil without one. Each append looks at
-// it, and with many partitions the list itself is far away.
+// Invariant: newest is the last element, or nil. Every append needs it, and with many partitions
+// the list itself is rarely in the CPU cache.
 type chunkDeque struct {
 	list   []*chunk
 	head   int
@@ -189,12 +188,12 @@ func (d *chunkDeque) popLast() *chunk {
 	return c
 }
 
-// findOffset is the first chunk whose frames end behind the offset, or len.
+// findOffset returns the position of the first chunk that ends after the offset, or len.
 func (d *chunkDeque) findOffset(offset core.Offset) int {
 	return sort.Search(d.len(), func(i int) bool { return d.at(i).next > offset })
 }
 
-// findIndex is the first chunk whose last frame is at or behind the index, or len.
+// findIndex returns the position of the first chunk that ends at or after the index, or len.
 func (d *chunkDeque) findIndex(index core.Index) int {
 	return sort.Search(d.len(), func(i int) bool { return d.at(i).lastIndex >= index })
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Walking the frames of a chunk.
+// This file iterates over the frames of a chunk.
 
-// seek finds the place of a frame in a chunk, from where gathering stopped.
+// seek returns a frame's slab position, scanning from where copying to the journal stopped.
 func (c *chunk) seek(index core.Index) int {
 	at := c.start + format.FrameHeaderBytes
 	if c.placedAt > at {
@@ -26,7 +26,7 @@ func (c *chunk) seek(index core.Index) int {
 	return at
 }
 
-// framesFrom are the whole frames in memory, from an index on.
+// framesFrom iterates over the complete frames in memory, starting at an index.
 func (l *Log) framesFrom(index core.Index) iter.Seq2[frameFields, []byte] {
 	return func(yield func(frameFields, []byte) bool) {
 		for i := l.chunks.findIndex(index); i < l.chunks.len(); i++ {
@@ -43,7 +43,7 @@ func (l *Log) framesFrom(index core.Index) iter.Seq2[frameFields, []byte] {
 	}
 }
 
-// cut shortens the chunk to the frames before an index.
+// cut truncates the chunk to the frames before an index.
 func (c *chunk) cut(next core.Index) {
 	at := c.start + format.FrameHeaderBytes
 	c.lastIndex, c.next = c.firstIndex-1, c.base
@@ -59,7 +59,7 @@ func (c *chunk) cut(next core.Index) {
 	c.cutPoints(at)
 }
 
-// relocate moves the chunk to a slab of its own. That is rare and must not fail: it takes the heap.
+// relocate moves the chunk to its own slab. This is rare and must not fail, so it uses the heap.
 func (c *chunk) relocate() {
 	slab := core.HeapSlabs{}.Get(c.used)
 	copy(slab.Bytes[c.start:], c.slab.Bytes[c.start:c.used])
@@ -81,7 +81,7 @@ func (c *chunk) batches() []byte {
 	return b
 }
 
-// appendTime is that of the frame at a place of the slab.
+// appendTime returns the append time of the frame at a slab position.
 func (c *chunk) appendTime(at int) int64 {
 	return int64(binary.BigEndian.Uint64(c.slab.Bytes[at+frameTimeAt:]))
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What a replicated log may have appended and not applied; beyond it appends answer ErrStoreBusy.
+// Limits on a replicated log's unapplied entries. Beyond them, appends return ErrStoreBusy.
 const (
 	// unappliedFramesMax is part of the format, because impliedCommit relies on it: no release may
 	// let a leader run further ahead.
@@ -14,9 +14,9 @@ const (
 	uncommittedBytesMax      = 64 << 20
 )
 
-// impliedCommit is what the mere existence of a frame says to be committed: its leader would not
-// have taken it otherwise. That bounds what followers and recovery keep while nobody tells them a
-// commit index. An epoch's first entry is taken at any time, and says nothing.
+// impliedCommit returns the commit index that a frame's existence implies, since its leader would
+// not have accepted it otherwise. This bounds what followers and recovery buffer while they know no
+// commit index. An epoch's first entry is always accepted, so it implies nothing.
 func impliedCommit(kind format.FrameKind, index core.Index) core.Index {
 	if kind == format.FrameMembership || index <= unappliedFramesMax {
 		return 0
@@ -24,9 +24,9 @@ func impliedCommit(kind format.FrameKind, index core.Index) core.Index {
 	return index - unappliedFramesMax
 }
 
-// Commit says that the entries of a replicated log stay, up to an index. A lower one than before
-// changes nothing. What is durable of them is applied at once: the owner hears Replay and Advanced
-// from within.
+// Commit advances the commit index of a replicated log. A lower index is ignored. Committed entries
+// that are durable are applied immediately: the owner's Replay and Advanced are called before
+// Commit returns.
 func (s *Store) Commit(l *Log, index core.Index) {
 	if l.state == logDropped {
 		return
@@ -37,14 +37,14 @@ func (s *Store) Commit(l *Log, index core.Index) {
 	}
 }
 
-// CommitIndex is the last entry of a replicated log that is known to stay. It falls only with the
-// log's end, when a failed write takes entries that other replicas hold.
+// CommitIndex returns the last index of a replicated log that is known to be committed. It
+// decreases only with the log's end, when a failed write loses entries that other replicas have.
 func (l *Log) CommitIndex() core.Index { return l.replica.commit }
 
-// CommitOffset is the offset behind that entry.
+// CommitOffset returns the offset after the entry at CommitIndex.
 func (l *Log) CommitOffset() core.Offset { return l.replica.commitOffset }
 
-// AppliedIndex is the last entry that the owner was handed: committed, and durable here.
+// AppliedIndex returns the last index passed to the owner, which is committed and locally durable.
 func (l *Log) AppliedIndex() core.Index { return l.replica.applied }
 
 func (r *logReplica) commitTo(index core.Index) {
@@ -56,7 +56,7 @@ func (r *logReplica) commitTo(index core.Index) {
 	}
 }
 
-// apply hands the owner what is committed and durable; false when there is nothing.
+// apply passes committed, durable entries to the owner and reports whether there were any.
 func (s *logLists) apply(l *Log) bool {
 	r := l.replica
 	if r.applying || l.state == logDropped {
@@ -82,8 +82,8 @@ func (s *logLists) apply(l *Log) bool {
 	return true
 }
 
-// tooFarAhead says whether a leader has to wait until more of its log is applied. From half of a
-// bound on it asks for a sync, which a topic of low durability might not get for long.
+// tooFarAhead reports whether a leader must wait until more of its log is applied. At half of the
+// excerpt limit it requests an fsync, which a low-durability topic might not get for a long time.
 func (s *logLists) tooFarAhead(l *Log) bool {
 	u := &l.replica.unapplied
 	excerpts := len(u.excerpts) - u.excerptAt
@@ -94,16 +94,16 @@ func (s *logLists) tooFarAhead(l *Log) bool {
 		excerpts >= unappliedExcerptBytesMax || u.uncommittedBytes >= uncommittedBytesMax
 }
 
-// unappliedFrames keeps what Replay needs of the frames behind the applied index, so that their
-// chunks may leave memory. Their indexes have gaps only where recovery has found damage.
+// unappliedFrames keeps the data that Replay needs for frames after the applied index, so that
+// their chunks can be evicted. Indexes have gaps only where recovery found corruption.
 //
 // Invariant: head <= committed <= len(frames).
 type unappliedFrames struct {
 	frames           []unappliedFrame
-	head             int // the first that is not applied
-	committed        int // the first that is not committed
+	head             int // first unapplied frame
+	committed        int // first uncommitted frame
 	excerpts         []byte
-	excerptAt        int // of the frame at head
+	excerptAt        int // start of the excerpt of the frame at head
 	uncommittedBytes int64
 }
 
@@ -112,7 +112,7 @@ type unappliedFrame struct {
 	excerptBytes int
 }
 
-// push takes a whole frame, of which the owner picks its excerpt.
+// push adds a complete frame and asks the owner for its excerpt.
 func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
 	u.keep(readFrameHeader(frame), nil)
 	f, at := &u.frames[len(u.frames)-1], len(u.excerpts)
@@ -120,14 +120,14 @@ func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
 	f.excerptBytes = len(u.excerpts) - at
 }
 
-// keep takes a frame whose excerpt is known.
+// keep adds a frame whose excerpt is already known.
 func (u *unappliedFrames) keep(h format.FrameHeader, excerpt []byte) {
 	u.frames = append(u.frames, unappliedFrame{h, len(excerpt)})
 	u.excerpts = append(u.excerpts, excerpt...)
 	u.uncommittedBytes += int64(h.Bytes)
 }
 
-// pop gives the oldest frame; it is good until compact.
+// pop removes and returns the oldest frame, which stays valid until compact.
 func (u *unappliedFrames) pop() (*unappliedFrame, []byte) {
 	f, at := &u.frames[u.head], u.excerptAt
 	u.head++
@@ -135,7 +135,7 @@ func (u *unappliedFrames) pop() (*unappliedFrame, []byte) {
 	return f, u.excerpts[at:u.excerptAt:u.excerptAt]
 }
 
-// compact uses the room of applied frames again, once they are the greater part.
+// compact reclaims the space of applied frames once they make up half of the list.
 func (u *unappliedFrames) compact() {
 	if 2*u.head < len(u.frames) {
 		return
@@ -146,8 +146,8 @@ func (u *unappliedFrames) compact() {
 	u.head, u.excerptAt = 0, 0
 }
 
-// lastBefore is the last entry below an index that is not applied, or else the applied one, and the
-// offset behind it.
+// lastBefore returns the last unapplied index below next, or else the applied index, and the offset
+// after that entry.
 func (r *logReplica) lastBefore(next core.Index) (core.Index, core.Offset) {
 	u := &r.unapplied
 	for i := len(u.frames) - 1; i >= u.head; i-- {
@@ -158,7 +158,7 @@ func (r *logReplica) lastBefore(next core.Index) (core.Index, core.Offset) {
 	return r.applied, r.appliedOffset
 }
 
-// cut forgets the frames from an index on.
+// cut discards the frames at and after an index.
 func (r *logReplica) cut(next core.Index) {
 	u := &r.unapplied
 	for n := len(u.frames) - 1; n >= u.head && u.frames[n].Index >= next; n-- {
@@ -174,7 +174,7 @@ func (r *logReplica) cut(next core.Index) {
 	}
 }
 
-// frameClosed takes note of the last frame in a chunk of a replicated log.
+// frameClosed records the last frame in a chunk of a replicated log.
 func (s *logLists) frameClosed(c *chunk, at int) {
 	l, frame := c.log, c.slab.Bytes[at:c.used]
 	l.replica.unapplied.push(l.owner, frame)
@@ -184,9 +184,9 @@ func (s *logLists) frameClosed(c *chunk, at int) {
 	}
 }
 
-// tellClosed hands the frames of this turn to the owners that still lead their epochs.
+// tellClosed passes this turn's frames to the owners that still lead the frames' epochs.
 func (s *logLists) tellClosed() {
-	for i := 0; i < len(s.closed); i++ { // an owner may append from within
+	for i := 0; i < len(s.closed); i++ { // the callback may append
 		c := s.closed[i]
 		if l, f := c.log, readFrameFields(c.frame); !l.follows && l.term == f.term {
 			l.replica.owner.Closed(f.term, f.index, c.frame, c.slab)

@@ -12,16 +12,15 @@ import (
 )
 
 const (
-	// compactDirtyPercent is how much of a log's sealed bytes must be new to
-	// compaction before a pass is worth rewriting the rest.
+	// compactDirtyPercent is the share of a log's sealed bytes that must be uncompacted before a
+	// pass is worth rewriting the rest.
 	compactDirtyPercent = 50
 	// compactMapBytes bounds the memory for the keys of a pass; a shard runs one at a time.
 	compactMapBytes = 32 << 20
 )
 
-// compactor runs the compactions of a store's logs, one at a time: a pass on a
-// worker, then its outputs swapped in one after the other, each durable before
-// the next.
+// compactor runs a store's compactions one at a time. A pass runs on a worker, and then its outputs
+// are swapped in one by one, each durable before the next.
 type compactor struct {
 	*environment
 	jobs     *jobQueue
@@ -30,16 +29,16 @@ type compactor struct {
 	tails    *tails
 	removals *removals
 
-	next      int // where the round over the active logs goes on
+	next      int // where the round-robin over the active logs resumes
 	running   bool
 	compacted *Log
 	job       *compact.Pass
-	waiting   bool // no worker had room for the job
+	waiting   bool // the workers were too busy to accept the job
 	stop      atomic.Bool
-	swaps     []*compact.Output // of the pass that has ended, still to be swapped in
+	swaps     []*compact.Output // outputs of the finished pass that remain to be swapped in
 }
 
-// tick starts a pass when there is none and a log has enough for one.
+// tick starts a pass if none is running and a log needs one.
 func (c *compactor) tick(looks int) {
 	c.stop.Store(c.stopping)
 	if c.waiting {
@@ -63,9 +62,9 @@ func (c *compactor) tick(looks int) {
 	}
 }
 
-// reclaim begins to write a log's first segment again without what lies before the log
-// start, when the disk is full and that gives back at least as much as it takes for a moment.
-// Else a segment waits until all of it may go.
+// reclaim starts rewriting a log's first segment without the records before the log start. It is
+// used on a full disk, and only if it frees at least as much space as it temporarily needs.
+// Otherwise a segment stays until all of it can be removed.
 func (c *compactor) reclaim(l *Log) bool {
 	if len(l.segments) < 2 || !l.restorable(0) {
 		return false
@@ -86,8 +85,8 @@ func (c *compactor) reclaim(l *Log) bool {
 	return true
 }
 
-// compactable are the segments that a pass may touch: sealed, below the points
-// of two valid states, so that no recovery replays what compaction changed.
+// compactable returns the segments that a pass may rewrite. They are sealed and precede two valid
+// state files, so that recovery never replays compacted data.
 func (l *Log) compactable() []compact.Segment {
 	states, n := 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {
@@ -153,7 +152,7 @@ func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool
 	})
 }
 
-// begin hands a pass over a log to a worker.
+// begin submits a pass over a log to a worker.
 func (c *compactor) begin(l *Log, job *compact.Pass) {
 	l.compaction.at = c.mono + c.options.CompactNanos
 	job.Files, job.Clock, job.Dir, job.Salt = c.ports.FS, c.steady.Clock(c.ports.Clock), l.id.dir(),
@@ -165,7 +164,7 @@ func (c *compactor) begin(l *Log, job *compact.Pass) {
 	c.waiting = !c.ports.Workers.Submit(job)
 }
 
-// ended takes a pass's outputs over.
+// ended handles a finished pass and starts swapping in its outputs.
 func (c *compactor) ended(job *compact.Pass) {
 	l := c.compacted
 	c.stats.Compactions++
@@ -175,7 +174,7 @@ func (c *compactor) ended(job *compact.Pass) {
 		c.stats.CompactRemoved += uint64(job.Stats.RecordsRead - job.Stats.RecordsKept)
 	}
 	if job.Err != nil && !errors.Is(job.Err, compact.ErrStopped) {
-		// a stop of the broker is no failure
+		// A broker shutdown is not a failure.
 		c.stats.CompactFailures++
 		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
@@ -200,7 +199,7 @@ func (c *compactor) swapNext() {
 		c.jobs.submit(&compactSwap{compactor: c, output: c.swaps[0]})
 		return
 	}
-	// What is left is not swapped in: the log is gone, or retention was faster.
+	// Remaining outputs are discarded: the log is gone, or retention removed the inputs first.
 	c.discard(c.swaps)
 	c.swaps, c.job, c.compacted, c.running = nil, nil, nil, false
 }
@@ -216,8 +215,7 @@ func indexPath(o *compact.Output) string {
 	return strings.TrimSuffix(o.Path(), format.LogExtension) + format.IndexExtension
 }
 
-// replaced finds the segments that an output stands for; nil when the log does
-// not have all of them any more.
+// replaced returns the segments that an output replaces, or nil if any of them is gone.
 func (l *Log) replaced(o *compact.Output) []*segment {
 	first := slices.IndexFunc(l.segments, func(g *segment) bool {
 		return g.header.Segment == o.Replaces[0].Header.Segment
@@ -234,27 +232,27 @@ func (l *Log) replaced(o *compact.Output) []*segment {
 	return run
 }
 
-// compactSwap is the job that gives an output its name, durably.
+// compactSwap is the job that durably renames an output to its final name.
 type compactSwap struct {
 	compactor *compactor
 	output    *compact.Output
 	err       error
 }
 
-// Run renames the file and syncs its folder.
+// Run renames the file and fsyncs its directory.
 func (j *compactSwap) Run() {
 	j.err = j.output.Swap(j.compactor.ports.FS)
 }
 
-// Done puts the output in the place of what it replaces.
+// Done replaces the input segments with the output.
 func (j *compactSwap) Done() {
 	s, o := j.compactor, j.output
 	c := s
 	l := c.compacted
 	run := l.replaced(o)
 	if j.err != nil || l.state == logDropped || run == nil {
-		// A rename whose folder could not be synced may or may not last: recovery
-		// sorts it out by the headers. This process goes on with what it knows.
+		// If the directory fsync failed, the rename may or may not survive. Recovery resolves that
+		// from the headers, and this process continues with the segments it knows.
 		if j.err != nil {
 			s.log.Warn("cannot swap in a compacted segment", "log", l.id.String(), "error",
 				j.err)
@@ -288,5 +286,5 @@ func (j *compactSwap) Done() {
 	s.swapNext()
 }
 
-// postponeCompaction lets no pass begin before a time, monotonic.
+// postponeCompaction prevents a pass from starting before a monotonic time.
 func (l *Log) postponeCompaction(until int64) { l.compaction.at = max(l.compaction.at, until) }

@@ -8,36 +8,36 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// ownPieceBytes is how much a copy takes from the log that it replaces at a time.
+// ownPieceBytes is how much a copy reads at a time from the local log that it replaces.
 const ownPieceBytes = 1 << 20
 
-// Copy is a copy of another replica on its way to take the place of a log. It grows in a folder of
-// its own, and the log stays what it is until the last piece is durable.
+// Copy is an incoming copy of another replica that will replace a log. It is built in its own
+// directory, and the log is unchanged until the last piece is durable.
 type Copy struct {
-	// Diverged says that the log has another history than the source: nothing is taken from it.
+	// Diverged means that the log's history differs from the source's, so none of it is reused.
 	Diverged bool
 
 	store  *Store
 	log    *Log
 	folder transfer.Folder
 
-	// Of the Write that is under way; done is nil without one.
+	// The Write in progress. done is nil if there is none.
 	piece *transfer.Piece
 	done  func(installed bool, err error)
 	err   error
 
 	cancelled bool
-	swapping  bool // the log has given up its files, and there is no way back
+	swapping  bool // the log has released its files, so the copy cannot be undone
 }
 
-// BeginCopy begins a copy for a replicated log that follows. ErrStoreBusy passes soon.
+// BeginCopy starts a copy into a follower's replicated log. ErrStoreBusy is temporary.
 func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	r := l.replica
 	switch err := s.takesFrames(l); {
 	case err != nil:
 		return nil, err
 	case r.copy != nil || r.unsynced > 0:
-		// The journal may still call the copy before this one finished.
+		// The journal may still mark the previous copy as finished.
 		return nil, ErrStoreBusy
 	case s.full:
 		return nil, core.ErrDiskFull
@@ -48,16 +48,16 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	return r.copy, nil
 }
 
-// HasRoomForCopy says whether the disk holds a log a second time, with as much to spare.
+// HasRoomForCopy reports whether the free disk space exceeds twice the log's size.
 func (s *Store) HasRoomForCopy(l *Log) bool { return s.space.free > 2*l.SizeBytes() }
 
-// Next is what ReadPiece is to be asked for, while no Write is under way.
+// Next returns the index to request from ReadPiece. It is valid while no Write is in progress.
 func (c *Copy) Next() core.Index { return c.folder.Next.Index }
 
-// Write takes over the next piece; done is called later. A piece with a state has the copy
-// installed: the log takes no frame from here on, until it is the copy and its owner has heard
-// Restore. So the caller removes a state that is older than the log. After an error the copy has
-// ended, and the log is as it was.
+// Write takes ownership of the next piece and calls done later. A piece with a state installs the
+// copy: the log accepts no frames until it has been replaced and its owner's Restore was called.
+// The caller must therefore strip a state that is older than the log. After an error the copy is
+// over and the log is unchanged.
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done
@@ -69,13 +69,13 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 		c.write()
 		return
 	}
-	// The log may have what damage has taken from the source.
+	// The local log may have frames that the source lost to corruption.
 	p.State = nil
 	r := c.log.replica
 	early := r.applied < min(r.commit, at.Index+p.Gap(at)-1)
 	c.store.ReadPiece(c.log, at.Index, ownPieceBytes, func(own *transfer.Piece, err error) {
 		if c.err = err; early {
-			p.Frames = nil // they are asked for again, behind the sync that the read has asked for
+			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
 			p.Frames, p.Compacted = own.Frames, own.Compacted
 		}
@@ -89,7 +89,7 @@ func (c *Copy) write() {
 		c.err = core.ErrDiskFull
 	}
 	if r.paused || !c.log.follows {
-		c.piece.State = nil // it comes again with the next piece
+		c.piece.State = nil // the next piece carries it again
 	}
 	r.paused = r.paused || c.piece.State != nil
 	c.store.jobs.submit(&copyJob{run: c.writePiece, done: c.written})
@@ -128,7 +128,7 @@ func (c *Copy) tell(installed bool, err error) {
 	done(installed, err)
 }
 
-// fail ends a copy whose Write is under way.
+// fail ends a copy that has a Write in progress.
 func (c *Copy) fail(err error) {
 	if c.piece.State != nil {
 		c.log.replica.paused = false
@@ -137,7 +137,7 @@ func (c *Copy) fail(err error) {
 	c.tell(false, fmt.Errorf("copy of %s: %w", c.log.id, err))
 }
 
-// Cancel gives the copy up. A Write that is under way is still told, and may have installed it.
+// Cancel abandons the copy. A Write in progress still calls done, and may install the copy.
 func (c *Copy) Cancel() {
 	if c.done == nil && !c.cancelled && c.log.replica.copy == c {
 		c.discard()
@@ -145,7 +145,7 @@ func (c *Copy) Cancel() {
 	c.cancelled = true
 }
 
-// discard removes the folder. What is left of it goes with the next copy, or the next start.
+// discard removes the copy's directory. The next copy or startup removes any leftovers.
 func (c *Copy) discard() {
 	c.cancelled = true
 	c.store.jobs.submit(&copyJob{
@@ -165,8 +165,8 @@ type copyJob struct {
 	err  error
 }
 
-// Run does the step.
+// Run runs the step.
 func (j *copyJob) Run() { j.err = j.run() }
 
-// Done goes on behind it.
+// Done passes the step's result to its callback.
 func (j *copyJob) Done() { j.done(j.err) }

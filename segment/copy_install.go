@@ -11,22 +11,22 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A finished copy takes the place of its log in four steps:
+// A finished copy replaces its log in four steps:
 //
-//  1. The log comes to rest, and gives up its memory and files.
-//  2. A checkpoint says that the log is void and the copy stands for it, and repeats the promise.
-//     A start that finds none removes the copy; one that finds it does step 3.
-//  3. The log's folder is removed, and the copy's gets its name.
-//  4. The log becomes what the copy holds, and an ordinary checkpoint says so.
+// 1. The log quiesces and releases its memory and files.
+// 2. A checkpoint records that the copy supersedes the log, and repeats the promise. Startup
+// removes the copy if it finds no such checkpoint, and otherwise performs step 3.
+// 3. The log's directory is removed, and the copy's directory is renamed to it.
+// 4. The log takes on the copy's contents, and an ordinary checkpoint records that.
 
 var errCopyGap = errors.New("the source replica had also lost these records")
 
-// swapping says that the log is between steps 1 and 4.
+// swapping reports whether the log is between steps 1 and 4.
 func (l *Log) swapping() bool {
 	return l.replica != nil && l.replica.copy != nil && l.replica.copy.swapping
 }
 
-// stepInstalls goes on with the copies whose logs have come to rest.
+// stepInstalls continues installing the copies whose logs have quiesced.
 func (s *Store) stepInstalls() {
 	waiting := s.installing
 	s.installing = nil
@@ -53,7 +53,7 @@ func (s *Store) closeFiles(l *Log) bool {
 
 func (c *Copy) swap() {
 	s, l := c.store, c.log
-	// The owner has to refuse a state now: later there is no way back.
+	// The owner must reject a bad state now, because the later steps cannot be undone.
 	before := l.owner.Snapshot(nil)
 	err := l.owner.Restore(c.piece.State.Owner)
 	core.Assert(l.owner.Restore(before) == nil, "a log's owner must be able to restore its own state")
@@ -89,7 +89,7 @@ func (c *Copy) swap() {
 	s.logs.checkpoint(checkpointWrite{log: l, done: func() { s.jobs.submit(job) }})
 }
 
-// swapFolders puts a copy in the place of a log's folder, unless it is there already.
+// swapFolders replaces a log's directory with a copy, unless that has already happened.
 func swapFolders(files core.FS, copied, dir string) error {
 	if _, err := files.List(copied); err == nil {
 		if err := inTurn(
@@ -109,7 +109,7 @@ func swapFolders(files core.FS, copied, dir string) error {
 	return files.SyncDir(format.CopiesDir)
 }
 
-// install makes the log what a start would find in its folder now.
+// install resets the log to the state that startup would recover from its new directory.
 func (c *Copy) install() {
 	s, l, r, state := c.store, c.log, c.log.replica, c.piece.State
 	*l = Log{
@@ -154,9 +154,9 @@ func (c *Copy) install() {
 	l.owner.Advanced(l)
 }
 
-// removeCopies removes the unfinished copies of this shard, when its logs are open.
+// removeCopies removes this shard's unfinished copies after its logs have been opened.
 func (s *Store) removeCopies() {
-	entries, _ := s.ports.FS.List(format.CopiesDir) // a copy begins by emptying its folder
+	entries, _ := s.ports.FS.List(format.CopiesDir) // safe to ignore: a copy empties its directory
 	for _, e := range entries {
 		n, err := strconv.ParseUint(e.Name, 10, 64)
 		id := core.PartitionID(n)

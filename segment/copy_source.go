@@ -9,14 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// pieceTriesMax is how often the device has to refuse a place before a copy does without it.
+// pieceTriesMax is how many times a disk read must fail before a copy skips that data.
 const pieceTriesMax = 3
 
-// pieceRead looks for a piece of a copy: segment by segment until one has a frame, then in memory.
+// pieceRead reads one piece of a copy. It tries each segment until one has a frame, then memory.
 type pieceRead struct {
 	store    *Store
 	log      *Log
-	next     core.Index // the entry that is looked for
+	next     core.Index // the next entry to read
 	bytesMax int
 	piece    transfer.Piece
 	done     func(*transfer.Piece, error)
@@ -25,19 +25,19 @@ type pieceRead struct {
 	job     transfer.Read
 }
 
-// ReadPiece reads a piece of a copy of a replicated log: applied entries from an index on, or with
-// 0 from where the log begins. The piece that reaches the applied index has the owner's Snapshot.
-// done may be called from within; after an error the piece may be asked for again.
+// ReadPiece reads a piece of a copy of a replicated log: applied entries starting at index from, or
+// at the beginning of the log if from is 0. The piece that reaches the applied index includes the
+// owner's Snapshot. done may be called synchronously. After an error the read may be retried.
 func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
 	done func(*transfer.Piece, error)) {
 	r := &pieceRead{store: s, log: l, next: from, bytesMax: bytesMax, done: done}
 	if l.replica.applied < l.replica.commit {
-		s.logs.requestSync(l) // the receiver may wait for a state that is as new as its own log
+		s.logs.requestSync(l) // the receiver may be waiting for a state as new as its own log
 	}
 	r.step()
 }
 
-// firstNeeded is where a copy begins: with the segment that holds the log start.
+// firstNeeded returns where a copy starts: at the segment that contains the log start.
 func (l *Log) firstNeeded() transfer.Point {
 	first := transfer.Point{Index: 1}
 	for i, g := range l.segments {
@@ -85,7 +85,7 @@ func (r *pieceRead) fromMemory() {
 	r.end()
 }
 
-// indexLoaded has a worker read. Without an index it begins at the segment's first frame.
+// indexLoaded submits the read to a worker. Without an index it starts at the first frame.
 func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
 	r.job = transfer.Read{Files: s.ports.FS, Path: g.path, Header: g.header, End: l.writtenEnd(g),
@@ -101,7 +101,7 @@ func (r *pieceRead) indexLoaded(error) {
 // Run reads on a worker.
 func (r *pieceRead) Run() { r.job.Run() }
 
-// Done takes the frames, or goes on behind a segment whose rest is damaged.
+// Done collects the frames, or skips to the next segment if the rest of this one is corrupt.
 func (r *pieceRead) Done() {
 	s, l, g, j := r.store, r.log, r.segment, &r.job
 	g.readers--
@@ -122,7 +122,7 @@ func (r *pieceRead) Done() {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
 		r.end()
-	case j.Past > l.replica.applied: // a state needs a whole entry before it
+	case j.Past > l.replica.applied: // a state must follow an intact entry
 		r.done(&r.piece, nil)
 	default:
 		r.next = j.Past
@@ -130,7 +130,7 @@ func (r *pieceRead) Done() {
 	}
 }
 
-// end adds the state to a piece that reaches the applied index, if a link takes both at once.
+// end attaches the state to a piece that reaches the applied index, if both fit in one message.
 func (r *pieceRead) end() {
 	l, p := r.log, &r.piece
 	if at := l.replica; at.applied > 0 && r.next == at.applied+1 && l.state != logDropped {

@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// CreateLog makes the log of a new partition. Its files appear with the first write. Only a
-// replicated one may have the id of a log that was dropped; nothing of that comes back.
+// CreateLog creates the log of a new partition. Its files appear with the first write. Only a
+// replicated log may reuse the ID of a dropped log, and none of the old data reappears.
 func (s *Store) CreateLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	core.Assert(s.logs.byID[id.Partition] == nil, "a partition has one log")
 	if o.Replicated && (s.unopened[id.Partition] ||
@@ -36,8 +36,8 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	return l
 }
 
-// SetOptions changes a log's settings. Raising the durability first syncs what
-// is at risk: by the prefix rule no later frame is acked as durable before.
+// SetOptions changes a log's settings. Raising the durability first fsyncs the pending frames,
+// because by the prefix rule no later frame can be acked as durable until then.
 func (s *Store) SetOptions(l *Log, o LogOptions) {
 	raised := o.Durability > l.options.Durability
 	o.Replicated = l.options.Replicated
@@ -45,7 +45,7 @@ func (s *Store) SetOptions(l *Log, o LogOptions) {
 	l.retention.aged, l.retention.at = agePoint{}, 0
 	if g := l.active(); g != nil {
 		g.rollAt = 0
-		s.logs.activate(l) // the new settings may want something removed of a log at rest
+		s.logs.activate(l) // the new settings may require removing data from an idle log
 	}
 	if raised {
 		s.logs.requestSyncAll(l)

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// How damage was met, as the log tells it.
+// Log messages that describe how corruption was found.
 const (
 	damageOfLog     = "a log is damaged below its durable point"
 	damageOfSegment = "a sealed segment is damaged"
@@ -20,20 +20,19 @@ const (
 	damageOfState   = "a state file is damaged; an older one and the log stand in for it"
 )
 
-// minorDamagesMax bounds what is remembered per log of damage that took no record, so
-// that it is told once. A log with more tells of the oldest again.
+// minorDamagesMax limits how many corruptions without record loss a log remembers in order to
+// report each only once. Beyond that, the oldest are reported again.
 const minorDamagesMax = 64
 
-// Damaged are the ranges that recovery, a read or the scrubber found missing below
-// the durable point, in ascending order and without overlap. It is read-only.
+// Damaged returns the ranges below the durable point that recovery, a read or the scrubber found
+// missing, in ascending order and without overlap. The caller must not modify the result.
 func (l *Log) Damaged() []DamageRange { return l.damaged }
 
-// HasSeenDamage is false while no log has been Damaged since the start.
+// HasSeenDamage reports whether any log has had a damaged range since startup.
 func (s *Store) HasSeenDamage() bool { return s.logs.sawDamage }
 
-// noteDamage takes a damaged range over and tells the operator, once: how says who
-// met it. A range that is known is not news, however often it is met; one that
-// reaches further than what is known replaces it.
+// noteDamage records a corrupt range and logs it once, with how as the message. A known range is
+// ignored, and overlapping ranges are merged. It reports whether the range is entirely new.
 func (s *environment) noteDamage(l *Log, d DamageRange, how string) (news bool) {
 	first := -1
 	for i := 0; i < len(l.damaged); i++ {
@@ -71,8 +70,8 @@ func (s *environment) noteDamage(l *Log, d DamageRange, how string) (news bool) 
 	return first < 0
 }
 
-// noteHoles takes over what a scan of a segment found. It says how many places were
-// news, and how many of those took records.
+// noteHoles records the holes that a segment scan found. It returns how many were new, and how many
+// of those lost records.
 func (s *environment) noteHoles(l *Log, file string, holes []format.Hole, how string) (news,
 	records int) {
 	for i := range holes {
@@ -94,8 +93,8 @@ func (s *environment) noteHoles(l *Log, file string, holes []format.Hole, how st
 	return news, records
 }
 
-// forgetUnreadable drops what the device once did not give of a stretch of a file,
-// [first, next) in index, and now gave whole.
+// forgetUnreadable drops the read errors recorded for indexes [first, next) of a file, after that
+// range was read successfully.
 func (l *Log) forgetUnreadable(file string, first, next core.Index) {
 	l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool {
 		return d.File == file && d.IndexFirst >= first && d.IndexNext <= next && d.IndexNext > 0 &&
@@ -103,7 +102,7 @@ func (l *Log) forgetUnreadable(file string, first, next core.Index) {
 	})
 }
 
-// noteMinorDamage tells of damage that took no record, once.
+// noteMinorDamage logs corruption that lost no records, once.
 func (s *environment) noteMinorDamage(l *Log, file string, start int64, cause error,
 	how string) (news bool) {
 	b := minorDamage{file, start}
@@ -119,20 +118,19 @@ func (s *environment) noteMinorDamage(l *Log, file string, start int64, cause er
 	return true
 }
 
-// forgetMinorDamage forgets the damage of a file that was made anew.
+// forgetMinorDamage clears the corruption recorded for a file that was rewritten.
 func (l *Log) forgetMinorDamage(file string) {
 	l.minorDamages = slices.DeleteFunc(l.minorDamages, func(b minorDamage) bool {
 		return b.file == file
 	})
 }
 
-// forgetDamage drops what is known of ranges below the log start: nobody can read
-// them any more.
+// forgetDamage drops the corrupt ranges below the log start, which can no longer be read.
 func (l *Log) forgetDamage() {
 	l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool { return d.Next <= l.start })
 }
 
-// attributes name the log in a line for operators.
+// attributes returns the slog attributes that identify the log.
 func (l *Log) attributes() []any {
 	if l.id.Name != "" {
 		return []any{"topic", l.id.Name, "partition", l.id.Number, "topic_id", l.id.Topic.String(),
@@ -142,9 +140,9 @@ func (l *Log) attributes() []any {
 		l.id.Partition}
 }
 
-// missing takes note of offsets that nothing holds. Frames stand without a gap, also
-// where compaction took their records, so a gap is damage that an earlier start went
-// around: it is not found again where a start begins behind it.
+// missing records offsets that no frame contains. Frames are contiguous even after compaction, so a
+// gap is corruption that an earlier recovery skipped. A recovery that starts after the gap does not
+// find it again.
 func (s *environment) missing(l *Log, start, next core.Offset, cause error) error {
 	next = max(next, start+1)
 	s.noteDamage(l, DamageRange{Start: start, Next: next, Cause: cause}, damageOfGap)

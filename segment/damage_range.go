@@ -6,13 +6,13 @@ import "github.com/pulsemq/pulsemq/core"
 type DamageRange struct {
 	Start, Next           core.Offset // [Start, Next)
 	IndexFirst, IndexNext core.Index  // [IndexFirst, IndexNext); both 0 when not known
-	File                  string      // that should hold them; empty when no file is known to
-	Found                 int64       // wall clock when this process met it first
+	File                  string      // the file that should contain them; empty if unknown
+	Found                 int64       // wall clock when this process first found it
 	Cause                 error
 }
 
-// minorDamage is a damaged place of a file that holds no record: a header, a mark,
-// padding, or a file that can be made again.
+// minorDamage is corruption that affects no record: in a header, a write mark, padding, or a file
+// that can be rebuilt.
 type minorDamage struct {
 	file  string
 	start int64

@@ -1,17 +1,18 @@
 // Package segment is the storage engine of a shard: partition logs made of segments with sparse
 // indexes, the shard's journal with group commit, recovery to the durable point, retention and
-// compaction. What the bytes on disk look like is in format, the tools that read a data folder
-// offline are in inspect.
+// compaction. Package format defines the on-disk format, and package inspect has the tools that
+// read a data directory offline.
 //
-// A Store is put together of parts, each in a file of its own: the journal, writers, tails
-// (memory), retention, compactor, scrubber and others. open_store.go says which part uses which.
+// A Store consists of components, each in its own file: the journal, writers, tails (memory),
+// retention, the compactor, the scrubber and others. open_store.go wires them together.
 //
-// A data folder:
+// A data directory contains:
 //
 //	data/
-//	  meta/                                    identity, layout, list of journal files; a copy of each
+//	  meta/                                    identity, layout, journal list; each with a copy
 //	  layout-L/shard-NN/journal-NNNN.jnl       fixed size, pre-zeroed, recycled
-//	  topics/<topic id>/<partition>/<20-digit base offset>-<10-digit segment number>.log .index .state
-//	  copies/<partition id>/                   a copy of another replica, until it takes the place of the log
-//	  held/partition-<id>-<number>.frames      what the journal held of a partition that could not be opened
+//	  topics/<topic id>/<partition>/<20-digit base offset>-<10-digit segment number>
+//	                                           .log, .index and .state files
+//	  copies/<partition id>/                   an incoming copy of another replica
+//	  held/partition-<id>-<number>.frames      journal data of a partition that failed to open
 package segment

@@ -9,17 +9,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// DropLog deletes a partition. Its frames are released without being flushed, its
-// files are unlinked on a worker, and done is called when the folder has been
-// synced. The caller has made the deletion durable before: after a crash, what is
-// left of the partition belongs to an id with a recorded deletion.
+// DropLog deletes a partition. Its frames are released without being flushed, its files are
+// unlinked on a worker, and done is called after the directory fsync. The caller must have made the
+// deletion durable, so that any leftovers after a crash belong to an ID recorded as deleted.
 //
-// A replicated log may come back under its id, so the journal is told first that it is void.
+// A replicated log may be recreated with the same ID, so the drop is first written to the journal.
 func (s *Store) DropLog(l *Log, done func()) {
 	core.Assert(l.state != logDropped, "a log is dropped once")
 	l.state = logDropped
 	l.dropped = done
-	l.largeBytes, l.placeSync = 0, false // nothing of it is placed any more
+	l.largeBytes, l.placeSync = 0, false // none of its frames will be written
 	delete(s.logs.byID, l.id.Partition)
 	if l.replica != nil {
 		l.follows = true
@@ -34,7 +33,7 @@ func (s *Store) DropLog(l *Log, done func()) {
 	s.stepDrops()
 }
 
-// stepDrops removes logs of which nothing is in flight any more.
+// stepDrops removes the dropped logs that have no I/O in flight.
 func (s *Store) stepDrops() {
 	kept := s.dropping[:0]
 	for _, l := range s.dropping {
@@ -73,14 +72,14 @@ func (s *Store) dropStep(l *Log) bool {
 	return true
 }
 
-// folderRemove is the job that removes a partition's folder.
+// folderRemove is the job that removes a partition's directory.
 type folderRemove struct {
 	store *Store
 	log   *Log
 	err   error
 }
 
-// Run removes and syncs. The topic's folder goes with its last partition.
+// Run durably removes the directory, and the topic's directory if this was its last partition.
 func (j *folderRemove) Run() {
 	files, dir := j.store.ports.FS, j.log.id.dir()
 	if j.err = removeFolder(files, dir); j.err != nil {
@@ -94,7 +93,7 @@ func (j *folderRemove) Run() {
 	}
 }
 
-// removeFolder removes a folder durably; a missing one is no failure.
+// removeFolder durably removes a directory. A missing directory is not an error.
 func removeFolder(files core.FS, dir string) error {
 	if err := files.RemoveAll(dir); err != nil {
 		return err
@@ -105,7 +104,7 @@ func removeFolder(files core.FS, dir string) error {
 	return nil
 }
 
-// Done tells that the files are gone.
+// Done reports that the files are gone, or retries a failed removal of a replica.
 func (j *folderRemove) Done() {
 	s, l := j.store, j.log
 	switch {
@@ -125,7 +124,7 @@ func (j *folderRemove) Done() {
 	}
 }
 
-// left lets the next log of a partition write, now that the folder of the one before is gone.
+// left allows a partition's next log to write, now that the previous log's directory is gone.
 func (s *Store) left(l *Log) {
 	if s.leaving[l.id.Partition] == l {
 		delete(s.leaving, l.id.Partition)

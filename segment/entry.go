@@ -5,33 +5,32 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Entry is one record batch on its way into a log. The batch is
-// Slab.Bytes[Start : Start+Bytes]; its base offset and leader epoch are already
-// set, to the log's EndOffset and Term.
+// Entry is one record batch to append to a log. The batch is Slab.Bytes[Start : Start+Bytes]. Its
+// base offset and leader epoch must already be set to the log's EndOffset and Term.
 type Entry struct {
 	Slab *core.Slab
-	// core.BatchRoomBytes of one of at least core.DirectWriteBytesMin, which is written from where
-	// it lies
+	// Start must be core.BatchRoomBytes for a batch of at least core.DirectWriteBytesMin, which is
+	// written in place.
 	Start uint32
 	Bytes uint32
 
 	BaseOffset   core.Offset
-	Span         uint32 // offsets taken: last offset delta + 1
-	MaxTimestamp int64  // of its records, milliseconds
-	// Castagnoli over the record area, bytes [61, end) of the batch; not looked at below
-	// core.CombineBytesMin
+	Span         uint32 // number of offsets: last offset delta + 1
+	MaxTimestamp int64  // greatest record timestamp, in milliseconds
+	// RecordsCRC is the CRC-32C of the record area, bytes [61, end) of the batch. It is ignored for
+	// batches smaller than core.CombineBytesMin.
 	RecordsCRC uint32
 	Level      core.Durability
 	AppendTime int64 // wall clock, nanoseconds since the Unix epoch
 
-	// Reserve says that the entry is taken while the disk is full: it makes room.
+	// Reserve allows the entry on a full disk, because it helps to free space.
 	Reserve bool
 }
 
 func (e *Entry) batch() []byte { return e.Slab.Bytes[e.Start : e.Start+e.Bytes] }
 
-// crc is the checksum of the whole batch: of the 61 header bytes, which were
-// patched, combined with the record area's own.
+// crc returns the checksum of the whole batch, by combining that of the 61 patched header bytes
+// with RecordsCRC.
 func (e *Entry) crc(batch []byte) uint32 {
 	if len(batch) < core.CombineBytesMin {
 		return proto.CRC(batch)

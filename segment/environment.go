@@ -7,11 +7,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 )
 
-// writerRetryNanos is how long a log rests after its segment failed.
+// writerRetryNanos is how long a log waits before retrying after a segment failure.
 const writerRetryNanos = 1e9
 
-// environment is what every part of a store uses. A part is a struct with state and methods of its
-// own, and with pointers to the parts below that it asks for something: none can reach up.
+// environment is the state shared by all components of a store. Each component is a struct with its
+// own state and methods, and has pointers only to the lower components that it calls.
 type environment struct {
 	folder  *datafolder.Folder
 	shard   core.ShardID
@@ -19,29 +19,29 @@ type environment struct {
 	options Options
 	log     *slog.Logger
 
-	wall   int64            // what is stored carries it; of the last Tick
-	mono   int64            // as told by the last Flush or Tick
-	steady core.SteadyClock // by which ages are told
+	wall   int64            // timestamp for stored data, as of the last Tick
+	mono   int64            // as passed to the last Flush or Tick
+	steady core.SteadyClock // used to compute ages
 
 	started  bool
 	stopping bool
-	full     bool  // the disk has no room: appends are refused
-	room     int64 // what Stats.SegmentBytes is when the shard's part of the free space is used up
+	full     bool  // the disk is full, so appends are refused
+	room     int64 // value of Stats.SegmentBytes at which the shard's share of the disk is full
 	salts    uint64
 	stats    Stats
 
 	sawDamage bool
 }
 
-// age is how old something is that carries the wall clock of its moment.
+// age returns the age of something stamped with a wall clock time.
 func (s *environment) age(wall int64) int64 { return s.steady.Age(wall, s.mono) }
 
-// stamp is the time that something carries which is stored at a reading of the clocks.
+// stamp returns the timestamp for data stored at the given clock readings.
 func (s *environment) stamp(wall, mono int64) int64 {
 	return s.steady.Stamp(wall, mono, s.folder.ClockAhead())
 }
 
-// random is a stream of numbers for salts, unknown to clients.
+// random returns the next number in a stream of salts that clients do not know.
 func (s *environment) random() uint64 {
 	s.salts += 0x9e3779b97f4a7c15
 	x := s.salts

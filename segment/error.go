@@ -8,37 +8,37 @@ import (
 )
 
 var (
-	// ErrStoreBusy reports that a bounded queue of the store is full: try again at a later turn.
+	// ErrStoreBusy reports that one of the store's bounded queues is full. Retry in a later turn.
 	ErrStoreBusy = errors.New("storage: queues are full, try again")
-	// ErrLogFailed reports a partition that lost a write or a sync and has not yet
-	// returned to its durable point. It is retriable.
+	// ErrLogFailed reports a partition whose write or fsync failed and that has not yet rolled back
+	// to its durable point. It is retriable.
 	ErrLogFailed = errors.New("storage: a write to this partition failed")
 	// ErrLogDropped reports a partition that was deleted.
 	ErrLogDropped = errors.New("storage: the partition was deleted")
-	// ErrFramesGone reports entries that retention, compaction or damage has taken.
+	// ErrFramesGone reports entries that were lost to retention, compaction or corruption.
 	ErrFramesGone = errors.New("storage: these entries are no longer in the log")
-	// ErrCopyCancelled reports a copy that was given up before it took the place of its log.
+	// ErrCopyCancelled reports a copy that was canceled before it replaced its log.
 	ErrCopyCancelled = errors.New("storage: the copy was canceled")
-	// ErrLogFollows reports an append of its own to a replicated log that leads no epoch.
+	// ErrLogFollows reports a local append to a replicated log that is not the leader.
 	ErrLogFollows = errors.New("storage: another replica leads this partition")
 	// ErrStoreStopping reports an append after Stop.
 	ErrStoreStopping = errors.New("storage: stopping")
-	// ErrEntryTooLarge reports an entry that fits no slab with its room and padding.
+	// ErrEntryTooLarge reports an entry that does not fit its slab with headroom and padding.
 	ErrEntryTooLarge = errors.New("storage: batch too large")
-	// ErrStateMissing reports a partition without a usable state whose log does not
-	// reach back to its first frame: it refuses service instead of starting empty.
+	// ErrStateMissing reports a partition that has no usable state file and no longer has its first
+	// frame. The partition stays unavailable instead of starting empty.
 	ErrStateMissing = errors.New("storage: no usable .state file, and the start of the log has been deleted")
-	// ErrFrameNonsense reports frames with good checksums that cannot be of one log.
+	// ErrFrameNonsense reports frames with valid checksums that cannot belong to the same log.
 	ErrFrameNonsense = errors.New("storage: inconsistent frames")
-	// ErrTermsSpent reports a partition whose files name a term or generation behind which
-	// none is left: they are not what any broker wrote.
+	// ErrTermsSpent reports a partition whose files contain the highest possible term or
+	// generation. No broker can have written them.
 	ErrTermsSpent = errors.New("storage: term or generation numbers are exhausted")
-	// ErrJournalFailed reports a journal write or sync that failed: the process must end.
+	// ErrJournalFailed reports a failed journal write or fsync. The process must exit.
 	ErrJournalFailed = errors.New("journal: write or sync failed")
 )
 
-// CorruptError reports records that the disk does not hold any more. What lies
-// before Start and from Next on stays readable.
+// CorruptError reports records that the disk has lost. Records before Start and at or after Next
+// remain readable.
 type CorruptError struct {
 	Start core.Offset
 	Next  core.Offset // half open: [Start, Next)
@@ -49,7 +49,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("offsets [%d, %d) are corrupt: %v", e.Start, e.Next, e.Cause)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
 // RangeError reports a read outside [Start, End).

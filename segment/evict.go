@@ -4,13 +4,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// bound evicts what the budget does not allow. It is asked again each turn: what
-// was not durable yet may be by then.
+// bound evicts chunks that exceed the budget. It runs every turn, because more chunks may have
+// become durable.
 func (s *tails) bound() {
 	k := &s.cache
 	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
 		s.evict(over)
-		if k.burst.held() > 0 { // the oldest chunks may be a burst's, for seconds
+		if k.burst.held() > 0 { // a burst can pin the oldest chunks for seconds
 			s.shed(k.budgeted() - s.options.CacheBytes)
 		}
 		return
@@ -20,10 +20,9 @@ func (s *tails) bound() {
 	}
 }
 
-// shed gives up about n bytes of sealed chunks, and leaves alone what is not in the
-// segments yet: there is room for it. It looks at a few each time and goes on where it
-// ended, so that chunks which have to wait, such as those of partitions whose first
-// segment is being made, do not keep those behind them.
+// shed evicts about n bytes of sealed chunks, without forcing any flush. Each call examines a few
+// chunks and resumes where the last one stopped, so that chunks that must wait (for example, for
+// their partition's first segment) do not block the eviction of newer ones.
 func (s *tails) shed(n int64) {
 	k := &s.cache
 	c := k.shedAt
@@ -33,8 +32,7 @@ func (s *tails) shed(n int64) {
 	for looked := 0; c != nil && n > 0 && looked < unreadLookMax; looked++ {
 		newer := c.newer
 		if c.state == chunkSealed {
-			// What its log has before it is sealed too, and may not have been when it was looked
-			// at.
+			// The log's earlier chunks are sealed too, but may not have been when last examined.
 			for l := c.log; c.log != nil; {
 				first := l.chunks.at(0)
 				n -= first.charged
@@ -46,11 +44,11 @@ func (s *tails) shed(n int64) {
 	k.shedAt = c
 }
 
-// evict gives up about n bytes of sealed chunks, oldest first, and has those that
-// are not sealed yet made durable.
+// evict frees about n bytes of sealed chunks, oldest first, and requests a flush of those that are
+// not sealed yet.
 func (s *tails) evict(n int64) {
 	k := &s.cache
-	if k.evicting { // by a chunk that evictOpen closes
+	if k.evicting { // reentered when evictOpen closes a chunk
 		return
 	}
 	k.evicting = true
@@ -71,9 +69,9 @@ func (s *tails) evict(n int64) {
 	}
 }
 
-// evictOpen closes open tails and has them made durable, so that they can be given
-// up next: one after the other over all logs, few at a time, because each may cost
-// a segment. A partition that is busy would open its next tail at once.
+// evictOpen closes and flushes open tails so that they can be evicted next. It goes round-robin
+// over the logs, a few at a time, because each flush may have to create a segment. Busy partitions
+// are skipped, since they would open a new tail immediately.
 func (s *tails) evictOpen(n int64) {
 	k := &s.cache
 	evicted := 0
@@ -98,7 +96,7 @@ func (s *tails) evictOpen(n int64) {
 	}
 }
 
-// dropFirst takes a log's oldest chunk out of memory.
+// dropFirst evicts a log's oldest chunk.
 func (s *tails) dropFirst(l *Log, c *chunk) {
 	core.Assert(l.chunks.at(0) == c && c.state == chunkSealed,
 		"chunks must be evicted in order, and only after they are written to the segment")

@@ -8,19 +8,19 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// extentReturn gives back what segments of resting logs have reserved behind their
-// end: thousands of idle partitions would keep an extent each, and the next start
-// would have to read all of it to see that nothing stands there. One job at a
-// time does it for many segments. While it runs nothing is written to them.
+// extentReturn releases the space preallocated after the end of idle logs' segments. Otherwise
+// thousands of idle partitions would keep an extent each, and the next startup would have to read
+// them all to verify that they are empty. One job at a time handles many segments, which are not
+// written to while it runs.
 //
-// The new size is not synced: a crash that undoes it brings back zeros.
+// The new size is not fsynced: a crash that undoes it only brings back zeros.
 type extentReturn struct {
 	*environment
 	jobs     *jobQueue
 	logs     *logLists
 	gathered []*segment // for the next job
 	busy     bool
-	segments []*segment // of the job
+	segments []*segment // of the running job
 	paths    []string
 	ends     []int64
 	err      error
@@ -29,8 +29,8 @@ type extentReturn struct {
 // extentsReturnMax bounds the segments of one job.
 const extentsReturnMax = 512
 
-// giveBack has a segment's reserved rest given back; true when there is none.
-// The log must have nothing in flight.
+// giveBack schedules the release of a segment's preallocated space, and returns true once none is
+// left. The log must have no I/O in flight.
 func (e *extentReturn) giveBack(g *segment) bool {
 	if g.returning {
 		return false
@@ -45,7 +45,7 @@ func (e *extentReturn) giveBack(g *segment) bool {
 	return false
 }
 
-// submit hands what was gathered to a worker.
+// submit passes the collected segments to a worker.
 func (e *extentReturn) submit() {
 	if e.busy || len(e.gathered) == 0 {
 		return
@@ -60,7 +60,7 @@ func (e *extentReturn) submit() {
 	e.jobs.submit(e)
 }
 
-// Run shortens the files.
+// Run truncates the files.
 func (e *extentReturn) Run() {
 	for i, name := range e.paths {
 		f, err := e.ports.FS.Open(name)
@@ -73,8 +73,8 @@ func (e *extentReturn) Run() {
 	}
 }
 
-// Done lets the logs write again. What could not be given back is not tried again
-// before the next start: it costs room, nothing else.
+// Done lets the logs write again. A failed release only wastes space, and is not retried until the
+// next startup.
 func (e *extentReturn) Done() {
 	e.busy = false
 	if e.err != nil {
@@ -91,11 +91,9 @@ func (e *extentReturn) Done() {
 	e.segments = e.segments[:0]
 }
 
-// growth is how much the segment grows beyond what is written: as much as it
-// holds, up to a bound, so that thousands of small partitions do not reserve a disk
-// that they never fill, and a large one changes its file's size seldom. It is little
-// while its partition seldom writes, nothing when its file may not become so large or the
-// disk is full.
+// growth returns how much to preallocate beyond the written data: the segment's current size, up to
+// a limit. Small partitions thus reserve little, and large ones rarely resize their file. The
+// result is small for a rarely written partition, and 0 at the file size limit or on a full disk.
 func (e *extentReturn) growth(g *segment) int64 {
 	if g.log.writing.extentLeast || e.full {
 		return 0
@@ -108,8 +106,8 @@ func (e *extentReturn) growth(g *segment) int64 {
 		core.SegmentExtentBytes)
 }
 
-// giveBackAll gives back what is reserved at the end of a clean stop; true when
-// nothing is left.
+// giveBackAll releases all preallocated space during a clean shutdown and reports whether it is
+// done.
 func (e *extentReturn) giveBackAll() bool {
 	done := true
 	for _, l := range e.logs.active {

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// settleFailed returns failed logs to their durable point once nothing of them is
-// in flight. What the journal holds is kept: it is synced first.
+// settleFailed rolls failed logs back to their durable point once they have no I/O in flight.
+// Frames in the journal are fsynced first, so they are kept.
 func (s *Store) settleFailed() {
 	kept := s.logs.failed[:0]
 	for _, l := range s.logs.failed {
@@ -32,10 +32,10 @@ func (s *Store) settleFailed() {
 	s.logs.failed = kept
 }
 
-// rollBack forgets every frame behind the durable point and begins a new generation, unless
-// nothing was lost and nothing was written: a disk that stays full does not raise the term with
-// each try. Frames at or below it that the segment does not hold durably are in the journal and in
-// memory; they go to a new segment as copies, which keep their generation.
+// rollBack discards every frame after the durable point and starts a new generation. It keeps the
+// generation if nothing was lost or written, so that retries on a full disk do not keep raising the
+// term. Durable frames that the segment lacks are still in the journal and in memory. They are
+// copied to a new segment and keep their generation.
 func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
 	s.states.cancel(l)
@@ -47,12 +47,12 @@ func (s *Store) rollBack(l *Log) {
 		r.suspect, r.trustAt = r.suspect || r.trustAt != 0 || acked, 0
 	}
 	s.cutToDurable(l)
-	// Nobody knows what the segment holds behind its durable point: nothing, after a
-	// failed write, or what is to be written again, when its sync or its opening
-	// failed. Going on in it would leave a hole, or frames that are there twice.
+	// The segment's contents after its durable point are unknown: nothing after a failed write, or
+	// frames that will be rewritten after a failed fsync or open. Continuing in this segment would
+	// leave a hole or duplicate frames.
 	g := l.active()
 	ended := g != nil && g.lastIndex > l.sealed.Index
-	if lost || ended { // else no index is written twice, and everything goes on as it was
+	if lost || ended { // otherwise no index is written twice, so the generation can stay
 		l.generation++
 		l.generationStart = next
 		s.reopened(l)
@@ -69,7 +69,7 @@ func (s *Store) rollBack(l *Log) {
 	s.logs.kick(l)
 }
 
-// cutToDurable forgets the frames behind the durable point.
+// cutToDurable discards the frames after the durable point.
 func (s *Store) cutToDurable(l *Log) {
 	next := l.durableIndex + 1
 	l.pending.cut(next)
@@ -92,7 +92,7 @@ func (s *Store) cutToDurable(l *Log) {
 	}
 }
 
-// endFailed ends the active segment at what is durable in it.
+// endFailed ends the active segment at its last durable frame.
 func (s *Store) endFailed(l *Log) {
 	g := l.active()
 	if g == nil {
@@ -104,7 +104,7 @@ func (s *Store) endFailed(l *Log) {
 		g.position, g.lastIndex, g.next = format.FileHeaderBytes, g.header.BaseIndex-1,
 			g.header.BaseOffset
 	}
-	// The index may speak of frames that do not count; it is built again when it is asked for.
+	// The index may refer to discarded frames. It is rebuilt on demand.
 	g.index, g.indexFrom, g.learned = nil, 0, false
 	s.trails.forget(g)
 	if g.empty() {

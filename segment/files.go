@@ -7,22 +7,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// files keeps segment files open while they are used and a bounded number after.
-// A file in use is never closed, so the bound may be passed by as many files as
-// writers and reads are busy, which are bounded themselves.
+// files keeps segment files open while they are in use, plus a bounded number of idle ones. A file
+// in use is never closed, so the limit can be exceeded by the number of active writers and reads,
+// which is itself bounded.
 //
-// When the process has no descriptors left, the bound falls to half of what is
-// open, and rises again with each file that can be opened: connections may have
-// taken them, and they come back.
+// When the process runs out of file descriptors, the limit drops to half of the open files. It
+// rises again with each successful open, because connections may have used them only temporarily.
 type files struct {
 	*environment
 	open           int
-	most           int      // the bound: at most Options.OpenFiles
-	warnedAt       int64    // monotonic, when the log was last told that descriptors have run out
+	most           int      // current limit, at most Options.OpenFiles
+	warnedAt       int64    // monotonic time of the last warning about running out of descriptors
 	oldest, newest *segment // open files without a user, by last use
 
-	ops     []*fileOp    // ended, to be used again
-	waiting []fileWaiter // a list without waiters, to be used again; nil while there is none
+	ops     []*fileOp    // finished operations, for reuse
+	waiting []fileWaiter // an empty waiter list for reuse, or nil
 }
 
 // fileOp opens or closes a file.
@@ -32,8 +31,8 @@ type fileOp struct {
 	op      core.DiskOp
 }
 
-// acquire takes a file into use. True: it is open; false: w is told later, or at
-// once with an error when the disk takes no operation.
+// acquire adds a user to a segment's file and reports whether it is already open. If not, w is
+// notified later, or immediately with an error if the disk queue is full.
 func (k *files) acquire(g *segment, w fileWaiter) bool {
 	g.users++
 	if g.file != 0 {
@@ -58,7 +57,7 @@ func (k *files) acquire(g *segment, w fileWaiter) bool {
 	return false
 }
 
-// newOp takes an operation on a segment's file.
+// newOp returns an operation on a segment's file.
 func (k *files) newOp(g *segment) *fileOp {
 	var o *fileOp
 	if n := len(k.ops); n > 0 {
@@ -71,14 +70,14 @@ func (k *files) newOp(g *segment) *fileOp {
 	return o
 }
 
-// opFree gives back an operation that has ended. There are as many as the disk ever had
-// at a time, which is bounded.
+// opFree returns a finished operation to the pool, whose size is bounded by the peak number of
+// operations in flight.
 func (k *files) opFree(o *fileOp) {
 	o.segment, o.op = nil, core.DiskOp{}
 	k.ops = append(k.ops, o)
 }
 
-// Complete takes the ended open or close.
+// Complete handles a finished open or close.
 func (o *fileOp) Complete(op *core.DiskOp) {
 	k, g := o.files, o.segment
 	kind, file, err := op.Kind, op.File, op.Err
@@ -102,13 +101,13 @@ func (o *fileOp) Complete(op *core.DiskOp) {
 	k.bound()
 }
 
-// opened counts a file.
+// opened counts a newly opened file.
 func (k *files) opened() {
 	k.open++
 	k.most = min(k.most+1, k.options.OpenFiles)
 }
 
-// press gives idle files up because there are no descriptors.
+// press closes idle files because the process is out of descriptors.
 func (k *files) press() {
 	if k.warnedAt == 0 || k.mono-k.warnedAt >= filesWarnNanos {
 		k.warnedAt = k.mono
@@ -135,7 +134,7 @@ func (k *files) ready(g *segment, err error) {
 	}
 }
 
-// created takes a file that was just made; its creator uses it.
+// created registers a new file, with its creator as the first user.
 func (k *files) created(g *segment, file core.FileID) {
 	g.file = file
 	g.users++
@@ -143,7 +142,7 @@ func (k *files) created(g *segment, file core.FileID) {
 	k.bound()
 }
 
-// release ends a use.
+// release removes a user from a segment's file.
 func (k *files) release(g *segment) {
 	core.Assert(g.users > 0, "a file is released once per use")
 	g.users--
@@ -198,7 +197,7 @@ func (k *files) bound() {
 	}
 }
 
-// close gives up a file without a user; false when the disk takes no operation.
+// close closes an idle file. It returns false if the disk queue is full.
 func (k *files) close(g *segment) bool {
 	core.Assert(g.users == 0 && g.file != 0, "only idle open files are closed")
 	o := k.newOp(g)

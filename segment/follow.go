@@ -7,10 +7,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// How frames come into a replicated log: it opens an epoch of its own, or follows another replica.
+// A replicated log gets frames either by leading an epoch or by following another replica.
 
-// OpenEpoch appends the first entry of an epoch that this replica leads, also on a full disk. The
-// log takes appends from here on, until the next Promise, Resign or roll-back.
+// OpenEpoch appends the first entry of an epoch that this replica leads, even on a full disk. The
+// log then accepts appends until the next Promise, Resign or rollback.
 func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, error) {
 	core.Assert(term > l.term && term <= core.TermMax, "a new epoch must be higher than all earlier epochs")
 	if err := s.takesFrames(l); err != nil {
@@ -30,7 +30,7 @@ func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, e
 	return l.index, nil
 }
 
-// Resign ends the appends of a replicated log. What it has taken stays.
+// Resign stops a replicated log from accepting local appends. Existing entries are kept.
 func (s *Store) Resign(l *Log) {
 	l.follows = true
 	if c := l.chunks.last(); c != nil && c.frameOpen {
@@ -38,8 +38,8 @@ func (s *Store) Resign(l *Log) {
 	}
 }
 
-// Follow appends a copy of a frame that another replica has written, and whose checksums the caller
-// has verified. An error leaves everything as it was. A full disk refuses records only.
+// Follow appends a copy of a frame from another replica. The caller must have verified its
+// checksums. On error nothing changes. On a full disk only data frames are refused.
 func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.followable(l, h, payload); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
 	return nil
 }
 
-// followable says why a frame of another replica cannot be appended.
+// followable returns an error if a frame from another replica cannot be appended.
 func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.takesFrames(l); err != nil {
 		return err
@@ -100,8 +100,8 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 	return s.hasRoom(l)
 }
 
-// followChunk is the chunk for a frame of another replica; nil without memory. A large one gets its
-// own, so that it can go straight to the segment.
+// followChunk returns the chunk for a replicated frame, or nil if memory has run out. A large frame
+// gets its own chunk, so that it can go straight to the segment.
 func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	n := int(h.Bytes)
 	if n < core.DirectWriteBytesMin ||
@@ -124,8 +124,8 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	return c
 }
 
-// separate begins a new chunk for frames that have to wait for a checkpoint. The older ones must
-// not wait with them: the journal may need them in the segment to make room for that checkpoint.
+// separate starts a new chunk for frames that must wait for a checkpoint. Older frames must not
+// wait with them: the journal may need those flushed to make room for that checkpoint.
 func (s *Store) separate(l *Log) {
 	if c := l.chunks.last(); l.opening == l.index+1 && c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c)

@@ -17,32 +17,32 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// What the journal holds of a known partition that a start cannot open is set aside in
-// a file of held/, before recycling could drop it, and the next start that opens the
-// partition takes it from there. The other partitions are served meanwhile.
+// If startup cannot open a known partition, it sets that partition's journal data aside in a file
+// in held/ before recycling can drop it. The next startup that opens the partition restores the
+// data. Other partitions are served meanwhile.
 //
 //	held/partition-<id>-<number>.frames
 //	    file header | generation records | checkpoint | frames, all as in the journal |
 //	    bytes before this u64 | their crc u32
 //
-// A file appears under its name when it is whole and synced. Each later one of a
-// partition holds what the earlier ones did that could be read, so that these may go.
+// A file gets its final name once it is complete and fsynced. A partition's newer file includes
+// the readable contents of its older files, so that those can be removed.
 
 const (
 
-	// heldWriteBytes is how much is gathered for one write.
+	// heldWriteBytes is how much is buffered for one write.
 	heldWriteBytes = 1 << 20
 )
 
-// heldFile is a file of held/.
+// heldFile is a file in held/.
 type heldFile struct {
 	number uint64
 	path   string
-	read   bool // its content is among what was replayed
+	read   bool // its contents are part of the replayed data
 }
 
-// listHeld finds what earlier starts have set aside of the shard's partitions. It is called once,
-// before the first log is opened.
+// listHeld finds the files that earlier startups set aside for the shard's partitions. It is called
+// once, before the first log is opened.
 func (s *Store) listHeld() error {
 	r, files := s.replay, s.ports.FS
 	entries, err := files.List(format.HeldDir)
@@ -77,11 +77,11 @@ func (s *Store) listHeld() error {
 	return nil
 }
 
-// takeHeld adds what earlier starts have set aside of a partition to what the journal
-// says of it, as if it stood before. It may be called again after a failure.
+// takeHeld prepends the data that earlier startups set aside for a partition to its journal data.
+// It may be retried after a failure.
 func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
 	for _, f := range slices.Backward(s.replay.held[identity.Partition]) {
-		// each goes before what is there
+		// Newest first, because each file is prepended.
 		if f.read = f.read || p.Dropped; f.read {
 			continue
 		}
@@ -104,7 +104,7 @@ func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
 	return nil
 }
 
-// readHeld reads one file. Nothing of it counts unless all of it is what was written.
+// readHeld reads one file, which is rejected entirely if any part is corrupt.
 func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partition) error {
 	damaged := func(text string, args ...any) error {
 		return fmt.Errorf("cannot restore this partition's messages from %s: %w: %s; restore the file from a backup, or move it away to continue without those messages",
@@ -184,10 +184,9 @@ func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
 		Topic: id.Topic, Partition: id.Partition, Number: id.Number}
 }
 
-// Hold sets aside what the journal says of the partitions that could not be opened, and
-// removes what was set aside of deleted ones. It blocks and is called after the last
-// OpenLog. When it fails, the store must not start: its journal would recycle what was
-// not set aside.
+// Hold sets aside the journal data of partitions that could not be opened, and removes the
+// set-aside data of deleted partitions. It blocks and is called after the last OpenLog. If it
+// fails, the store must not start, because the journal would recycle data that was not saved.
 func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "frames must be set aside before the store starts")
 	for _, id := range s.refused {
@@ -226,7 +225,7 @@ func (s *Store) hold(id *LogIdentity) error {
 	p := s.replay.Partitions[id.Partition]
 	list := s.replay.held[id.Partition]
 	if len(p.Frames)+len(p.Generations) == 0 && !p.HasCheckpoint || len(list) > 0 && !p.Journaled {
-		return nil // the journal has nothing of it, or nothing that is not in a file already
+		return nil // the journal has no data that is not already in a file
 	}
 	number := uint64(1)
 	for _, f := range list {
@@ -243,7 +242,7 @@ func (s *Store) hold(id *LogIdentity) error {
 	return s.releaseHeld(id.Partition)
 }
 
-// writeHeld writes a file under another name and syncs it, before it gets its own.
+// writeHeld writes and fsyncs a file under a temporary name, then renames it.
 func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) error {
 	files := s.ports.FS
 	if err := files.MakeDir(format.HeldDir); err != nil {
@@ -307,8 +306,8 @@ func (s *Store) fillHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) er
 	return w.end()
 }
 
-// placeHeld brings what was set aside of the log to its segment: no journal protects it.
-// On a full disk the files stay, and the next start reads them again.
+// placeHeld flushes the log's set-aside frames to its segment, because no journal protects them. On
+// a full disk the files stay, and the next startup reads them again.
 func (r *recovery) placeHeld() error {
 	if len(r.store.replay.held[r.log.id.Partition]) == 0 {
 		return nil
@@ -319,7 +318,7 @@ func (r *recovery) placeHeld() error {
 	return nil
 }
 
-// settleHeld removes the files of a log that is open, when its segment has everything.
+// settleHeld removes an open log's held files if its segment has all of their frames.
 func (s *Store) settleHeld(l *Log) {
 	list := s.replay.held[l.id.Partition]
 	if len(list) == 0 {
@@ -333,13 +332,13 @@ func (s *Store) settleHeld(l *Log) {
 	s.log.Info("restored set-aside journal data to its partition", "log", l.id.String(),
 		"files", len(list))
 	if err := s.releaseHeld(l.id.Partition); err != nil {
-		// They would be read once more by the next start, as copies of what the log has.
+		// The next startup will read them again, as duplicates of frames in the log.
 		s.log.Warn("cannot remove obsolete files from "+format.HeldDir,
 			"log", l.id.String(), "error", err)
 	}
 }
 
-// releaseHeld removes the files whose content is elsewhere now.
+// releaseHeld removes the files whose contents are now stored elsewhere.
 func (s *Store) releaseHeld(id core.PartitionID) error {
 	list := s.replay.held[id]
 	removed := false
@@ -358,7 +357,7 @@ func (s *Store) releaseHeld(id core.PartitionID) error {
 	return s.ports.FS.SyncDir(format.HeldDir)
 }
 
-// heldWriter gathers the content of a file.
+// heldWriter buffers the contents of a held file.
 type heldWriter struct {
 	file core.File
 	b    []byte
@@ -383,7 +382,7 @@ func (w *heldWriter) write() {
 	w.b = w.b[:0]
 }
 
-// end writes what is left and how much there was, and syncs.
+// end writes the remaining data and the trailer, and fsyncs.
 func (w *heldWriter) end() error {
 	sum := w.sum
 	var b [format.HeldEndBytes]byte

@@ -13,7 +13,7 @@ type indexes struct {
 	logs *logLists
 }
 
-// indexWaiter is told when a segment's index has been loaded, or why not.
+// indexWaiter is notified when loading a segment's index has finished or failed.
 type indexWaiter interface {
 	indexLoaded(err error)
 }
@@ -25,18 +25,18 @@ type indexJob struct {
 	header  format.FileHeader
 	stem    string
 	sealed  format.SealedPoint
-	active  bool  // the part below upTo of a segment that is still written
-	upTo    int64 // position
+	active  bool  // index the active segment, below upTo
+	upTo    int64 // file position
 
 	index   *format.Index
 	holes   []format.Hole
 	rebuilt bool
-	unsaved error // the index is good and its file could not be written
+	unsaved error // the index is valid, but its file could not be written
 	err     error
 	waiters []indexWaiter
 }
 
-// load begins to load a segment's index; false when the workers are busy.
+// load starts loading a segment's index. It returns false if the workers are busy.
 func (s *indexes) load(g *segment, w indexWaiter) bool {
 	if g.indexJob != nil {
 		g.indexJob.waiters = append(g.indexJob.waiters, w)
@@ -50,10 +50,9 @@ func (s *indexes) load(g *segment, w indexWaiter) bool {
 	return true
 }
 
-// await loads a segment's index for a reader, who waits for a worker rather than
-// being refused: under a busy producer the jobs that ended segments and states leave
-// take every place that comes free, and whoever comes back later finds none again.
-// So this one is before those. There are as many as there may be reads.
+// await loads a segment's index for a reader, queueing the job if the workers are busy. Under heavy
+// produce load, segment and state jobs take every free worker slot and a retrying reader would
+// starve, so this job goes ahead of them. The limit on reads bounds the number of such jobs.
 func (s *indexes) await(g *segment, w indexWaiter) {
 	if s.load(g, w) {
 		return
@@ -83,7 +82,7 @@ func (j *indexJob) Run() {
 			&sc)
 		j.holes = sc.Holes
 		if j.index != nil {
-			j.unsaved, j.err = j.err, nil // costs the next start a rebuild, no more
+			j.unsaved, j.err = j.err, nil // only costs a rebuild at the next startup
 		}
 		return
 	}
@@ -102,7 +101,7 @@ func (j *indexJob) Run() {
 	j.err = format.SegmentUnreadable(j.err)
 }
 
-// Done takes the index over on the shard.
+// Done installs the index on the shard's thread.
 func (j *indexJob) Done() {
 	g, s := j.segment, j.indexes
 	g.indexJob = nil
@@ -116,14 +115,14 @@ func (j *indexJob) Done() {
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)
 			g.indexPieced = true
-		} else { // also in place of one that knows only the end of a segment that has ended
+		} else { // also replaces a partial index of a segment that has ended
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
 		g.indexUsed = s.mono
 		g.learnIndex()
 		if g.log.state != logDropped {
-			// a log at rest gives it up again when nobody has used it for a while
+			// Tick drops the index again once it has been unused for a while.
 			s.logs.activate(g.log)
 		}
 		s.noteHoles(g.log, g.path, j.holes, damageOfSegment)
@@ -133,7 +132,7 @@ func (j *indexJob) Done() {
 	}
 }
 
-// drop forgets a segment's index; it is loaded or rebuilt when asked for.
+// drop discards a segment's index. It is loaded or rebuilt on demand.
 func (s *indexes) drop(g *segment) {
 	if g.indexWhole() && g != g.log.active() {
 		g.learnIndex()

@@ -6,18 +6,17 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// jobQueue hands jobs to the workers, and keeps those that none had room for.
+// jobQueue submits jobs to the workers, and queues them while the workers are busy.
 type jobQueue struct {
 	*environment
 	waiting []core.Job
-	failed  []core.Job // to be done again
+	failed  []core.Job // to be retried
 	retryAt int64      // monotonic
 }
 
-// submit hands a job to the workers, or keeps it for a later Tick. None may be
-// forgotten: each has somebody waiting for its end. What asks for them bounds
-// them: a log has one state and one deletion, a segment one save and one removal,
-// look-ups are bounded by the requests behind them.
+// submit passes a job to the workers, or queues it for a later Tick. Jobs are never dropped,
+// because something waits for each. The callers bound the queue: one state and one deletion per
+// log, one save and one removal per segment, and one lookup per request.
 func (s *jobQueue) submit(j core.Job) {
 	if len(s.waiting) == 0 && s.ports.Workers.Submit(j) {
 		return
@@ -25,7 +24,7 @@ func (s *jobQueue) submit(j core.Job) {
 	s.waiting = append(s.waiting, j)
 }
 
-// retry has a job that failed done again after a while. A stop does not wait for that.
+// retry runs a failed job again after a delay. Shutdown does not wait for it.
 func (s *jobQueue) retry(j core.Job) {
 	if len(s.failed) == 0 {
 		s.retryAt = s.mono + writerRetryNanos
@@ -48,5 +47,5 @@ func (s *jobQueue) submitWaiting() {
 	}
 }
 
-// submitFirst puts a job before all that wait.
+// submitFirst puts a job at the front of the queue.
 func (s *jobQueue) submitFirst(j core.Job) { s.waiting = slices.Insert(s.waiting, 0, j) }

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// journalGroupsMax is how many groups may be in flight when none needs a sync. A
-	// group that needs one is alone: it is issued after its predecessors have ended.
+	// journalGroupsMax is how many groups without an fsync may be in flight. A group with an fsync
+	// runs alone, after its predecessors have completed.
 	journalGroupsMax = 2
 
-	// copyForwardBytesMax is below how many unsealed bytes in a file that is recycled
-	// a partition's frames are copied to the head instead of flushing its segment.
+	// copyForwardBytesMax applies when a journal file is recycled. A partition with fewer unsealed
+	// bytes in that file has them copied to the journal's head instead of flushed to its segment.
 	copyForwardBytesMax = 64 << 10
 
-	// lingerBytesMax is how much is worth a write at once.
+	// lingerBytesMax is how much pending data triggers a write without lingering.
 	lingerBytesMax = 256 << 10
 )
 
@@ -30,21 +30,21 @@ type journalFile struct {
 	bytes      int64
 	generation uint32
 	salt       uint64
-	zeroed     int64 // how far the file has been written since it was made
+	zeroed     int64 // how far the file has been initialized since its creation
 
 	first   uint64 // sequence of its first group, while live
 	touches []journalTouch
 }
 
-// journalTouch is what a journal file holds of one log.
+// journalTouch summarizes one log's data in a journal file.
 type journalTouch struct {
 	log *Log
-	// highest index of a frame of the log in the file; 0 when there are only records
+	// last is the log's highest frame index in the file, or 0 if it has only local records.
 	last  core.Index
-	bytes int64 // of those frames
+	bytes int64 // total size of the log's frames
 }
 
-// groupPart says which frames of a log a group holds. first > last: only records
+// groupPart is the range of a log's frames in a group. If first > last, the group has only records
 // that are local to the replica.
 type groupPart struct {
 	log         *Log
@@ -61,7 +61,7 @@ type journalGroup struct {
 	parts       []groupPart
 	sequence    uint64
 	sync        bool
-	closes      bool // the last one of a stop
+	closes      bool // the last group of a shutdown
 	flags       format.GroupFlags
 	write       core.DiskOp
 	syncOp      core.DiskOp
@@ -72,8 +72,8 @@ type journalGroup struct {
 
 // journal writes a shard's groups.
 //
-// Invariants: at most one group whose sync is in flight, and then no other group;
-// at most journalGroupsMax without. synced <= written <= sequence.
+// Invariants: a group with an fsync is the only group in flight; otherwise at most journalGroupsMax
+// are. synced <= written <= sequence.
 type journal struct {
 	*environment
 	logs  *logLists
@@ -82,34 +82,34 @@ type journal struct {
 	live     []*journalFile // oldest first; the last one is written to
 	free     []*journalFile
 	current  *journalFile
-	position int64 // in current, of the next group
+	position int64 // position of the next group in current
 	sequence uint64
 	written  uint64 // every group up to here has been written
 	synced   uint64
 
-	issuedAt    int64  // monotonic, of the last group
-	issuedBytes uint64 // what the store had been given by then
+	issuedAt    int64  // monotonic time when the last group was issued
+	issuedBytes uint64 // Stats.AppendBytes at that time
 
-	groups   []*journalGroup // idle ones
+	groups   []*journalGroup // idle groups, for reuse
 	inFlight int
-	flight   []*journalGroup // those in flight, in order of their sequences
-	syncing  bool            // a sync, of a group or bare, is in flight
+	flight   []*journalGroup // groups in flight, in sequence order
+	syncing  bool            // an fsync is in flight, with or without a group
 
 	bare       bareSync
 	rollWanted bool
 	rollDone   bool
-	held       *journalGroup       // issued, but the disk had no room
-	closing    func(*journalGroup) // fills the last group of a clean stop
+	held       *journalGroup       // issued, but the disk queue was full
+	closing    func(*journalGroup) // fills the last group of a clean shutdown
 	closed     bool                // that group is durable
 
-	unsyncedLogs []*Log // with frames written through the journal and not synced
+	unsyncedLogs []*Log // logs with journal writes that are not fsynced yet
 
-	opening int            // files being opened at the start
-	retry   []*core.DiskOp // operations that the disk had no room for
+	opening int            // number of files being opened at startup
+	retry   []*core.DiskOp // operations that did not fit in the disk queue
 	recycle recycler
 
-	entries []byte // of checkpoints, used again
-	boot    uint64 // that the journal names
+	entries []byte // reusable buffer for checkpoint entries
+	boot    uint64 // the boot number recorded in the journal
 	prepare preparer
 
 	err error
@@ -120,23 +120,23 @@ func (j *journal) newGroup() *journalGroup {
 	return g
 }
 
-// groupBytesMax bounds a group: small files hold several.
+// groupBytesMax returns the size limit of a group. Even a small file fits several groups.
 func (j *journal) groupBytesMax() int64 {
 	return min(core.JournalGroupBytesMax,
 		(j.current.bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1))
 }
 
-// frameBytesMax is the largest batch that a group can hold as a frame.
+// frameBytesMax returns the size of the largest batch that fits in a group.
 func (j *journal) frameBytesMax() int {
 	return int(j.groupBytesMax()) - format.GroupHeaderBytes - 2*format.FrameHeaderBytes -
 		format.FrameHeaderBytes
 }
 
-// reserveBytes is what ordinary frames leave of the last free space, so that
-// checkpoints, log starts, cursors and votes always find room.
+// reserveBytes returns how much of the last free space ordinary frames may not use, so that
+// checkpoints, log starts, cursors and votes always fit.
 func (j *journal) reserveBytes() int64 { return j.current.bytes / 4 &^ (core.DiskAlignment - 1) }
 
-// flush goes on with what the turn has brought.
+// flush advances recycling and writes this turn's frames.
 func (j *journal) flush() {
 	j.recycleStep()
 	j.issueDue()
@@ -170,9 +170,8 @@ func (j *journal) issueDue() {
 	}
 }
 
-// lingers says that the next group waits for more frames, since no acknowledgement and no reader
-// waits for it. A write for each message of a none topic would take more of the processors than the
-// message.
+// lingers reports whether the next group should wait for more frames, because no ack or reader
+// depends on it. With durability none, one write per message would cost more CPU than the message.
 func (j *journal) lingers() bool {
 	if j.mono-j.issuedAt >= j.options.LingerNanos || j.closing != nil ||
 		j.mono < j.tails.cache.readUntil ||
@@ -187,8 +186,8 @@ func (j *journal) lingers() bool {
 	return !j.wantsSync()
 }
 
-// wantsSync says whether the next group needs a sync, which must cover what was
-// written before it and so has to wait for it.
+// wantsSync reports whether the next group needs an fsync. The fsync must cover earlier groups, so
+// the group has to wait for them.
 func (j *journal) wantsSync() bool {
 	if j.logs.journalSync || j.recycle.ready || len(j.logs.checkpoints) > 0 {
 		return true
@@ -201,8 +200,8 @@ func (j *journal) wantsSync() bool {
 	return false
 }
 
-// gather fills a group from what recycling copies and from the logs with unplaced
-// frames; nil when there is nothing to write or no room to write it.
+// gather fills a group with recycled data and the logs' unplaced frames. It returns nil if there is
+// nothing to write or no room for it.
 func (j *journal) gather() *journalGroup {
 	if len(j.logs.placing) == 0 && !j.recycle.ready && j.closing == nil &&
 		len(j.logs.checkpoints) == 0 {
@@ -242,7 +241,7 @@ func (j *journal) gather() *journalGroup {
 	if len(j.free) == 0 {
 		reserve = int(min(whole, rest-j.reserveBytes()/2)) // the other half is for checkpoints
 	}
-	if len(j.free) == 0 { // recycling has the last quarter for itself
+	if len(j.free) == 0 { // the last quarter is kept for recycling
 		g.limit = int(min(whole, rest-j.reserveBytes()/4))
 	}
 	j.gatherCheckpoints(g)
@@ -260,7 +259,7 @@ func (j *journal) gather() *journalGroup {
 	return g
 }
 
-// takeGroup is an empty group with its slab; nil without memory.
+// takeGroup returns an empty group with a slab, or nil if memory has run out.
 func (j *journal) takeGroup() *journalGroup {
 	if len(j.groups) == 0 {
 		j.groups = append(j.groups, j.newGroup())
@@ -279,9 +278,9 @@ func (j *journal) takeGroup() *journalGroup {
 	return g
 }
 
-// gatherLogs copies frames of the logs in turn, as far as the group has room.
-// Ordinary frames go up to one limit, those that may use the reserve to another.
-// It returns how many logs have frames left.
+// gatherLogs copies each log's frames into the group while there is room. Ordinary frames may fill
+// it up to ordinary, and frames that may use the reserve up to reserve. It returns the number of
+// logs with frames left.
 func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
 	if j.tails.cache.burst.bytes > 0 { // a burst would fill every group, so the others go first
 		g.limit = ordinary
@@ -311,7 +310,7 @@ func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
 	return len(kept)
 }
 
-// gatherLog copies a log's unplaced frames into the group; false when some are left.
+// gatherLog copies a log's unplaced frames into the group and reports whether all of them fit.
 func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 	if l.placed >= l.index {
 		return true
@@ -357,7 +356,7 @@ func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 	return true
 }
 
-// noteFrames keeps the books for frames [first, placed] of a log in a group.
+// noteFrames records that a group contains a log's frames [first, placed].
 func (j *journal) noteFrames(g *journalGroup, l *Log, first core.Index) {
 	if l.placed < first {
 		return
@@ -374,7 +373,7 @@ func (j *journal) noteFrames(g *journalGroup, l *Log, first core.Index) {
 	g.sync = g.sync || l.placeSync
 }
 
-// touch takes note that the current file holds frames of a log.
+// touch records that the current file contains frames of a log.
 func (j *journal) touch(l *Log, last core.Index, bytes int64) {
 	f := j.current
 	if l.journal.file != f {
@@ -411,8 +410,8 @@ func (g *journalGroup) add(frame []byte) {
 	g.added(b, framePayloadCRC(b))
 }
 
-// added extends the body's checksum over a frame that stands at g.used. For
-// large frames it is combined with the payload's own.
+// added extends the body checksum over the frame at g.used. For a large frame it reuses the
+// payload's checksum.
 func (g *journalGroup) added(b []byte, payload uint32) {
 	if len(b) < core.CombineBytesMin {
 		g.crc = proto.CRCUpdate(g.crc, b)
@@ -423,7 +422,7 @@ func (g *journalGroup) added(b []byte, payload uint32) {
 	g.used += len(b)
 }
 
-// issue gives a group its place and sequence and makes its operations.
+// issue assigns a group its file position and sequence, and builds its disk operations.
 func (j *journal) issue(g *journalGroup) {
 	g.sync = g.sync || j.logs.journalSync
 	core.Assert(!g.sync || j.inFlight == 0, "a journal group with an fsync must wait for earlier groups to complete")
@@ -457,7 +456,7 @@ func (j *journal) issue(g *journalGroup) {
 	st.JournalBytes += uint64(end)
 }
 
-// submit hands an issued group to the disk; one that the disk has no room for is held.
+// submit passes an issued group to the disk, or holds it if the disk queue is full.
 func (j *journal) submit(g *journalGroup) bool {
 	if !j.ports.Disk.Submit(&g.write) {
 		j.held = g
@@ -474,7 +473,7 @@ func (j *journal) submit(g *journalGroup) bool {
 	return true
 }
 
-// Complete takes an ended operation of the group.
+// Complete handles a finished operation of the group.
 func (g *journalGroup) Complete(op *core.DiskOp) {
 	j := g.journal
 	g.waiting--
@@ -483,8 +482,8 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 			g.write.Offset, j.current.path, g.sequence, op.Err)
 		j.log.Error("the journal failed; nothing in doubt is acked", "error", j.err)
 	}
-	// A group counts as written when those before it are: replay stops at the first
-	// gap, so a later one that overtook them would be lost with them.
+	// A group counts as written only after all earlier groups are. Replay stops at the first gap,
+	// so a group that overtook the others would be lost with them.
 	for len(j.flight) > 0 && j.flight[0].waiting == 0 {
 		first := j.flight[0]
 		n := copy(j.flight, j.flight[1:])
@@ -494,7 +493,7 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	}
 }
 
-// ended takes note that the group and all before it are where they were to go.
+// ended records that the group and all earlier groups have completed.
 func (g *journalGroup) ended() {
 	j := g.journal
 	j.inFlight--
@@ -502,7 +501,7 @@ func (g *journalGroup) ended() {
 		j.syncing = false
 	}
 	if j.err != nil {
-		return // the process ends; nothing more is acked
+		return // the process will exit, and nothing more is acked
 	}
 	flags := frameWritten | frameJournaled
 	if g.sync {
@@ -522,7 +521,7 @@ func (g *journalGroup) ended() {
 	j.written = g.sequence
 	if g.sync {
 		j.synced = max(j.synced, g.sequence)
-		// what has gathered meanwhile is on its way while the acks of this group are made
+		// Start the next write now, so that it overlaps with this group's acks.
 		j.issueDue()
 		j.syncedTo(g.sequence)
 	}
@@ -540,7 +539,7 @@ func (g *journalGroup) ended() {
 	j.groups = append(j.groups, g)
 }
 
-// syncedTo takes note that every group up to a sequence is durable.
+// syncedTo records that every group up to a sequence is durable.
 func (j *journal) syncedTo(sequence uint64) {
 	j.synced = max(j.synced, sequence)
 	for i, l := range j.unsyncedLogs {
@@ -552,7 +551,7 @@ func (j *journal) syncedTo(sequence uint64) {
 	j.unsyncedLogs = j.unsyncedLogs[:0]
 }
 
-// bareSync is a sync of the current file without a group.
+// bareSync is an fsync of the current file without a group.
 type bareSync struct {
 	journal *journal
 	op      core.DiskOp
@@ -570,7 +569,7 @@ func (j *journal) syncBare() {
 	j.stats.JournalSyncs++
 }
 
-// Complete takes the ended sync.
+// Complete handles the finished fsync.
 func (b *bareSync) Complete(op *core.DiskOp) {
 	j := b.journal
 	j.syncing = false
@@ -583,8 +582,8 @@ func (b *bareSync) Complete(op *core.DiskOp) {
 	j.syncedTo(b.upTo)
 }
 
-// roll goes on in a free file, once the one that is full has been synced: a group
-// in the next file must not become durable before those in this one. False: not yet.
+// roll switches to a free file once the full one is fsynced, because a group in the next file must
+// not become durable before those in this one. It returns false if it has to wait.
 func (j *journal) roll() bool {
 	if j.inFlight > 0 || j.syncing || len(j.free) == 0 {
 		return false
@@ -604,8 +603,8 @@ func (j *journal) roll() bool {
 
 func framePayloadCRC(frame []byte) uint32 { return binary.BigEndian.Uint32(frame[12:]) }
 
-// rolled syncs what none topics wrote directly: they are synced at the
-// journal's rotation at the latest.
+// rolled requests an fsync for all unsynced logs, so that direct writes with durability none become
+// durable by the next journal rotation at the latest.
 func (j *journal) rolled() {
 	for _, l := range j.logs.unsynced {
 		j.logs.requestSync(l)

@@ -7,22 +7,23 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// checkpointWrite is a checkpoint of a replicated log on its way to the journal: for a promise, a
-// new generation, or the end of its files. It says what is so when it gets into a group.
+// checkpointWrite is a queued checkpoint of a replicated log, for a promise, a new generation or a
+// drop. It captures the log's state at the time it is added to a group.
 type checkpointWrite struct {
 	log   *Log
 	flags format.CheckpointFlags
-	done  func() // when it is durable; may be nil
+	done  func() // called once it is durable; may be nil
 }
 
-// checkpoint has a checkpoint written. No later frame of its log gets into the journal before it.
+// checkpoint queues a checkpoint. No later frame of its log reaches the journal before it.
 func (s *logLists) checkpoint(w checkpointWrite) {
 	w.log.replica.queued++
 	w.log.replica.unsynced++
 	s.checkpoints = append(s.checkpoints, w)
 }
 
-// checkpointFirst also keeps later frames out of the segment until the checkpoint is durable.
+// checkpointFirst is like checkpoint, but also keeps later frames out of the segment until the
+// checkpoint is durable.
 func (s *logLists) checkpointFirst(l *Log, done func()) {
 	if l.opening == 0 || l.opening > l.index {
 		l.opening = l.index + 1
@@ -30,7 +31,7 @@ func (s *logLists) checkpointFirst(l *Log, done func()) {
 	s.checkpoint(checkpointWrite{log: l, done: done})
 }
 
-// checkpoint is what the journal must keep of a log.
+// checkpoint returns the log's state that the journal must preserve.
 func (l *Log) checkpoint() format.Checkpoint {
 	c := format.Checkpoint{
 		Partition: l.id.Partition, Term: l.term, Commit: l.durableIndex, Generation: l.generation,
@@ -55,13 +56,13 @@ func (l *Log) checkpoint() format.Checkpoint {
 	return c
 }
 
-// gatherCheckpoints puts those that wait into a group, as far as it has room.
+// gatherCheckpoints adds as many queued checkpoints to a group as fit.
 func (j *journal) gatherCheckpoints(g *journalGroup) {
 	waiting := j.logs.checkpoints
 	if len(waiting) == 0 {
 		return
 	}
-	// with the journal's own entry
+	// Leave room for the journal's own entry.
 	room := g.limit - g.used - format.FrameHeaderBytes - format.CheckpointEntryBytes
 	kept, entries := waiting[:0], j.entries[:0]
 	for _, w := range waiting {
@@ -84,8 +85,7 @@ func (j *journal) gatherCheckpoints(g *journalGroup) {
 	if len(entries) == 0 {
 		return
 	}
-	// The journal names this boot only behind the checkpoints that say which logs the change of
-	// the boot has made suspect.
+	// Record this boot only after the checkpoints that mark logs as suspect because of the reboot.
 	if boot := bootNumber(j.options.BootID); len(kept) == 0 && j.boot != boot {
 		j.boot = boot
 		entries = format.AppendCheckpoint(entries, format.JournalCheckpoint(0, boot))
@@ -94,7 +94,7 @@ func (j *journal) gatherCheckpoints(g *journalGroup) {
 	g.sync = true
 }
 
-// tellCheckpoints goes on with what waited for the checkpoints of a group that is durable.
+// tellCheckpoints resumes the work that waited for a group's checkpoints to become durable.
 func (g *journalGroup) tellCheckpoints() {
 	for _, w := range g.checkpoints {
 		l := w.log
@@ -110,8 +110,8 @@ func (g *journalGroup) tellCheckpoints() {
 	g.checkpoints = g.checkpoints[:0]
 }
 
-// cut takes note that the journal's frames of a log count only up to an index: recycling must not
-// wait for later ones to reach the segment.
+// cut records that a log's frames in the journal are valid only up to an index, so that recycling
+// does not wait for later ones to reach the segment.
 func (j *journal) cut(l *Log, last core.Index) {
 	lower := func(touches []journalTouch) {
 		for i := range touches {
@@ -126,7 +126,7 @@ func (j *journal) cut(l *Log, last core.Index) {
 	lower(j.recycle.waiting)
 }
 
-// bootNumber is how the journal keeps Options.BootID; 0 is unknown.
+// bootNumber hashes Options.BootID for the journal. 0 means unknown.
 func bootNumber(id string) uint64 {
 	if id == "" {
 		return 0

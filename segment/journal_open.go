@@ -10,13 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// restartSequences is how far a restart's first sequence lies above any seen, so
-// that no sequence is ever used twice: as many groups may have been in flight.
+// restartSequences is how many sequence numbers a restart skips. It covers the groups that may have
+// been in flight, so that no sequence is ever reused.
 const restartSequences = 16
 
-// openJournal makes what was accepted durable, and writes and syncs the group that
-// opens this run: it names the last accepted one, so that what was cut now is
-// never replayed later.
+// openJournal makes the replayed groups durable, then writes and fsyncs this run's first group.
+// That group names the last accepted one, so that groups discarded now are never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
 	j.recycle.journal, j.prepare.journal = j, j
@@ -60,7 +59,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	return j, j.writeRestart(r.Last)
 }
 
-// dropSurplus gives up free files beyond the journal's size.
+// dropSurplus removes free files in excess of the journal's configured size.
 func (j *journal) dropSurplus() error {
 	for len(j.free) > 1 && len(j.live)+len(j.free) > j.folder.JournalFiles {
 		last := len(j.free) - 1
@@ -72,8 +71,7 @@ func (j *journal) dropSurplus() error {
 	return nil
 }
 
-// syncLive makes the groups of a file durable that were accepted from it, and
-// repairs its header if that was hurt.
+// syncLive makes a file's accepted groups durable, and repairs its header if that is corrupt.
 func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile) error {
 	open, err := j.ports.FS.Open(f.Path)
 	if err != nil {
@@ -114,8 +112,8 @@ func (j *journal) writeHeader(open core.File, f *journalFile) error {
 	return err
 }
 
-// startFile takes a free file into use at start-up. With none left, because
-// starts were cut short again and again, it lists one more.
+// startFile switches to a free file at startup. If repeatedly interrupted startups have used them
+// all, it adds a file.
 func (j *journal) startFile() error {
 	if len(j.free) == 0 {
 		listed, err := j.folder.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
@@ -200,7 +198,7 @@ func (j *journal) start() {
 	}
 }
 
-// journalOpen opens a journal file at the start.
+// journalOpen opens a journal file at startup.
 type journalOpen struct {
 	journal *journal
 	file    *journalFile
@@ -216,14 +214,14 @@ func (j *journal) openFile(f *journalFile, free bool) {
 	j.resubmit()
 }
 
-// resubmit tries operations again that the disk had no room for.
+// resubmit retries operations that did not fit in the disk queue.
 func (j *journal) resubmit() {
 	for len(j.retry) > 0 && j.ports.Disk.Submit(j.retry[0]) {
 		j.retry = append(j.retry[:0], j.retry[1:]...)
 	}
 }
 
-// Complete takes the opened file.
+// Complete handles the finished open.
 func (o *journalOpen) Complete(op *core.DiskOp) {
 	j := o.journal
 	j.opening--
@@ -239,9 +237,8 @@ func (o *journalOpen) Complete(op *core.DiskOp) {
 	}
 }
 
-// preparer makes files ready to be written: a header of a new generation, and
-// zeros behind it where the file was never written, so that a later sync has no
-// metadata to write.
+// preparer gets files ready for use. It writes a header with a new generation, and zero-fills any
+// part that was never written, so that later fsyncs have no metadata to write.
 type preparer struct {
 	journal *journal
 	queue   []*journalFile
@@ -302,7 +299,7 @@ func (p *preparer) step() {
 	}
 }
 
-// Complete takes an ended operation.
+// Complete handles a finished operation.
 func (p *preparer) Complete(op *core.DiskOp) {
 	p.waiting--
 	if op.Err != nil && p.failed == nil {
@@ -314,7 +311,7 @@ func (p *preparer) Complete(op *core.DiskOp) {
 	j, f := p.journal, p.queue[0]
 	p.busy = false
 	if p.failed != nil {
-		// A free file holds nothing that anybody needs: it is tried again.
+		// A free file contains no needed data, so just retry.
 		j.log.Warn("a journal file could not be prepared", "file", f.path, "error", p.failed)
 		p.retryAt = j.mono + writerRetryNanos
 		return
@@ -331,7 +328,7 @@ func (p *preparer) Complete(op *core.DiskOp) {
 	p.step()
 }
 
-// touchReplayed tells the journal's files that they hold records of the log.
+// touchReplayed records which journal files contain data of a replayed log.
 func (j *journal) touchReplayed(l *Log, p *replay.Partition) {
 	for _, file := range j.live {
 		t := journalTouch{log: l}

@@ -6,38 +6,38 @@ import (
 )
 
 const (
-	// recycleFlushesMax bounds the partitions whose segments are flushed at a time
-	// to empty a journal file, so that the syncs are spread.
+	// recycleFlushesMax limits how many partitions flush their segments at a time to empty a
+	// journal file, which spreads out the fsyncs.
 	recycleFlushesMax = 8
 
 	// checkpointEntriesMax bounds the entries of one checkpoint frame.
 	checkpointEntriesMax = 512
 )
 
-// recycler empties the oldest journal file: large remainders go to their segments,
-// small ones are copied to the journal's head, and a checkpoint repeats what the
-// file knew of each partition. When that is durable, the file is free.
+// recycler empties the oldest journal file. Large remainders are flushed to their segments, small
+// ones are copied to the journal's head, and each partition gets a new checkpoint. Once that is
+// durable, the file is free.
 type recycler struct {
 	journal *journal
-	file    *journalFile // being emptied; nil: none
-	next    int          // its next touch to look at
-	copied  int64        // Bytes that will be copied
+	file    *journalFile // the file being emptied, or nil
+	next    int          // next touch to examine
+	copied  int64        // bytes that will be copied
 	waiting []journalTouch
-	ready   bool // what is left goes into groups now
-	given   bool // all of it is in groups; the last one is on its way to the disk
+	ready   bool // the remainder can now be added to groups
+	given   bool // everything is in groups, and the last one is in flight
 	emitted int  // touches whose copies and entries are in groups
 	scratch []byte
 }
 
-// recycleDue says that the oldest file is to be emptied: few are free, or more are in use than the
-// journal should have. The latter follows a change of the shard count, and would otherwise grow
-// from each to the next, which copies what is live.
+// recycleDue reports whether the oldest file should be emptied, because few files are free or too
+// many are live. The latter happens after a change of the shard count. Each change copies the live
+// data, so the excess would otherwise keep growing.
 func (j *journal) recycleDue() bool {
 	live, free := len(j.live), len(j.free)+len(j.prepare.queue)
 	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.folder.JournalFiles)
 }
 
-// recycleStep goes on with the work; it is called once per turn.
+// recycleStep advances recycling. It is called once per turn.
 func (j *journal) recycleStep() {
 	j.resubmit()
 	j.prepare.step()
@@ -76,8 +76,8 @@ func (j *journal) recycleStep() {
 	k.ready = k.next == len(k.file.touches) && len(k.waiting) == 0
 }
 
-// unsealedBytes is how many bytes of frames up to an index the segment does not
-// hold durably; whole is false when some of them are not in the journal.
+// unsealedBytes returns the size of the frames up to an index that are not durable in the segment.
+// whole is false if some of them are not in the journal.
 func (l *Log) unsealedBytes(last core.Index) (bytes int64, whole bool) {
 	for i := l.chunks.findIndex(l.sealed.Index + 1); i < l.chunks.len(); i++ {
 		c := l.chunks.at(i)
@@ -105,7 +105,7 @@ func (j *journal) recycleGather(g *journalGroup) {
 			k.scratch = k.scratch[:0]
 		}
 	}
-	// with room for a frame of its own
+	// Size of a checkpoint entry, including a frame header in case it needs its own frame.
 	entry := format.FrameHeaderBytes + format.CheckpointEntryBytes
 	g.sync = true
 	for k.emitted < len(k.file.touches) {
@@ -118,8 +118,8 @@ func (j *journal) recycleGather(g *journalGroup) {
 		if t.last > t.log.sealed.Index {
 			var whole bool
 			if bytes, whole = t.log.unsealedBytes(t.last); !whole {
-				// The writer took the chunk since the step that meant to copy it. Until its
-				// write is durable this file holds the only durable copy.
+				// The writer took the chunk after recycleStep chose to copy it. Until that write is
+				// durable, this file has the only durable copy.
 				flush()
 				j.logs.requestFlush(t.log, t.last)
 				k.waiting = append(k.waiting, t)
@@ -145,7 +145,7 @@ func (j *journal) recycleGather(g *journalGroup) {
 	}
 	floor := j.live[1].first
 	if floor == 0 {
-		floor = j.sequence + 1 // this very group will be its first
+		floor = j.sequence + 1 // this group will be that file's first
 	}
 	k.scratch = format.AppendCheckpoint(k.scratch, format.JournalCheckpoint(floor, j.boot))
 	flush()
@@ -182,7 +182,7 @@ func (j *journal) copyForward(g *journalGroup, l *Log, last core.Index) {
 	}
 }
 
-// recycled frees a file: the checkpoint that replaces it is durable.
+// recycled frees a file once the checkpoint that replaces it is durable.
 func (j *journal) recycled(f *journalFile) {
 	core.Assert(j.live[0] == f && j.recycle.file == f, "journal files are freed in order")
 	j.live = append(j.live[:0], j.live[1:]...)

@@ -7,13 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// LogIdentity says which partition a log belongs to. It is checked against
-// every file of the log.
+// LogIdentity identifies a log's partition. It is checked against every file of the log.
 type LogIdentity struct {
 	Partition core.PartitionID
 	Topic     core.TopicID
 	Number    core.PartitionNumber
-	// Name is the topic's, for people who read the log; no file holds it.
+	// Name is the topic's name, for log messages. It is not stored in any file.
 	Name string
 }
 
@@ -27,27 +26,26 @@ func (id LogIdentity) String() string {
 
 func (id LogIdentity) dir() string { return format.PartitionDir(id.Topic, id.Number) }
 
-// LogOwner is the shard's partition behind a log. The store calls it from its
-// own methods and completions only, on the shard's thread; the owner may call
-// Append and Read from within.
+// LogOwner is the partition that owns a log. The store calls it only from its own methods and
+// completions, on the shard's thread. The callbacks may call Append and Read.
 type LogOwner interface {
-	// Advanced tells that the written or durable offset, the log start or what
-	// ReachedOffset says moved.
+	// Advanced is called when the written or durable offset, the log start or ReachedOffset has
+	// moved.
 	Advanced(l *Log)
-	// RolledBack tells that every frame from next on that was not durable is gone.
-	// Their offsets will be used again under the log's new, higher term. The owner
-	// answers what waited for them with err and takes its derived state back to next.
+	// RolledBack is called after the non-durable frames at and after next were discarded. Their
+	// offsets will be reused under a new, higher term. The owner fails the requests that waited for
+	// them with err and rolls its derived state back to next.
 	RolledBack(l *Log, next core.Offset, err error)
 	// Snapshot appends the derived state at exactly the log's current end to b.
 	Snapshot(b []byte) []byte
-	// Restore sets the derived state; nil is that of an empty log.
+	// Restore sets the derived state. nil is the state of an empty log.
 	Restore(state []byte) error
-	// Excerpt appends to b what Replay needs of a frame's payload, which is a view that is
-	// good during the call. It is asked before Restore, of frames that may turn out not to
-	// be the log's, and on other threads than the shard's: it may use nothing that changes.
+	// Excerpt appends the part of a frame's payload that Replay needs to b. payload is valid only
+	// during the call. Excerpt may be called before Restore, for frames that are later discarded,
+	// and from other threads, so it must not use mutable state.
 	Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte
-	// Replay hands on each frame behind the restored state, in order, with its Excerpt, which
-	// is good during the call. Of the header only what says what the frame holds is set.
+	// Replay is called in order for each frame after the restored state. excerpt is valid only
+	// during the call. Only the header fields that describe the frame's contents are set.
 	Replay(h *format.FrameHeader, excerpt []byte)
 }
 
@@ -55,16 +53,16 @@ type logState uint8
 
 const (
 	logServing logState = iota
-	// logFailing: a segment write or sync failed; waits until nothing is in flight.
+	// logFailing means that a segment write or fsync failed, and the log waits for I/O in flight.
 	logFailing
 	logDropped
 )
 
 // Log is one partition's log on this shard.
 //
-// Invariants: start <= end and durable <= written <= end. The written and durable
-// offsets follow the prefix rule: every frame below has reached that level,
-// whichever way it was written.
+// Invariants: start <= end and durable <= written <= end. The written and durable offsets follow
+// the prefix rule: every earlier frame has reached that level too, whether through the journal or
+// directly in the segment.
 type Log struct {
 	id      LogIdentity
 	options LogOptions
@@ -76,23 +74,23 @@ type Log struct {
 	written core.Offset
 	durable core.Offset
 
-	index        core.Index // of the last frame appended; 0 none
+	index        core.Index // last frame appended, or 0
 	writtenIndex core.Index
 	durableIndex core.Index
 
-	replica         *logReplica // nil unless it is replicated
-	follows         bool        // it is replicated, and leads no epoch
+	replica         *logReplica // nil unless the log is replicated
+	follows         bool        // replicated and not the leader
 	term            core.Term
 	generation      core.Generation
 	generationStart core.Index
 	epochs          format.EpochTable
 	damaged         []DamageRange
-	minorDamages    []minorDamage // damage of the log's files that took no record
+	minorDamages    []minorDamage // file corruption that lost no records
 
-	// openNeeded: the next append first opens the term with a generation record and a
-	// no-op. recordNeeded: the generation record has not been put in a group yet.
-	// opening is that no-op's index until it is durable, else 0: no frame from there on
-	// goes to a segment before. In a replicated log they wait for a checkpoint instead.
+	// If openNeeded is set, the next append first opens the term with a generation record and a
+	// no-op. recordNeeded is set until that record is in a group. opening is the no-op's index
+	// until it is durable, and 0 after that; frames from that index on stay out of the segment
+	// meanwhile. In a replicated log they wait for a checkpoint instead.
 	openNeeded   bool
 	recordNeeded bool
 	opening      core.Index
@@ -104,12 +102,12 @@ type Log struct {
 	chunks    chunkDeque
 	issued    int        // how many of chunks have been handed to the writer
 	placed    core.Index // frames up to here went to the journal or wait for the writer
-	placeSync bool       // of the frames behind placed, one wants a sync
-	// reserveIndex is the last frame that may use the journal's reserve, and those before
-	// it with it: a log's frames go in order.
+	placeSync bool       // a frame after placed needs an fsync
+	// reserveIndex is the last frame that may use the journal's reserve. Earlier frames may use it
+	// too, because a log's frames are written in order.
 	reserveIndex core.Index
-	largeBytes   int   // of frames behind placed that lie in direct chunks
-	dirtyBytes   int64 // of closed chunks not yet handed to the writer
+	largeBytes   int   // size of the frames after placed that are in direct chunks
+	dirtyBytes   int64 // size of closed chunks not yet handed to the writer
 	tail         logTail
 	writing      logWriting
 
@@ -118,8 +116,8 @@ type Log struct {
 	nextSegment core.SegmentNumber
 
 	unsynced      int64 // bytes appended and not durable
-	unsyncedSince int64 // monotonic; 0 none
-	usedAt        int64 // monotonic, of the last append or read
+	unsyncedSince int64 // monotonic; 0 if there are none
+	usedAt        int64 // monotonic time of the last append or read
 
 	states     logStates
 	retention  logRetention
@@ -133,21 +131,21 @@ type Log struct {
 	trims   []trim
 }
 
-// StartOffset is the first offset that may be read.
+// StartOffset returns the first offset that may be read.
 func (l *Log) StartOffset() core.Offset { return l.start }
 
-// EndOffset is the offset of the next record to append.
+// EndOffset returns the offset of the next record to append.
 func (l *Log) EndOffset() core.Offset { return l.end }
 
-// WrittenOffset is below which everything has been written (journal or segment).
+// WrittenOffset returns the offset below which everything is written to the journal or a segment.
 func (l *Log) WrittenOffset() core.Offset { return l.written }
 
-// DurableOffset is below which everything has been synced.
+// DurableOffset returns the offset below which everything is fsynced.
 func (l *Log) DurableOffset() core.Offset { return l.durable }
 
-// ReachedOffset is below which everything has reached a level, by the prefix
-// rule. For none that is the end, except while the first frame of a term is not
-// durable: nothing of a term is acked or shown before that.
+// ReachedOffset returns the offset below which everything has reached a durability level. For
+// durability none that is the log's end, except that nothing in a term is acked or visible until
+// the term's first frame is durable.
 func (l *Log) ReachedOffset(level core.Durability) core.Offset {
 	switch {
 	case level == core.DurabilitySync:
@@ -160,26 +158,26 @@ func (l *Log) ReachedOffset(level core.Durability) core.Offset {
 	return l.end
 }
 
-// LastIndex is the index of the last frame appended.
+// LastIndex returns the index of the last frame appended.
 func (l *Log) LastIndex() core.Index { return l.index }
 
-// WrittenIndex is the index up to which everything has been written.
+// WrittenIndex returns the index up to which everything has been written.
 func (l *Log) WrittenIndex() core.Index { return l.writtenIndex }
 
-// DurableIndex is the index up to which everything has been synced.
+// DurableIndex returns the index up to which everything has been synced.
 func (l *Log) DurableIndex() core.Index { return l.durableIndex }
 
-// Term is that of the next frame; clients see it as the leader epoch. Of a replicated log it is
-// that of the last frame, 0 without one.
+// Term returns the term of the next frame, which clients see as the leader epoch. For a replicated
+// log it returns the term of the last frame, or 0 if there is none.
 func (l *Log) Term() core.Term { return l.term }
 
-// Generation is that of the next frame.
+// Generation returns the generation of the next frame.
 func (l *Log) Generation() core.Generation { return l.generation }
 
-// Epochs is the table of terms. It is read-only.
+// Epochs returns the table of terms. It is read-only.
 func (l *Log) Epochs() *format.EpochTable { return &l.epochs }
 
-// SizeBytes is what the log's segments and unwritten chunks hold.
+// SizeBytes returns the size of the log's segments and unwritten chunks.
 func (l *Log) SizeBytes() int64 {
 	n := l.dirtyBytes
 	if c := l.chunks.last(); c != nil && c.state == chunkOpen { // dirtyBytes counts closed ones
@@ -191,14 +189,13 @@ func (l *Log) SizeBytes() int64 {
 	return n
 }
 
-// RiskBytes is how many appended bytes are not durable yet, and RiskSince since
-// when (monotonic; 0 when there are none).
+// RiskBytes returns the number of appended bytes that are not durable yet.
 func (l *Log) RiskBytes() int64 { return l.unsynced }
 
-// RiskSince is when the oldest byte at risk was appended, on the monotonic clock.
+// RiskSince returns the monotonic time at which the oldest non-durable byte was appended, or 0.
 func (l *Log) RiskSince() int64 { return l.unsyncedSince }
 
-// lastIssued is the index of the last frame handed to the writer, 0 for none in memory.
+// lastIssued returns the index of the last frame handed to the writer, or 0 if none is in memory.
 func (l *Log) lastIssued() core.Index {
 	if l.issued == 0 {
 		return 0

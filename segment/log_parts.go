@@ -4,43 +4,43 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What the parts of a store keep of a log. Each struct belongs to one part, and others ask.
+// Per-log state of the store's components. Each struct is owned by one component.
 
 // logTail is where a log's next chunk begins. It belongs to tails.
 type logTail struct {
-	slab    *core.Slab // with a reference of its own
+	slab    *core.Slab // holds its own reference
 	at      int
-	size    int   // of the next slab
-	charged int64 // of the slab's bytes, those that the cache counts
+	size    int   // size of the next slab
+	charged int64 // bytes of the slab that are charged to the cache
 }
 
-// logWriting is what is to be written to a log's segments. It belongs to writers.
+// logWriting tracks pending writes to a log's segments. It belongs to writers.
 type logWriting struct {
 	writer        *writer    // nil while idle
-	flushIndex    core.Index // chunks up to here are wanted in the segment
-	syncIndex     core.Index // and durable in it up to here
-	bypassIndex   core.Index // of the last frame that does not go through the journal
-	queued, paced bool       // it waits for its turn with the pacer; it has that turn
-	makeFailed    bool       // the last try to make a segment's file failed
-	extentLeast   bool       // a file may not become as large as an extent makes it
+	flushIndex    core.Index // write the chunks up to this index to the segment
+	syncIndex     core.Index // fsync the segment up to this index
+	bypassIndex   core.Index // last frame that bypasses the journal
+	queued, paced bool       // waiting for a pacer slot; holding one
+	makeFailed    bool       // the last attempt to create a segment file failed
+	extentLeast   bool       // preallocation would exceed the file size limit
 	rollWanted    bool
 	retryAt       int64 // monotonic; the writer waits until then after a failure
 }
 
-// logStates says when a log's next state is due. It belongs to snapshots.
+// logStates tracks when a log's next state file is due. It belongs to snapshots.
 type logStates struct {
-	index     core.Index // of the newest .state written, or on its way
-	bytes     int64      // of frames appended since
+	index     core.Index // index of the newest .state file, written or in progress
+	bytes     int64      // size of the frames appended since
 	busy      bool
-	stopTaken bool // one was taken for the stop
+	stopTaken bool // a snapshot was taken for shutdown
 	retryAt   int64
-	failing   bool // the last write of one failed, and was told
+	failing   bool // the last write failed, and that was logged
 }
 
-// logRetention is how far retention has come with a log.
+// logRetention tracks retention's progress on a log.
 type logRetention struct {
-	at int64 // monotonic, of the next look for what is too old or too much
-	// nothing has changed since what lies before the start was looked through
+	at int64 // monotonic time of the next check by age and size
+	// swept means that nothing has changed since the last sweep of data before the log start.
 	swept bool
 	aged  agePoint
 	// forcedRolls counts the rolls for the compaction deadline since the log ended at forcedEnd.
@@ -48,37 +48,37 @@ type logRetention struct {
 	forcedEnd   core.Offset
 }
 
-// agePoint is where the last look for old frames has ended: what lies before it may go. It is
-// good until the log's settings change or frames are taken back.
+// agePoint is where the last search for expired frames ended. Everything before it may be removed.
+// It is valid until the log's settings change or the log is truncated.
 type agePoint struct {
 	offset   core.Offset
-	time     int64              // wall clock of the frame there; 0: there was none yet
-	segment  core.SegmentNumber // in which it lies, 0 in none
-	position int64              // of the write in which it lies
-	fresh    bool               // nobody has acted on it yet
+	time     int64              // append time of the frame at offset; 0 if there was none yet
+	segment  core.SegmentNumber // the segment that contains it, or 0
+	position int64              // file position of the write that contains it
+	fresh    bool               // not acted on yet
 
 	ignoresHold bool // it was found by age alone, so it may be past the owner's hold
 }
 
-// logScrub is how far a log has been read again. It belongs to the scrubber.
+// logScrub tracks scrubbing of a log. It belongs to the scrubber.
 type logScrub struct {
-	at    int64 // wall clock: what was sealed then has been read again since; 0 unknown
-	asked bool  // somebody wants it read again, ahead of the others
+	at    int64 // wall clock; data sealed by then has been scrubbed since; 0 if unknown
+	asked bool  // Verify requested a scrub ahead of the other logs
 }
 
 // logCompaction is how far a log has been compacted. It belongs to the compactor.
 type logCompaction struct {
-	at      int64       // monotonic, before which no pass begins
-	dropped core.Offset // below it tombstones were dropped, or looked for
+	at      int64       // monotonic; no pass starts before then
+	dropped core.Offset // tombstones below this offset were already dropped or checked
 }
 
-// logJournal is what the journal holds of a log. It belongs to the journal.
+// logJournal tracks a log's data in the journal. It belongs to the journal.
 type logJournal struct {
-	file     *journalFile // where the newest record of the log lies
-	touch    int          // its entry there
-	groups   int          // parts of the log in groups in flight
-	unsynced bool         // in the list of logs with frames written and not synced
+	file     *journalFile // the file with the log's newest record
+	touch    int          // the log's position in file.touches
+	groups   int          // number of the log's parts in groups in flight
+	unsynced bool         // listed in journal.unsyncedLogs
 }
 
-// logListed says in which of the store's lists a log is. It belongs to logLists.
+// logListed records which of the store's lists contain a log. It belongs to logLists.
 type logListed struct{ placing, unsynced, kicked, failed, active bool }

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What a log says of its segments.
+// This file has queries about a log's segments.
 
-// segmentAt is the segment that holds an offset, or nil.
+// segmentAt returns the segment that holds an offset, or nil.
 func (l *Log) segmentAt(offset core.Offset) *segment {
 	i := sort.Search(len(l.segments), func(i int) bool {
 		return l.segments[i].header.BaseOffset > offset
@@ -20,7 +20,7 @@ func (l *Log) segmentAt(offset core.Offset) *segment {
 	return l.segments[i-1]
 }
 
-// behindGap is the base offset of the first segment behind an offset that none holds.
+// behindGap returns the base offset of the first segment after an offset that is in no segment.
 func (l *Log) behindGap(offset core.Offset) core.Offset {
 	for _, g := range l.segments {
 		if g.header.BaseOffset > offset {
@@ -30,7 +30,7 @@ func (l *Log) behindGap(offset core.Offset) core.Offset {
 	return l.end
 }
 
-// segmentNumbered is the segment with a number, or nil.
+// segmentNumbered returns the segment with a number, or nil.
 func (l *Log) segmentNumbered(n core.SegmentNumber) *segment {
 	for _, g := range l.segments {
 		if g.header.Segment == n {
@@ -40,8 +40,8 @@ func (l *Log) segmentNumbered(n core.SegmentNumber) *segment {
 	return nil
 }
 
-// restorable says whether the log could start without its first n+1 segments: a
-// state in a later one was synced and read back, or found valid at the start.
+// restorable reports whether the log could be recovered without its first n+1 segments. That needs
+// a state file in a later segment that was fsynced and read back, or validated at startup.
 func (l *Log) restorable(n int) bool {
 	for _, g := range l.segments[n+1:] {
 		if g.statePoint != 0 && g.stateVerified {
@@ -51,7 +51,7 @@ func (l *Log) restorable(n int) bool {
 	return false
 }
 
-// writtenEnd is up to where the segment's file holds what was written.
+// writtenEnd returns the file position up to which the segment's writes have completed.
 func (l *Log) writtenEnd(g *segment) int64 {
 	for i := range l.chunks.len() {
 		if c := l.chunks.at(i); c.segment == g && c.state == chunkIssued {
@@ -61,7 +61,7 @@ func (l *Log) writtenEnd(g *segment) int64 {
 	return g.position
 }
 
-// segmentPath is the path of a segment's file.
+// segmentPath returns the path of a segment's file.
 func (l *Log) segmentPath(base core.Offset, number core.SegmentNumber) string {
 	dir := ""
 	if g := l.active(); g != nil {
@@ -74,7 +74,7 @@ func (l *Log) segmentPath(base core.Offset, number core.SegmentNumber) string {
 	return string(append(format.AppendSegmentName(b, base, number), format.LogExtension...))
 }
 
-// active is the segment that is written to, or nil.
+// active returns the segment that is written to, or nil.
 func (l *Log) active() *segment {
 	if n := len(l.segments); n > 0 {
 		return l.segments[n-1]
@@ -82,19 +82,18 @@ func (l *Log) active() *segment {
 	return nil
 }
 
-// segmentReady says that nothing has to wait until a segment is made, which costs some syncs
-// of folders: the active one takes all that waits for it. When the last try to make one
-// has failed, large batches wait for the next: the journal, which all partitions share,
-// would keep them until it succeeds.
+// segmentReady reports whether the active segment has room for all pending data, so that nothing
+// waits for a new segment and its directory fsyncs. It also returns true if the last attempt to
+// create a segment failed. Large batches then wait for the retry instead of filling the journal,
+// which all partitions share.
 func (l *Log) segmentReady() bool {
 	g := l.active()
 	return l.writing.makeFailed || g != nil && !g.ended && !l.writing.rollWanted &&
 		(g.empty() || g.position+l.dirtyBytes <= l.options.SegmentBytes)
 }
 
-// past is the first index that does not count in the segment. A write that was taken
-// back in part leaves whole frames behind the last one that counts, in its block, and
-// a block that holds durable bytes is not written again.
+// past returns the first index that is not valid in the segment. A partly rolled back write leaves
+// intact but stale frames in the last block, and a block with durable bytes is never rewritten.
 func (g *segment) past() core.Index {
 	for _, after := range g.log.segments {
 		if after.header.BaseIndex > g.header.BaseIndex {

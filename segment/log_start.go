@@ -2,16 +2,16 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// trim is a move of the log start that is on its way to the disk.
+// trim is a move of the log start that has not taken effect yet.
 type trim struct {
-	index core.Index // of its control frame
+	index core.Index // index of its control frame
 	start core.Offset
 }
 
 // trimsMax bounds the moves of the log start in flight.
 const trimsMax = 16
 
-// trimmed applies the moves that have become durable, and committed; true when the start moved.
+// trimmed applies the trims that are now durable and committed, and reports whether there were any.
 func (s *logLists) trimmed(l *Log) bool {
 	n, reached := 0, l.durableIndex
 	if l.replica != nil {
@@ -32,8 +32,8 @@ func (s *logLists) trimmed(l *Log) bool {
 	return n > 0
 }
 
-// startAt is the log start that the frames up to an index say. It is ahead of
-// StartOffset while a move's frame is durable and the owner has not been told.
+// startAt returns the log start according to the frames up to an index. It is ahead of StartOffset
+// while a trim's frame is durable but the owner has not been notified.
 func (l *Log) startAt(index core.Index) core.Offset {
 	start := l.start
 	for _, t := range l.trims {
@@ -44,8 +44,8 @@ func (l *Log) startAt(index core.Index) core.Offset {
 	return start
 }
 
-// cutTrims forgets the moves whose frames were rolled back: other frames get their
-// indexes, and what those make durable is no move.
+// cutTrims discards the trims whose frames were rolled back. Other frames will reuse their indexes,
+// and must not trigger them.
 func (l *Log) cutTrims(next core.Index) {
 	for n := len(l.trims); n > 0 && l.trims[n-1].index >= next; n-- {
 		l.trims = l.trims[:n-1]

@@ -6,39 +6,39 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// tickLogsMax bounds how many logs one Tick looks at; it goes round.
+// tickLogsMax limits how many logs one Tick visits. The next Tick continues round-robin.
 const tickLogsMax = 512
 
-// logLists are the logs of a store, and those that wait for something.
+// logLists holds a store's logs and the lists of logs with pending work.
 type logLists struct {
 	*environment
 	space  *freeSpace
 	states *stateJobs
 
 	byID        map[core.PartitionID]*Log
-	placing     []*Log // with frames that are neither in the journal nor with the writer
-	unsynced    []*Log // with batch or none frames at risk
-	kicked      []*Log // whose writer may have something to do
-	failed      []*Log // that return to their durable point
-	active      []*Log // that hold memory or files
+	placing     []*Log // have frames not yet passed to the journal or the writer
+	unsynced    []*Log // have unsynced frames with durability batch or none
+	kicked      []*Log // may have work for their writer
+	failed      []*Log // are rolling back to their durable point
+	active      []*Log // hold memory or files
 	usedAt      int64  // monotonic, when a log was last activated or kicked
-	journalSync bool   // what the journal has written is to be synced
+	journalSync bool   // the journal's completed writes need an fsync
 
 	checkpoints []checkpointWrite // not yet in a group
 	closed      []closedFrame
 }
 
-// requestSyncAll asks for every frame of the log to become durable, also those that
-// wait for the writer or for the choice of their way. Frames that it covers and
-// that went through the journal cost a sync again when they reach the segment, so
-// it is for the rare frame that must be durable behind others that need not be.
+// requestSyncAll requests that all of the log's frames become durable, including those not yet
+// written or placed. Covered frames that went through the journal cost a second fsync when they
+// reach the segment, so use it only for the rare frame that must be durable after others that need
+// not be.
 func (s *logLists) requestSyncAll(l *Log) {
 	s.requestSync(l)
 	l.writing.syncIndex = l.index
 }
 
-// requestSync asks for what the log has written to become durable. It is repeated
-// by Tick for what is written later.
+// requestSync requests an fsync of the data that the log has written so far. Tick repeats the
+// request for later writes.
 func (s *logLists) requestSync(l *Log) {
 	if l.pending.count == 0 {
 		return
@@ -50,7 +50,7 @@ func (s *logLists) requestSync(l *Log) {
 	}
 }
 
-// requestFlush asks for the log's frames up to an index to be in the segment, synced.
+// requestFlush requests that the frames up to an index be written to the segment and fsynced.
 func (s *logLists) requestFlush(l *Log, upTo core.Index) {
 	if upTo <= l.sealed.Index {
 		return
@@ -60,7 +60,7 @@ func (s *logLists) requestFlush(l *Log, upTo core.Index) {
 	s.kick(l)
 }
 
-// activate puts a log among those that Tick looks at: it holds memory or files.
+// activate adds a log that holds memory or files to the list that Tick visits.
 func (s *logLists) activate(l *Log) {
 	s.usedAt = s.mono
 	if !l.listed.active {
@@ -79,8 +79,7 @@ func (s *logLists) kick(l *Log) {
 	}
 }
 
-// fail begins the return of a log to its durable point, after something failed on
-// the way to its segment.
+// fail starts rolling a log back to its durable point after an error in writing its segment.
 func (s *logLists) fail(l *Log, err error) {
 	if errors.Is(err, core.ErrDiskFull) {
 		s.space.exhausted(err)

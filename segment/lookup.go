@@ -6,39 +6,39 @@ import (
 	"github.com/pulsemq/pulsemq/segment/lookup"
 )
 
-// Lookup is the answer of a look-up by time.
+// Lookup is the result of a lookup by timestamp.
 type Lookup struct {
-	Offset    core.Offset // -1: there is no such record
-	Timestamp int64       // milliseconds; -1: none
+	Offset    core.Offset // -1 if no record matches
+	Timestamp int64       // milliseconds; -1 if no record matches
 	Epoch     core.LeaderEpoch
 }
 
-// LookupOwner is told what a look-up found.
+// LookupOwner receives the result of a lookup.
 type LookupOwner interface {
 	LookupDone(found Lookup, err error)
 }
 
-// lookups find records by their times.
+// lookups finds records by timestamp.
 type lookups struct {
 	*environment
 	jobs     *jobQueue
 	removals *removals
 	indexes  *indexes
-	waiting  []*timeLookup // to be gone on with
+	waiting  []*timeLookup // to be continued in the next turn
 }
 
-// timeLookup goes through a log for one look-up: segment by segment, the indexes
-// say where to begin, a worker opens the batches; then what is only in memory.
+// timeLookup is one lookup in progress. For each segment, the index gives the starting position and
+// a worker decodes the batches. Chunks that are only in memory are searched last.
 type timeLookup struct {
 	lookups *lookups
 	log     *Log
 	query   lookup.Query
 	owner   LookupOwner
-	through core.Index         // segments up to this index have been looked through
-	last    core.SegmentNumber // the last of them, which may have grown since
-	chunk   core.Index         // chunks up to this index have been looked through
+	through core.Index         // segments up to this index have been searched
+	last    core.SegmentNumber // the last segment searched, which may have grown since
+	chunk   core.Index         // chunks up to this index have been searched
 	held    *segment
-	whole   bool // Max: what the indexes said is gone; look at everything
+	whole   bool // for Max: the indexed record is gone, so scan everything
 }
 
 func (s *lookups) ask(l *Log, q lookup.Query, owner LookupOwner) {
@@ -48,10 +48,10 @@ func (s *lookups) ask(l *Log, q lookup.Query, owner LookupOwner) {
 	}
 	l.usedAt = s.mono
 	u := &timeLookup{lookups: s, log: l, query: q, owner: owner}
-	s.waiting = append(s.waiting, u) // begun by Flush, so that the owner is never told from within
+	s.waiting = append(s.waiting, u) // Flush starts it, so the owner is never called synchronously
 }
 
-// step begins the look-ups of this turn.
+// step runs this turn's lookups.
 func (s *lookups) step() {
 	waiting := s.waiting
 	s.waiting = nil
@@ -60,7 +60,7 @@ func (s *lookups) step() {
 	}
 }
 
-// step goes on where the last part ended.
+// step continues the lookup where it stopped.
 func (u *timeLookup) step() {
 	l := u.log
 	if l.state == logDropped {
@@ -70,7 +70,7 @@ func (u *timeLookup) step() {
 	for _, g := range l.segments {
 		if !g.learned && !g.empty() {
 			if g == l.active() && g.indexWhole() {
-				continue // its index is at hand
+				continue // its index is loaded
 			}
 			u.hold(g)
 			if !u.lookups.indexes.load(g, u) {
@@ -84,7 +84,8 @@ func (u *timeLookup) step() {
 		return
 	}
 	for _, g := range l.segments {
-		// Segment numbers do not give the order: a compacted segment has a higher one than those after it.
+		// Segment numbers do not give the order: a compacted segment has a higher number than
+		// those after it.
 		seen := u.through > 0 && (g.lastIndex <= u.through || g.header.Segment == u.last)
 		if seen || g.empty() || g.next <= u.query.First || g.maxTime() < u.query.Timestamp {
 			continue
@@ -116,8 +117,8 @@ func (u *timeLookup) step() {
 	u.end(Lookup{Offset: -1, Timestamp: -1}, nil)
 }
 
-// stepMax looks where the greatest timestamp is said to be, and, when that record
-// is not one that counts, at everything.
+// stepMax searches where the indexes place the greatest timestamp. If that record is outside the
+// readable range, it scans everything.
 func (u *timeLookup) stepMax() {
 	l := u.log
 	most := format.TimestampNone
@@ -180,7 +181,7 @@ func (l *Log) timeSource(g *segment, e format.IndexEntry) lookup.Source {
 	return x
 }
 
-// run has a worker look through the sources.
+// run submits a search of the sources to a worker.
 func (u *timeLookup) run(g *segment, sources []lookup.Source) {
 	if g != nil {
 		u.hold(g)
@@ -213,7 +214,7 @@ func (u *timeLookup) indexLoaded(err error) {
 	u.again()
 }
 
-// again goes on at the next turn.
+// again continues the lookup in the next turn.
 func (u *timeLookup) again() {
 	u.release()
 	u.lookups.waiting = append(u.lookups.waiting, u)

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// LogRequest asks for the log of an existing partition, and holds it or why it cannot be served.
+// LogRequest is a request to open an existing partition's log. OpenLogs sets either Log or Err.
 type LogRequest struct {
 	Identity LogIdentity
 	Options  LogOptions
@@ -26,7 +26,7 @@ type LogRequest struct {
 	tries    int
 }
 
-// Has says whether a start finds anything of a log, in the journal or as a folder. It blocks.
+// Has reports whether startup found any data of a log, in the journal or as a directory. It blocks.
 func (s *Store) Has(id LogIdentity) bool {
 	p := s.replay.Partitions[id.Partition]
 	if p != nil && p.Checkpoint.Flags != format.CheckpointDropped ||
@@ -37,17 +37,16 @@ func (s *Store) Has(id LogIdentity) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// OpenLog recovers the log of an existing partition, or makes an empty one. It
-// blocks and must be called before Start. An error means that this partition
-// cannot be served; others are not concerned.
+// OpenLog recovers the log of an existing partition, or creates an empty one. It blocks and must be
+// called before Start. An error means that this partition cannot be served; others are unaffected.
 func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
 	q := []LogRequest{{Identity: id, Options: o, Owner: owner}}
 	s.OpenLogs(q)
 	return q[0].Log, q[0].Err
 }
 
-// OpenLogs is OpenLog for several partitions, whose files are read, and then synced,
-// together: a start of thousands would otherwise wait for as many, one after the other.
+// OpenLogs is like OpenLog for several partitions. It reads and then fsyncs their files
+// concurrently, which keeps startup fast with thousands of partitions.
 func (s *Store) OpenLogs(list []LogRequest) {
 	core.Assert(!s.started, "logs are opened before the store starts")
 	for i := range list {
@@ -71,7 +70,7 @@ func (s *Store) OpenLogs(list []LogRequest) {
 	}
 }
 
-// openBegin makes a log whose files have not been looked at.
+// openBegin creates the log and its recovery, without reading any files.
 func (s *Store) openBegin(q *LogRequest) {
 	id := q.Identity.Partition
 	core.Assert(s.logs.byID[id] == nil, "a log is opened once")
@@ -86,8 +85,7 @@ func (s *Store) openBegin(q *LogRequest) {
 		unsynced: make(map[string]bool)}
 }
 
-// openRead recovers a log, whose files have been looked at, up to where what was accepted
-// has to be synced.
+// openRead recovers a scanned log up to the point where the accepted frames must be fsynced.
 func (s *Store) openRead(q *LogRequest) {
 	for {
 		err := q.recovery.judge()
@@ -99,7 +97,7 @@ func (s *Store) openRead(q *LogRequest) {
 	}
 }
 
-// openRest goes on behind the sync, with its error.
+// openRest continues recovery after the fsync, whose result is err.
 func (s *Store) openRest(q *LogRequest, err error) {
 	for {
 		if err == nil {
@@ -127,8 +125,8 @@ func (s *Store) openRest(q *LogRequest, err error) {
 	}
 }
 
-// openAgain gives back what a log has taken that could not be opened, and says whether
-// it is tried again. Otherwise the log is refused.
+// openAgain releases the resources of a log that failed to open and reports whether to retry. If
+// not, the log is refused.
 func (s *Store) openAgain(q *LogRequest, err error) bool {
 	s.forgetLog(q.recovery.log)
 	found := q.recovery.found
@@ -144,11 +142,11 @@ func (s *Store) openAgain(q *LogRequest, err error) bool {
 	return true
 }
 
-// openTriesMax is how often a start tries to open a log when the disk fails. An error
-// that passes costs nothing then; what stays fails again at once.
+// openTriesMax is how many times startup tries to open a log after I/O errors. Retrying overcomes a
+// transient error, and a permanent one fails again immediately.
 const openTriesMax = 3
 
-// forgetLog gives back what a log that could not be opened has taken.
+// forgetLog releases the resources of a log that could not be opened.
 func (s *Store) forgetLog(l *Log) {
 	delete(s.logs.byID, l.id.Partition)
 	s.scrubber.ids = slices.DeleteFunc(s.scrubber.ids, func(id core.PartitionID) bool {
@@ -160,8 +158,8 @@ func (s *Store) forgetLog(l *Log) {
 	s.tails.release(l)
 }
 
-// look reads what the log's files hold. It runs beside that of other logs, on another
-// thread than the shard's: of the store it changes nothing.
+// look scans the log's files. It runs off the shard's thread, concurrently with other logs, and
+// must not modify the store.
 func (r *recovery) look() {
 	r.err = func() error {
 		if err := r.store.takeHeld(&r.log.id, r.found); err != nil {
@@ -174,7 +172,7 @@ func (r *recovery) look() {
 	}()
 }
 
-// judge finds out what of that the log is.
+// judge decides which of the scanned frames make up the log.
 func (r *recovery) judge() error {
 	if r.err != nil {
 		return r.err
@@ -182,7 +180,8 @@ func (r *recovery) judge() error {
 	return inTurn(r.restore, r.merge, r.handOn, r.removeLostStates, r.endSegments)
 }
 
-// rest needs what was read to be synced: it may write behind it, and count it as durable.
+// rest finishes recovery. The accepted frames must be fsynced first, because it may write after
+// them and counts them as durable.
 func (r *recovery) rest() error { return inTurn(r.loadTail, r.placeHeld, r.finish) }
 
 func inTurn(steps ...func() error) error {
@@ -194,7 +193,7 @@ func inTurn(steps ...func() error) error {
 	return nil
 }
 
-// syncFiles makes the files durable from which something was accepted, together.
+// syncFiles concurrently fsyncs the files from which frames were accepted.
 func (s *Store) syncFiles(list []LogRequest) map[string]error {
 	var names []string
 	for i := range list {

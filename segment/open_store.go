@@ -45,7 +45,7 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 	return s, nil
 }
 
-// newStore puts the parts of a store together. Each knows those before it that it uses.
+// newStore wires up a store's components. Each gets pointers to the components that it uses.
 func newStore(e *environment) *Store {
 	s := &Store{environment: e, leaving: make(map[core.PartitionID]*Log),
 		unopened: make(map[core.PartitionID]bool)}

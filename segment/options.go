@@ -6,73 +6,71 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Ports is how a store reaches the world.
+// Ports are a store's external dependencies.
 type Ports struct {
 	Disk    core.Disk       // all I/O of the serving store
 	FS      core.FS         // OpenStore and OpenLog, and jobs on workers
 	Clock   core.Clock      // read at OpenStore and OpenLog; Flush and Tick are told the time
-	Workers core.Workers    // index rebuilds, time look-ups, compaction, free space
+	Workers core.Workers    // index rebuilds, timestamp lookups, compaction, free space
 	Slabs   core.SlabSource // tail chunks, journal groups, read buffers: the shard's own
-	// ReadSlabs is for reads alone, when Slabs has nothing left; nil: there is no such.
+	// ReadSlabs is an optional reserve for reads, used when Slabs is exhausted.
 	ReadSlabs core.SlabSource
 	Log       *slog.Logger // nil discards
-	Replicas  Replicas     // who decides for the logs
+	Replicas  Replicas     // makes decisions for the logs
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level
 }
 
-// Replicas decides what only the replica of a partition may: that something is appended to its
-// log, that the log start moves, and that the term rises. A store proposes and reports; it calls
-// from its own methods, on the shard's thread or from OpenLog.
+// Replicas makes the decisions that belong to a partition's replica: appending to its log, moving
+// the log start and raising the term. The store only proposes and reports. It calls Replicas from
+// its own methods, on the shard's thread or from OpenLog.
 type Replicas interface {
-	// Reopened reports a log that goes on behind what it holds durably: it is new, its start was
-	// not clean, or a write of it has failed. Indexes behind that may be given a second time.
-	// Store.Lead says under which term. Replicated logs are not reported.
+	// Reopened is called when a log resumes from its durable point: it is new, the last shutdown
+	// was unclean, or a write failed. Indexes after that point may be reused. The callee sets the
+	// term with Store.Lead. Reopened is not called for replicated logs.
 	Reopened(s *Store, l *Log)
-	// Retain proposes that the log begins at an offset, or that it says once more where it does.
-	// Store.MoveStart has it do so.
+	// Retain proposes a new log start, or repeats the current one. The callee carries it out with
+	// Store.MoveStart.
 	Retain(s *Store, l *Log, start core.Offset) error
 }
 
-// Options are what an operator may choose for a shard's store. Zero fields take their default.
+// Options configures a shard's store. Zero fields use their defaults.
 type Options struct {
 	// CacheBytes bounds the slabs that keep written frames for readers.
 	CacheBytes int64
 	// OpenFiles bounds the segment files held open.
 	OpenFiles int
-	// FreeBytesLow is the free space below which appends answer core.ErrDiskFull;
-	// they are accepted again above FreeBytesHigh.
+	// Appends return core.ErrDiskFull once free space falls below FreeBytesLow, and are accepted
+	// again above FreeBytesHigh.
 	FreeBytesLow, FreeBytesHigh int64
-	// IdleNanos is after how long without use a partition gives up its memory and files.
+	// IdleNanos is how long a partition must be unused before it releases its memory and files.
 	IdleNanos int64
-	// ScrubBytesPerSecond is how much of its sealed segments a shard reads again at most
-	// to find damage.
+	// ScrubBytesPerSecond limits how fast a shard rereads its sealed segments to find corruption.
 	ScrubBytesPerSecond int64
-	// ScrubNanos is the least time between the beginnings of two passes over all sealed
-	// segments; -1 begins none by itself.
+	// ScrubNanos is the minimum time between the starts of two scrubber passes. -1 disables
+	// automatic passes.
 	ScrubNanos int64
-	// FlushBytes is how much of a partition's tail gathers before it goes to its segment.
+	// FlushBytes is how much a partition's tail buffers before it is written to its segment.
 	FlushBytes int64
-	// LingerNanos is the least time between two journal groups that hold nothing but frames of none
-	// topics. Who sets it calls Flush that often after an append.
+	// LingerNanos is the minimum time between two journal groups that contain only frames with
+	// durability none. If it is set, the caller must call Flush that often after an append.
 	LingerNanos int64
-	// BurstBytes is how much memory beside CacheBytes none topics may fill while they are ahead of
-	// the disk, and BurstNanos by how much of its time they may be. 0 is no burst.
+	// BurstBytes is the memory beyond CacheBytes that topics with durability none may use while
+	// they are ahead of the disk. BurstNanos limits that backlog in disk time. 0 disables bursts.
 	BurstBytes, BurstNanos int64
-	// RetainNanos is the time between two looks for segments past their retention.
+	// RetainNanos is the interval between retention checks.
 	RetainNanos int64
-	// CompactNanos is the least time between two passes over one compacted log.
+	// CompactNanos is the minimum time between two compaction passes over a log.
 	CompactNanos int64
-	// ClockJumpNanos is by how much wall clock and monotonic clock may part before ages
-	// mean nothing.
+	// ClockJumpNanos is how far the wall and monotonic clocks may diverge before that counts as a
+	// clock jump.
 	ClockJumpNanos int64
-	// Together lets a start read and sync many files at a time.
+	// Together lets startup read and fsync many files concurrently.
 	Together core.Together
-	// StateBytes is how many bytes of frames may lie behind the last .state before a new one is
-	// written.
+	// StateBytes is how many bytes of frames are appended before a new .state file is written.
 	StateBytes int64
-	// BootID changes when the machine starts, and so loses what was written and not synced. With ""
-	// every unclean stop is taken for such a loss.
+	// BootID changes when the machine reboots, which loses writes that were not fsynced. If it is
+	// empty, every unclean shutdown is assumed to have lost them.
 	BootID string
 }
 
@@ -91,10 +89,10 @@ const (
 	compactNanosDefault   = 15e9
 	clockJumpDefault      = 3600e9
 	scrubNanosDefault     = 24 * 3600e9
-	// scrubBytesPerSecondDefault is what a shard spends on reading sealed segments again.
+	// scrubBytesPerSecondDefault is the default scrubber read rate per shard.
 	scrubBytesPerSecondDefault = 4 << 20
 
-	// logDirtyBytesMax bounds what one partition may have in memory and not in its segment.
+	// logDirtyBytesMax limits the data that one partition may buffer before it reaches its segment.
 	logDirtyBytesMax = 32 << 20
 )
 
@@ -123,7 +121,7 @@ func (o Options) withDefaults() Options {
 	if o.FlushBytes <= 0 {
 		o.FlushBytes = flushBytesTailDefault
 	}
-	// a log that is refused must have begun to flush
+	// A log must start flushing before it reaches the limit at which appends are refused.
 	o.FlushBytes = min(o.FlushBytes, logDirtyBytesMax/2)
 	if o.RetainNanos <= 0 {
 		o.RetainNanos = retainNanosDefault
@@ -140,30 +138,30 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// LogOptions are the settings of one partition that storage acts on. A zero
-// field takes its default; -1 means no bound where that is allowed.
+// LogOptions are a partition's storage settings. A zero field uses its default, and -1 means
+// unlimited where that is allowed.
 type LogOptions struct {
-	// TTLNanos is the age from which on reads call frames expired; 0: never.
+	// TTLNanos is the age at which reads report frames as expired. 0 means never.
 	TTLNanos int64
 
 	Durability core.Durability
-	// FlushNanos and FlushBytes bound what a batch or none topic has at risk.
+	// FlushNanos and FlushBytes limit the unsynced data of a topic with durability batch or none.
 	FlushNanos int64
 	FlushBytes int64
 	// RetentionNanos and RetentionBytes bound the log; -1 keeps everything.
 	RetentionNanos int64
 	RetentionBytes int64
-	// SegmentBytes and SegmentNanos say when a segment is closed and the next begun.
+	// SegmentBytes and SegmentNanos are the size and age at which a segment rolls.
 	SegmentBytes int64
 	SegmentNanos int64
 	// Compact keeps the last record of each key instead of deleting by age and size.
 	Compact bool
-	// Replicated makes it one of several copies, whose owner is a ReplicaOwner. It never raises its
-	// term, and its entries count when they are committed. SetOptions does not change it.
+	// Replicated makes the log one of several replicas, owned by a ReplicaOwner. The log never
+	// raises its own term, and entries take effect once committed. SetOptions does not change it.
 	Replicated bool
 	// Sole tells the recovery of a replicated log that there is no other replica.
 	Sole bool
-	// AlsoDelete has a compacted log deleted by age and size all the same.
+	// AlsoDelete applies retention by age and size to a compacted log too.
 	AlsoDelete bool
 	// CompactLagMinNanos is how long a record is safe from compaction.
 	CompactLagMinNanos int64
@@ -187,7 +185,7 @@ const (
 	// compacted after two rolls, and a follower may roll later than its leader.
 	deadlineRolls = 4
 
-	// SegmentBytesMin is the smallest segment size: a header and one largest batch fit.
+	// SegmentBytesMin is the smallest allowed segment size.
 	SegmentBytesMin = 64 << 10
 )
 
@@ -208,7 +206,7 @@ func (o LogOptions) withDefaults() LogOptions {
 		o.SegmentBytes = segmentBytesDefault
 	}
 	if o.RetentionBytes > 0 && (!o.Compact || o.AlsoDelete) {
-		// whole segments leave: one must not be most of the log
+		// Retention removes whole segments, so a single one must not be most of the log.
 		o.SegmentBytes = min(o.SegmentBytes, o.RetentionBytes/2)
 	}
 	o.SegmentBytes = max(o.SegmentBytes, SegmentBytesMin)

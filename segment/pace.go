@@ -2,26 +2,26 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// What the journal holds goes to its segment while acknowledgements wait for the same disk. Logs
-// that are filled evenly are all due at once, and a journal group behind all their writes would
-// wait for a tenth of a second. So writes that nobody waits for take turns, until they fall behind.
+// Flushing journaled data to segments competes for the disk with the writes that acks wait for.
+// Evenly loaded logs all become due at once, and a journal group queued after all their writes
+// would wait about 100 ms. So background writes take turns, unless they fall too far behind.
 
 const (
-	// pacedMax is how many logs do such writes at a time.
+	// pacedMax is how many logs may do background writes at a time.
 	pacedMax = 1
 
-	// pacedFlushes is by how many times Options.FlushBytes a log may fall behind for that.
+	// pacedFlushes is the backlog, in multiples of Options.FlushBytes, at which pacing stops.
 	pacedFlushes = 4
 )
 
-// pacer has the logs that wait for their turn to write.
+// pacer queues the logs that wait for their turn to write.
 type pacer struct {
 	running int
 	waiting core.Queue[*Log]
-	hurry   bool // journal or memory run short, or the store stops
+	hurry   bool // the journal or memory is running low, or the store is stopping
 }
 
-// mayWait says that nobody waits for what the log has to write.
+// mayWait reports whether the log's pending writes are background writes that can be delayed.
 func (l *Log) mayWait(flushBytes int64) bool {
 	return l.writing.bypassIndex <= l.sealed.Index && !l.chunks.last().direct &&
 		l.dirtyBytes < min(pacedFlushes*flushBytes, logDirtyBytesMax/2)
@@ -29,7 +29,7 @@ func (l *Log) mayWait(flushBytes int64) bool {
 
 func (p *pacer) open() bool { return p.hurry || p.running < pacedMax }
 
-// admit says whether it is a log's turn, and else has it wait.
+// admit reports whether a log may write now, and queues it otherwise.
 func (p *pacer) admit(l *Log) bool {
 	if p.open() {
 		p.running++
@@ -51,7 +51,7 @@ func (p *pacer) done(l *Log) {
 	}
 }
 
-// next is the log that has waited longest, if it may write now.
+// next returns the log that has waited longest, if it may write now.
 func (p *pacer) next() *Log {
 	if p.waiting.Len() == 0 || !p.open() {
 		return nil

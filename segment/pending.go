@@ -2,9 +2,9 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// pendingFramesMax bounds the frames of one partition that are not durable; above
-// it appends answer ErrStoreBusy. A sync is asked for at half of it, whatever the
-// topic's durability: small frames reach it long before flush.bytes.
+// pendingFramesMax limits a partition's non-durable frames. Beyond it, appends return ErrStoreBusy.
+// An fsync is requested at half of the limit at every durability level, because small frames reach
+// it long before flush.bytes.
 const pendingFramesMax = 4096
 
 const (
@@ -16,20 +16,19 @@ const (
 
 // pendingFrame is a frame that is not durable yet.
 type pendingFrame struct {
-	next  core.Offset // after the frame
+	next  core.Offset // the offset after the frame
 	at    int64       // monotonic, when it was appended
 	bytes uint32
 	flags uint8
 }
 
-// pendingRing holds the frames of a log from the first that is not durable on,
-// in order of their indexes. Its memory grows with use and is given up when the
-// partition is idle.
+// pendingRing holds a log's frames in index order, starting at the first that is not durable. It
+// grows as needed and is released when the partition is idle.
 type pendingRing struct {
 	frames  []pendingFrame // length is a power of two, or 0
 	head    int
 	count   int
-	written int        // of the leading frames, how many have been written
+	written int        // number of leading frames that are written
 	first   core.Index // index of the frame at head
 }
 
@@ -74,7 +73,7 @@ func (r *pendingRing) mark(first, last core.Index, flags uint8) {
 	}
 }
 
-// markJournalSynced makes durable what was written through the journal.
+// markJournalSynced marks the frames written through the journal as durable.
 func (r *pendingRing) markJournalSynced() {
 	for i := range r.count {
 		f := &r.frames[(r.head+i)&(len(r.frames)-1)]
@@ -84,7 +83,7 @@ func (r *pendingRing) markJournalSynced() {
 	}
 }
 
-// pop takes the first frame away.
+// pop removes the first frame.
 func (r *pendingRing) pop() {
 	r.head = (r.head + 1) & (len(r.frames) - 1)
 	r.count--
@@ -94,7 +93,7 @@ func (r *pendingRing) pop() {
 	}
 }
 
-// cut forgets the frames from an index on.
+// cut discards the frames at and after an index.
 func (r *pendingRing) cut(index core.Index) {
 	if r.count == 0 || index >= r.first+core.Index(r.count) {
 		return

@@ -1,19 +1,19 @@
 package segment
 
 const (
-	// directFilesMax is how many partitions of one turn may write large batches to
-	// their segments. Above it one sync of the journal is cheaper than one of each
-	// file, and the batches reach their segments later without a sync of their own.
+	// directFilesMax is how many partitions may write large batches directly to their segments in
+	// one turn. Beyond that, one journal fsync is cheaper than one per file, and the batches reach
+	// their segments later without their own fsync.
 	directFilesMax = 8
 
-	// directBytesMin is from how much of one partition and turn on its batches go to
-	// the segment however many files that syncs: writing them twice costs more than
-	// the sync, and the syncs of many files run side by side.
+	// directBytesMin is the amount per partition and turn from which batches go directly to the
+	// segment regardless of directFilesMax. Writing them twice would cost more than the fsync, and
+	// the fsyncs of different files run in parallel.
 	directBytesMin = 192 << 10
 )
 
-// placeDirect decides for this turn's large batches between the journal and
-// their segments, by how many files a direct write would sync.
+// placeDirect sends this turn's large batches to either the journal or their segments, depending on
+// how many files direct writes would have to fsync.
 func (s *Store) placeDirect() {
 	large, files := 0, 0
 	for _, l := range s.logs.placing {
@@ -29,7 +29,7 @@ func (s *Store) placeDirect() {
 	for _, l := range s.logs.placing {
 		tooLarge := l.largeBytes > s.journal.frameBytesMax()
 		ready := l.largeBytes == 0 || l.segmentReady() || s.behind(l)
-		if !ready { // its file is begun, and until it is there the journal takes what comes
+		if !ready { // start creating the segment, and use the journal until it exists
 			l.writing.flushIndex = max(l.writing.flushIndex, l.index)
 			s.logs.kick(l)
 		}

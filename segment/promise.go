@@ -4,18 +4,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Promise is what a replica keeps on disk beside its log: up to which epoch it follows whom. The
-// zero value has promised nothing.
+// Promise is a replica's durable commitment to follow Leader in Epoch and reject earlier epochs.
+// The zero value promises nothing.
 type Promise struct {
 	Epoch  core.Term
 	Leader core.NodeID
 }
 
-// Promise is the newest that was asked for; after a start, the newest that was durable.
+// Promise returns the latest promise requested or, after a restart, the latest durable one.
 func (l *Log) Promise() Promise { return l.replica.promise }
 
-// Promise puts a promise of a replicated log on disk, in the journal's next group, and tells when
-// it is durable. Epochs only rise. The log takes nothing of its own from here on, until OpenEpoch.
+// Promise writes a replicated log's promise in the next journal group, and calls done once it is
+// durable. The epoch must not decrease. The log then refuses local appends until OpenEpoch.
 func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	core.Assert(p.Leader != 0 && p.Epoch >= max(l.replica.promise.Epoch, 1) &&
 		p.Epoch <= core.TermMax, "a promised epoch must never decrease")
@@ -28,13 +28,13 @@ func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	})
 }
 
-// Suspect says that a replicated log may lack entries that it has acknowledged: they were not
-// synced when the machine went down or a write failed, or the disk has lost its end. It lasts over
-// restarts, until Trust.
+// Suspect reports whether a replicated log may lack entries that it acknowledged, because they were
+// not fsynced when the machine crashed or a write failed, or because the disk lost the log's end.
+// The flag survives restarts until Trust is called.
 func (l *Log) Suspect() bool { return l.replica.suspect }
 
-// Trust says that the log holds again all that it may have acknowledged. The disk says so when that
-// is durable.
+// Trust declares that the log again has every entry that it may have acknowledged. The suspect flag
+// on disk is cleared once those entries are durable.
 func (s *Store) Trust(l *Log) {
 	r := l.replica
 	if !r.suspect || l.state == logDropped {

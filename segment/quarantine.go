@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// Quarantine keeps the journal's frames of partitions that known does not know
-// in files of their own, before recycling could drop them, and reports them.
-// Partitions with a recorded deletion count as known; for those that are known and
-// could not be opened there is Hold. It blocks and is called after the last OpenLog.
+// Quarantine saves the journal frames of unknown partitions to separate files before recycling can
+// drop them, and logs an error for each. Partitions with a recorded deletion count as known. Hold
+// handles known partitions that could not be opened. Quarantine blocks and is called after the last
+// OpenLog.
 func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "data must be quarantined before the store starts")
 	var ids []core.PartitionID

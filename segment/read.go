@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/lookup"
 )
 
-// Read looks for batches. True: done now, from memory or with an error; false:
-// Owner.ReadDone is called later.
+// Read fetches record batches. It returns true if the read finished immediately, from memory or
+// with an error. Otherwise Owner.ReadDone is called later.
 func (s *Store) Read(r *Read) bool {
 	l := r.Log
 	r.Reset()
@@ -52,14 +52,14 @@ func (s *Store) Read(r *Read) bool {
 	return s.reads.begin(r, limit)
 }
 
-// cached is the chunk in memory that holds an offset.
+// cached returns the chunk in memory that holds an offset.
 func (l *Log) cached(offset core.Offset) (chunk int, ok bool) {
 	chunk = l.chunks.findOffset(offset)
 	return chunk, chunk < l.chunks.len() && l.chunks.at(chunk).base <= offset
 }
 
-// Cost is about how many bytes a read of one batch at an offset takes from the disk; 0: it is in
-// memory. A segment that is still written may have no index there, and is read up to its end.
+// Cost estimates the bytes read from disk to fetch one batch at an offset, or returns 0 if it is in
+// memory. The active segment may have no index there, and then has to be read to its end.
 func (l *Log) Cost(offset core.Offset) int64 {
 	if _, ok := l.cached(offset); ok {
 		return 0
@@ -70,13 +70,13 @@ func (l *Log) Cost(offset core.Offset) int64 {
 	return readBytesMin + core.IndexIntervalBytes
 }
 
-// readable bounds a read by the damage in its way: the offset from which on, or
-// the range in which it begins.
+// readable lowers a read's limit to the first corrupt range in its way. If the read starts in a
+// corrupt range, it returns that range.
 func (l *Log) readable(offset, limit core.Offset) (core.Offset, *DamageRange) {
 	for i := range l.damaged {
 		d := &l.damaged[i]
 		if errors.Is(d.Cause, format.ErrUnreadable) {
-			continue // the device may give it now
+			continue // the disk may be able to read it now
 		}
 		if offset >= d.Start && offset < d.Next {
 			return offset, d
@@ -129,14 +129,14 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 	}
 }
 
-// LookupTime finds the first record, by offset, whose timestamp is at or after t
-// (milliseconds), among those that readers may see. The owner is told later.
+// LookupTime finds the first visible record, in offset order, with a timestamp at or after t
+// (milliseconds). The owner is called asynchronously.
 func (s *Store) LookupTime(l *Log, t int64, owner LookupOwner) {
 	s.lookups.ask(l, lookup.Query{Timestamp: t}, owner)
 }
 
-// LookupMaxTimestamp finds the record with the greatest timestamp, of several the
-// first. The owner is told later.
+// LookupMaxTimestamp finds the first record with the greatest timestamp. The owner is called
+// asynchronously.
 func (s *Store) LookupMaxTimestamp(l *Log, owner LookupOwner) {
 	s.lookups.ask(l, lookup.Query{Max: true}, owner)
 }

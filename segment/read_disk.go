@@ -14,13 +14,12 @@ const (
 	// readDepth is how many reads of one request are in flight at a time.
 	readDepth    = 4
 	readBytesMin = 64 << 10
-	// readOnBytes is what the second read of a request takes when the first one did not
-	// say how large the frame is.
+	// readOnBytes is the size of a follow-up read when the first did not reveal the frame's size.
 	readOnBytes = 2 << 20
 	readsMax    = 1024
 )
 
-// reads are those that memory cannot answer.
+// reads tracks the reads that cannot be served from memory.
 type reads struct {
 	*environment
 	tails    *tails
@@ -28,13 +27,13 @@ type reads struct {
 	trails   *trails
 	removals *removals
 	indexes  *indexes
-	count    int // under way
+	count    int // in progress
 	pool     []*diskRead
-	ended    []*frameRead // whose readers the next Flush tells
+	ended    []*frameRead // finished; the next Flush calls their callbacks
 }
 
-// diskRead answers a Read from a segment's file: the index says where to begin,
-// up to readDepth aligned reads fill one slab, every frame's checksum is verified.
+// diskRead serves a Read from a segment file. The index gives the starting position, up to
+// readDepth aligned reads fill one slab, and every frame's checksum is verified.
 type diskRead struct {
 	reads    *reads
 	read     *Read
@@ -43,9 +42,9 @@ type diskRead struct {
 	slab     *core.Slab
 	start    int64      // file position of the slab's first byte, aligned
 	frame    int64      // file position of the frame to begin with
-	past     core.Index // the first index that does not count in the segment
-	trailed  bool       // it began where another read had ended, or at the segment's beginning
-	trail    int64      // file position behind the last frame that was taken whole; 0 none
+	past     core.Index // the first index that is not valid in the segment
+	trailed  bool       // started from a trail or the segment's beginning, not the index
+	trail    int64      // file position after the last fully consumed frame, or 0
 	length   int
 	ops      [readDepth]core.DiskOp
 	waiting  int
@@ -55,7 +54,7 @@ type diskRead struct {
 	done     bool
 }
 
-// begin begins; true when it ended at once.
+// begin starts a disk read and reports whether it finished immediately.
 func (s *reads) begin(r *Read, limit core.Offset) bool {
 	if s.count >= readsMax {
 		r.Err = ErrStoreBusy
@@ -90,7 +89,7 @@ var (
 	errNoFrame   = errors.New("the frame that contained the offset is missing")
 )
 
-// locate finds out where to begin: where another read has ended, or what the index says.
+// locate finds the starting position, from where an earlier read ended or from the index.
 func (d *diskRead) locate() {
 	g := d.segment
 	if position, ok := d.reads.trails.find(g, d.read.Offset); ok {
@@ -101,14 +100,14 @@ func (d *diskRead) locate() {
 	d.consult()
 }
 
-// want is how much a read of the batches takes that begins at the first of them.
+// want returns how many bytes to read when starting at the first requested batch.
 func (d *diskRead) want() int {
 	return max(readBytesMin, min(d.read.BytesMax, core.AnswerChunkBytesMax)+2*core.DiskAlignment)
 }
 
-// retrace begins anew by the index. A read that met anything but records on its way
-// says nothing about it before: only the index knows how far what is missing reaches.
-// False: it has begun by the index.
+// retrace restarts the read from the index. A read that started from a trail must do this before it
+// reports a problem, because only the index knows how far a gap extends. It returns false if the
+// read already started from the index.
 func (d *diskRead) retrace() bool {
 	if !d.trailed {
 		return false
@@ -122,7 +121,7 @@ func (d *diskRead) retrace() bool {
 	return true
 }
 
-// consult asks the index where to begin.
+// consult looks up the starting position in the index.
 func (d *diskRead) consult() {
 	g := d.segment
 	if !g.indexed(d.read.Offset) {
@@ -135,13 +134,13 @@ func (d *diskRead) consult() {
 		entry.Position = format.FileHeaderBytes
 	}
 	d.frame = entry.Position
-	d.fetch(d.want() + core.IndexIntervalBytes) // the entry may lie an interval before the frame
+	d.fetch(d.want() + core.IndexIntervalBytes) // the entry may be one interval before the frame
 }
 
-// indexLoaded goes on once the segment's index is there.
+// indexLoaded resumes the read once the segment's index is loaded.
 func (d *diskRead) indexLoaded(err error) {
 	if errors.Is(err, format.ErrSegmentUnreadable) {
-		// Trying again is no way past it, and a reader would not get to what lies behind.
+		// Retrying would not help, so report corruption to let the reader skip ahead.
 		d.reads.log.Error("a segment's index could not be built", "file", d.segment.path, "error",
 			err)
 		d.end(&CorruptError{Start: d.read.Offset, Next: d.offsetBehind(0), Cause: err})
@@ -154,11 +153,11 @@ func (d *diskRead) indexLoaded(err error) {
 	d.consult()
 }
 
-// fetch reads n bytes from d.frame on.
+// fetch reads n bytes starting at d.frame.
 func (d *diskRead) fetch(n int) {
 	d.start = d.frame &^ (core.DiskAlignment - 1)
 	n = int(min(format.AlignUp(int64(n)), d.segment.position-d.start, core.SlabBytesMax))
-	if n <= 0 { // the file ends before the frames that should stand there
+	if n <= 0 { // the file ends before the expected frames
 		if !d.retrace() {
 			d.end(d.behind())
 		}
@@ -175,9 +174,8 @@ func (d *diskRead) fetch(n int) {
 	}
 }
 
-// slab is memory for a read; nil when there is none. What tails and the cache
-// leave comes first, so that what reads have for themselves is there when those
-// leave nothing: under a producer that fills whatever comes free.
+// slab returns memory for a read, or nil. It tries the pool shared with tails and the cache first,
+// which saves the read reserve for when a producer takes all memory that becomes free.
 func (s *reads) slab(n int) *core.Slab {
 	if slab := s.ports.Slabs.Get(n); slab != nil {
 		return slab
@@ -224,7 +222,7 @@ func (d *diskRead) submit() {
 	}
 }
 
-// Complete takes an ended read.
+// Complete handles a finished disk read.
 func (d *diskRead) Complete(op *core.DiskOp) {
 	d.waiting--
 	d.reads.stats.ReadBytes += uint64(op.N)
@@ -232,23 +230,23 @@ func (d *diskRead) Complete(op *core.DiskOp) {
 		d.err = op.Err
 	}
 	if op.Err == nil && op.N < len(op.Buf) {
-		clear(op.Buf[op.N:]) // behind the file's end
+		clear(op.Buf[op.N:]) // past the end of the file
 	}
 	if d.waiting == 0 {
 		d.parse()
 	}
 }
 
-// frameWalk is how far the frames of what was read have been looked at.
+// frameWalk tracks the progress of parsing a read buffer.
 type frameWalk struct {
 	b        []byte
 	at       int
-	wanted   int  // by the next read, if this one has too little
-	took     bool // there are batches: what is wrong behind them is for the next read to say
-	retained bool // the answer holds the slab
+	wanted   int  // size of the next read, if this one is too short
+	took     bool // batches were taken, so the next read reports any corruption after them
+	retained bool // the result holds a reference to the slab
 }
 
-// parse takes the batches out of what was read, or reads on when there are none.
+// parse extracts the batches from the buffer, or reads more if it has none.
 func (d *diskRead) parse() {
 	if d.err != nil {
 		d.failed()
@@ -265,7 +263,7 @@ func (d *diskRead) parse() {
 	d.readOn(d.start+int64(w.at), w.wanted)
 }
 
-// failed ends a read that the disk did not give.
+// failed ends a read after a disk error.
 func (d *diskRead) failed() {
 	if errors.Is(d.err, ErrStoreBusy) {
 		d.end(d.err)
@@ -279,8 +277,8 @@ func (d *diskRead) failed() {
 		Cause: d.err})
 }
 
-// takeFrames walks the frames and takes the batches that are wanted. True: the read has ended, or
-// has begun anew.
+// takeFrames collects the requested batches from the buffer's frames. It returns true if the read
+// has ended or restarted.
 func (d *diskRead) takeFrames(w *frameWalk) bool {
 	for w.at < len(w.b) {
 		if w.skipPadding() {
@@ -300,7 +298,7 @@ func (d *diskRead) takeFrames(w *frameWalk) bool {
 		n := format.FrameHeaderBytes + int(h.Bytes)
 		switch {
 		case format.FrameIndexed(h.Kind) && h.Index >= d.past:
-			// It was given up, and what has its index now stands in the next segment.
+			// This frame was discarded, and the frame that reused its index is in the next segment.
 			d.endBefore(d.segment.next)
 			return true
 		case h.Kind != format.FrameData || h.Next() <= d.read.Next:
@@ -309,7 +307,7 @@ func (d *diskRead) takeFrames(w *frameWalk) bool {
 		case h.BaseOffset > d.read.Next:
 			d.endBefore(h.BaseOffset)
 			return true
-		case w.at+n > len(w.b): // not whole
+		case w.at+n > len(w.b): // incomplete
 			w.wanted = w.at%core.DiskAlignment + n
 			return false
 		}
@@ -325,7 +323,7 @@ func (d *diskRead) takeFrames(w *frameWalk) bool {
 	return false
 }
 
-// skipPadding goes on at the disk's next unit when there are zeros up to it.
+// skipPadding skips zeros up to the next alignment boundary and reports whether it did.
 func (w *frameWalk) skipPadding() bool {
 	next := int(format.AlignUp(int64(w.at)))
 	if next == w.at || !format.AllZero(w.b[w.at:min(len(w.b), next)]) {
@@ -335,8 +333,8 @@ func (w *frameWalk) skipPadding() bool {
 	return true
 }
 
-// met deals with a frame that is not what was written. Behind batches that were taken it is left
-// for the next read, which begins there.
+// met handles a corrupt frame. If batches were already taken, it leaves the frame for the next
+// read, which starts there.
 func (d *diskRead) met(w *frameWalk, h *format.FrameHeader, cause error) (ended bool) {
 	if w.took {
 		return false
@@ -345,9 +343,9 @@ func (d *diskRead) met(w *frameWalk, h *format.FrameHeader, cause error) (ended 
 	return true
 }
 
-// endBefore ends a read whose records are not there up to an offset. What lies before is good, and
-// the reader meets the gap with its next read; a read that begins in it hears what is missing, from
-// the index if it came without one.
+// endBefore ends a read at a gap that extends to next. Records before the gap are returned, and the
+// next read hits the gap. A read that starts in the gap gets an error with the missing range, after
+// checking the index.
 func (d *diskRead) endBefore(next core.Offset) {
 	if d.read.Next > d.read.Offset {
 		d.end(nil)
@@ -356,7 +354,7 @@ func (d *diskRead) endBefore(next core.Offset) {
 	}
 }
 
-// takeFrame takes what is wanted of a frame's batches, and says whether more is.
+// takeFrame collects the requested batches from a frame and reports whether the read wants more.
 func (d *diskRead) takeFrame(w *frameWalk, h *format.FrameHeader, payload []byte) (more bool) {
 	r := d.read
 	f := frameFields{kind: h.Kind, index: h.Index, term: h.Term, base: h.BaseOffset, span: h.Span,
@@ -382,12 +380,12 @@ func (d *diskRead) takeFrame(w *frameWalk, h *format.FrameHeader, payload []byte
 	return more
 }
 
-// readOn goes on at a frame that is larger than what was read, or lies further on.
+// readOn continues at a frame that is larger than the buffer or starts after it.
 func (d *diskRead) readOn(frame int64, wanted int) {
 	g, r := d.segment, d.read
 	if frame >= g.position {
 		if r.Next > r.Offset && r.Next >= g.next {
-			d.end(nil) // compaction left no record up to the segment's end: go on behind it
+			d.end(nil) // compaction emptied the rest of the segment; the reader continues after it
 		} else if !d.retrace() {
 			d.end(d.behind())
 		}
@@ -395,7 +393,7 @@ func (d *diskRead) readOn(frame int64, wanted int) {
 	}
 	if frame == d.frame && d.length >= int(min(int64(wanted), core.SlabBytesMax,
 		g.position-d.start)) {
-		// no read brings more
+		// Another read would return no more data.
 		d.damage(frame, nil, format.ErrFrameShort)
 		return
 	}
@@ -405,9 +403,9 @@ func (d *diskRead) readOn(frame int64, wanted int) {
 	d.fetch(wanted)
 }
 
-// resume is where a read goes on behind a header that makes no sense, if no record is
-// lost that it wants: only the mark is hurt, or what stood there lies before. 0: there
-// is no such place.
+// resume returns where to continue after a corrupt header, provided that no requested record is
+// lost: either only the write mark is corrupt, or the lost records precede the requested offset.
+// Otherwise it returns 0.
 func (d *diskRead) resume(b []byte, at int) int {
 	if (d.start+int64(at))%core.DiskAlignment == 0 {
 		if base, ok := d.frameBase(b, at+format.FrameHeaderBytes); ok && base <= d.read.Next {
@@ -420,7 +418,7 @@ func (d *diskRead) resume(b []byte, at int) int {
 	return 0
 }
 
-// frameBase is the base offset of a frame of the log that stands at a place.
+// frameBase returns the base offset of the log's frame at a buffer position, if there is one.
 func (d *diskRead) frameBase(b []byte, at int) (core.Offset, bool) {
 	if at+format.FrameHeaderBytes > len(b) {
 		return 0, false
@@ -430,7 +428,7 @@ func (d *diskRead) frameBase(b []byte, at int) (core.Offset, bool) {
 		h.Partition == d.read.Log.id.Partition
 }
 
-// markBehind finds the next write mark, and the base offset of the frame behind it.
+// markBehind finds the next write mark and the base offset of the frame after it.
 func (d *diskRead) markBehind(b []byte, from int) (at int, base core.Offset) {
 	for from < len(b) {
 		i := bytes.Index(b[from:], format.FrameMagicBytes)
@@ -451,14 +449,13 @@ func (d *diskRead) markBehind(b []byte, from int) (at int, base core.Offset) {
 	return 0, 0
 }
 
-// behind is what a read says that met the end of its segment without a batch: the
-// offsets up to the next segment are not there.
+// behind returns the error for a read that reached the end of its segment without a batch: the
+// offsets up to the next segment are missing.
 func (d *diskRead) behind() error {
 	return d.reads.missing(d.read.Log, d.read.Next, d.segment.next, errNoFrame)
 }
 
-// damage takes note of a frame that is not what was written, and answers the
-// range that it held.
+// damage records a corrupt frame and ends the read with the affected offset range.
 func (d *diskRead) damage(position int64, h *format.FrameHeader, cause error) {
 	if d.retrace() {
 		return
@@ -477,7 +474,7 @@ func (d *diskRead) damage(position int64, h *format.FrameHeader, cause error) {
 	d.reads.noteDamage(l, DamageRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
 		damageOfRead)
 	if start > r.Offset {
-		// What lies before is good; the reader meets the range with its next read.
+		// The earlier records are intact. The next read hits the corrupt range.
 		d.limit = start
 		d.end(nil)
 		return
@@ -485,7 +482,7 @@ func (d *diskRead) damage(position int64, h *format.FrameHeader, cause error) {
 	d.end(&CorruptError{Start: start, Next: next, Cause: cause})
 }
 
-// offsetBehind is the base offset of the first indexed frame at or behind a position.
+// offsetBehind returns the base offset of the first indexed frame at or after a file position.
 func (d *diskRead) offsetBehind(position int64) core.Offset {
 	if d.segment.index == nil {
 		return max(d.segment.next, d.read.Next+1)

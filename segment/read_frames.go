@@ -18,25 +18,25 @@ const catchUpNanos = 5e9
 type frameRead struct {
 	reads      *reads
 	log        *Log
-	generation core.Generation // of the log when it began
-	next       core.Index      // the entry that is wanted next
+	generation core.Generation // the log's generation when the read started
+	next       core.Index      // the next entry to read
 	bytesMax   int
 	done       func([]byte, *core.Slab, error)
 
 	slab *core.Slab
-	used int // the entries lie at the slab's beginning
+	used int // size of the entries at the start of the slab
 	err  error
 
 	segment  *segment
 	acquired bool
-	position int64 // in the segment's file, of a frame at or before the one that is wanted
+	position int64 // file position of a frame at or before the next entry
 	op       core.DiskOp
 }
 
-// ReadFrames reads consecutive entries of a replicated log, side by side: the one at an index
-// whatever its size, and then those that fit bytesMax. done is called from within a later Flush,
-// and takes over one reference to the slab, which is nil with an error. ErrFramesGone is final;
-// after any other error the read may be tried again.
+// ReadFrames reads consecutive entries of a replicated log into one buffer: the entry at from,
+// whatever its size, and then as many as fit in bytesMax. A later Flush calls done, which takes
+// over one reference to the slab. The slab is nil on error. ErrFramesGone is permanent, and all
+// other errors are retriable.
 func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	done func(frames []byte, slab *core.Slab, err error)) {
 	r := &frameRead{reads: &s.reads, log: l, generation: l.generation, next: from,
@@ -55,17 +55,17 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	default:
 		s.tails.cache.read(s.mono)
 		s.logs.activate(l)
-		// A pass would take away what this replica is about to ask for.
+		// Compaction would remove the entries that this replica is about to request.
 		l.postponeCompaction(s.mono + catchUpNanos)
 		r.fromDisk()
 	}
 }
 
-// knowsTermBefore says whether the epoch table is exact from the entry before an index on.
+// knowsTermBefore reports whether the epoch table is exact from index-1 onward.
 func (l *Log) knowsTermBefore(index core.Index) bool {
 	starts := l.epochs.Starts
 	if len(starts) == format.EpochTableMax {
-		starts = starts[1:] // the first stands for several
+		starts = starts[1:] // the first entry merges several terms
 	}
 	return len(starts) > 0 && index > 0 && starts[0].Index <= max(index-1, 1)
 }
@@ -76,7 +76,7 @@ func (r *frameRead) fromMemory() error {
 	r.eachInMemory(func(frame []byte) { bytes += len(frame) })
 	if bytes == 0 {
 		if r.next == r.log.index {
-			return ErrStoreBusy // it gathers still
+			return ErrStoreBusy // the frame is still collecting batches
 		}
 		return ErrFramesGone
 	}
@@ -103,7 +103,7 @@ func (r *frameRead) eachInMemory(each func(frame []byte)) {
 	}
 }
 
-// segmentFrom is the first segment with entries at or behind an index, or nil.
+// segmentFrom returns the first segment with entries at or after an index, or nil.
 func (l *Log) segmentFrom(index core.Index) *segment {
 	i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].lastIndex >= index })
 	if i == len(l.segments) {
@@ -114,7 +114,7 @@ func (l *Log) segmentFrom(index core.Index) *segment {
 
 func (r *frameRead) fromDisk() {
 	g := r.log.segmentFrom(r.next)
-	// What compaction has left of a frame would give the reader another state than the frame did.
+	// A compacted frame would give the follower a different state than the original did.
 	if g == nil || g.header.BaseIndex > r.next || g.header.ReplacesNext != 0 {
 		r.end(ErrFramesGone)
 		return
@@ -124,7 +124,7 @@ func (r *frameRead) fromDisk() {
 	r.indexLoaded(nil)
 }
 
-// indexLoaded asks the index where to begin.
+// indexLoaded looks up the starting position in the index.
 func (r *frameRead) indexLoaded(err error) {
 	g := r.segment
 	if errors.Is(err, format.ErrFileHeader) {
@@ -178,7 +178,7 @@ func (r *frameRead) fetch(n int) {
 	r.end(ErrStoreBusy)
 }
 
-// Complete takes the ended read.
+// Complete handles the finished disk read.
 func (r *frameRead) Complete(op *core.DiskOp) {
 	r.reads.stats.ReadBytes += uint64(op.N)
 	if op.Err != nil {
@@ -200,7 +200,7 @@ func (r *frameRead) Complete(op *core.DiskOp) {
 	}
 }
 
-// takeFrames moves the entries that are wanted to the beginning of what was read.
+// takeFrames moves the requested entries to the start of the buffer.
 func (r *frameRead) takeFrames(w *frameWalk) error {
 	last := min(r.segment.lastIndex, r.log.sealed.Index)
 	for w.at < len(w.b) && r.next <= last {
@@ -243,7 +243,7 @@ func (r *frameRead) release() {
 	}
 }
 
-// end gives the segment back, and has the next Flush tell the outcome.
+// end releases the segment and queues the result for the next Flush.
 func (r *frameRead) end(err error) {
 	if g := r.segment; g != nil {
 		if r.acquired {
@@ -253,7 +253,7 @@ func (r *frameRead) end(err error) {
 			slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool {
 				return d.File == g.path
 			}) {
-			// it has failed before; a copy gets past the place
+			// The segment is known to be corrupt. A replica copy can skip the bad range.
 			err = errors.Join(ErrFramesGone, err)
 		}
 		g.readers--
@@ -263,8 +263,8 @@ func (r *frameRead) end(err error) {
 	r.reads.ended = append(r.reads.ended, r)
 }
 
-// tellFrames tells of the reads that have ended. Those that begin from within wait for the next
-// call.
+// tellFrames calls the callbacks of finished reads. Reads that those callbacks start wait for the
+// next call.
 func (s *reads) tellFrames() {
 	ended := s.ended
 	s.ended = nil
@@ -273,7 +273,7 @@ func (s *reads) tellFrames() {
 		if r.log.state == logDropped {
 			r.err = ErrLogDropped
 		} else if r.log.generation != r.generation {
-			r.err = ErrStoreBusy // the entries may be others by now
+			r.err = ErrStoreBusy // the entries may have been replaced since
 		}
 		if r.err != nil {
 			r.release()

@@ -9,51 +9,51 @@ import (
 const (
 	// readSlicesMax bounds the slices of one read.
 	readSlicesMax = core.AnswerSlicesMax
-	// readCopyBytesMax is below which a run of batches is copied together with others
-	// instead of becoming a slice of its own.
+	// readCopyBytesMax is the size below which a run of batches is copied together with others
+	// instead of getting its own slice.
 	readCopyBytesMax = 2 << 10
 	readCopySlabMax  = 256 << 10
-	// frameTimeAt is where a frame's header has its append time.
+	// frameTimeAt is the position of the append time in a frame header.
 	frameTimeAt = format.FrameHeaderBytes - 8
 )
 
-// ReadOwner is told when a read that could not be answered from memory has ended.
+// ReadOwner is notified when a read that could not be served from memory finishes.
 type ReadOwner interface {
 	ReadDone(r *Read)
 }
 
-// Read asks for record batches from an offset on, and holds what was found. A
-// Read may be used again after Reset.
+// Read is a request for record batches starting at an offset, and holds the result. It may be
+// reused after Reset.
 type Read struct {
 	Log    *Log
 	Offset core.Offset
 	// Limit is the offset before which all batches must end: the visible end.
 	Limit core.Offset
-	// BytesMax bounds the batches unless the first one is larger. RecordsMax bounds the
-	// records unless the first batch has more; 0 is no bound.
+	// BytesMax and RecordsMax limit the result, but the first batch is returned even if it exceeds
+	// them. A RecordsMax of 0 means no limit.
 	BytesMax   int
 	RecordsMax int
 	Owner      ReadOwner
-	// Unseen: it is the broker's own look, which counts as no consumer's read and keeps
-	// nothing in memory.
+	// Unseen marks an internal read, which is not counted as a consumer's and does not keep the
+	// cache warm.
 	Unseen bool
 
-	// Slices are whole batches, one after the other; a batch may begin before Offset.
-	// They are good until Release.
+	// Slices hold consecutive whole batches, and the first may begin before Offset. They are valid
+	// until Release.
 	Slices  [][]byte
 	Slabs   []*core.Slab
 	Bytes   int
 	Records int
-	// Next is the offset behind the last batch; Offset when there is none.
+	// Next is the offset after the last batch, or Offset if there is none.
 	Next core.Offset
-	// Term is that of the last frame before Next; 0 when there was none. A log that was rolled back
-	// since may know another there.
+	// Term is the term of the last frame before Next, or 0 if there was none. After a rollback the
+	// log may have a different term there.
 	Term core.Term
-	// Stored is when the first batch was appended, nanoseconds since the Unix epoch; 0 without one.
+	// Stored is the first batch's append time in Unix nanoseconds, or 0 if there is no batch.
 	Stored int64
 	// Expired is the offset before which the batches are older than the log's TTL.
 	Expired core.Offset
-	// Hidden is how many of Records the owner has taken out.
+	// Hidden is how many of Records the owner has filtered out.
 	Hidden int
 	Err    error
 
@@ -62,7 +62,7 @@ type Read struct {
 	copySlices int // how many Slices there were at the last copy
 }
 
-// Reset forgets the result and keeps the memory of its lists.
+// Reset clears the result and keeps the capacity of its slices.
 func (r *Read) Reset() {
 	r.Slices, r.Slabs = r.Slices[:0], r.Slabs[:0]
 	r.Bytes, r.Records, r.Next, r.Term, r.Stored, r.Err, r.copySlab, r.copyAt = 0, 0, 0, 0, 0, nil,
@@ -70,13 +70,13 @@ func (r *Read) Reset() {
 	r.Expired, r.Hidden = 0, 0
 }
 
-// Release gives back the memory that the slices lie in.
+// Release frees the memory that backs Slices.
 func (r *Read) Release() {
 	r.releaseSlabs()
 	r.Reset()
 }
 
-// Replace puts other batches in the place of those found.
+// Replace substitutes other batches for the result.
 func (r *Read) Replace(batches []byte) {
 	r.releaseSlabs()
 	r.Slabs, r.Slices, r.Bytes = r.Slabs[:0], append(r.Slices[:0], batches), len(batches)
@@ -90,7 +90,7 @@ func (r *Read) releaseSlabs() {
 	clear(r.Slices)
 }
 
-// noteTime takes the append time of the frame whose batches a read has just taken.
+// noteTime records the append time of the frame whose batches a read has just taken.
 func (s *environment) noteTime(r *Read, appended int64) {
 	if r.Stored == 0 {
 		r.Stored = appended
@@ -100,8 +100,8 @@ func (s *environment) noteTime(r *Read, appended int64) {
 	}
 }
 
-// take cuts from a frame's payload the run of batches that the read wants, and
-// says whether it wants more behind it.
+// take returns the requested run of batches from a frame's payload, and whether the read wants
+// more.
 func (r *Read) take(f *frameFields, payload []byte, limit core.Offset) (run []byte, more bool) {
 	end := f.base + core.Offset(f.span)
 	if f.base >= r.Next && end <= limit && r.Bytes+len(payload) <= r.BytesMax &&
@@ -148,8 +148,8 @@ func (r *Read) take(f *frameFields, payload []byte, limit core.Offset) (run []by
 	return payload[from:], r.Next < limit && len(r.Slices) < readSlicesMax-1
 }
 
-// copySmall copies a short run behind the one before, so that an answer of many
-// small frames is one slice and not hundreds. False: no memory for it.
+// copySmall copies a short run after the previous one, so that many small frames become one slice
+// instead of hundreds. It returns false if the run is too long or memory has run out.
 func (s *environment) copySmall(r *Read, run []byte) bool {
 	if len(run) >= readCopyBytesMax {
 		return false
@@ -163,7 +163,7 @@ func (s *environment) copySmall(r *Read, run []byte) bool {
 		r.Slabs = append(r.Slabs, slab)
 		r.copySlab, r.copyAt = slab, 0
 	}
-	if r.copyAt == 0 || len(r.Slices) != r.copySlices { // or a long run stands between
+	if r.copyAt == 0 || len(r.Slices) != r.copySlices { // a new slab, or a long run came in between
 		r.Slices = append(r.Slices, nil)
 		r.copySlices = len(r.Slices)
 	}

@@ -6,28 +6,26 @@ import (
 )
 
 const (
-	// trailSets and trailWays make the room for places: 1,024 of them, more than readers
-	// are at work at a time on most shards.
+	// trailSets and trailWays size the cache at 1,024 positions, which is more than the number of
+	// concurrent readers on most shards.
 	trailSets = 128
 	trailWays = 8
 )
 
-// trails remembers where reads of segments have ended. Whoever reads on from there
-// needs no index: neither the memory of it nor, for a segment that has none in its
-// file yet, a pass over all of its bytes. One that reads a log from its beginning
-// never needs any.
+// trails remembers where segment reads ended, so that a sequential reader needs no index. That
+// saves the index's memory and, for a segment without an index file, a full scan. A reader that
+// starts at the beginning of a log never needs an index.
 //
-// All places of a segment are in one set, in which a new one takes that of the oldest:
-// readers of other segments do not drive a reader's place out, and several readers
-// that follow each other through one segment find the same places. What is forgotten
-// is found by the index.
+// The cache is set-associative: all positions of a segment share one set, where a new position
+// replaces the oldest. Readers of other segments thus rarely evict a position, and readers that
+// follow each other through a segment share positions. A miss falls back to the index.
 type trails struct {
 	sets [trailSets][trailWays]trailPlace
 	uses uint64
 }
 
-// trailPlace says that a frame begins at or behind the position, up to padding and
-// marks, whose records begin at the offset or before it.
+// trailPlace records that the first frame at or after position, ignoring padding and write marks,
+// starts at or before offset.
 type trailPlace struct {
 	segment  *segment
 	offset   core.Offset
@@ -41,7 +39,7 @@ func (t *trails) set(g *segment) *[trailWays]trailPlace {
 	return &t.sets[x*0x94d049bb133111eb>>32%trailSets]
 }
 
-// note remembers where the frames from an offset on begin.
+// note records the file position at which reading from an offset can start.
 func (t *trails) note(g *segment, offset core.Offset, position int64) {
 	set := t.set(g)
 	into := &set[0]
@@ -59,7 +57,7 @@ func (t *trails) note(g *segment, offset core.Offset, position int64) {
 	*into = trailPlace{segment: g, offset: offset, position: position, used: t.uses}
 }
 
-// find is where to begin to read for an offset; false when that is not known.
+// find returns the file position at which to start reading an offset, if it is known.
 func (t *trails) find(g *segment, offset core.Offset) (int64, bool) {
 	if offset <= g.header.BaseOffset {
 		return format.FileHeaderBytes, true
@@ -73,7 +71,7 @@ func (t *trails) find(g *segment, offset core.Offset) (int64, bool) {
 	return 0, false
 }
 
-// forget is for a segment of which something was taken back, or that is gone.
+// forget drops the positions of a segment that was truncated or removed.
 func (t *trails) forget(g *segment) {
 	set := t.set(g)
 	for i := range set {

@@ -14,21 +14,21 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// located is a frame found by recovery, and where.
+// located is a frame that recovery found, with its location.
 type located struct {
 	replay.Frame
 	segment *segment // nil: in the journal file
-	copied  bool     // the journal has it too: nothing says that the segment was synced since
+	copied  bool     // also in the journal, so the segment's copy may never have been fsynced
 
-	// What the scan of its segment took along, so that it is not read again: known.
+	// known is set if the scan kept the fields below, so the frame need not be read again.
 	known      bool
-	most       int64       // the greatest of its timestamps
+	most       int64       // greatest record timestamp
 	appendTime int64       // wall clock
-	logStart   core.Offset // that it sets, 0 none
-	excerpt    []byte      // what its owner needs of it
+	logStart   core.Offset // the log start that the frame sets, or 0
+	excerpt    []byte      // the part that the owner needs
 }
 
-// path is the file of the segment that holds the frame; "" when the journal does.
+// path returns the file of the segment that holds the frame; "" when the journal does.
 func (f *located) path() string {
 	if f.segment == nil {
 		return ""
@@ -36,53 +36,52 @@ func (f *located) path() string {
 	return f.segment.path
 }
 
-// end is where the next write begins behind the frame.
+// end returns the file position of the next write after the frame.
 func (f *located) end() int64 {
 	return format.AlignUp(f.Position + format.FrameHeaderBytes + int64(f.Bytes))
 }
 
 const (
-	// indexMax and offsetMax are far above what any log reaches, and far from where sums wrap.
+	// indexMax and offsetMax are far above any real value, and far below integer overflow.
 	indexMax  core.Index  = 1 << 62
 	offsetMax core.Offset = 1 << 62
 )
 
-// recovery brings one log back to what its disk holds durably.
+// recovery restores one log from the data that is durable on disk.
 //
-// The durable point D is the highest index that write marks, checkpoints and the
-// state file call durable. A frame that is missing at or below D is damage, and so
-// is one that a synced journal group held. Above D the log ends at the first gap:
-// that a synced group holds a later frame says nothing about an earlier one, which
-// may have been on its way to the segment.
+// The durable point D is the highest index that write marks, checkpoints or the state file record
+// as durable. A frame is damage if it is missing at or below D, or was in an fsynced journal group.
+// Above D the log ends at the first gap: a later frame in an fsynced group proves nothing about an
+// earlier one, whose direct write to the segment may have been in flight.
 type recovery struct {
 	store *Store
 	log   *Log
-	found *replay.Partition // what the journal says; never nil
-	state *format.State     // nil: from the first frame
+	found *replay.Partition // the log's journal data; never nil
+	state *format.State     // nil to replay from the first frame
 
 	durable     core.Index
-	durableNext core.Offset     // after the frame of index known
-	known       core.Index      // the index for which durableNext stands
-	generation  core.Generation // the highest of any mark
-	unusable    []*format.State // that the log does not reach
+	durableNext core.Offset     // the offset after the frame at index known
+	known       core.Index      // the index that durableNext refers to
+	generation  core.Generation // the highest generation in any mark
+	unusable    []*format.State // states that point past the log's data
 
 	frames  []located
 	causes  []format.Hole
-	tail    map[*segment]bool  // segments with bytes behind their last frame
-	scanned map[*segment]int64 // where their last frame ends; behind it there are zeros, or a tail
-	unread  error              // why the device did not give some blocks of a segment
-	// frames below may stand in such blocks behind a segment's last frame
+	tail    map[*segment]bool  // segments with bytes after their last frame
+	scanned map[*segment]int64 // end of each segment's last frame; zeros or a tail follow
+	unread  error              // the error for unreadable blocks in a segment
+	// Frames below unreadTo may be in unreadable blocks after a segment's last frame.
 	unreadTo core.Index
-	excerpts []byte // of the frames
+	excerpts []byte // backing storage for the frames' excerpts
 	accepted []located
-	unsynced map[string]bool // files whose content is only known to the system yet
+	unsynced map[string]bool // files whose contents may be only in the page cache
 
-	err            error // of look
-	headersWritten int   // damaged headers of segments that were written anew
+	err            error // result of look
+	headersWritten int   // corrupt segment headers that were rewritten
 }
 
-// excerptBytesMax bounds what a scan takes along of a log's frames: many logs are
-// opened together. What is beyond it is read again.
+// excerptBytesMax limits the excerpts that a scan keeps per log, because many logs are opened at
+// once. Frames beyond the limit are read a second time.
 const excerptBytesMax = 1 << 20
 
 // listSegments finds the log's files and refuses those that do not belong.
@@ -120,8 +119,9 @@ func (r *recovery) listSegments() error {
 		}
 	}
 	if !s.replay.Clean && len(l.segments) > 0 {
-		// A process may have ended between a file's new name and the sync of the folder. What is
-		// sealed in that file from now on, and freed elsewhere, would go with the name.
+		// The process may have crashed between a rename and the directory fsync. Losing that name
+		// later would also lose the data sealed in the file from now on, whose other copies get
+		// freed.
 		if err := s.ports.FS.SyncDir(dir); err != nil {
 			return err
 		}
@@ -129,7 +129,7 @@ func (r *recovery) listSegments() error {
 	if err := r.dropSuperseded(); err != nil {
 		return err
 	}
-	// A compacted segment has a higher number than those behind it.
+	// Sort by index first: a compacted segment has a higher number than the segments after it.
 	sort.Slice(l.segments, func(i, j int) bool {
 		a, b := &l.segments[i].header, &l.segments[j].header
 		if a.BaseIndex != b.BaseIndex {
@@ -150,8 +150,8 @@ func (r *recovery) listSegments() error {
 	return nil
 }
 
-// dropSuperseded removes the segments that a compacted one stands for: a crash
-// came between its swap and their removal.
+// dropSuperseded removes segments that a compacted one replaced. They remain after a crash between
+// the swap and their removal.
 func (r *recovery) dropSuperseded() error {
 	l := r.log
 	headers := make([]format.FileHeader, len(l.segments))
@@ -172,9 +172,8 @@ func (r *recovery) dropSuperseded() error {
 	return nil
 }
 
-// readHeader checks a segment's header. A file whose creation was cut short holds
-// nothing and is removed; a header that was damaged later is written again from
-// the first write mark.
+// readHeader validates a segment's header. A partly created file has no data and is removed. A
+// header that was corrupted later is rebuilt from a copy or from the first write mark.
 func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	s := r.store
 	f, err := s.ports.FS.Open(g.path)
@@ -208,7 +207,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		return true, nil
 	}
 	if readErr != nil && n < int(min(size, int64(cap(b)))) {
-		// the device did not give it: another start may see it whole
+		// This is a read error, so a later startup may find the header intact.
 		return false, fmt.Errorf("%s: %w", g.path, readErr)
 	}
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
@@ -244,8 +243,8 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	return true, f.Sync()
 }
 
-// copiedHeader is a segment's header as its index or its state has it: both begin
-// with a copy, which also knows what a compacted segment stands for.
+// copiedHeader returns the copy of a segment's header that starts its index or state file. Unlike a
+// write mark, the copy also records which segments a compacted one replaces.
 func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
 	for _, extension := range []string{format.IndexExtension, format.StateExtension} {
 		b, err := format.ReadFile(r.store.ports.FS, g.stem()+extension, format.StateFileBytesMax)
@@ -264,8 +263,8 @@ func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
 	return format.FileHeader{}, false
 }
 
-// zerosBehind says whether a segment's file holds nothing behind its header and its
-// first write. A block that cannot be read may hold anything.
+// zerosBehind reports whether a segment file has only zeros after its header. An unreadable block
+// counts as data.
 func zerosBehind(f core.File, size int64) bool {
 	var w format.ScanWindow
 	w.Reset(f, size)
@@ -284,7 +283,7 @@ func (r *recovery) findState() error {
 	want := s.newSegment(l, 0, 0, 0, 0).header
 	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = nil // a folder comes with the first segment
+		err = nil // the directory is created with the first segment
 	}
 	for _, c := range bad {
 		s.log.Warn("a state file is corrupt; using an older one and the log instead", "log",
@@ -328,8 +327,8 @@ func (r *recovery) restore() error {
 	return r.log.owner.Restore(r.state.Owner)
 }
 
-// usable says whether the log can go on from a state. One whose segment is gone, or
-// cut short, still says that everything up to it was durable.
+// usable reports whether recovery can start from a state. A state whose segment is missing or too
+// short still proves that everything up to it was durable.
 func (r *recovery) usable(st *format.State) bool {
 	if r.found.Dead(st.Index, st.Generation) {
 		return false
@@ -343,8 +342,8 @@ func (r *recovery) usable(st *format.State) bool {
 	return true
 }
 
-// noteDurable takes a mark: everything up to an index, which ends before an offset, was durable
-// when the log was of a generation.
+// noteDurable records evidence that, in the given generation, everything up to an index was
+// durable. next is the offset after that index.
 func (r *recovery) noteDurable(index core.Index, next core.Offset, generation core.Generation) {
 	r.generation = max(r.generation, generation)
 	stands := r.found.Stands(index, generation)
@@ -354,7 +353,7 @@ func (r *recovery) noteDurable(index core.Index, next core.Offset, generation co
 	}
 }
 
-// scanSegments reads the frames behind the state's point.
+// scanSegments reads the frames after the state's point.
 func (r *recovery) scanSegments() error {
 	l := r.log
 	p := r.found
@@ -441,8 +440,8 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	return nil
 }
 
-// takeAlong keeps what is needed of a frame that a scan has read, unless that is much.
-// One that makes no sense is looked at again if it turns out to be the log's.
+// takeAlong keeps the needed parts of a scanned frame, up to excerptBytesMax per log. A malformed
+// frame is read again if it turns out to belong to the log.
 func (r *recovery) takeAlong(f *located, h *format.FrameHeader, payload []byte) {
 	if len(r.excerpts) >= excerptBytesMax {
 		return
@@ -456,8 +455,8 @@ func (r *recovery) takeAlong(f *located, h *format.FrameHeader, payload []byte) 
 	f.known = true
 }
 
-// learn notes what recovery itself needs of a frame. Its checksum says what was written,
-// not that it makes sense.
+// learn extracts the fields that recovery needs from a frame. A valid checksum does not guarantee
+// that the payload is well formed.
 func (f *located) learn(h *format.FrameHeader, payload []byte) error {
 	f.most, f.appendTime, f.logStart = format.TimestampNone, h.AppendTime, 0
 	switch h.Kind {

@@ -9,19 +9,19 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Where the segments of a recovered log end.
+// This file determines where the segments of a recovered log end.
 
-// segmentEnds says where the accepted frames of each segment end.
+// segmentEnds records where the accepted frames of each segment end.
 type segmentEnds struct {
 	position map[*segment]int64
 	newest   map[*segment]core.Index
-	last     core.Index // the newest that any segment holds
+	last     core.Index // the highest index in any segment
 	hole     int        // see findHole
 }
 
-// endSegments settles where each segment ends. Behind the end of the last one
-// nothing may be left that a later recovery could take for a frame; but what lies
-// at or below the durable point is damage, and is never cut.
+// endSegments sets the end of each segment. Nothing that a later recovery could mistake for a frame
+// may remain after the last segment's end. Corruption at or below the durable point is damage,
+// however, and is never truncated.
 func (r *recovery) endSegments() error {
 	e := r.findEnds()
 	if e.hole >= 0 {
@@ -39,7 +39,7 @@ func (r *recovery) endSegments() error {
 	return r.sealSegments(e)
 }
 
-// findEnds looks through the state and the accepted frames.
+// findEnds computes the segment ends from the state and the accepted frames.
 func (r *recovery) findEnds() *segmentEnds {
 	l := r.log
 	e := &segmentEnds{position: make(map[*segment]int64), newest: make(map[*segment]core.Index)}
@@ -61,8 +61,7 @@ func (r *recovery) findEnds() *segmentEnds {
 	return e
 }
 
-// endBeforeHole ends the last segment before the frame that it lost; what follows is written anew
-// by loadTail.
+// endBeforeHole ends the last segment before the frame that it lost. loadTail rewrites the rest.
 func (r *recovery) endBeforeHole(e *segmentEnds) {
 	g := r.log.active()
 	e.position[g], e.newest[g] = format.FileHeaderBytes, 0
@@ -79,8 +78,8 @@ func (r *recovery) endBeforeHole(e *segmentEnds) {
 	}
 }
 
-// removeBehindEnd removes segments that begin behind the end of the log: they were begun for frames
-// that are gone.
+// removeBehindEnd removes segments that start after the end of the log. They were created for
+// frames that were lost.
 func (r *recovery) removeBehindEnd() error {
 	l := r.log
 	for n := len(l.segments); n > 0 && l.segments[n-1].header.BaseIndex > l.index+1; n-- {
@@ -90,7 +89,7 @@ func (r *recovery) removeBehindEnd() error {
 			return err
 		}
 		l.segments = l.segments[:n-1]
-		if g = l.active(); g != nil { // it is written to again
+		if g = l.active(); g != nil { // it becomes the active segment again
 			if err := format.RemoveIfThere(r.store.ports.FS,
 				g.stem()+format.IndexExtension); err != nil {
 				return err
@@ -100,7 +99,7 @@ func (r *recovery) removeBehindEnd() error {
 	return nil
 }
 
-// endActive settles from where on the last segment is written to, or that it is not any more.
+// endActive sets the position at which writing to the last segment resumes, or schedules a roll.
 func (r *recovery) endActive(e *segmentEnds) error {
 	l := r.log
 	g := l.active()
@@ -109,7 +108,7 @@ func (r *recovery) endActive(e *segmentEnds) error {
 		end = format.FileHeaderBytes
 		g.lastIndex, g.next = g.header.BaseIndex-1, g.header.BaseOffset
 	} else if r.state != nil && e.newest[g] == r.state.Index {
-		// not where a segment began that has just been removed
+		// The end may still be set to the start of a segment that was just removed.
 		g.lastIndex, g.next = r.state.Index, r.state.NextOffset
 	}
 	switch {
@@ -130,33 +129,33 @@ func (r *recovery) endActive(e *segmentEnds) error {
 	return nil
 }
 
-// damagedBehind says whether damage begins behind an index.
+// damagedBehind reports whether a corrupt range starts after an index.
 func (r *recovery) damagedBehind(last core.Index) bool {
 	return slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool {
 		return d.IndexFirst > last
 	})
 }
 
-// cutActive takes away what stands behind the last frame of the segment that is written to.
+// cutActive truncates the active segment after its last frame.
 func (r *recovery) cutActive(g *segment, end int64) error {
 	if !r.tail[g] && r.store.replay.Clean {
 		return nil
 	}
-	// Zeros behind the end are room that the segment has: cutting them off would cost a sync.
+	// Zeros after the end are preallocated space, and truncating them would cost an fsync.
 	if r.tail[g] || r.scanned[g] > end {
 		if err := r.truncate(g, end); err != nil {
 			return err
 		}
 	}
-	// What is left of a cut frame in the last block must not be met by those who walk the frames,
-	// and the block holds durable bytes that are not written again: the segment ends here.
+	// Readers must not run into the remains of a discarded frame in the last block. That block has
+	// durable bytes and cannot be rewritten, so the segment ends here.
 	torn, err := r.remnant(g)
 	r.log.writing.rollWanted = torn
 	return err
 }
 
-// sealSegments has made durable what was accepted. It may still lie in a cache of the disk, unless
-// it was known to be sealed: it counts as sealed, and as durable, only when it has been synced now.
+// sealSegments schedules an fsync of the accepted frames. Unless they were known to be sealed, they
+// may still be only in a cache, and count as sealed and durable only after that fsync.
 func (r *recovery) sealSegments(e *segmentEnds) error {
 	l := r.log
 	known := r.found.Checkpoint.Sealed.Index
@@ -183,9 +182,8 @@ func (r *recovery) sealSegments(e *segmentEnds) error {
 	return nil
 }
 
-// findHole looks for the first frame that the last segment lost and the journal
-// still has, with later frames in the segment: writes that were never synced
-// survive a power cut in any order. -1: there is none.
+// findHole returns the first accepted frame that only the journal has although the last segment has
+// later ones, or -1. Such holes occur because unsynced writes survive a power loss in any order.
 func (r *recovery) findHole() int {
 	g := r.log.active()
 	if g == nil {
@@ -203,8 +201,7 @@ func (r *recovery) findHole() int {
 	return -1
 }
 
-// remnant says whether something stands between the segment's last frame and the
-// end of its block.
+// remnant reports whether nonzero bytes follow the segment's last frame in its block.
 func (r *recovery) remnant(g *segment) (bool, error) {
 	end := int64(0)
 	for i := range r.accepted {
@@ -228,7 +225,7 @@ func (r *recovery) remnant(g *segment) (bool, error) {
 	return !format.AllZero(b[:n]), nil
 }
 
-// truncate cuts a segment's file behind its last frame; it is durable once the file is synced.
+// truncate cuts a segment file after its last frame. The change is durable after the next fsync.
 func (r *recovery) truncate(g *segment, end int64) error {
 	f, err := r.store.ports.FS.Open(g.path)
 	if err != nil {
@@ -248,7 +245,7 @@ func (r *recovery) truncate(g *segment, end int64) error {
 	return nil
 }
 
-// syncAccepted has the frames made durable that were accepted from a segment.
+// syncAccepted rewrites a segment's possibly unsynced frames and schedules an fsync.
 func (r *recovery) syncAccepted(g *segment) error {
 	f, err := r.store.ports.FS.Open(g.path)
 	if err != nil {
@@ -273,9 +270,9 @@ func (r *recovery) syncAccepted(g *segment) error {
 	return writeAgain(f, from, to)
 }
 
-// syncHeader has the header of a segment made durable from which no frame was accepted: the process
-// may have ended between its write and its sync. What goes into the file from now on is not synced
-// with it, and a later power cut may keep that and drop the header.
+// syncHeader rewrites the header of a segment with no accepted frames and schedules an fsync. The
+// process may have crashed before the header's fsync. Later fsyncs would not cover it, so a power
+// loss could keep the new frames and lose the header.
 func (r *recovery) syncHeader(g *segment) error {
 	f, err := r.store.ports.FS.Open(g.path)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// recoverWriteBytes is how much a move of old journals gathers for one write.
+// recoverWriteBytes is how much rewrite buffers for one write.
 const recoverWriteBytes = 256 << 10
 
-// flushNow brings a log's chunks to its segment with blocking calls, at start-up:
-// when the journal held more of a partition than its tail may keep in memory. A segment
-// that does not take a chunk ends, and the next one gets it, as while the store runs.
+// flushNow writes a log's chunks to its segment with blocking calls. Startup uses it when the
+// journal has more of a partition than its tail may keep in memory. As in normal operation, a
+// failed write ends the segment and the chunk goes to the next one.
 func (s *Store) flushNow(l *Log) error {
 	if c := l.chunks.last(); c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c)
@@ -40,8 +40,8 @@ func (s *Store) flushNow(l *Log) error {
 		f.Close()
 		if err != nil {
 			s.endFailedNow(l, g, err)
-			// On a full disk another file would have no room either, and what an empty one
-			// does not take, no other would.
+			// A new file would not help if the disk is full or the write to an empty segment
+			// failed.
 			if first || errors.Is(err, core.ErrDiskFull) {
 				return err
 			}
@@ -53,9 +53,8 @@ func (s *Store) flushNow(l *Log) error {
 	return nil
 }
 
-// endFailedNow is endFailed at start-up, for a segment that did not take a chunk: it
-// ends at what it held before. What stands behind that may be a part of the chunk, and
-// nobody knows what of it the disk has.
+// endFailedNow is the startup version of endFailed. It ends a segment before the chunk whose write
+// failed, because an unknown part of that chunk may be on disk.
 func (s *Store) endFailedNow(l *Log, g *segment, err error) {
 	s.log.Warn("cannot write journal data to a segment; closing the segment", "log", l.id.String(),
 		"file", g.path, "bytes", g.position, "error", err)
@@ -68,7 +67,7 @@ func (s *Store) endFailedNow(l *Log, g *segment, err error) {
 		err = s.truncateNow(g)
 	}
 	if err != nil {
-		// Behind the beginning of the next segment nothing in this one counts.
+		// This is harmless: frames at or after the next segment's base index are ignored.
 		s.log.Warn("cannot remove the remains of a failed write", "file", g.path, "error",
 			err)
 	}
@@ -113,7 +112,7 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 	return g, nil
 }
 
-// headSegmentNow makes a segment's file, durable with its name.
+// headSegmentNow creates a segment file with its header, and fsyncs it and its directory.
 func (s *Store) headSegmentNow(g *segment) error {
 	f, err := s.ports.FS.Create(g.path)
 	if err != nil {
@@ -161,10 +160,10 @@ func (s *Store) writeChunkNow(l *Log, f core.File, g *segment, c *chunk) error {
 	return nil
 }
 
-// rewrite copies the frames from a hole of the last segment on to a new one. The
-// file appears under its name when it is whole and synced: until then the old
-// segment and the journal together hold every frame, afterwards the new one does,
-// and what stands in the old one behind its base counts no more.
+// rewrite copies the frames from a hole in the last segment onward to a new segment. The new file
+// is renamed into place once it is complete and fsynced. Until then, the old segment and the
+// journal together have every frame. Afterward, the old segment's frames from the hole on are
+// ignored.
 func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	s, l := r.store, r.log
 	old := l.active()

@@ -9,10 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Which of the frames that were found make the log, and what is damage, what a torn tail.
+// This file decides which of the frames found belong to the log, and tells corruption from a torn
+// tail.
 
-// merge decides which frames make the log, in their order from the state's point on: it takes what
-// follows without a gap, calls damage what was durable and is not there, and cuts the rest.
+// merge selects the log's frames in order, starting at the state's point. It accepts contiguous
+// frames, reports missing durable ones as damage, and discards the rest.
 func (r *recovery) merge() error {
 	r.orderFrames()
 	if err := r.plausible(); err != nil {
@@ -35,8 +36,8 @@ func (r *recovery) merge() error {
 	return nil
 }
 
-// orderFrames puts the journal's frames to those of the segments, without what the state stands
-// for and what a later generation has discarded.
+// orderFrames merges the journal's frames with those of the segments. It omits frames that the
+// state covers or that a later generation discarded.
 func (r *recovery) orderFrames() {
 	base := r.log.index
 	r.frames = slices.Grow(r.frames, len(r.found.Frames))
@@ -57,8 +58,8 @@ func (r *recovery) orderFrames() {
 	}
 }
 
-// acceptFrames takes one frame of each index, up to the first gap above the durable point, and says
-// what is expected behind them.
+// acceptFrames accepts one frame per index, up to the first gap above the durable point. It returns
+// the next index and offset.
 func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err error) {
 	l := r.log
 	expected, next = l.index+1, l.end
@@ -71,16 +72,16 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		f := &r.frames[i]
 		if f.Index == last {
 			if f.segment != nil && f.Generation < r.frames[i-1].Generation && l.replica != nil {
-				r.tail[f.segment] = true // the journal has forgotten the generation that cut it
+				r.tail[f.segment] = true // the journal no longer has the generation that cut it
 			}
-			continue // another copy, or an older generation, of one that was decided
+			continue // a duplicate or older generation of an index that is already decided
 		}
 		last = f.Index
 		if f.Index > expected {
 			if l.replica != nil && expected == 1 && len(l.segments) == 0 {
-				break // its folder is gone: the journal's rest alone would give a wrong state
+				break // the directory is gone, and the journal alone would give a wrong state
 			}
-			// In a damaged journal, what stood before a frame that was synced is taken for lost.
+			// If the journal is corrupt, a gap before an fsynced frame is treated as lost data.
 			if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {
 				break
 			}
@@ -106,7 +107,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 	return expected, next, nil
 }
 
-// journaled says whether the journal has a copy of a frame: copies stand behind it.
+// journaled reports whether the journal has a copy of frame i. Copies are sorted after it.
 func (r *recovery) journaled(i int) bool {
 	for j := i + 1; j < len(r.frames) && r.frames[j].Index == r.frames[i].Index; j++ {
 		if r.frames[j].segment == nil {
@@ -116,8 +117,8 @@ func (r *recovery) journaled(i int) bool {
 	return false
 }
 
-// refuseUnread refuses a log whose end the device did not give: what it does not give now looks
-// like what was never written, and would be cut.
+// refuseUnread refuses a log whose end could not be read. Unreadable data looks like data that was
+// never written, and would otherwise be truncated.
 func (r *recovery) refuseUnread(expected core.Index) error {
 	if n := len(r.frames); r.unread != nil && (expected < r.unreadTo ||
 		n > 0 && r.frames[n-1].Index >= expected && expected > r.durable) {
@@ -127,7 +128,7 @@ func (r *recovery) refuseUnread(expected core.Index) error {
 	return nil
 }
 
-// damageEnd calls damage what was durable at the end of the log and is not there.
+// damageEnd reports durable frames that are missing from the end of the log as damage.
 func (r *recovery) damageEnd(expected core.Index, next core.Offset) (core.Index, core.Offset) {
 	if expected <= r.durable {
 		offset := next
@@ -140,7 +141,7 @@ func (r *recovery) damageEnd(expected core.Index, next core.Offset) (core.Index,
 	return expected, next
 }
 
-// noteCut counts a tail that was never durable and is gone.
+// noteCut counts and logs the truncation of a tail that was never durable.
 func (r *recovery) noteCut(expected core.Index) {
 	n := len(r.frames)
 	if n > 0 && r.frames[n-1].Index >= expected || len(r.tail) > 0 && !r.store.replay.Clean {
@@ -150,7 +151,7 @@ func (r *recovery) noteCut(expected core.Index) {
 	}
 }
 
-// compareLocated orders frames by index, and of one index those first that win.
+// compareLocated orders frames by index, with the preferred copy first.
 func compareLocated(a, b located) int {
 	switch {
 	case a.Index != b.Index:
@@ -160,8 +161,8 @@ func compareLocated(a, b located) int {
 	case a.Bad != b.Bad:
 		return first(!a.Bad)
 	case a.segment != nil && b.segment != nil:
-		// A later segment was begun because the earlier one had failed, at its durable
-		// point: what stands behind that may be in a cache alone.
+		// Prefer the later segment. It was created because the earlier one failed, and the earlier
+		// one's data after its durable point may be only in a cache.
 		return cmp.Compare(b.segment.header.Segment, a.segment.header.Segment)
 	case (a.segment != nil) != (b.segment != nil):
 		return first(a.segment != nil)
@@ -176,8 +177,8 @@ func first(a bool) int {
 	return 1
 }
 
-// plausible refuses numbers that no log reaches. They have good checksums, so some
-// program wrote them; arithmetic on them would wrap.
+// plausible rejects indexes and offsets that no log can reach. Their checksums are valid, so some
+// program wrote them, but arithmetic on them would overflow.
 func (r *recovery) plausible() error {
 	for i := range r.frames {
 		if f := &r.frames[i]; f.Index > indexMax || f.Base < 0 || f.Base > offsetMax {
@@ -193,7 +194,7 @@ func (r *recovery) plausible() error {
 	return nil
 }
 
-// damage takes note of frames that were durable and are not there.
+// damage records durable frames that are missing.
 func (r *recovery) damage(first, next core.Index, start, end core.Offset) {
 	l := r.log
 	d := DamageRange{Start: start, Next: end, IndexFirst: first, IndexNext: next,
@@ -210,7 +211,7 @@ func (r *recovery) damage(first, next core.Index, start, end core.Offset) {
 func (r *recovery) handOn() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
-	defer source.Segments.Close() // it is about to be cut, or written to
+	defer source.Segments.Close() // the segment is about to be truncated or written
 	commit := r.knownCommit()
 	for i := range r.accepted {
 		f := &r.accepted[i]
@@ -254,7 +255,7 @@ func (r *recovery) handOn() error {
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
 	}
 	if l.options.Sole {
-		l.appliedAt(l.index, l.end) // a damaged end has no frame that would say so
+		l.appliedAt(l.index, l.end) // a corrupt end has no frame that would advance it
 	}
 	r.excerpts = nil
 	s.stats.RecoveredFrames += uint64(len(r.accepted))

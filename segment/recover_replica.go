@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What the recovery of a replicated log does beside that of any other.
+// This file has the additional recovery steps for replicated logs.
 
-// settleFolder finishes what the journal says is to become of the log's folder.
+// settleFolder completes a directory swap or removal that the journal has recorded.
 func (r *recovery) settleFolder() error {
 	files, id := r.store.ports.FS, r.log.id
 	switch flags := r.found.Checkpoint.Flags; {
@@ -23,14 +23,15 @@ func (r *recovery) settleFolder() error {
 	return nil
 }
 
-// keepsLostEnd says that no other replica can bring a lost end back, so that it stays as damage and
-// its offsets are not given again. That takes a whole entry before it, whose term it counts to.
+// keepsLostEnd reports whether a lost end stays as damage, so that its offsets are not reused. That
+// applies if no other replica can restore it and an intact entry precedes it to supply the term.
 func (r *recovery) keepsLostEnd() bool {
 	return r.log.options.Sole && (r.log.index > 0 || len(r.accepted) > 0)
 }
 
-// cutLostEnd ends a replicated log behind its last whole frame. What was durable behind that is
-// not kept as damage: the replica would claim entries that it cannot give, and never get them back.
+// cutLostEnd ends a replicated log after its last intact frame. Lost durable entries are not kept
+// as damage, because the replica would then claim entries that it cannot serve and never refetch
+// them.
 func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
 	l := r.log
 	last, end := l.index, l.end
@@ -49,8 +50,8 @@ func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
 	return last + 1, end
 }
 
-// removeLostStates removes the states behind the end of a log that has lost it. Their positions
-// will hold other frames.
+// removeLostStates removes the state files that point past the end of a log that lost data. Their
+// positions will be reused for other frames.
 func (r *recovery) removeLostStates() error {
 	l, files := r.log, r.store.ports.FS
 	if l.replica == nil {
@@ -69,8 +70,8 @@ func (r *recovery) removeLostStates() error {
 	return nil
 }
 
-// knownCommit is up to where the log is known to be committed: all of it, when a single broker has
-// written it or it is the only replica.
+// knownCommit returns the highest index known to be committed. The whole log is committed if a
+// standalone broker wrote it or it is the only replica.
 func (r *recovery) knownCommit() core.Index {
 	if r.log.replica == nil || r.log.options.Sole {
 		return indexMax
@@ -103,14 +104,15 @@ func (r *recovery) replay(h *format.FrameHeader, f *located, committed bool) {
 	l.owner.Replay(h, f.excerpt)
 }
 
-// appliedAt takes note of how far the owner's state reaches, while no frame waits to be applied.
+// appliedAt sets the applied and commit points. No frames may be waiting to be applied.
 func (l *Log) appliedAt(index core.Index, next core.Offset) {
 	if r := l.replica; r != nil {
 		r.applied, r.appliedOffset, r.commit, r.commitOffset = index, next, index, next
 	}
 }
 
-// finishReplica begins a new generation, as every start does, and says whether the log is suspect.
+// finishReplica starts a new generation, as every startup does, and decides whether the log is
+// suspect.
 func (r *recovery) finishReplica() error {
 	s, l, c := r.store, r.log, &r.found.Checkpoint
 	// A write mark may name a generation whose checkpoint never became durable.
@@ -135,7 +137,7 @@ func (r *recovery) finishReplica() error {
 		s.logs.checkpointFirst(l, nil)
 		return nil
 	}
-	// What was set aside holds the promise until the journal has it again.
+	// Keep the held files until the journal has the promise again.
 	remove := &fileRemove{environment: s.environment, dir: format.HeldDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)
@@ -145,8 +147,8 @@ func (r *recovery) finishReplica() error {
 	return nil
 }
 
-// dropUnopened has the journal forget the replicas that the start has not asked for: they have left
-// this node, and may come back under the same id.
+// dropUnopened drops from the journal the replicas that startup did not open. They have left this
+// node, and may return with the same ID.
 func (s *Store) dropUnopened() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
 		p := s.replay.Partitions[id]

@@ -7,10 +7,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What only the journal holds of a recovered log, and its points.
+// This file loads a recovered log's journal-only frames and sets its final offsets and indexes.
 
-// loadTail takes into memory what only the journal holds; it goes to the segment
-// later, as copies, like any tail. More than a tail's worth is written at once.
+// loadTail loads the frames that only the journal has into memory. Like any tail, they are copied
+// to the segment later, or immediately if they exceed Options.FlushBytes.
 func (r *recovery) loadTail() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
@@ -25,7 +25,7 @@ func (r *recovery) loadTail() error {
 			continue
 		}
 		if f.Index <= l.sealed.Index {
-			// The segment has lost it and what follows is already behind it.
+			// The segment lost this frame, but already has later ones.
 			r.damage(f.Index, f.Index+1, f.Base, f.Next())
 			continue
 		}
@@ -63,8 +63,8 @@ func (r *recovery) loadTail() error {
 	return nil
 }
 
-// finish sets the log's points, and begins a new generation unless the
-// last stop was clean.
+// finish sets the log's written and durable points, and starts a new generation unless the last
+// shutdown was clean.
 func (r *recovery) finish() error {
 	s, l := r.store, r.log
 	l.placed = l.index

@@ -7,13 +7,13 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// removals take away the files that nothing uses any more.
+// removals deletes files that are no longer used.
 type removals struct {
 	*environment
 	jobs   *jobQueue
 	files  *files
 	trails *trails
-	again  []*segment // whose file could not be closed yet
+	again  []*segment // segments whose file could not be closed yet
 }
 
 // file unlinks a file that nothing uses any more.
@@ -21,7 +21,7 @@ func (s *removals) file(name string) {
 	s.jobs.submit(&fileRemove{environment: s.environment, names: []string{name}})
 }
 
-// segment takes a segment's files away, once no read uses them.
+// segment removes a segment's files once no read uses them.
 func (s *removals) segment(g *segment) {
 	g.removing = true
 	s.unused(g)
@@ -42,18 +42,18 @@ func (s *removals) unused(g *segment) {
 	s.jobs.submit(s.newJob(g))
 }
 
-// segmentNow removes a segment at start-up, and returns when that is done.
+// segmentNow synchronously removes a segment at startup.
 func (s *removals) segmentNow(g *segment) error {
 	r := s.newJob(g)
 	r.Run()
 	return r.err
 }
 
-// fileRemove is the job that unlinks files and syncs their folder.
+// fileRemove is the job that unlinks files and fsyncs their directory.
 type fileRemove struct {
 	environment *environment
 	names       []string
-	files       [3]string // what names lists, of a segment
+	files       [3]string // backing array for names when removing a segment
 	dir         string
 	err         error
 }
@@ -66,7 +66,7 @@ func (s *removals) newJob(g *segment) *fileRemove {
 	return j
 }
 
-// Run unlinks; a missing file is no failure.
+// Run unlinks the files. A missing file is not an error.
 func (j *fileRemove) Run() {
 	for _, name := range j.names {
 		if err := j.environment.ports.FS.Remove(name); err != nil &&
@@ -82,7 +82,7 @@ func (j *fileRemove) Run() {
 	}
 }
 
-// Done logs what went wrong.
+// Done logs any error.
 func (j *fileRemove) Done() {
 	if j.err != nil {
 		j.environment.log.Warn("files could not be removed", "files", j.names, "error", j.err)

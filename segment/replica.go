@@ -4,57 +4,57 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ReplicaOwner is the owner of a log with LogOptions.Replicated. Its state is that of the applied
-// index: Replay is handed every frame, own or followed, once it is committed and durable here, and
-// Snapshot is asked for what Restore and Replay have built.
+// ReplicaOwner is the owner of a log with LogOptions.Replicated. Its state reflects the applied
+// index. Replay receives every frame, local or replicated, once it is committed and locally
+// durable, and Snapshot returns the state that Restore and Replay have built.
 type ReplicaOwner interface {
 	LogOwner
-	// Closed hands on each frame that was appended in the epoch which the log leads, in order, from
-	// within Store.Flush. The frame lies in the slab; who retains that keeps a frame of
-	// core.DirectWriteBytesMin or more intact.
+	// Closed is called from Store.Flush, in order, for each frame appended in the epoch that the
+	// log leads. The frame points into the slab. Retaining the slab keeps a frame of at least
+	// core.DirectWriteBytesMin intact.
 	Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab)
 }
 
-// logReplica is what only a replicated log has.
+// logReplica is the additional state of a replicated log.
 //
 // Invariants: applied <= commit <= Log.index, and applied <= Log.durableIndex.
 type logReplica struct {
 	owner ReplicaOwner
-	first core.Index // the entry that opened the epoch which it leads
+	first core.Index // the entry that opened the epoch that this replica leads
 
 	commit, applied             core.Index
-	commitOffset, appliedOffset core.Offset // behind those entries
+	commitOffset, appliedOffset core.Offset // the offsets after those entries
 	unapplied                   unappliedFrames
 	applying                    bool
-	state                       *stateJob // that waits for its index to be applied
+	state                       *stateJob // a snapshot waiting for its index to be applied
 
-	promise Promise // the last that was asked for, or what the start has found
+	promise Promise // the latest one requested or recovered
 	suspect bool
-	trustAt core.Index // the disk calls it suspect until this index is durable; 0 none
+	trustAt core.Index // stays suspect on disk until this index is durable; 0 if none
 
 	setAside   bool
 	startAhead core.Offset // the log start that FollowStart is making durable; 0 if none
 
-	// queued counts its checkpoints that wait for a group, unsynced those that are not durable.
+	// queued counts the checkpoints that wait for a group, and unsynced those not yet durable.
 	queued, unsynced int
-	before           *Log // a dropped log of the same partition whose folder is still there
-	paused           bool // its files are being changed: it takes no frame
+	before           *Log // a dropped log of this partition whose directory still exists
+	paused           bool // accepts no frames while its files are being changed
 
-	copy       *Copy // that is to take its place, until its folder is gone
-	unreadable int   // pieces in a row that the device did not give
+	copy       *Copy // the incoming copy, until its directory is gone
+	unreadable int   // consecutive piece reads that failed with a disk error
 }
 
-// closedFrame is a frame of which its owner has not been told yet.
+// closedFrame is a frame that has not been passed to ReplicaOwner.Closed yet.
 type closedFrame struct {
 	log   *Log
 	frame []byte
-	slab  *core.Slab // with a reference of its own
+	slab  *core.Slab // holds its own reference
 }
 
-// Replicated says whether the log was opened with LogOptions.Replicated.
+// Replicated reports whether the log was opened with LogOptions.Replicated.
 func (l *Log) Replicated() bool { return l.replica != nil }
 
-// lastTerm is the term of the log's last frame; 0 without one.
+// lastTerm returns the term of the log's last frame; 0 without one.
 func (l *Log) lastTerm() core.Term {
 	last, _ := l.epochs.Last()
 	return last.Term

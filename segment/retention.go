@@ -5,31 +5,31 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// retention finds what a log keeps for too long or beyond its size, and removes what lies before
-// its start.
+// retention finds data that exceeds a log's age or size limit, and removes data before the log
+// start.
 type retention struct {
 	*environment
 	logs     *logLists
 	tails    *tails
 	removals *removals
 	indexes  *indexes
-	looks    int // into files, under way
+	looks    int // ageLook jobs in progress
 }
 
-// Retention moves the log start, durably, and space follows: segments that lie before it are
-// removed, and one that is written to is ended when most of it does. A segment goes only when
-// a later state can start the log.
+// Retention first moves the log start durably, then frees the space. Segments before the log start
+// are removed, and the active segment rolls when most of it is before the log start. A segment is
+// removed only if the log can be recovered from a later state file.
 //
-// By age the log start moves to the first frame that is young enough, wherever that lies, but
-// never past the owner's hold. By size it moves over whole segments, and into one that alone
-// holds more than it should.
+// Retention by age moves the log start to the first unexpired frame, even within a segment, but
+// never past the owner's hold. Retention by size moves it by whole segments, or into a segment that
+// exceeds the limit on its own.
 
-// upTo is where the log should start. By size it counts records alone, so that groups
-// which commit often do not shorten what they can read; but what their cursors take beyond
-// as much again counts too, for the disk has a bound.
+// upTo returns the offset at which the log should start. The size limit counts only records, so
+// that groups that commit often do not push out their own data. Once the log reaches twice the
+// limit, cursors count too, to keep disk usage bounded.
 func (s *retention) upTo(l *Log) core.Offset {
 	start, most, hold := l.start, l.options.RetentionBytes, l.retentionHold()
-	size := int64(0) // of the segments from g on, and in it that of their cursors
+	size := int64(0) // total size of the segments from g on; cursors is their cursor frames' part
 	for _, g := range l.segments {
 		size += g.bytes()
 	}
@@ -37,7 +37,7 @@ func (s *retention) upTo(l *Log) core.Offset {
 	first := 0
 	for i, g := range l.segments[:max(0, len(l.segments)-1)] {
 		next := l.segments[i+1].header.BaseOffset
-		if next <= l.start { // about to go, or waiting for a state
+		if next <= l.start { // about to be removed, or waiting for a state file
 			size, first = size-g.bytes(), i+1
 			continue
 		}
@@ -58,17 +58,17 @@ func (s *retention) upTo(l *Log) core.Offset {
 		size, cursors = size-g.bytes(), cursors-g.cursors()
 	}
 	if most >= 0 && size-2*most > l.options.SegmentBytes && l.segments[first].bytes() > most {
-		// it was written before the log had this bound
+		// The segment was written before the log had this limit.
 		return s.within(l, start, first, format.FileHeaderBytes+size-most)
 	}
 	if hold = max(hold, start); max(start, l.retention.aged.offset) >= hold {
-		return hold // all records before it are old enough, so there is nothing to look for
+		return hold // all earlier records have expired, so no search is needed
 	}
 	return min(s.within(l, start, first, 0), hold)
 }
 
-// cursorBytes adds up what cursors take in segments. Those whose index is not at hand are
-// asked for it, and the next look may know.
+// cursorBytes sums the size of the cursor frames in segments. If an index is missing, it starts
+// loading it and returns known = false.
 func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 	known = true
 	for _, g := range segments {
@@ -82,7 +82,7 @@ func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 	return bytes, known
 }
 
-// indexLearner has an index loaded for what the segment learns from it.
+// indexLearner is a no-op waiter for loading an index only to get the segment's statistics.
 type indexLearner struct{}
 
 func (indexLearner) indexLoaded(error) {}
@@ -96,7 +96,7 @@ func (s *retention) removeTrimmed(l *Log) {
 			break
 		}
 		if g.users > 0 || g.readers > 0 || g.indexJob != nil {
-			// soon; the later ones do not go before it
+			// Retry soon. Segments are removed in order, so the later ones wait too.
 			l.retention.swept = false
 			break
 		}
@@ -112,7 +112,7 @@ func (s *retention) removeTrimmed(l *Log) {
 	}
 	l.segments = append(l.segments[:0], l.segments[n:]...)
 	l.forgetDamage()
-	if l.replica != nil { // who is sent the first entry is told the term before it
+	if l.replica != nil { // sending the first entry to a follower needs the term before it
 		l.epochs.TrimIndex(l.segments[0].header.BaseIndex - 1)
 	} else {
 		l.epochs.Trim(l.start)
@@ -122,8 +122,8 @@ func (s *retention) removeTrimmed(l *Log) {
 // fewEntries is how many entries without records may stay before the start of a replicated log.
 const fewEntries = 64
 
-// worthRemoving says whether the first n segments hold records or many entries. Without them a new
-// replica needs a copy, which a few entries that open epochs are not worth.
+// worthRemoving reports whether the first n segments have records or many entries. Removing them
+// forces a new replica to take a full copy, which is not worthwhile for a few epoch entries.
 func (l *Log) worthRemoving(n int) bool {
 	return l.start > 0 || l.segments[n].header.BaseIndex > fewEntries
 }
@@ -139,5 +139,5 @@ func (s *retention) dropChunksOf(l *Log, g *segment) {
 	}
 }
 
-// endTrimmedBytesMin is how large a segment is that ends although some of its records stay.
+// endTrimmedBytesMin is the minimum size for rolling a segment that is only partly trimmed.
 const endTrimmedBytesMin = 1 << 20

@@ -9,12 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// ageLooksMax bounds the looks into segments that are under way: each may wait for the disk.
+// ageLooksMax limits concurrent ageLook jobs, since each may block on the disk.
 const ageLooksMax = 4
 
-// within is where the log should start behind whole segments: at the first frame that is
-// young enough, and at a position in the first segment that stays, if that is given. What is
-// not in memory is looked up by a worker, and the next call knows.
+// within refines the log start inside a segment. It returns the offset of the first unexpired frame
+// that, if before is nonzero, is also at or after that file position in segment first. Frames on
+// disk are searched by a worker, and a later call uses the result.
 func (s *retention) within(l *Log, start core.Offset, first int, before int64) core.Offset {
 	most, a := l.options.RetentionNanos, &l.retention.aged
 	if most < 0 && before == 0 || start >= l.end {
@@ -31,7 +31,7 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 		start = a.offset
 		if fresh := a.fresh; fresh && a.time != 0 {
 			a.fresh = false
-			return start // frames grow old all the time: the next ones are for the next interval
+			return start // frames expire continuously, so leave the next ones for the next interval
 		}
 		young := most < 0 || a.time != 0 && s.age(a.time) <= most
 		small := before == 0 || a.segment == g.header.Segment &&
@@ -51,7 +51,7 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 	return start
 }
 
-// agedInMemory finds the first frame that is young enough, from a chunk on.
+// agedInMemory finds the first unexpired frame, starting at chunk i.
 func (s *retention) agedInMemory(l *Log, i int) agePoint {
 	stays := func(c *chunk, at int) bool {
 		return s.age(c.appendTime(at)) <= l.options.RetentionNanos
@@ -61,7 +61,7 @@ func (s *retention) agedInMemory(l *Log, i int) agePoint {
 		c := l.chunks.at(i + k)
 		return c.empty() || stays(c, c.start+format.FrameHeaderBytes)
 	})
-	if j > i { // the chunk before may go on with young frames
+	if j > i { // the previous chunk may end with unexpired frames
 		c := l.chunks.at(j - 1)
 		k := sort.Search(len(c.points), func(k int) bool { return stays(c, int(c.points[k].at)) })
 		at := c.start + format.FrameHeaderBytes
@@ -83,8 +83,8 @@ func (s *retention) agedInMemory(l *Log, i int) agePoint {
 	return agePoint{offset: c.base, time: c.appendTime(c.start + format.FrameHeaderBytes)}
 }
 
-// ageSegment sees to it that the active segment ends in time, and that what waits for it in
-// the journal gets there: nobody may write enough for that.
+// ageSegment schedules the active segment's roll by age, and flushes old frames from the journal to
+// it. A quiet log might never write enough to trigger either.
 func (s *retention) ageSegment(l *Log) {
 	if g := l.active(); g != nil && !g.empty() && g.rollAt == 0 {
 		if g.appendFirst != 0 {
@@ -101,20 +101,20 @@ func (s *retention) ageSegment(l *Log) {
 	}
 }
 
-// ageLook finds on a worker up to where a segment's frames may go: those that are older than
-// the log keeps, or that begin before a position. Frames lie in the order of their ages, and
-// each write begins with a mark that can be found from anywhere, so it needs no index.
+// ageLook is a worker job that finds how many of a segment's frames may be removed: those that have
+// expired or start before a file position. It needs no index, because frames are ordered by age and
+// every write starts with a mark that can be found from any position.
 type ageLook struct {
 	retention *retention
 	segment   *segment
-	options   LogOptions // when it began
+	options   LogOptions // as of the job's start
 	path      string
 	header    format.FileHeader
 	end       format.SealedPoint
-	from      int64 // frames before it are known to go
+	from      int64 // frames before this position are known to be removable
 	before    int64
-	hold      core.Offset // frames past it do not go for their age
-	// everything before it is known to go; -1: only the segment's own age is wanted
+	hold      core.Offset // frames past this offset are not removed by age
+	// Everything before start is known to be removable. -1 asks only for the segment's age.
 	start core.Offset
 	clock core.SteadyClock
 	mono  int64
@@ -124,11 +124,11 @@ type ageLook struct {
 	err   error
 }
 
-// lookForAge begins a look unless there are enough.
+// lookForAge starts an ageLook unless too many are running.
 func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
 	end := g.end()
 	if g == g.log.active() {
-		end = g.log.sealed // what is written behind it is in memory
+		end = g.log.sealed // later frames are still in memory
 	}
 	if s.looks >= ageLooksMax || g.looking || g.removing || end.Segment != g.header.Segment {
 		return
@@ -136,7 +136,7 @@ func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
 	j := &ageLook{retention: s, segment: g, options: g.log.options, path: g.path, header: g.header,
 		end: end, from: format.FileHeaderBytes,
 		before: before, hold: NoHold, start: start, clock: s.steady.Clone(), mono: s.mono}
-	if before > 0 { // the caller cannot tell afterward which frames went for their age
+	if before > 0 { // the caller cannot tell afterward which frames were selected by age
 		j.hold = g.log.retentionHold()
 	}
 	if a := &g.log.retention.aged; a.segment == g.header.Segment {
@@ -145,20 +145,20 @@ func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
 	if s.ports.Workers.Submit(j) {
 		s.looks++
 		g.looking = true
-		g.readers++ // its file stays
+		g.readers++ // keeps the file from being removed
 	}
 }
 
-// goes says whether a frame may go.
+// goes reports whether a frame may be removed.
 func (j *ageLook) goes(h *format.FrameHeader, position int64) bool {
 	return position < j.before || j.options.RetentionNanos >= 0 && h.Next() <= j.hold &&
 		j.clock.Age(h.AppendTime, j.mono) > j.options.RetentionNanos
 }
 
-// ageStepBytes is how near a look comes by halves, before it goes from frame to frame.
+// ageStepBytes is the range at which the binary search switches to a linear scan.
 const ageStepBytes = 64 << 10
 
-// Run looks.
+// Run searches the segment.
 func (j *ageLook) Run() {
 	f, err := j.retention.ports.FS.OpenRead(j.path)
 	if err != nil {
@@ -188,8 +188,8 @@ func (j *ageLook) Run() {
 			high = middle
 		}
 	}
-	// Only up to the end of a frame that may go: damaged ones behind it may be young, and whole on
-	// other replicas.
+	// Advance only to the end of a removable frame. Corrupt frames after it may be unexpired, and
+	// intact on other replicas.
 	j.found = agePoint{offset: j.header.BaseOffset, segment: j.header.Segment, position: low}
 	for sc.SeekMark(low); !j.found.fresh && sc.Next(); {
 		switch h := &sc.Frame; {
@@ -203,11 +203,11 @@ func (j *ageLook) Run() {
 		}
 	}
 	if j.err = sc.Err(); j.err == nil && sc.Window.Unreadable > 0 {
-		j.err = sc.Window.Err // what the device does not give now may be young
+		j.err = sc.Window.Err // unreadable frames may be unexpired
 	}
 }
 
-// Done has the log take the outcome at its next look, which is due.
+// Done stores the result and makes the log's next retention check due immediately.
 func (j *ageLook) Done() {
 	s, g := j.retention, j.segment
 	l := g.log
@@ -218,7 +218,7 @@ func (j *ageLook) Done() {
 		return
 	}
 	if j.err != nil || l.state == logDropped || j.start < 0 && j.first == 0 {
-		return // damage is told by who reads the records; they are kept
+		return // keep the records; their readers report any corruption
 	}
 	if g.appendFirst == 0 {
 		g.appendFirst = j.first
@@ -238,8 +238,8 @@ func (j *ageLook) Done() {
 	s.logs.activate(l)
 }
 
-// endsOld says of a segment whose last frames are damaged that they are too old, by the first later
-// time that is known.
+// endsOld reports whether the corrupt frames at the end of a segment have expired, judging by the
+// earliest known later append time.
 func (s *retention) endsOld(g *segment) bool {
 	l, at := g.log, g.appendLast
 	for _, later := range l.segments[slices.Index(l.segments, g)+1:] {

@@ -8,21 +8,20 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// segmentSaves settles the files of segments that have ended.
+// segmentSaves finalizes the files of segments that have ended.
 type segmentSaves struct {
 	*environment
 	jobs *jobQueue
 	pool []*segmentSave
 }
 
-// ended takes leave of a log's last segment: what is written to it is
-// durable. Its index goes to a file, and what was reserved behind its end is
-// given back.
+// ended finalizes a log's last segment, whose data must be durable. The index is saved to a file,
+// and the preallocated space is released.
 func (s *segmentSaves) ended(l *Log, g *segment) {
 	s.stats.Rolls++
 	l.writing.rollWanted = false
 	g.ended, g.indexUsed = true, s.mono
-	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // a state stands at each roll
+	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // every roll triggers a state file
 	j := s.take()
 	j.header, j.path, j.end = g.header, g.path, g.position
 	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexPieced {
@@ -32,23 +31,23 @@ func (s *segmentSaves) ended(l *Log, g *segment) {
 	g.allocated = g.position
 }
 
-// segmentSave is the job that settles the files of an ended segment.
+// segmentSave is the job that finalizes the files of an ended segment.
 type segmentSave struct {
 	saves      *segmentSaves
 	header     format.FileHeader
 	path       string
 	end        int64
-	index      *format.Index // not changed any more; nil: not all of it is known
-	indexFresh string        // the name under which its file is written first
-	room       []byte        // of that file, kept for the next one
+	index      *format.Index // immutable by now; nil if incomplete
+	indexFresh string        // temporary name of the index file
+	room       []byte        // reusable buffer for the index file
 	err        error
 }
 
 const (
-	// savesSpareMax bounds the jobs that are kept to be used again.
+	// savesSpareMax limits the pool of reusable jobs.
 	savesSpareMax = 16
-	// saveSpareBytesMax is how much memory a job that is kept may hold: the index of 1 GiB
-	// in batches of 256 KiB takes 150 KB.
+	// saveSpareBytesMax limits the memory of a pooled job. The index for 1 GiB of 256 KiB batches
+	// takes 150 KB.
 	saveSpareBytesMax = 256 << 10
 )
 
@@ -70,7 +69,7 @@ func (s *segmentSaves) free(j *segmentSave) {
 	}
 }
 
-// Run does the work on a worker. A failure costs room or a rebuild, nothing else.
+// Run saves the index and truncates the segment. A failure only costs space or an index rebuild.
 func (j *segmentSave) Run() {
 	files := j.saves.ports.FS
 	if j.index != nil {
@@ -91,7 +90,7 @@ func (j *segmentSave) Run() {
 	}
 }
 
-// Done logs what went wrong.
+// Done logs any error.
 func (j *segmentSave) Done() {
 	if j.err != nil {
 		j.saves.log.Warn("cannot finalize the files of a closed segment", "segment",

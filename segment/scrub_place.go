@@ -8,18 +8,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Where the scrubber is, for the next start. A pass over many terabytes takes
-// longer than a broker runs between two restarts: if each start began anew, the
-// last partitions would never be read. The file is a hint: one that is missing,
-// damaged or of another layout begins a new pass.
+// The scrubber saves its position for the next startup. A pass over many terabytes can take longer
+// than a broker's uptime, so starting over each time would never reach the last partitions. The
+// file is only a hint: if it is missing, corrupt or from another layout, a new pass starts.
 //
 //	meta/scrub-NN   0 ended began i64 | 8 pass began i64 | 16 partition id u64 | 24 index u64
 const scrubPlaceBytes = 32
 
-// scrubSaveNanos is the least time between two saves within a pass.
+// scrubSaveNanos is the minimum time between two saves within a pass.
 const scrubSaveNanos = 60e9
 
-// resume orders the logs and goes on where the last process was.
+// resume sorts the logs and restores the position that the previous process saved.
 func (c *scrubber) resume() {
 	slices.Sort(c.ids)
 	c.savedAt = c.mono
@@ -30,7 +29,7 @@ func (c *scrubber) resume() {
 	}
 	at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
 	ended, began := int64(at(0)), int64(at(8))
-	if ended < 0 || began < 0 || ended > c.wall || began > c.wall { // of another clock
+	if ended < 0 || began < 0 || ended > c.wall || began > c.wall { // from a different clock
 		return
 	}
 	c.endedBegan, c.passBegan = ended, began
@@ -45,13 +44,13 @@ func (c *scrubber) resume() {
 	}
 }
 
-// save has the place written down, now or when it is time again.
+// save persists the position if now is set or the save interval has passed.
 func (c *scrubber) save(now bool) {
 	if c.saveBusy || c.full || c.stopping || !now && c.mono-c.savedAt < scrubSaveNanos {
 		return
 	}
 	c.savedAt, c.saveBusy = c.mono, true
-	// The segment under way is read again from its beginning.
+	// After a restart, the current segment is scrubbed again from its beginning.
 	index := c.pass.index
 	if c.current != nil && !c.forAsk {
 		index = c.current.header.BaseIndex
@@ -63,7 +62,7 @@ func (c *scrubber) save(now bool) {
 	c.jobs.submit(&scrubPlaceSave{scrubber: c, body: b})
 }
 
-// scrubPlaceSave is the job that writes the place down.
+// scrubPlaceSave is the job that writes the scrubber's position.
 type scrubPlaceSave struct {
 	scrubber *scrubber
 	body     []byte
@@ -71,7 +70,7 @@ type scrubPlaceSave struct {
 }
 
 func (j *scrubPlaceSave) Run() {
-	d := j.scrubber.folder // without a copy: it is a hint
+	d := j.scrubber.folder // the file is only a hint, so it has no backup copy
 	j.err = d.PutFile(format.ScrubPlacePath(j.scrubber.shard),
 		format.MakeMetaFile(d.Incarnation, d.Layout(), j.body))
 }

@@ -17,13 +17,13 @@ const (
 	scrubLogsMax = 64
 )
 
-// scrubber reads what is sealed of all logs of a store again, within a budget of
-// bytes per second: in passes over the logs by ascending id, which begin at least
-// ScrubNanos apart, and before that the logs that somebody asked for. Between
-// passes it costs nothing. Where a pass is, survives a restart (scrub_place.go).
+// scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
+// visits the logs in ID order, and passes start at least ScrubNanos apart. Logs requested with
+// Verify go first. The scrubber costs nothing between passes, and its position survives a restart
+// (scrub_place.go).
 //
-// Invariants: passBegan != 0 while a pass is under way; current is held as a
-// reader; asked holds the logs that are to be verified, in the order in which they came.
+// Invariants: passBegan != 0 during a pass; the scrubber counts as a reader of current; asked lists
+// the logs to verify in request order.
 type scrubber struct {
 	*environment
 	jobs     *jobQueue
@@ -31,38 +31,38 @@ type scrubber struct {
 	removals *removals
 	indexes  *indexes
 
-	ids   []core.PartitionID // of all logs, ascending from Start on; dropped ones leave when met
+	ids   []core.PartitionID // all logs, in order; dropped ones are removed lazily
 	asked []core.PartitionID
 
 	pass       scrubCursor
 	passBegan  int64 // wall clock
-	passLeft   int64 // bytes that were sealed when it began and have not been read; an estimate
-	endedBegan int64 // wall clock when the last pass that ended began; 0 none
+	passLeft   int64 // estimated bytes left of those sealed when the pass began
+	endedBegan int64 // wall clock at the start of the last completed pass, or 0
 
 	ask scrubCursor
 
 	current *segment
-	end     format.SealedPoint // up to where it is read
-	from    format.SealedPoint // where the next stretch begins; zero: at its first frame
+	end     format.SealedPoint // where scrubbing of current stops
+	from    format.SealedPoint // start of the next stretch; zero for the first frame
 	forAsk  bool               // current belongs to ask, else to pass
 	running bool
-	leaving bool // current is given up behind the stretch that runs
+	leaving bool // release current after the running stretch
 	budget  scrub.Budget
-	job     scrub.Job // of the stretch that runs; what it has of memory lasts for a pass
+	job     scrub.Job // the running stretch; its buffers are reused for the whole pass
 
 	savedAt  int64 // monotonic
 	saveBusy bool
 }
 
-// scrubCursor is a place among the segments of logs.
+// scrubCursor is a position in the scrubber's walk over logs and segments.
 type scrubCursor struct {
-	id     core.PartitionID // whose turn it is
-	index  core.Index       // of that log, the segments that begin below it have been read
-	began  int64            // wall clock when the log's turn began; 0 not yet
-	failed bool             // a segment of it could not be read now
+	id     core.PartitionID // the current log
+	index  core.Index       // segments that start below this index have been read
+	began  int64            // wall clock when this log was started, or 0
+	failed bool             // one of its segments could not be read
 }
 
-// sealedBytes is what scrubbing reads of a log.
+// sealedBytes returns how many of a log's bytes the scrubber reads.
 func (l *Log) sealedBytes() (n int64) {
 	for _, g := range l.segments {
 		if end, ok := l.scrubEnd(g); ok {
@@ -72,8 +72,7 @@ func (l *Log) sealedBytes() (n int64) {
 	return n
 }
 
-// scrubEnd is up to where a segment may be read again: what is not synced yet may
-// still change.
+// scrubEnd returns how far a segment may be scrubbed. Unsynced data may still change.
 func (l *Log) scrubEnd(g *segment) (format.SealedPoint, bool) {
 	end := g.end()
 	if g == l.active() || g.lastIndex > l.sealed.Index {
@@ -85,7 +84,7 @@ func (l *Log) scrubEnd(g *segment) (format.SealedPoint, bool) {
 	return end, !g.removing && !g.empty() && end.Position > format.FileHeaderBytes
 }
 
-// left estimates what the pass under way has still to read.
+// left estimates the bytes that the current pass has yet to read.
 func (c *scrubber) left() int64 {
 	if c.passBegan == 0 {
 		return 0
@@ -123,8 +122,7 @@ func (c *scrubber) tick() {
 	}
 }
 
-// begin begins a pass when it is time for one. A clock that went back is no
-// reason to wait for it.
+// begin starts a pass if one is due, or if the clock has gone backward.
 func (c *scrubber) begin() bool {
 	wait := c.options.ScrubNanos
 	if wait < 0 || len(c.ids) == 0 ||
@@ -138,8 +136,8 @@ func (c *scrubber) begin() bool {
 	return true
 }
 
-// choose takes the next segment to read. False: a log or the pass has ended,
-// and there may be more.
+// choose selects the next segment to read. It returns false when a log or the pass has ended, and
+// may then be called again.
 func (c *scrubber) choose() bool {
 	if len(c.asked) > 0 {
 		l := c.logs.byID[c.asked[0]]
@@ -182,8 +180,8 @@ func (c *scrubber) choose() bool {
 	return false
 }
 
-// segment finds the next segment of a log behind a cursor. Segments that
-// compaction puts in meanwhile begin where the first of those they replace began.
+// segment selects a log's next segment after a cursor. A segment that compaction swaps in meanwhile
+// has the base index of the first segment that it replaces.
 func (c *scrubber) segment(l *Log, at *scrubCursor) bool {
 	if at.began == 0 {
 		at.began = c.wall
@@ -202,14 +200,14 @@ func (c *scrubber) segment(l *Log, at *scrubCursor) bool {
 	return false
 }
 
-// logRead takes note that the last segment of a log has been read.
+// logRead records that a log's last segment has been read.
 func (c *scrubber) logRead(l *Log, at *scrubCursor) {
 	if !at.failed {
 		l.scrub.at = max(l.scrub.at, at.began)
 	}
 }
 
-// stretch has a worker read on in the current segment.
+// stretch submits the next part of the current segment to a worker.
 func (c *scrubber) stretch() {
 	g := c.current
 	j := &c.job
@@ -228,14 +226,15 @@ func (c *scrubber) stretch() {
 	c.running = c.ports.Workers.Submit(j)
 }
 
-// add takes a log into the passes. Replicas come to a node in any order, and may come again.
+// add includes a log in the passes. Replicas arrive on a node in any order, and may return.
 func (c *scrubber) add(id core.PartitionID) {
 	if i, known := slices.BinarySearch(c.ids, id); !known {
 		c.ids = slices.Insert(c.ids, i, id)
 	}
 }
 
-// leave gives up a segment that is about to be cut or replaced: it would be held for minutes.
+// leave releases a segment that is about to be truncated or replaced. The scrubber could otherwise
+// hold it for minutes.
 func (c *scrubber) leave(g *segment) {
 	if c.current != g {
 		return
@@ -253,7 +252,7 @@ func (c *scrubber) release() {
 	c.removals.unused(g)
 }
 
-// ended takes note of what a stretch found.
+// ended handles the result of a stretch.
 func (c *scrubber) ended(j *scrub.Job) {
 	g := c.current
 	c.running = false
@@ -272,7 +271,7 @@ func (c *scrubber) ended(j *scrub.Job) {
 	c.save(false)
 }
 
-// found tells what is damaged, and has made again what can be.
+// found reports corruption and schedules a rebuild of corrupt index and state files.
 func (c *scrubber) found(g *segment, j *scrub.Job) {
 	l := g.log
 	if len(j.Holes) == 0 && j.Err == nil {
@@ -301,7 +300,7 @@ func (c *scrubber) found(g *segment, j *scrub.Job) {
 		if c.noteMinorDamage(l, j.Path, 0, j.Err, damageOfSegment) {
 			c.stats.ScrubFiles++
 		}
-	default: // such as no file descriptor left: it says nothing about the segment
+	default: // an error such as running out of descriptors does not indicate corruption
 		at := &c.pass
 		if c.forAsk {
 			at = &c.ask
@@ -314,7 +313,7 @@ func (c *scrubber) found(g *segment, j *scrub.Job) {
 			c.stats.ScrubIndexes++
 		}
 		if g.readers == 1 && g.indexJob == nil && g != l.active() {
-			// the one reader is the scrubber
+			// The only reader is the scrubber.
 			c.indexes.drop(g)
 			c.indexes.load(g, indexRemade{g})
 		}
@@ -323,14 +322,14 @@ func (c *scrubber) found(g *segment, j *scrub.Job) {
 		if c.noteMinorDamage(l, g.stem()+format.StateExtension, 0, j.StateErr, damageOfState) {
 			c.stats.ScrubStates++
 		}
-		// Nothing may be removed in trust on it, and a new one is wanted.
+		// Retention must not rely on this state file, and a new one is needed.
 		g.statePoint, g.stateVerified = 0, false
 		l.states.bytes = max(l.states.bytes, c.options.StateBytes)
 		c.logs.activate(l)
 	}
 }
 
-// indexRemade forgets the damage of an index once its file is whole again.
+// indexRemade clears an index's recorded corruption once its file has been rebuilt.
 type indexRemade struct{ segment *segment }
 
 func (w indexRemade) indexLoaded(err error) {

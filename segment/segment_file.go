@@ -8,49 +8,50 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// fileWaiter is told when a segment's file is open, or why it is not. It may use
-// the segment again from within, which begins another open.
+// fileWaiter is notified when opening a segment's file has finished or failed. The callback may
+// acquire the segment again, which starts another open.
 type fileWaiter interface {
 	fileReady(g *segment, err error)
 }
 
 // segment is one file of a log.
 //
-// Invariants: frames with an index in [header.BaseIndex, the next segment's base)
-// and no others count; position is a multiple of core.DiskAlignment.
+// Invariants: only frames with an index in [header.BaseIndex, the next segment's base) are valid;
+// position is a multiple of core.DiskAlignment.
 type segment struct {
 	log    *Log
 	header format.FileHeader
 	path   string
 
-	position  int64 // end of what was written, or is being written
-	allocated int64 // up to where the file has been reserved
+	position  int64 // end of the data written or being written
+	allocated int64 // end of the preallocated space
 	lastIndex core.Index
-	next      core.Offset // after its last frame
-	rollAt    int64       // monotonic, when it has been written to for long enough; 0 unknown
+	next      core.Offset // the offset after its last frame
+	rollAt    int64       // monotonic time of the roll by age; 0 if unknown
 
 	index *format.Index // nil while it is not loaded
-	// of the active segment: below this position the index has not been built
+	// indexFrom is the position in the active segment below which the index has not been built.
 	indexFrom int64
-	// put together from pieces: right, but its entries lie elsewhere than those of one pass
+	// indexPieced marks an index joined from parts. It is correct, but its entries differ from
+	// those of a single scan.
 	indexPieced bool
 	indexJob    *indexJob
 	indexUsed   int64 // monotonic
 	appendFirst int64 // wall clock of its oldest frame; 0 unknown
-	appendLast  int64 // and of its newest
-	// maxTimestamp is the greatest of its records and cursorBytes what its cursors take, when
-	// learned: what a whole index said outlives it.
+	appendLast  int64 // wall clock of its newest frame; 0 if unknown
+	// maxTimestamp is the greatest record timestamp, and cursorBytes the size of the cursor frames.
+	// If learned is set, both came from a complete index and stay valid after it is dropped.
 	maxTimestamp int64
 	cursorBytes  int64
 	learned      bool
 
-	stateName     string     // what StateFresh makes, once a state was written
-	statePoint    core.Index // of its .state file; 0 none
+	stateName     string     // cached result of format.StateFresh
+	statePoint    core.Index // index of its .state file, or 0
 	stateVerified bool       // written and read back by this process, or found valid
 	ended         bool       // nothing is written to it any more
-	looking       bool       // for the age of its frames
-	returning     bool       // what is reserved behind its end is being given back: no writes
-	idleExtent    bool       // that was given back: the next extent is a small one
+	looking       bool       // an ageLook is running
+	returning     bool       // its preallocated space is being released, so no writes
+	idleExtent    bool       // that space was released, so the next extent is small
 	removing      bool
 	removed       bool
 	readers       int // reads in flight; the file is not removed under them
@@ -64,13 +65,14 @@ type segment struct {
 	listed  bool
 }
 
-// stem is the path of the segment's files without their extensions.
+// stem returns the path of the segment's files without their extensions.
 func (g *segment) stem() string { return strings.TrimSuffix(g.path, format.LogExtension) }
 
-// dir is the partition's folder.
+// dir returns the partition's directory.
 func (g *segment) dir() string { return path.Dir(g.path) }
 
-// stateFresh is the name under which its state file is written; each has many, in turn.
+// stateFresh returns the temporary name of the segment's state file. The name is cached, because
+// the file is replaced many times.
 func (g *segment) stateFresh() string {
 	if g.stateName == "" {
 		g.stateName = format.StateFresh(g.stem())
@@ -80,21 +82,21 @@ func (g *segment) stateFresh() string {
 
 func (g *segment) empty() bool { return g.position <= format.FileHeaderBytes }
 
-// inUse says whether a read, a write or a worker has to do with its file.
+// inUse reports whether a read, a write or a worker is using the segment's file.
 func (g *segment) inUse() bool {
 	return g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening || g.returning
 }
 
-// end is the point up to which the segment is written.
+// end returns the point up to which the segment is written.
 func (g *segment) end() format.SealedPoint {
 	return format.SealedPoint{Segment: g.header.Segment, Position: g.position, Index: g.lastIndex,
 		NextOffset: g.next}
 }
 
-// statePath is the path of its state file.
+// statePath returns the path of its state file.
 func (g *segment) statePath() string { return strings.TrimSuffix(g.stateFresh(), format.NewSuffix) }
 
-// newSegment is a segment of a log that has no file yet.
+// newSegment returns a segment whose file does not exist yet.
 func (s *environment) newSegment(l *Log, number core.SegmentNumber, base core.Offset,
 	index core.Index,
 	salt uint64) *segment {

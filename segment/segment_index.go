@@ -5,9 +5,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What is known of a segment's frames without reading them.
+// This file covers what is known about a segment's frames without reading them.
 
-// indexed says whether the segment's index reaches down to an offset.
+// indexed reports whether the segment's index covers an offset.
 func (g *segment) indexed(offset core.Offset) bool {
 	if g.index == nil {
 		return false
@@ -18,7 +18,7 @@ func (g *segment) indexed(offset core.Offset) bool {
 	return len(g.index.Entries) > 0 && g.index.Entries[0].Offset <= offset
 }
 
-// indexWhole says whether the index of all of the segment is at hand.
+// indexWhole reports whether the segment's complete index is loaded.
 func (g *segment) indexWhole() bool {
 	return g.index != nil && g.indexFrom <= format.FileHeaderBytes
 }
@@ -27,7 +27,7 @@ func (g *segment) indexWhole() bool {
 func (g *segment) indexChunk(c *chunk) {
 	if g.index == nil {
 		g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
-		g.indexFrom = g.position // what lies below is indexed when it is asked for
+		g.indexFrom = g.position // earlier frames are indexed on demand
 	}
 	g.learned = false
 	for at := c.start + format.FrameHeaderBytes; at < c.used; {
@@ -46,12 +46,12 @@ func (g *segment) indexChunk(c *chunk) {
 	}
 }
 
-// learnIndex keeps what outlives a whole index.
+// learnIndex saves the statistics of a complete index, so that they outlive it.
 func (g *segment) learnIndex() {
 	g.learned, g.maxTimestamp, g.cursorBytes = true, g.index.MaxTimestamp, g.index.CursorBytes
 }
 
-// maxTime is the greatest timestamp of the segment, or a bound of it.
+// maxTime returns the segment's greatest timestamp, or an upper bound for it.
 func (g *segment) maxTime() int64 {
 	if g.indexWhole() {
 		return g.index.MaxTimestamp
@@ -59,10 +59,10 @@ func (g *segment) maxTime() int64 {
 	return g.maxTimestamp
 }
 
-// bytes is what the segment holds.
+// bytes returns the segment's size without its header.
 func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
 
-// cursors is what cursor frames take of it, when that is known.
+// cursors returns the size of the segment's cursor frames, if known.
 func (g *segment) cursors() int64 {
 	if g.indexWhole() {
 		return g.index.CursorBytes

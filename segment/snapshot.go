@@ -1,6 +1,6 @@
 package segment
 
-// snapshots takes the derived states of logs.
+// snapshots takes snapshots of the logs' derived state.
 type snapshots struct {
 	*environment
 	jobs   *jobQueue
@@ -37,7 +37,7 @@ func (s *snapshots) take(l *Log) {
 	s.logs.requestFlush(l, c.lastIndex)
 }
 
-// sealedMoved goes on with what waited for frames to be durable in the segment.
+// sealedMoved writes a snapshot that was waiting for its frames to become durable in the segment.
 func (s *snapshots) sealedMoved(l *Log) {
 	for i := l.issued - 1; i >= 0; i-- {
 		if c := l.chunks.at(i); c.snapshot != nil && c.state == chunkSealed {

@@ -4,16 +4,16 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Clean says whether the shard's last stop was a clean one.
+// Clean reports whether the shard's last shutdown was clean.
 func (s *Store) Clean() bool { return s.replay == nil || s.replay.Clean }
 
-// Start ends the start-up phase: every log of this shard is open or quarantined.
+// Start ends the startup phase. Every log of this shard must be open or quarantined.
 func (s *Store) Start() {
 	core.Assert(!s.started, "a store starts once")
 	s.started = true
 	if r := s.replay; !r.Clean && r.Sequence > 0 {
-		// Also when nothing was cut: who looks at a start after a crash wants to read that it
-		// was one, and what came back.
+		// Log this even if nothing was truncated: after a crash, operators want to see that
+		// recovery ran and how much it restored.
 		s.log.Info("recovered after an end that was not clean", "logs", len(s.logs.byID), "frames",
 			s.stats.RecoveredFrames, "bytes", s.stats.RecoveredBytes,
 			"torn_groups", r.TornGroups, "tails_cut", s.stats.TailsCut, "damages",

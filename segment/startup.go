@@ -8,20 +8,19 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// startup is what a store needs until its logs are open: what the journal says, and what serves
-// the recovery of one log after the other.
+// startup holds the state that a store needs until its logs are open: the replayed journal, and
+// resources shared by the logs' recoveries.
 type startup struct {
 	*replay.Journal
-	held     map[core.PartitionID][]*heldFile // what earlier starts have set aside, oldest first
-	source   replay.Source                    // of the logs' frames
-	excerpt  []byte                           // of one of them, for its owner
-	scanners scannerPool                      // of those that are opened together
+	held     map[core.PartitionID][]*heldFile // set aside by earlier startups, oldest first
+	source   replay.Source                    // reads the logs' frames
+	excerpt  []byte                           // reusable buffer for a frame's excerpt
+	scanners scannerPool                      // for logs that are opened concurrently
 
 	suspectAll bool
 }
 
-// scannerPool keeps the scanners of a start, each with its window, for the logs that are
-// opened next. Several are looked at together.
+// scannerPool reuses scanners and their buffers during startup. It is safe for concurrent use.
 type scannerPool struct {
 	mu    sync.Mutex
 	spare []*format.Scanner

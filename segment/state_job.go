@@ -8,20 +8,19 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// stateJob is a log's derived state on its way to a .state file: it is taken at the end
-// of a chunk, waits there until the segment holds that chunk durably, and is written by
-// a worker. A log has one at a time.
+// stateJob writes a log's derived state to a .state file. The snapshot is taken at the end of a
+// chunk, waits until that chunk is durable in the segment, and is then written by a worker. A log
+// has at most one such job at a time.
 //
-// There is one for every Options.StateBytes of a log, so jobs and the memory of their
-// files are used again.
+// A log needs one for every Options.StateBytes, so jobs and their buffers are pooled.
 type stateJob struct {
 	format.StateWrite
 	states *stateJobs
 	log    *Log
-	within *segment // in which the state's point lies
+	within *segment // the segment that contains the state's point
 }
 
-// stateJobs are the jobs that write states, kept to be used again.
+// stateJobs is the pool of state jobs.
 type stateJobs struct {
 	*environment
 	jobs *jobQueue
@@ -29,16 +28,15 @@ type stateJobs struct {
 }
 
 const (
-	// statesSpareMax bounds the jobs that are kept to be used again. Partitions that
-	// fill up evenly write their states at about the same time.
+	// statesSpareMax limits the pool of reusable jobs. Evenly loaded partitions write their states
+	// at about the same time.
 	statesSpareMax = 256
-	// stateSpareBytesMax is how much memory a job that is kept may hold: the file, the
-	// same again to compare, and the owner's part of it. The state of a few producers
-	// takes less than 10 KB.
+	// stateSpareBytesMax limits the memory of a pooled job: the file, a copy for verification, and
+	// the owner's state. The state of a few producers takes less than 10 KB.
 	stateSpareBytesMax = 32 << 10
 )
 
-// take takes a job for a log.
+// take returns a job for a log.
 func (s *stateJobs) take(l *Log) *stateJob {
 	n := len(s.pool)
 	if n == 0 {
@@ -51,7 +49,7 @@ func (s *stateJobs) take(l *Log) *stateJob {
 	return j
 }
 
-// free gives back a job that nobody uses any more.
+// free returns an unused job to the pool.
 func (s *stateJobs) free(j *stateJob) {
 	if len(s.pool) >= statesSpareMax ||
 		cap(j.Room)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateSpareBytesMax {
@@ -64,7 +62,7 @@ func (s *stateJobs) free(j *stateJob) {
 	s.pool = append(s.pool, j)
 }
 
-// drop forgets a state that was not handed to a worker.
+// drop discards a snapshot that was not submitted to a worker.
 func (s *stateJobs) drop(c *chunk) {
 	if c.snapshot != nil {
 		s.free(c.snapshot)
@@ -72,17 +70,17 @@ func (s *stateJobs) drop(c *chunk) {
 	}
 }
 
-// applied asks for the state of a replicated log that has waited for its index to be applied.
+// applied takes the snapshot of a replicated log that was waiting for its index to be applied.
 func (s *stateJobs) applied(l *Log) {
 	j := l.replica.state
 	l.replica.state = nil
 	j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
-	if j.within != nil { // the segment was first
+	if j.within != nil { // the chunk is already durable in the segment
 		s.jobs.submit(j)
 	}
 }
 
-// cancel gives up a log's state unless a worker has it. Another one is due soon.
+// cancel discards a log's pending snapshot, unless a worker has it, and schedules another.
 func (s *stateJobs) cancel(l *Log) {
 	r := l.replica
 	if c := l.chunkWithSnapshot(); c != nil {
@@ -99,7 +97,7 @@ func (s *stateJobs) cancel(l *Log) {
 	l.states.bytes, l.states.retryAt = s.options.StateBytes, s.mono+writerRetryNanos
 }
 
-// Done takes the outcome over on the shard.
+// Done handles the result on the shard's thread.
 func (j *stateJob) Done() {
 	s, l := j.states, j.log
 	defer s.free(j)
@@ -110,7 +108,7 @@ func (j *stateJob) Done() {
 	if j.Err != nil {
 		level := slog.LevelWarn
 		if l.states.failing {
-			level = slog.LevelDebug // told already: on a full disk it is tried every second
+			level = slog.LevelDebug // already logged; a full disk retries every second
 		}
 		l.states.failing = true
 		s.log.Log(context.Background(), level,

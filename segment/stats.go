@@ -38,8 +38,8 @@ type Stats struct {
 	StatesWritten   uint64
 	IndexesRebuilt  uint64 `metric:"pulsemq_indexes_rebuilt_total Indexes rebuilt from their segments."`
 
-	RecoveredFrames uint64 // that were replayed at the start
-	RecoveredBytes  uint64 // of those frames
+	RecoveredFrames uint64 // frames replayed at startup
+	RecoveredBytes  uint64 // size of those frames
 	UncleanStarts   uint64
 	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
 	Damages         uint64 // damaged ranges found
@@ -54,16 +54,16 @@ type Stats struct {
 	Logs       int
 	CacheBytes int64 `metric:"pulsemq_cache_bytes Bytes in the cache of recent messages (storage.tail-cache)."`
 	OpenFiles  int   `metric:"pulsemq_open_files Open segment and index files."`
-	// ReadsUnderWay are those that wait for the disk, or for an index.
+	// ReadsUnderWay counts the reads that wait for the disk or for an index.
 	ReadsUnderWay int
 	JournalFree   int   `metric:"pulsemq_journal_files_free Journal files that are free for reuse."`
 	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files that contain data that is still needed."`
 	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Accepted bytes that a power loss would lose right now."`
-	RiskSince     int64 // monotonic, the oldest of them; 0 none
+	RiskSince     int64 // monotonic time of the oldest byte at risk, or 0
 	Full          bool  `metric:"pulsemq_storage_full 1 if producers are being rejected because the disk is too full."`
 	ClockJumped   bool  `metric:"pulsemq_clock_jumped 1 if the system clock has jumped by more than storage.clock-jump-max since startup."`
-	// ScrubBegan is the wall clock when the last ended pass began: what was sealed then
-	// has been read again since. 0: no pass has ended yet.
+	// ScrubBegan is the wall clock at the start of the last completed scrubber pass, or 0. All data
+	// sealed by then has been verified since.
 	ScrubBegan int64
 	ScrubLeft  int64 `metric:"pulsemq_scrub_left_bytes Bytes left to read in the current scrubber pass."`
 }

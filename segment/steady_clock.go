@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	clockSaveNanos = 5 * 60e9 // between two writes while nobody sets the clock
-	// clockSaverShard writes meta/clock for all.
+	clockSaveNanos = 5 * 60e9 // between saves while the wall clock is not changed
+	// clockSaverShard writes meta/clock on behalf of all shards.
 	clockSaverShard = core.ShardID(0)
 )
 
-// clockWatch holds the wall clock against the monotonic one.
+// clockWatch compares the wall clock with the monotonic clock.
 type clockWatch struct {
 	*environment
 	firstWall, firstMono int64 // at the first Tick
-	jumped               bool  // the clocks have parted since then
+	jumped               bool  // the clocks have diverged since then
 	saving               bool  // meta/clock is being written
-	last                 bool  // for the last time
-	saveAt               int64 // monotonic, of the next write
+	last                 bool  // the final write of a shutdown has started
+	saveAt               int64 // monotonic time of the next write
 }
 
-// start begins the store's steady time, and says when a gap is left out of it.
+// start initializes the store's steady time, and logs a warning if it excludes a gap.
 func (s *clockWatch) start() {
 	var gap, counted int64
 	s.steady, gap, counted = s.folder.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
@@ -35,7 +35,7 @@ func (s *clockWatch) start() {
 	s.wall = s.stamp(s.wall, s.mono)
 }
 
-// watch takes a reading of both clocks. Ages never follow a wall clock that is set.
+// watch processes a reading of both clocks. Setting the wall clock never affects ages.
 func (s *clockWatch) watch(wall, mono int64) {
 	if s.firstWall == 0 {
 		s.firstWall, s.firstMono = wall, mono
@@ -68,7 +68,7 @@ type clockSave struct {
 	err   error
 }
 
-// save has the file written; one write is under way at a time.
+// save starts writing meta/clock, unless a write is in progress.
 func (s *clockWatch) save() {
 	if s.saving {
 		return
@@ -79,7 +79,7 @@ func (s *clockWatch) save() {
 	}
 }
 
-// settled has the last reading written once at a stop; true when that has ended.
+// settled saves the final reading during shutdown and reports whether that has finished.
 func (s *clockWatch) settled() bool {
 	if s.shard == clockSaverShard && !s.last && !s.saving {
 		s.save()
@@ -94,8 +94,8 @@ func (j *clockSave) Run() {
 	j.err = j.clock.folder.SaveClock(&j.past)
 }
 
-// Done has a failed write tried again with the next one: on a full disk the old file still
-// tells most.
+// Done leaves a failed write for the next save. On a full disk the old file is still mostly
+// accurate.
 func (j *clockSave) Done() {
 	j.clock.saving = false
 	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) {

@@ -8,25 +8,24 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Stop begins a clean stop: appends are refused, everything is flushed and
-// synced, and the journal's last group says so. Keep driving the store until
-// Stopped.
+// Stop starts a clean shutdown: appends are refused, everything is flushed and fsynced, and the
+// last journal group gets the clean mark. Keep driving the store until Stopped returns true.
 func (s *Store) Stop() {
 	s.stopping = true
 }
 
-// Stopped says whether the clean mark is durable.
+// Stopped reports whether the clean mark is durable.
 func (s *Store) Stopped() bool { return s.journal.closed }
 
-// stopStep goes on with the stop; it is called once per turn.
+// stopStep advances the shutdown. It is called once per turn.
 func (s *Store) stopStep() {
 	if s.journal.closed || s.journal.err != nil {
 		return
 	}
 	idle := len(s.logs.placing) == 0 && len(s.logs.failed) == 0 && len(s.jobs.waiting) == 0 &&
 		len(s.dropping) == 0 && len(s.logs.checkpoints) == 0
-	// A log that is not in the list holds nothing in memory. A walk over the map would
-	// hand the work to the disk in another order in every run.
+	// Only active logs hold data in memory. Iterating over the map instead would make the order of
+	// disk operations nondeterministic.
 	for _, l := range s.logs.active {
 		if l.state != logDropped && !s.stopLog(l) {
 			idle = false
@@ -41,9 +40,8 @@ func (s *Store) stopStep() {
 	j.closing = s.closeGroup
 }
 
-// stopStuck gives frames up for which the journal has had no room for a while,
-// because the disk is full or failing: they were not acked as durable, and the stop
-// has to end.
+// stopStuck discards frames that have not fit in the journal for a while because the disk is full
+// or failing. They were never acked as durable, and the shutdown has to finish.
 func (s *Store) stopStuck() {
 	j := s.journal
 	if len(s.logs.placing)+len(s.logs.checkpoints) == 0 || j.inFlight > 0 || j.syncing ||
@@ -54,7 +52,7 @@ func (s *Store) stopStuck() {
 	if s.stopStuckAt == 0 {
 		s.stopStuckAt = s.mono + stopStuckNanos
 	}
-	// A disk that is only slow makes room with its writes to segments.
+	// A disk that is merely slow frees journal space as its segment writes complete.
 	if s.mono < max(s.stopStuckAt, s.writers.writtenAt+stopStuckNanos) ||
 		slices.ContainsFunc(s.logs.active, func(l *Log) bool { return l.writing.writer != nil }) {
 		return
@@ -67,23 +65,24 @@ func (s *Store) stopStuck() {
 		s.logs.placing[i] = nil
 	}
 	s.logs.placing = s.logs.placing[:0]
-	if len(s.logs.checkpoints) > 0 { // nobody was told that they are durable
+	if len(s.logs.checkpoints) > 0 { // they were never reported as durable
 		s.logs.checkpoints, s.dropping, s.stopUnclean = nil, nil, true
 	}
 }
 
-// stopStuckNanos is how long a stop waits for room in the journal.
+// stopStuckNanos is how long a shutdown waits for room in the journal.
 const stopStuckNanos = 1e9
 
 var errStopNoRoom = fmt.Errorf("the journal is full and the broker is shutting down: %w",
 	core.ErrDiskFull)
 
-// closeGroup fills the last group: the clean mark, and what is known durable and
-// sealed of the logs in use, so that the next start need not find out.
+// closeGroup fills the last group with the clean mark and the active logs' checkpoints, so that the
+// next startup need not rediscover their durable and sealed points.
 func (s *Store) closeGroup(g *journalGroup) {
 	g.closes, g.sync = true, true
 	if len(s.refused) == 0 && !s.stopUnclean {
-		// a log that could not be opened has yet to be recovered, with a term of its own
+		// A log that could not be opened still needs recovery under a new term, so it prevents
+		// this.
 		g.flags = format.GroupClean
 	}
 	var entries []byte
@@ -104,7 +103,7 @@ func (s *Store) closeGroup(g *journalGroup) {
 	}
 }
 
-// stopLog sees to it that nothing of a log is at risk; true when nothing is.
+// stopLog makes all of a log's data durable and reports whether that is done.
 func (s *Store) stopLog(l *Log) bool {
 	if l.state != logServing {
 		return false
@@ -113,8 +112,8 @@ func (s *Store) stopLog(l *Log) bool {
 		return false
 	}
 	if l.pending.count > 0 {
-		// What waits for a disk that has failed gets one more try: it is stored, or it is
-		// rolled back and answered. The clean mark says that no offset is in doubt.
+		// Frames that wait after a disk failure get one more try. They are either stored, or rolled
+		// back and failed, because the clean mark guarantees that no offset is in doubt.
 		if l.writing.retryAt > 0 {
 			l.writing.retryAt = 0
 			s.logs.kick(l)
@@ -122,13 +121,12 @@ func (s *Store) stopLog(l *Log) bool {
 		s.logs.requestSync(l)
 		return false
 	}
-	// A tail that the journal holds stays there, unless reading it at the next start
-	// would take long.
+	// A tail stays in the journal unless it would slow down the next startup.
 	if l.dirtyBytes >= copyForwardBytesMax && l.writing.retryAt <= s.mono && !s.full {
 		s.logs.requestFlush(l, l.index)
 		return false
 	}
-	if r := l.replica; r != nil && r.applied < l.index { // a stop does not wait for commits
+	if r := l.replica; r != nil && r.applied < l.index { // shutdown does not wait for commits
 		s.states.cancel(l)
 		return !l.states.busy
 	}
@@ -139,6 +137,5 @@ func (s *Store) stopLog(l *Log) bool {
 	return !l.states.busy
 }
 
-// stopStateBytesMin is how many bytes of frames behind the last state are worth a
-// new one at the stop.
+// stopStateBytesMin is how many bytes since the last state file justify a new one at shutdown.
 const stopStateBytesMin = 1 << 20

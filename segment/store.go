@@ -4,9 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Store is one shard's storage: its journal and the logs of its partitions. It
-// is a value that reacts: nothing in it blocks, and all I/O goes through
-// core.Disk. After Start it belongs to the shard's thread.
+// Store is one shard's storage: its journal and the logs of its partitions. It is event-driven: it
+// never blocks, and all I/O goes through core.Disk. After Start it belongs to the shard's thread.
 type Store struct {
 	*environment
 	jobs      jobQueue
@@ -31,19 +30,19 @@ type Store struct {
 	scrubber  scrubber
 
 	replay     *startup // until Start
-	activeNext int      // where Tick goes on in the active logs
+	activeNext int      // where Tick resumes in the active logs
 	dropping   []*Log
-	installing []*Copy                   // finished; they wait for their logs to come to rest
-	leaving    map[core.PartitionID]*Log // replicated ones that are dropped and have a folder still
-	unopened   map[core.PartitionID]bool // known to the journal at the start: may have a folder
+	installing []*Copy                   // finished copies that wait for their logs to quiesce
+	leaving    map[core.PartitionID]*Log // dropped replicated logs that still have a directory
+	unopened   map[core.PartitionID]bool // in the journal at startup; may have a directory
 	refused    []*LogIdentity            // logs that could not be opened
-	// stopStuckAt is when a stop gives up the frames that find no room in the journal.
+	// stopStuckAt is when a shutdown discards the frames that do not fit in the journal.
 	stopStuckAt int64
-	stopUnclean bool // it has given up checkpoints
+	stopUnclean bool // the shutdown discarded checkpoints
 }
 
-// Err is not nil once a journal write or sync has failed. Nothing in doubt is
-// acked any more and the process must end.
+// Err returns an error once a journal write or fsync has failed. Nothing in doubt is acked after
+// that, and the process must exit.
 func (s *Store) Err() error {
 	if s.journal.err != nil {
 		return s.journal.err
@@ -51,7 +50,7 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// reopened has a log go on under its new generation.
+// reopened resumes a log under its new generation.
 func (s *Store) reopened(l *Log) {
 	if l.replica != nil {
 		s.logs.checkpointFirst(l, nil)
@@ -60,7 +59,7 @@ func (s *Store) reopened(l *Log) {
 	}
 }
 
-// Stats returns the counters and gauges of this moment.
+// Stats returns the current counters and gauges.
 func (s *Store) Stats() Stats {
 	st := s.stats
 	st.Logs = len(s.logs.byID)
@@ -81,17 +80,16 @@ func (s *Store) Stats() Stats {
 	return st
 }
 
-// SteadyClock tells ages: everything that expires asks it.
+// SteadyClock returns the clock that all expiry uses to compute ages.
 func (s *Store) SteadyClock() *core.SteadyClock { return &s.steady }
 
-// Stamp is the time that what is stored at a reading of the clocks has to carry, so that its age
-// can be told whatever happens: the wall clock, unless it was set a moment ago.
+// Stamp returns the timestamp for data stored at the given clock readings, chosen so that its age
+// can always be computed. It is the wall clock, unless that was just changed.
 func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
 
-// Full says whether appends are refused for want of space.
+// Full reports whether appends are refused because the disk is full.
 func (s *Store) Full() bool { return s.full }
 
-// Relieve gives up frames that are kept for readers, the oldest first, and has
-// some of the others made durable so that they can be given up next. It is called
-// when memory for batches has run out, which may be before the budget has.
+// Relieve evicts cached frames, oldest first, and flushes some others so that they can be evicted
+// next. It is called when memory for batches runs out, which can happen within the cache budget.
 func (s *Store) Relieve() { s.tails.evict(relieveBytes) }

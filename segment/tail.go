@@ -6,14 +6,13 @@ import (
 )
 
 const (
-	// tailBytesMin and tailBytesMax are the sizes between which a partition's tail
-	// slabs move: small while it is idle, so that ten thousand idle ones take 40 MiB,
-	// large while it is busy.
+	// tailBytesMin and tailBytesMax bound the size of a partition's tail slabs. They are small
+	// while it is idle, so that 10,000 idle partitions take 40 MiB, and grow while it is busy.
 	tailBytesMin = 4 << 10
 	tailBytesMax = 256 << 10
 )
 
-// tails is the memory in which logs gather what is appended, and keep it for readers.
+// tails manages the memory in which logs buffer appended frames and cache them for readers.
 type tails struct {
 	*environment
 	logs   *logLists
@@ -70,8 +69,8 @@ func (s *tails) newChunk(l *Log, slab *core.Slab, start, limit int) *chunk {
 	return c
 }
 
-// closeChunk ends a chunk: what follows begins at the disk's next unit, so that
-// durable bytes are never rewritten.
+// closeChunk pads and closes a chunk. The next one starts at an alignment boundary, so that durable
+// bytes are never rewritten.
 func (s *tails) closeChunk(c *chunk) {
 	if c.frameOpen {
 		s.closeFrame(c)
@@ -87,7 +86,7 @@ func (s *tails) closeChunk(c *chunk) {
 		s.cache.add(c, int64(len(c.slab.Bytes)))
 	} else {
 		l.tail.at = end
-		// it is charged as a chunk from now on
+		// These bytes are charged to the chunk from now on.
 		s.cache.chargeTail(l, -min(int64(end-c.start), l.tail.charged))
 		s.cache.add(c, int64(end-c.start))
 	}
@@ -97,7 +96,7 @@ func (s *tails) closeChunk(c *chunk) {
 	s.bound()
 }
 
-// freeChunk gives a chunk's memory back.
+// freeChunk releases a chunk's memory.
 func (s *tails) freeChunk(c *chunk) {
 	s.cache.remove(c)
 	c.slab.Release()
@@ -106,7 +105,7 @@ func (s *tails) freeChunk(c *chunk) {
 	s.pool = append(s.pool, c)
 }
 
-// closeFrame finishes the gathering frame: its header gets the sum of its batches.
+// closeFrame finishes the frame that is collecting batches by writing its header.
 func (s *tails) closeFrame(c *chunk) {
 	l := c.log
 	h := format.FrameHeader{
@@ -123,7 +122,7 @@ func (s *tails) closeFrame(c *chunk) {
 	}
 }
 
-// release gives up the slab in which the log's next chunk would begin.
+// release drops the slab in which the log's next chunk would start.
 func (s *tails) release(l *Log) {
 	if l.tail.slab == nil {
 		return
@@ -133,8 +132,8 @@ func (s *tails) release(l *Log) {
 	s.cache.chargeTail(l, -l.tail.charged)
 }
 
-// cut forgets frames in memory from an index on, and takes back what was
-// handed to the writer and is not durable in the segment.
+// cut discards the frames in memory at and after an index, and takes back from the writer any
+// chunks that are not durable in the segment.
 func (s *tails) cut(l *Log, next core.Index) {
 	for l.chunks.len() > 0 && l.chunks.last().firstIndex >= next {
 		c := l.chunks.last()
@@ -153,13 +152,13 @@ func (s *tails) cut(l *Log, next core.Index) {
 		if c.lastIndex >= next {
 			used := c.used
 			if c.cut(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
-				c.relocate() // a link may still send what is about to become padding
+				c.relocate() // a link may still be sending the bytes that become padding
 			}
 		}
 		s.states.drop(c)
 		c.segment, c.position = nil, -1
-		// Nothing is added to a chunk that was cut: its memory may lie in a write in flight no
-		// more, but what follows belongs to another generation.
+		// A truncated chunk is closed. No write in flight uses its memory now, but the frames that
+		// follow belong to a new generation.
 		end := int(format.AlignUp(int64(c.used)))
 		clear(c.slab.Bytes[c.used:end])
 		if c.state == chunkOpen {
@@ -171,7 +170,7 @@ func (s *tails) cut(l *Log, next core.Index) {
 	s.release(l)
 }
 
-// forget is release for a log at rest, which begins small again.
+// forget releases an idle log's tail and resets its slab size to the minimum.
 func (s *tails) forget(l *Log) {
 	s.release(l)
 	l.tail.size = tailBytesMin

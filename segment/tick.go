@@ -3,19 +3,18 @@ package segment
 import "github.com/pulsemq/pulsemq/core"
 
 const (
-	// tickFlushesMax bounds how many idle logs one Tick sends to their segments.
+	// tickFlushesMax limits how many idle logs one Tick flushes to their segments.
 	tickFlushesMax = 8
 
-	// When no log has been used for calmNanos, only ages pass. Tick then looks at one log for each
-	// calmLookNanos, however often pings wake the shard, and at calmLogsMin at least.
+	// After calmNanos without activity, only age-based work remains. Tick then visits one log per
+	// calmLookNanos, however often pings wake the shard, but at least calmLogsMin per call.
 	calmNanos     = 2e9
 	calmLookNanos = 1e9 / tickLogsMax
 	calmLogsMin   = 4
 )
 
-// Tick does what time asks for: flush.ms, segment rolls, states, retention, idle
-// partitions, the free space. now is the monotonic clock; the wall clock is read
-// from the port.
+// Tick runs the time-based work: flush.ms, segment rolls, state files, retention, idle partitions
+// and the free space check. now is the monotonic clock; the wall clock is read from Ports.Clock.
 func (s *Store) Tick(now int64) {
 	looks := tickLogsMax
 	if now-s.logs.usedAt >= calmNanos && !s.full {
@@ -56,8 +55,8 @@ func (s *Store) Tick(now int64) {
 	s.scrubber.tick()
 }
 
-// Quiet says that no Tick is wanted soon: nothing is at risk, waits to be tried again, or
-// is worked at bit by bit. What remains is ages, which are counted in seconds and more.
+// Quiet reports whether Tick can be called less often: no data is unsynced, no retry is pending and
+// no incremental work is running. Only age-based work remains, at a scale of seconds or more.
 func (s *Store) Quiet() bool {
 	c := &s.scrubber
 	scrubbing := c.running || c.current != nil || len(c.asked) > 0 || c.passBegan != 0
@@ -68,8 +67,8 @@ func (s *Store) Quiet() bool {
 		!s.stopping
 }
 
-// tickRisk syncs batch and none topics whose time is up, and forgets those
-// without anything at risk.
+// tickRisk requests an fsync for logs whose flush interval has passed, and removes fully durable
+// logs from the unsynced list.
 func (s *Store) tickRisk() {
 	kept := s.logs.unsynced[:0]
 	for _, l := range s.logs.unsynced {
@@ -87,7 +86,7 @@ func (s *Store) tickRisk() {
 	s.logs.unsynced = kept
 }
 
-// tickLog does one log's chores. True: it holds nothing any more.
+// tickLog does one log's periodic work and reports whether the log can leave the active list.
 func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if l.state != logServing || l.replica != nil && l.replica.paused {
 		return false
@@ -134,7 +133,7 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	return s.rest(l)
 }
 
-// rest gives up what an idle log holds in memory and its files.
+// rest releases an idle log's memory and files, and reports whether it can leave the active list.
 func (s *Store) rest(l *Log) bool {
 	if l.writing.writer != nil || l.states.busy || len(l.trims) > 0 {
 		return false
@@ -165,14 +164,14 @@ func (s *Store) rest(l *Log) bool {
 		}
 	}
 	if len(l.segments) > 1 && l.segments[0].header.BaseOffset < l.start {
-		held = true // it is to go, or to give back what lies before the log start
+		held = true // the first segment still has to be removed or trimmed
 	}
 	return !held && l.options.RetentionNanos < 0 && !l.options.Compact
 }
 
-// indexIdleNanos is after how long without use the index of an ended segment is
-// forgotten: its file gives it back.
+// indexIdleNanos is how long an ended segment's unused index stays in memory. It can be reloaded
+// from its file.
 const indexIdleNanos = 30e9
 
-// idleIndexEntriesMax is how large an idle active segment's index may be and stay.
+// idleIndexEntriesMax is the largest index that an idle log keeps for its active segment.
 const idleIndexEntriesMax = 16

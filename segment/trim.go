@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Trim is MoveStart for who asks from outside: an offset that the log has, in front of all that
-// were asked for before. Others change nothing.
+// Trim is MoveStart for external requests. It rejects an offset past the log's end, and ignores one
+// that does not advance the current or pending log start.
 func (s *Store) Trim(l *Log, before core.Offset) error {
 	if before > l.end {
 		return &RangeError{Offset: before, Start: l.start, End: l.end}
@@ -24,10 +24,10 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 	return s.MoveStart(l, before)
 }
 
-// MoveStart has the log say that it begins at an offset. When the control frame that says so is
-// durable, StartOffset moves and the owner is told by Advanced. It works on a full disk: the frame
-// goes to the journal's reserve. In a replicated log the start moves when the frame is applied, and
-// a leader proposes none before its first entry is.
+// MoveStart appends a control frame that sets the log start. Once the frame is durable, StartOffset
+// moves and the owner's Advanced is called. It works on a full disk, because the frame uses the
+// journal's reserve. In a replicated log the start moves when the frame is applied, and a leader
+// cannot move it until its epoch's first entry is applied.
 func (s *Store) MoveStart(l *Log, start core.Offset) error {
 	if r := l.replica; r != nil && !l.follows && r.applied < r.first {
 		return ErrStoreBusy
@@ -43,7 +43,7 @@ func (s *Store) MoveStart(l *Log, start core.Offset) error {
 	return nil
 }
 
-// retain looks for what a log keeps for too long or beyond its size.
+// retain applies the log's age and size limits.
 func (s *Store) retain(l *Log) {
 	if l.openNeeded && l.index == 0 {
 		return
@@ -85,16 +85,16 @@ func (s *Store) rollForCompaction(l *Log) {
 	s.logs.requestFlush(l, l.index)
 }
 
-// sweep gives back what lies before the log start, as far as it can go already.
+// sweep frees as much of the space before the log start as is possible now.
 func (s *Store) sweep(l *Log) {
 	l.retention.swept = true
 	s.retention.removeTrimmed(l)
 	s.endTrimmed(l)
 }
 
-// endTrimmed ends the active segment when most of its records lie before the log start, so
-// that its file can go. What waits begins the next one; when nothing does, the log start is
-// said once more for that.
+// endTrimmed rolls the active segment when most of its records are before the log start, so that
+// its file can be removed. Pending frames start the next segment. If there are none, the log start
+// frame is repeated for that purpose.
 func (s *Store) endTrimmed(l *Log) {
 	g := l.active()
 	if g == nil || g.ended {
@@ -108,7 +108,7 @@ func (s *Store) endTrimmed(l *Log) {
 	busy := l.openNeeded || l.opening != 0 || len(l.trims) > 0 || l.writing.writer != nil ||
 		g.returning
 	if busy || s.full && !s.extents.giveBack(g) {
-		// on a full disk the next segment is made of what this one has reserved
+		// On a full disk, the next segment needs the space that this one has preallocated.
 		l.retention.swept = false
 		return
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Truncate takes the entries of a replicated log back from an index on, durable ones too. False:
-// nothing has changed, because something of the log is on its way to or from the disk, and the
-// caller tries again later. Entries that are applied are never taken back.
+// Truncate removes a replicated log's entries at and after an index, including durable ones. It
+// returns false and changes nothing if the log has I/O in flight, and the caller should retry
+// later. Applied entries are never removed.
 //
-// No byte is written again. A new generation begins at the index, and its checkpoint is durable
-// before any of its frames is: until then a crash brings the old entries back. The segment that
-// holds the index ends there. When there are later ones, the log takes no frame until they are
+// Nothing is overwritten. A new generation starts at the index, and its checkpoint becomes durable
+// before any of its frames; until then, a crash restores the old entries. The segment that contains
+// the index ends there. If there are later segments, the log accepts no frames until they are
 // removed.
 func (s *Store) Truncate(l *Log, next core.Index) bool {
 	if next > l.index {
@@ -29,7 +29,7 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	if !s.settled(l, last+1) {
 		return false
 	}
-	if last+1 < next { // damage right before the index goes too, and may have been acked
+	if last+1 < next { // corrupt entries just before next go too, and may have been acked
 		next, l.replica.suspect, l.replica.trustAt = last+1, true, 0
 	}
 	s.Resign(l)
@@ -52,8 +52,8 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	return true
 }
 
-// settled says whether all of a log is durable, and nobody uses its segments from an index on. It
-// asks for the syncs that are missing.
+// settled reports whether the whole log is durable and its segments from an index on are unused. It
+// requests any missing fsyncs.
 func (s *Store) settled(l *Log, next core.Index) bool {
 	if l.pending.count > 0 || l.lastIssued() > l.sealed.Index {
 		s.logs.requestSyncAll(l)
@@ -72,10 +72,10 @@ func (s *Store) settled(l *Log, next core.Index) bool {
 	})
 }
 
-// cutSegments ends a log's segments at its durable point. What it returns is to be done when the
-// journal says so too, and may be nil.
+// cutSegments ends a log's segments at its durable point. It returns a function, possibly nil, to
+// call once the truncation is durable in the journal.
 func (s *Store) cutSegments(l *Log) func() {
-	for l.chunks.len() > 0 { // the segments have all that stays
+	for l.chunks.len() > 0 { // the segments have every frame that remains
 		s.tails.freeChunk(l.chunks.popFirst())
 	}
 	l.issued, l.sealed = 0, format.SealedPoint{}
@@ -93,25 +93,25 @@ func (s *Store) cutSegments(l *Log) func() {
 		j.index = g.stem() + format.IndexExtension
 	}
 	if len(gone) == 0 && l.active().header.Segment+1 == l.nextSegment && !l.active().ended {
-		return nil // no later file was ever begun
+		return nil // no later file was ever created
 	}
 	l.replica.paused = true
 	return func() { s.jobs.submit(j) }
 }
 
-// segmentsCut is the job that removes the segments which begin at or behind an index. It goes by
-// the folder, which may hold one whose removal has failed before: that would overlap the next.
+// segmentsCut is the job that removes the segments that start at or after an index. It lists the
+// directory, because a file left by an earlier failed removal would overlap the next segment.
 type segmentsCut struct {
 	store  *Store
 	log    *Log
 	next   core.Index
 	offset core.Offset
-	gone   []*segment // those that the log knew
-	index  string     // the index file of the segment that stays; "" none
+	gone   []*segment // the removed segments that the log knew of
+	index  string     // index file of the last remaining segment, or ""
 	err    error
 }
 
-// Run removes and syncs.
+// Run removes the files and fsyncs the directory.
 func (j *segmentsCut) Run() { j.err = j.remove(j.store.ports.FS, j.log.id.dir()) }
 
 func (j *segmentsCut) remove(files core.FS, dir string) error {
@@ -149,7 +149,7 @@ func (j *segmentsCut) remove(files core.FS, dir string) error {
 	return files.SyncDir(dir)
 }
 
-// Done lets the log go on, or has the job done again.
+// Done unpauses the log, or retries the job after an error.
 func (j *segmentsCut) Done() {
 	s, l := j.store, j.log
 	if j.err != nil && l.state != logDropped {
@@ -159,7 +159,7 @@ func (j *segmentsCut) Done() {
 		return
 	}
 	for _, g := range j.gone {
-		s.removals.segment(g) // its descriptor and its index
+		s.removals.segment(g) // releases its descriptor and index
 	}
 	l.replica.paused = false
 }

@@ -1,7 +1,7 @@
 package segment
 
-// Flush hands the turn's frames to the disk: it finishes the gathered frames,
-// chooses between journal and segment, issues journal groups and segment writes.
+// Flush submits this turn's frames to the disk. It closes open frames, chooses between journal and
+// segment, and issues journal groups and segment writes.
 func (s *Store) Flush(now int64) {
 	s.mono = now
 	if s.journal.err != nil {
@@ -38,5 +38,6 @@ func (s *Store) Flush(now int64) {
 	}
 }
 
-// Due says that the next Flush has something to tell, for which no completion wakes the shard.
+// Due reports whether the next Flush has callbacks to run for which no I/O completion will wake the
+// shard.
 func (s *Store) Due() bool { return len(s.logs.closed)+len(s.reads.ended) > 0 }

@@ -1,7 +1,7 @@
 package segment
 
-// Verify asks for everything sealed of a log to be read again now, ahead of the
-// passes, within the same budget. Asking again while it is under way changes nothing.
+// Verify schedules a scrub of a log's sealed data ahead of the regular passes, under the same rate
+// limit. It does nothing if such a scrub is already pending.
 func (s *Store) Verify(l *Log) {
 	if l.scrub.asked || l.state == logDropped || s.stopping {
 		return
@@ -10,17 +10,17 @@ func (s *Store) Verify(l *Log) {
 	s.scrubber.asked = append(s.scrubber.asked, l.id.Partition)
 }
 
-// Verification says how far a log has been read again.
+// Verification describes the scrubbing progress of a log.
 type Verification struct {
-	// Since is a wall clock: all that was sealed then has been read again after it. 0: unknown.
+	// Since is a wall clock time, or 0 if unknown. All data sealed by then has been verified since.
 	Since int64
-	// Asked says that Verify was called and that it has not ended yet.
+	// Asked is true while a scrub requested with Verify has not finished.
 	Asked bool
-	// SealedBytes is what there is to read.
+	// SealedBytes is the amount of data to verify.
 	SealedBytes int64
 }
 
-// Verification says how far the log has been read again.
+// Verification returns the log's scrubbing progress.
 func (s *Store) Verification(l *Log) Verification {
 	return Verification{Since: max(l.scrub.at, s.scrubber.endedBegan), Asked: l.scrub.asked,
 		SealedBytes: l.sealedBytes()}

@@ -3,29 +3,29 @@ package segment
 import "github.com/pulsemq/pulsemq/core"
 
 const (
-	spaceNanos     = 5e9 // between looks at the free space
+	spaceNanos     = 5e9 // between free space checks
 	spaceFullNanos = 1e9 // while the disk is full
 )
 
-// freeSpace watches how much room the disk has.
+// freeSpace monitors the free disk space.
 type freeSpace struct {
 	*environment
-	busy bool  // a job asks
-	at   int64 // monotonic, of the next look
-	free int64 // at the last look
+	busy bool  // a check is running
+	at   int64 // monotonic time of the next check
+	free int64 // free bytes at the last check
 }
 
-// spaceJob asks for the free space on a worker: that may block.
+// spaceJob queries the free space on a worker, because the call may block.
 type spaceJob struct {
 	space       *freeSpace
 	total, free int64
 	err         error
 }
 
-// Run asks.
+// Run queries the file system.
 func (j *spaceJob) Run() { j.total, j.free, j.err = j.space.ports.FS.Space() }
 
-// Done compares the answer with the watermarks.
+// Done compares the result with the watermarks.
 func (j *spaceJob) Done() {
 	s := j.space
 	s.busy = false
@@ -34,7 +34,7 @@ func (j *spaceJob) Done() {
 		return
 	}
 	s.free, s.room = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)
-	// On a small disk the watermarks are parts of it.
+	// On a small disk, the watermarks are capped at a fraction of its size.
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
 	switch {
 	case !s.full && j.free < low:
@@ -47,7 +47,7 @@ func (j *spaceJob) Done() {
 	}
 }
 
-// watch looks at the free space from time to time.
+// watch checks the free space periodically.
 func (s *freeSpace) watch() {
 	if s.busy || s.mono < s.at {
 		return
@@ -62,7 +62,7 @@ func (s *freeSpace) watch() {
 	}
 }
 
-// exhausted takes note that an operation met a full disk.
+// exhausted records that an operation failed because the disk is full.
 func (s *freeSpace) exhausted(err error) {
 	if !s.full {
 		s.full = true

@@ -10,13 +10,12 @@ import (
 // writeAgainBytes is how much is read and written at a time.
 const writeAgainBytes = 1 << 20
 
-// writeAgain writes what a file holds in a range to the same place, so that the next
-// sync covers it.
+// writeAgain rewrites a range of a file in place, so that the next fsync covers it.
 //
-// A start finds frames of which nothing says that they were ever synced. When their
-// sync failed, the system may have marked them as written and go on showing them from
-// its cache: another sync, of another process, would then report as safe what the disk
-// never took. The same bytes in the same place harm nothing if they were there.
+// Startup may find frames with no evidence that they were fsynced. After a failed fsync, the kernel
+// may mark their pages clean and keep serving them from the page cache. Another process's fsync
+// would then succeed for data that never reached the disk. Rewriting the same bytes is harmless if
+// they did.
 func writeAgain(f core.File, from, to int64) error {
 	from, to = from&^(core.DiskAlignment-1), format.AlignUp(to)
 	size, err := f.Size()

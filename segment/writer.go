@@ -13,16 +13,16 @@ import (
 const (
 	// writerChunksMax bounds the chunks of one chain of writes.
 	writerChunksMax = 8
-	// writerBytesMax bounds its bytes; one chunk may be larger.
+	// writerBytesMax limits the size of a chain, although a single chunk may exceed it.
 	writerBytesMax = 8 << 20
-	// spreadBytes is after how much of batch topics a sync follows before its time. It empties the
-	// device's cache, for all files, and writes wait for as long as that takes.
+	// spreadBytes is how much data with durability batch triggers an early fsync. An fsync flushes
+	// the device's cache for all files, and stalls writes for as long as that takes.
 	spreadBytes = 2 << 20
-	// filesRetryNanos is how long a log waits for a descriptor.
+	// filesRetryNanos is how long a log waits before retrying when file descriptors have run out.
 	filesRetryNanos = 20e6
 )
 
-// writers bring what logs have gathered to their segments.
+// writers writes the logs' buffered chunks to their segments.
 type writers struct {
 	*environment
 	logs      *logLists
@@ -35,8 +35,8 @@ type writers struct {
 	snapshots *snapshots
 	pool      []*writer
 	pacer     pacer
-	writtenAt int64 // monotonic, of the last chain that succeeded
-	unsynced  int64 // bytes of batch topics that were written since the last sync of any segment
+	writtenAt int64 // monotonic time of the last successful chain
+	unsynced  int64 // bytes written with durability batch since the last fsync of any segment
 }
 
 type writerStep uint8
@@ -44,14 +44,14 @@ type writerStep uint8
 const (
 	writerIdle writerStep = iota
 	writerOpening
-	writerCreating // folder and file
+	writerCreating // directory and file
 	writerHeading  // header, extent, syncs
 	writerWriting
 )
 
-// writer brings one log's chunks to its segment, one chain at a time: reserve an
-// extent, write, write, ..., fdatasync. What arrives meanwhile makes the next
-// chain, so one sync serves many batches.
+// writer writes one log's chunks to its segment, one chain of operations at a time: preallocate,
+// write, write, ..., fdatasync. Chunks that arrive meanwhile form the next chain, so one fsync
+// covers many batches.
 type writer struct {
 	writers *writers
 	log     *Log
@@ -60,19 +60,18 @@ type writer struct {
 	chunks  []*chunk // of the chain in flight
 	sync    bool
 	ops     [writerChunksMax + 4]core.DiskOp
-	n       int // operations of the chain
-	waiting int // not ended
+	n       int // operations in the chain
+	waiting int // operations not yet completed
 	failed  *core.DiskOp
 	header  *core.Slab
-	held    bool // the disk had no room for the chain
+	held    bool // the chain did not fit in the disk queue
 
 	before    format.SealedPoint // where the segment ended before the chain
-	allocated int64              // up to where the file is reserved when the chain has ended
+	allocated int64              // end of the preallocated space after the chain completes
 }
 
-// start looks once at each log that was kicked. One that could not start
-// for want of room at the disk kicks itself again: for the next turn, since
-// nothing makes room before this one has ended.
+// start visits each kicked log once. A log that finds the disk queue full kicks itself for the next
+// turn, because the queue cannot drain during this one.
 func (s *writers) start() {
 	kicked := len(s.logs.kicked)
 	for l := s.pacer.next(); l != nil; l = s.pacer.next() {
@@ -88,7 +87,7 @@ func (s *writers) start() {
 	s.logs.kicked = s.logs.kicked[:n]
 }
 
-// writable is how many chunks behind issued may go to the segment in the next chain.
+// writable returns how many unissued chunks may go to the segment in the next chain.
 func (l *Log) writable() int {
 	n := min(l.chunks.len()-l.issued, writerChunksMax)
 	for i := 0; i < n; i++ {
@@ -100,7 +99,7 @@ func (l *Log) writable() int {
 	return n
 }
 
-// startOne begins the next chain if there is a reason for one.
+// startOne starts a log's next chain if a write or fsync is due.
 func (s *writers) startOne(l *Log) {
 	if l.writing.writer != nil && l.writing.writer.step != writerIdle || l.state != logServing ||
 		l.writing.retryAt > s.mono {
@@ -110,7 +109,7 @@ func (s *writers) startOne(l *Log) {
 		return
 	}
 	if g := l.active(); g != nil && g.returning {
-		return // kicked again when that has ended
+		return // kicked again once the space is released
 	}
 	n := l.writable()
 	wanted := false
@@ -146,7 +145,7 @@ func (s *writers) startOne(l *Log) {
 	} else if g != nil && (l.writing.rollWanted && !g.empty() ||
 		!g.empty() && g.position+int64(first.bytes()) > l.options.SegmentBytes) {
 		if l.lastIssued() > l.sealed.Index {
-			// The segment ends durable before the next one begins.
+			// The segment must be durable before the next one is created.
 			w.segment, w.sync, w.chunks = g, true, w.chunks[:0]
 			s.openSegment(w)
 			return
@@ -178,7 +177,7 @@ func (s *writers) take(l *Log) *writer {
 	return w
 }
 
-// idle gives the writer up when there is nothing to do; the log may be asked again.
+// idle returns the writer to the pool and kicks the log, in case it has more to write.
 func (w *writer) idle() {
 	l := w.log
 	w.step, w.segment = writerIdle, nil
@@ -189,8 +188,8 @@ func (w *writer) idle() {
 	w.writers.logs.kick(l)
 }
 
-// busy puts off what was to be written: nothing has been done yet. When descriptors
-// have run out it waits a little, because trying at each turn would find the same.
+// busy postpones a write that has not started. If file descriptors have run out it waits briefly,
+// because retrying every turn would fail the same way.
 func (w *writer) busy(err error) {
 	if errors.Is(err, core.ErrDiskFiles) {
 		w.log.writing.retryAt = w.writers.mono + filesRetryNanos
@@ -198,8 +197,8 @@ func (w *writer) busy(err error) {
 	w.idle()
 }
 
-// createSegment makes the file of the next segment: folders, file, header, first
-// extent, all synced with the folder before the first frame is written to it.
+// createSegment creates the next segment's directories, file, header and first extent. All of them
+// are fsynced before the first frame is written.
 func (s *writers) createSegment(w *writer, first *chunk) {
 	l := w.log
 	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.random())
@@ -219,14 +218,14 @@ func (s *writers) headSegment(w *writer) {
 	g := w.segment
 	if w.header == nil {
 		if w.header = s.ports.Slabs.Get(format.FileHeaderBytes); w.header == nil {
-			// rare and small: not worth a retry
+			// This is rare and small, so use the heap instead of retrying.
 			w.header = core.HeapSlabs{}.Get(format.FileHeaderBytes)
 		}
 	}
 	g.header.Put(w.header.Bytes)
 	w.step, w.n = writerHeading, 0
 	g.allocated = min(core.SegmentExtentIdleBytes, format.AlignUp(w.log.options.SegmentBytes))
-	if s.full { // it is begun so that the one before can go
+	if s.full { // this segment is created only so that the previous one can be removed
 		g.allocated = format.FileHeaderBytes
 	}
 	w.add(core.DiskOp{Kind: core.DiskAllocate, File: g.file, Offset: 0, Length: g.allocated})
@@ -265,7 +264,7 @@ func (s *writers) writeChunks(w *writer) {
 	l, g := w.log, w.segment
 	w.step, w.n = writerWriting, 0
 	w.chunks = w.chunks[:0]
-	if w.sync { // a sync of what was written
+	if w.sync { // only an fsync of earlier writes
 		w.add(core.DiskOp{Kind: core.DiskSync, File: g.file})
 		s.submitChain(w)
 		return
@@ -326,7 +325,7 @@ func (s *writers) writeChunks(w *writer) {
 		s.stats.SegmentWrites++
 		s.stats.SegmentBytes += uint64(c.bytes())
 	}
-	// A sync that was asked for meanwhile goes with this chain: there may never be a pause.
+	// Attach any requested fsync to this chain, because the writes may never pause.
 	asked := l.writing.syncIndex > l.sealed.Index && !s.syncsLater(l)
 	if w.sync || asked || s.unsynced >= spreadBytes {
 		w.sync, s.unsynced = true, 0
@@ -335,15 +334,15 @@ func (s *writers) writeChunks(w *writer) {
 	s.submitChain(w)
 }
 
-// syncsLater says that a log in a burst leaves a sync to one of the chains that are sure to follow.
-// The cache asks for one all the time then, and the disk would spend most of its time on them.
+// syncsLater reports whether a log in a burst defers its fsync to one of the chains that must
+// follow. The cache requests fsyncs constantly during a burst, and they would take most of the
+// disk's time.
 func (s *writers) syncsLater(l *Log) bool {
 	share := s.options.CacheBytes / 4 / int64(max(len(s.logs.unsynced), 1))
 	return s.behind(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)
 }
 
-// takeAlong notes frames that go to the segment before they went to the journal:
-// they need no journal any more.
+// takeAlong marks frames that go to the segment before reaching the journal, so that they skip it.
 func (l *Log) takeAlong(c *chunk) {
 	if c.lastIndex <= l.placed {
 		return
@@ -375,7 +374,7 @@ func (s *writers) submitChain(w *writer) {
 	}
 }
 
-// Complete takes an ended operation of the chain.
+// Complete handles a finished operation of the chain.
 func (w *writer) Complete(op *core.DiskOp) {
 	w.waiting--
 	if op.Err != nil && w.failed == nil {
@@ -404,7 +403,7 @@ func (w *writer) Complete(op *core.DiskOp) {
 	}
 }
 
-// chainWritten takes note of what reached the segment.
+// chainWritten records the chunks that reached the segment.
 func (s *writers) chainWritten(w *writer) {
 	l, g := w.log, w.segment
 	if len(w.chunks) > 0 {
@@ -431,7 +430,7 @@ func (s *writers) chainWritten(w *writer) {
 			l.pending.mark(c.firstIndex, c.lastIndex, frameWritten|frameDurable)
 		}
 		l.sealed = g.end()
-		// before the owner hears of it: what it appends may evict these chunks
+		// Do this before notifying the owner, whose appends may evict these chunks.
 		s.snapshots.sealedMoved(l)
 	}
 	s.files.release(g)
@@ -439,10 +438,9 @@ func (s *writers) chainWritten(w *writer) {
 	s.logs.advance(l)
 }
 
-// growthFailed keeps a log from asking for the same room for ever. A file that may not
-// become so large (RLIMIT_FSIZE) is asked for no more than is written to it from then
-// on, and one that may not even hold that ends: the next one gets it. A full disk
-// passes, and another file would have no more room.
+// growthFailed keeps a log from retrying the same preallocation forever. At the file size limit
+// (RLIMIT_FSIZE), the log stops preallocating beyond what it writes, and rolls the segment if even
+// that does not fit. A full disk changes nothing: it is temporary, and a new file would not help.
 func (s *writers) growthFailed(l *Log, failed *core.DiskOp, needed int64) {
 	switch {
 	case errors.Is(failed.Err, core.ErrDiskFull):
@@ -479,8 +477,8 @@ func (s *writers) chainFailed(w *writer) {
 	case writerWriting:
 		s.files.release(g)
 		if failed.Kind == core.DiskAllocate {
-			// Nothing of the chain was written: the segment is as it was, but for its index,
-			// which is built again when it is asked for.
+			// Nothing in the chain was written, so the segment is unchanged except for its index,
+			// which is rebuilt on demand.
 			s.growthFailed(l, failed, format.AlignUp(g.position))
 			g.position, g.lastIndex, g.next = w.before.Position, w.before.Index, w.before.NextOffset
 			g.index, g.indexFrom = nil, 0
