@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// alterAccess changes users and grants. The reactor has checked that the client may.
+// alterAccess changes users and grants. The reactor has already authorized the client.
 func (a *admin) alterAccess(r *mail.Request, body *access.Alteration) *proto.Error {
 	command, firstUser, err := a.metadata.PlanAccess(body)
 	if err != nil {

@@ -7,25 +7,24 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// acksNone is the value of acks in PRODUCE that asks for no answer.
+// acksNone is the acks value of a PRODUCE that wants no response.
 const acksNone = uint8(proto.AcksNone)
 
-// ack is a produce that waits until its batch has reached the topic's
-// durability. One without an answer waits too: it holds memory, and a batch that
-// is lost later is still reported.
+// ack is a produce that waits for its batch to reach the topic's durability level. A produce that
+// wants no response waits too, because it holds memory and a later loss is still reported.
 type ack struct {
 	previous, next *ack
-	deadline       int64 // monotonic; of one that is to be answered
+	deadline       int64 // monotonic; set only if a response is due
 
 	conn      mail.ConnRef
 	id        uint64
 	reactor   uint8
 	acks      uint8
 	duplicate bool
-	answered  bool // timed out; it stays for its place and its memory
+	answered  bool // timed out, but keeps its queue position and memory
 
 	base       core.Offset
-	nextOffset core.Offset // after the batch
+	nextOffset core.Offset // offset after the batch
 	appendTime int64       // milliseconds; -1 when records keep their own
 	bytes      int64       // 0 for a duplicate
 	received   int64
@@ -46,8 +45,8 @@ type ackQueue struct {
 	count       int
 }
 
-// add puts a into its place: behind the last one that does not lie after it.
-// Only a duplicate ever has to look further than the end.
+// add inserts a after the last ack whose nextOffset is not greater. Only a duplicate ever belongs
+// anywhere but at the end.
 func (q *ackQueue) add(a *ack) {
 	after := q.last
 	for after != nil && after.nextOffset > a.nextOffset {
@@ -82,26 +81,26 @@ func (q *ackQueue) remove(a *ack) {
 	q.count--
 }
 
-// acker answers the produces of one partition.
+// acker responds to one partition's produces.
 //
 // Invariant: acks are in ascending order of their next offsets.
 type acker struct {
 	*port.Partition
 	written
-	counts     *Counts // of the shard
+	counts     *Counts // shared by the shard
 	acks       ackQueue
-	ackTimeout ackTimeout // with the acks
+	ackTimeout ackTimeout // shared by all acks
 }
 
-// written is how much has been written to a partition.
+// written counts the bytes written to a partition.
 type written struct {
 	pendingBytes  int64 // of batches not yet acked
-	appendedBytes int64 // since the start; what waiting fetches count from
+	appendedBytes int64 // since startup; waiting fetches count from this
 }
 
 var ackPool = port.NewPool[ack]()
 
-// newAck makes the ack of a request; wait adds it to the partition's queue.
+// newAck creates a request's ack, which wait then adds to the partition's queue.
 func (p *acker) newAck(r *mail.Request) *ack {
 	a := ackPool.Take(p.Shard)
 	a.conn, a.id, a.reactor, a.acks = r.Conn, r.ID, r.Reactor, r.Acks
@@ -109,7 +108,7 @@ func (p *acker) newAck(r *mail.Request) *ack {
 	return a
 }
 
-// wait queues the ack until its durability is reached or its time has passed.
+// wait queues the ack until its batch is durable enough or it times out.
 func (p *acker) wait(a *ack, r *mail.Request) {
 	p.acks.add(a)
 	p.holdBytes(a.bytes)
@@ -119,13 +118,13 @@ func (p *acker) wait(a *ack, r *mail.Request) {
 	}
 }
 
-// holdBytes counts batches that are not yet acked; fewer than 0 are so no more.
+// holdBytes adds to the bytes of unacknowledged batches. A negative value releases them.
 func (p *acker) holdBytes(bytes int64) {
 	p.pendingBytes += bytes
 	p.Shard.Memory.Pending += bytes
 }
 
-// releaseAcks answers what has reached the topic's durability.
+// releaseAcks responds to the produces that have reached the topic's durability level.
 func (p *acker) releaseAcks() {
 	level := p.Topic.Config.Durability
 	reached := p.Replica.CommittedOffset(level)
@@ -153,7 +152,7 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 	if a.received != 0 {
 		p.counts.Total.record(m.Now - a.received)
 	}
-	answer := &m.Answer // zero, and filled in where it lies
+	answer := &m.Answer // already zero; filled in place
 	answer.Kind, answer.Durability, answer.Duplicate = mail.AnswerProduce, level, a.duplicate
 	answer.Conn, answer.ID, answer.Received = a.conn, a.id, a.received
 	answer.Partition, answer.LeaderEpoch = p.ID, p.LeaderEpoch()
@@ -166,7 +165,7 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 	m.Send(a.reactor)
 }
 
-// failAcks answers every ack behind an offset with an error; -1 is all of them.
+// failAcks fails every ack whose batch ends after from. -1 fails all of them.
 func (p *acker) failAcks(from core.Offset, err *proto.Error) {
 	for a := p.acks.first; a != nil; {
 		next := a.next
@@ -180,18 +179,17 @@ func (p *acker) failAcks(from core.Offset, err *proto.Error) {
 	}
 }
 
-// ackTimeout is the time that the produces of a partition are waited for. They have
-// one timer together: it is for the one whose time passes first, and nearly all are
-// answered long before.
+// ackTimeout times out a partition's produces. They share one timer, set for the earliest deadline,
+// because nearly all of them finish long before it.
 //
-// Invariant: while an ack is to be answered the timer is armed, for no later than its deadline.
+// Invariant: while an ack awaits its response, the timer is armed for its deadline or earlier.
 type ackTimeout struct {
 	timer     port.Timer
-	at        int64 // what the timer is armed for
+	at        int64 // when the timer fires
 	partition *acker
 }
 
-// schedule has the timer end no later than a deadline.
+// schedule makes the timer fire no later than deadline.
 func (w *ackTimeout) schedule(deadline int64) {
 	if !w.timer.Armed || deadline < w.at {
 		w.at = deadline
@@ -199,8 +197,8 @@ func (w *ackTimeout) schedule(deadline int64) {
 	}
 }
 
-// Expire answers the produces whose time has passed. What was asked for may still
-// happen, so the acks keep their places.
+// Expire fails the produces that have timed out. Their batches may still become durable, so the
+// acks stay in the queue.
 func (w *ackTimeout) Expire() {
 	m := w.partition.Shard
 	for a := w.partition.acks.first; a != nil; a = a.next {

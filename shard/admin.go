@@ -12,13 +12,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// admin owns the metadata partition's log and the state that it makes.
+// admin owns the metadata partition's log and the state derived from it.
 //
-// Invariants: metadata holds exactly the commands of the log that have been
-// applied, all of them durable; queued holds those behind them, in log order;
-// applied is the one that shards are being told, or nil. The published view
-// is of the state after the last finished change, so no reactor sees a partition
-// before its shard has it.
+// Invariants: metadata holds exactly the applied commands, all of which are durable. queued holds
+// the later commands, in log order. applied is the change being sent to the shards, or nil. The
+// published view reflects the last finished change, so no reactor sees a partition before its shard
+// has it.
 type admin struct {
 	machine  *Machine
 	replica  replica.Replica
@@ -28,16 +27,16 @@ type admin struct {
 	builder  proto.BatchBuilder
 	ids      producerIDs
 	level    levelFile
-	member   *member // of the metadata group; nil: this node decides alone
+	member   *member // of the metadata group; nil on a standalone broker
 
 	quota *mail.Quota // of the request that is being handled; nil if it has none
 
-	serving   bool // recovery is over: replays no longer touch the state
+	serving   bool // recovery has finished: replays no longer change the state
 	ready     bool // the node is registered and a view published
 	replayErr error
 }
 
-// Metadata is the state on the shard that owns it, nil elsewhere. Start-up reads
+// Metadata returns the metadata on the shard that owns it, and nil on other shards. Startup reads
 // it before the shards serve.
 func (m *Machine) Metadata() *cluster.Metadata {
 	if m.admin == nil {
@@ -58,8 +57,8 @@ func (a *admin) show(view core.View) {
 	a.machine.Ports.Out.Publish(view)
 }
 
-// append writes one command as a record of its own batch. reserve says that it is taken while the
-// disk is full.
+// append writes one command as a single-record batch. If reserve is set, the write is accepted even
+// when the disk is full.
 func (a *admin) append(command []byte, reserve bool) (next core.Offset, refused *proto.Error) {
 	m := a.machine
 	a.builder.Reset(proto.CodecNone)
@@ -73,8 +72,8 @@ func (a *admin) append(command []byte, reserve bool) (next core.Offset, refused 
 		return 0, proto.CodeInvalidRequest.Errorf("the change is %d bytes; the limit is %d",
 			len(batch), core.RequestBytesMax)
 	}
-	// Behind the batch there is room for its padding.
-	// Not from the arena: the tail cache may hold all of that, and every failover would wait.
+	// Leave room for padding after the batch. Use the heap, because the tail cache may hold the
+	// whole arena, which would stall every failover.
 	slab := core.HeapSlabs{}.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], batch)
 	batch = proto.Batch(slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+len(batch)])

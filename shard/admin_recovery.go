@@ -15,10 +15,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// The metadata as the owner of its log: how it is recovered, and what a state file holds of it.
+// This file implements the metadata log's owner: recovery and state snapshots.
 
-// OpenMetadata recovers the metadata partition's log on the shard that owns it.
-// It blocks on files: start-up only. With it, Metadata tells which partitions there are.
+// OpenMetadata recovers the metadata partition's log on the shard that owns it. It blocks on file
+// I/O, so it is for startup only. Afterward, Metadata lists the existing partitions.
 func (m *Machine) OpenMetadata() error {
 	a := &admin{machine: m, metadata: cluster.NewMetadata(m.Options.Metadata)}
 	a.member = &member{admin: a}
@@ -49,12 +49,11 @@ func (m *Machine) OpenMetadata() error {
 	return nil
 }
 
-// errMetadataCorrupt says that a part of the metadata log is lost.
+// errMetadataCorrupt means that part of the metadata log is lost.
 var errMetadataCorrupt = errors.New("the metadata log is damaged")
 
-// checkDamage refuses a metadata log with a hole. Partition ids follow from the
-// order of the commands: without one of them, later topics would be given the ids,
-// and with them the records, of others.
+// checkDamage rejects a metadata log with a hole. Partition IDs depend on the order of commands, so
+// with one missing, later topics would get the IDs and records of other topics.
 func (m *member) checkDamage(log *segment.Log) error {
 	advice := "restore the data directory from a backup"
 	if m.admin.machine.Options.Cluster != nil {
@@ -72,8 +71,8 @@ func (m *member) checkDamage(log *segment.Log) error {
 	return nil
 }
 
-// metadataLogOptions keep the log short: each segment begins with a snapshot, so
-// that old ones may go.
+// metadataLogOptions keep the log short. Each segment starts with a snapshot, so old segments can
+// be deleted.
 var metadataLogOptions = segment.LogOptions{
 	Durability:     core.DurabilitySync,
 	RetentionNanos: -1,
@@ -82,9 +81,8 @@ var metadataLogOptions = segment.LogOptions{
 	SegmentNanos:   int64(30 * 24 * time.Hour),
 }
 
-// Boot registers this node with its data folder and then publishes the first
-// view. Ready tells when that is done. It is called once, after all partitions
-// are open and the store has started.
+// Boot registers this node and its data directory, then publishes the first view. Ready reports
+// when that is done. Call it once, after all partitions are open and the store has started.
 func (m *Machine) Boot() error {
 	a := m.admin
 	if a == nil {
@@ -111,13 +109,13 @@ func (m *Machine) Boot() error {
 	return nil
 }
 
-// Advanced is picked up by run, once in each turn.
+// Advanced does nothing, because run checks the log in every turn.
 func (a *admin) Advanced(*segment.Log) {}
 
 // RolledBack fails the commands that were not durable. The state needs no
 // rebuilding: it never held them.
 func (a *admin) RolledBack(_ *segment.Log, next core.Offset, err error) {
-	if a.member != nil { // it has promised what is gone; the next start finds what is left
+	if a.member != nil { // promised data is lost; the next startup recovers what is left
 		a.machine.fatal = fmt.Errorf("cannot write the metadata: %w", err)
 		return
 	}
@@ -131,8 +129,7 @@ func (a *admin) RolledBack(_ *segment.Log, next core.Offset, err error) {
 	}
 }
 
-// Snapshot appends the state at the log's end: what was applied, and what is in
-// the log behind it.
+// Snapshot appends the state as of the log's end, including commands that are not applied yet.
 func (a *admin) Snapshot(b []byte) []byte {
 	if a.member != nil && (a.serving || a.member.start > 0 || a.member.lacksState) {
 		return a.member.appendState(b)
@@ -160,7 +157,7 @@ func (a *admin) Restore(state []byte) error {
 	return a.metadata.Restore(state)
 }
 
-// Excerpt is what Replay needs of a frame: all of it.
+// Excerpt appends the part of a frame that Replay needs, which is the whole payload.
 func (a *admin) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
@@ -202,7 +199,7 @@ func (a *admin) replayBatch(batch proto.Batch) error {
 		if err != nil {
 			return fmt.Errorf("metadata log, offset %d: %w", it.Record().Offset, err)
 		}
-		_, _ = a.metadata.Apply(command) // a refusal was a refusal then, too
+		_, _ = a.metadata.Apply(command) // a command rejected now was also rejected originally
 	}
 	if err := it.Err(); err != nil {
 		return fmt.Errorf("metadata log, batch at offset %d: %w", batch.BaseOffset(), err)

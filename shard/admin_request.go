@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What clients ask of the metadata.
+// This file handles client requests that change the metadata.
 
-// receiveAdmin takes one command for the metadata.
+// receiveAdmin handles a metadata request.
 func (m *Machine) receiveAdmin(r *mail.Request) {
 	a := m.admin
 	core.Assert(a != nil, "reactors send metadata commands to the shard that owns the metadata")
@@ -30,7 +30,7 @@ func (m *Machine) receiveAdmin(r *mail.Request) {
 	a.receive(r)
 }
 
-// receive judges a command by the state, which has everything that was done before it.
+// receive validates a request against the state, which includes all earlier changes.
 func (a *admin) receive(r *mail.Request) {
 	m := a.machine
 	a.quota = nil
@@ -131,8 +131,8 @@ func (a *admin) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *prot
 	return a.submit(newChange(a, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
 }
 
-// autoCreate makes those of the names that do not exist. Names that cannot be
-// made are left out: the reactor finds that they are not there and says so.
+// autoCreate creates the named topics that don't exist. It skips any that cannot be created, and
+// the reactor then reports them as missing.
 func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	group := &changeGroup{}
 	a.machine.Await(&group.RequestTimeout, r)
@@ -154,7 +154,7 @@ func (a *admin) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	}
 }
 
-// createGroups makes the topic that keeps the groups. It may be there or on its way.
+// createGroups creates the groups topic, which may already exist or be pending.
 func (a *admin) createGroups(r *mail.Request) {
 	group := &changeGroup{}
 	a.machine.Await(&group.RequestTimeout, r)

@@ -4,9 +4,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What the metadata does in each turn.
+// This file holds the metadata shard's work in each turn.
 
-// run applies what is durable and tells the shards, one change after the other.
+// run applies durable changes and sends them to the shards, one change at a time.
 func (a *admin) run() {
 	if a.member != nil {
 		a.member.run()
@@ -22,12 +22,12 @@ func (a *admin) run() {
 	}
 }
 
-// busy reports whether there are shards to be told that could be.
+// busy reports whether there are unsent orders and room to send them.
 func (a *admin) busy() bool {
 	return a.applied != nil && len(a.applied.unsent) > 0 && a.machine.MayAsk()
 }
 
-// stop refuses what waits for ids; changes in the log are finished while the
+// stop fails the requests that wait for producer IDs. Changes already in the log finish while the
 // store stops.
 func (a *admin) stop() {
 	if a.member != nil {

@@ -16,35 +16,35 @@ import (
 type change struct {
 	admin    *admin
 	timer    port.Timer
-	request  mail.Request // of the client; kind 0 when the broker asked itself
+	request  mail.Request // kind 0 if the broker itself made the request
 	group    *changeGroup // when the request needs several changes
 	command  cluster.Command
-	then     []cluster.Command // of a cluster: proposed one by one after it, before the answer
+	then     []cluster.Command // cluster only: proposed in order after command, before the response
 	guard    *cluster.Guard    // of command; nil if it has none
 	response any
 	deadline int64
 	answered bool
 
-	next    core.Offset       // in the metadata log, after the command
-	at      core.Index        // in the log of the metadata group; 0 where there is none
-	state   *cluster.Metadata // after it, in a cluster
+	next    core.Offset       // metadata log offset after the command
+	at      core.Index        // index in the metadata group's log; 0 if there is none
+	state   *cluster.Metadata // cluster only: the state after the change
 	refused *proto.Error
-	asker   *change // of this node, which has proposed it; nil: another one has, or it is not known
+	asker   *change // the local proposal; nil if proposed elsewhere or unknown
 	over    bool
 	outcome cluster.Change
-	unsent  []orderRun // what shards are still to be told
+	unsent  []orderRun // orders not yet sent to the shards
 	pending int        // orders that are not applied yet
 }
 
-// orderRun is an order for each of the topic's partitions [next, end); of
-// MessageAssignPartition, for those of outcome.Partitions.
+// orderRun stands for one order per partition in [next, end). The range indexes the topic's
+// partitions, or outcome.Partitions for MessageAssignPartition.
 type orderRun struct {
 	kind      mail.MessageKind
 	topic     *core.Topic
 	next, end int
 }
 
-// order is what a change has another shard do with one partition.
+// order asks another shard to apply a change to one partition.
 type order struct {
 	port.Question
 	change *change
@@ -52,7 +52,7 @@ type order struct {
 
 var orders = port.NewPool[order]()
 
-// Answered says that it was applied.
+// Answered records that the shard has applied the order.
 func (o *order) Answered(*mail.Message) {
 	c := o.change
 	c.pending--
@@ -70,7 +70,7 @@ func newChange(a *admin, r *mail.Request, command cluster.Command, response any,
 		deadline: a.machine.Now + int64(wait)}
 }
 
-// apply changes the state, which is durable in the log, and lists what shards are to do.
+// apply applies the durable command to the state and lists the orders for the shards.
 func (c *change) apply() {
 	a := c.admin
 	outcome := c.outcome
@@ -112,8 +112,8 @@ func (c *change) apply() {
 	}
 }
 
-// proceed tells the shards while there is room, and ends the change when all have
-// applied it. It returns false while there is something left to do.
+// proceed sends orders while there is room, and finishes the change once all shards have applied
+// it. It returns false while work remains.
 func (c *change) proceed() bool {
 	a := c.admin
 	for budget := ordersPerTurnMax; len(c.unsent) > 0; {
@@ -146,7 +146,7 @@ func (c *change) proceed() bool {
 	return true
 }
 
-// succeed answers who has asked.
+// succeed queues the next follow-up command, or responds to the requester if there is none.
 func (c *change) succeed() {
 	a := c.admin
 	if len(c.then) > 0 {
@@ -164,7 +164,7 @@ func (c *change) succeed() {
 	}
 }
 
-// tell has the shard of one partition apply the change.
+// tell orders the shard that owns a partition to apply the change.
 func (c *change) tell(kind mail.MessageKind, topic *core.Topic, number int) {
 	m := c.admin.machine
 	at := Place{Topic: topic, Number: core.PartitionNumber(number)}
@@ -184,7 +184,7 @@ func (c *change) tell(kind mail.MessageKind, topic *core.Topic, number int) {
 	m.Ask(&o.Question, o, &message)
 }
 
-// fail answers a command that was refused or lost.
+// fail responds to a command that was rejected or lost.
 func (c *change) fail(err *proto.Error) {
 	a := c.admin
 	a.machine.Wheel.Disarm(&c.timer)
@@ -206,8 +206,8 @@ func (c *change) fail(err *proto.Error) {
 	}
 }
 
-// groupDone counts the change off its request. A name that somebody else has
-// taken meanwhile is there, which is all that was asked for.
+// groupDone records that one of a request's changes has finished. A topic that another request
+// created in the meantime counts as a success.
 func (c *change) groupDone(err *proto.Error) {
 	if err != nil && err.Code != proto.CodeTopicExists {
 		c.group.err = err
@@ -217,7 +217,7 @@ func (c *change) groupDone(err *proto.Error) {
 	}
 }
 
-// Expire answers a client that will not wait longer; the change goes on.
+// Expire times out the client's request. The change itself continues.
 func (c *change) Expire() {
 	if !c.answered {
 		c.answered = true
@@ -242,8 +242,8 @@ func (g *changeGroup) answer() {
 	}
 }
 
-// submit appends a command to the log. It is applied when it is durable and all
-// before it are done.
+// submit appends a command to the log. It is applied once it is durable and all earlier commands
+// have finished.
 func (a *admin) submit(c *change) *proto.Error {
 	if a.queued.Len() >= changesMax {
 		return errOverloadedAdmin
@@ -270,8 +270,9 @@ func (a *admin) submit(c *change) *proto.Error {
 	return nil
 }
 
-// makesRoom says that a command is taken while the disk is full: deleting a topic and lowering its
-// retention are the ways out, and revoking a right or pausing a group must work at any time.
+// makesRoom reports whether a command is accepted while the disk is full. Deleting a topic or
+// lowering its retention frees space, and revoking a permission or pausing a group must always
+// work.
 func makesRoom(command cluster.Command) bool {
 	switch command.(type) {
 	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter:
@@ -280,7 +281,7 @@ func makesRoom(command cluster.Command) bool {
 	return false
 }
 
-// committed says that a change will not be undone.
+// committed reports whether a change can no longer be undone.
 func (a *admin) committed(c *change) bool {
 	if a.member != nil {
 		return c.at <= a.member.marked

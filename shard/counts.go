@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Counts are a shard's counters since its start that none but produces and fetches share. They
-// belong to its thread; the loop publishes copies (Snapshot) for the metrics page.
+// Counts are a shard's produce and fetch counters since startup. They belong to the shard's thread,
+// and the loop publishes copies (Snapshot) for metrics.
 type Counts struct {
 	Requests, Produces, Fetches uint64
 
@@ -18,12 +18,12 @@ type Counts struct {
 	UncleanElections uint64 `metric:"pulsemq_unclean_elections_total Leader elections that proceeded without all replicas after cluster.suspect-timeout and may have lost messages."`
 
 	Ring  Histogram // from the reactor to the shard
-	Write Histogram // of a batch: until written, in topics of durability batch and none
-	Sync  Histogram // of a batch: until durable, in sync topics
-	Total Histogram // of a produce: from the reactor until its answer leaves the shard
+	Write Histogram // time until a batch is written, for durability batch and none
+	Sync  Histogram // time until a batch is durable, for durability sync
+	Total Histogram // time from the reactor until a produce response leaves the shard
 }
 
-// Histogram is an HdrHistogram of nanoseconds, up to a minute with two digits.
+// Histogram is an HdrHistogram of nanoseconds, up to one minute, with two significant digits.
 type Histogram struct{ *hdrhistogram.Histogram }
 
 const (
@@ -36,7 +36,7 @@ func newHistogram() Histogram {
 	return Histogram{hdrhistogram.New(histogramMin, histogramMax, histogramDigits)}
 }
 
-// record counts one value; what lies outside is counted at the end it lies beyond.
+// record adds a value, clamped to the histogram's range.
 func (h Histogram) record(nanos int64) {
 	_ = h.RecordValue(min(max(nanos, histogramMin), histogramMax))
 }
@@ -52,7 +52,7 @@ func (c *Counts) init() {
 		newHistogram()
 }
 
-// stage is the histogram of a durability.
+// stage returns the histogram for a durability level.
 func (c *Counts) stage(level core.Durability) Histogram {
 	if level == core.DurabilitySync {
 		return c.Sync

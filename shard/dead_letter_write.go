@@ -10,24 +10,24 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// A dead-letter topic's side: the partition stores what a queue group has given up, on whichever
-// shard, once. Every window of a queue group is a producer of
-// its own here, whose sequences are the numbers of its dead records. Unlike those of
-// clients they may leave numbers out, for records that have no letter; what is
-// behind the newest has been stored, by whatever batches. So a shard that does not
-// know how far it came, after a crash or without an answer, sends what it has and is told.
+// This file is the receiving side of dead-lettering: a partition stores, exactly once, the messages
+// that a queue group on any shard has dead-lettered. Each queue group window acts as a separate
+// producer, whose sequences are the numbers of its dead records. Unlike a client, it may skip
+// sequences, for records that produce no dead-lettered message. Everything up to the newest
+// sequence counts as stored, however it was batched. A sender that lost track after a crash or a
+// lost response therefore resends what it has, and learns how much was already stored.
 
 // deadLetterWrite is a batch that waits until it is durable.
 type deadLetterWrite struct {
 	next    core.Offset // after the batch
-	bytes   int64       // that count against the shard's memory
-	records int         // what the answer says
+	bytes   int64       // counted against the shard's memory
+	records int         // reported in the response
 
-	from     mail.Address // who waits for the answer
+	from     mail.Address // the sender
 	question uint64
 }
 
-// appendDeadLetters takes a batch for a partition of a dead-letter topic.
+// appendDeadLetters handles a batch for a partition of a dead-letter topic.
 func (m *Machine) appendDeadLetters(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
 	if err == nil {
@@ -38,7 +38,7 @@ func (m *Machine) appendDeadLetters(r *mail.Message) {
 	}
 }
 
-// storeDeadLetters appends a batch, unless a part of it is there already.
+// storeDeadLetters appends a batch, unless part of it is already stored.
 func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	m, batch := p.machine, r.Batch
 	b := producedBatchOf(batch)
@@ -51,11 +51,11 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	if slices.ContainsFunc(p.deadLetterWrites, func(o deadLetterWrite) bool {
 		return o.from == w.from && o.question == w.question
 	}) {
-		return nil // a repetition: the answer comes when they are durable
+		return nil // a retry: the response follows once the batch is durable
 	}
 	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
-		!schedule.IsProducer(b.id) { // whose messages were checked when they were acknowledged
-		// lowered meanwhile
+		!schedule.IsProducer(b.id) { // scheduled messages were checked when they were accepted
+		// The limit was lowered in the meantime.
 		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
 			len(batch), p.Topic.Name, limit)
 		err.Limit = uint64(limit)
@@ -65,17 +65,17 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 		m.counts.Duplicates++
 		w.next, w.records = next, stored
 		p.deadLetterWrites = append(p.deadLetterWrites, w)
-		p.Advanced(p.Log) // it may be durable already
+		p.Advanced(p.Log) // the batch may already be durable
 		return nil
 	}
 	bytes := int64(len(batch))
 	if err := m.Admit(p.pendingBytes, bytes); err != nil {
 		return err
 	}
-	// Behind the batch there is room for its padding.
+	// Leave room for padding after the batch.
 	room := core.BatchRoomBytes + len(batch) + core.DiskAlignment
 	slab := m.Ports.Slabs.Get(room)
-	if slab == nil { // what is kept for readers alone makes room, now or for the next try
+	if slab == nil { // free cached data, for this attempt or the next
 		m.Relieve()
 		if slab = m.Ports.Slabs.Get(room); slab == nil {
 			return port.ErrOverloadedTotal
@@ -90,8 +90,8 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	e := &m.Entry
 	e.Slab, e.Start, e.Bytes = slab, core.BatchRoomBytes, uint32(len(batch))
 	e.Span, e.MaxTimestamp, e.RecordsCRC = uint32(b.span), batch.MaxTimestamp(), batch.RecordsCRC()
-	// Its only other copy is let go of when this one is durable, whatever the topic promises to
-	// others.
+	// Always fsync, regardless of the topic's durability: the only other copy is released once this
+	// one is durable.
 	e.Level, e.AppendTime, e.Reserve = core.DurabilitySync, m.Stamp, false
 	base, dropped, err := p.ids.append(batch, e)
 	if err != nil {
@@ -116,16 +116,15 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	return nil
 }
 
-// stored says how many records of a batch of dead letters, from its first on, are in the partition,
-// and the offset behind the last of them. A producer that is not known has stored
-// nothing, as far as can be told.
+// stored returns how many leading records of a dead-letter batch are already in the partition, and
+// the offset after the last of them. An unknown producer is assumed to have stored nothing.
 func (t *producerTable) stored(b producedBatch) (records int, next core.Offset) {
 	p := t.byID[b.id]
 	if p == nil {
 		return 0, 0
 	}
 	newest := p.batches[p.count-1]
-	// sequences are a circle of 2^31
+	// Sequences wrap around at 2^31.
 	behind := uint32(newest.sequenceNext()-b.sequence) & 0x7fffffff
 	if behind == 0 || behind >= 1<<30 {
 		return 0, 0
@@ -133,7 +132,7 @@ func (t *producerTable) stored(b producedBatch) (records int, next core.Offset) 
 	return min(int(behind), int(b.span)), newest.offset + core.Offset(newest.span)
 }
 
-// ackDeadLetters answers for what is durable.
+// ackDeadLetters acknowledges the dead-letter batches that are durable.
 func (p *partition) ackDeadLetters() {
 	if len(p.deadLetterWrites) == 0 {
 		return
@@ -149,12 +148,12 @@ func (p *partition) ackDeadLetters() {
 		done = append(done, g)
 	}
 	p.keepDeadLetterWrites(kept)
-	for i := range done { // an answer to this shard may bring the next batch
+	for i := range done { // a response to this shard may trigger the next batch
 		p.completeDeadLetters(&done[i], nil)
 	}
 }
 
-// failDeadLetters answers for what lies behind an offset with an error; -1 is all of them.
+// failDeadLetters fails the batches that end after from. -1 fails all of them.
 func (p *partition) failDeadLetters(from core.Offset, err *proto.Error) {
 	kept := p.deadLetterWrites[:0]
 	var failed []deadLetterWrite

@@ -7,13 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What a partition may have in memory is bounded, and its topic says what becomes of a
-// batch that meets the bound (producer.overload): it is refused, or waits here, or is
-// made to wait before the bound is met.
+// A partition's memory is bounded. The topic's producer.overload setting decides what happens to a
+// batch at the limit: it is rejected, delayed here, or throttled before the limit is reached.
 
 const (
-	// delayedMax bounds the batches of one partition that wait. Their memory is bounded by
-	// the windows of their connections.
+	// delayedMax limits a partition's delayed batches. Their memory is bounded by their
+	// connections' flow-control windows.
 	delayedMax = 16384
 
 	// throttleNanosMax is how long a batch waits under throttle when the partition is about to be
@@ -21,25 +20,24 @@ const (
 	throttleNanosMax = 100e6
 )
 
-// delayedBatch is a produce that waits. When it is due it is appended, or refused when
-// there is still no room.
+// delayedBatch is a delayed produce. When it is due, it is appended, or rejected if there is still
+// no room.
 type delayedBatch struct {
 	request mail.Request
 	due     int64 // monotonic
 }
 
-// delayer appends batches to one partition, at once or when there is room.
+// delayer appends batches to one partition, immediately or when there is room.
 type delayer struct {
 	appender
-	delays   *delays               // nil while none waits
-	delaying *core.Queue[*delayer] // of the shard: those with batches that wait
+	delays   *delays               // nil while no batch is delayed
+	delaying *core.Queue[*delayer] // the shard's partitions with delayed batches
 }
 
-// delays are the batches of one partition that wait, in the order of their arrival:
-// none overtakes another.
+// delays holds a partition's delayed batches in arrival order, which is always preserved.
 //
-// Invariant: while there are any, the partition is among the delaying, and the timer
-// brings a turn no later than when the first is due.
+// Invariant: while it is not empty, the partition is in the delaying queue, and the timer triggers
+// a turn no later than when the first batch is due.
 type delays struct {
 	timer     port.Timer
 	partition *delayer
@@ -48,8 +46,8 @@ type delays struct {
 
 var delaysPool = port.NewPool[delays]()
 
-// place appends a batch, or has it wait where its topic wants that. After an error the
-// slab is still the caller's.
+// place appends a batch, or delays it if the topic is configured to. After an error, the caller
+// still owns the slab.
 func (p *delayer) place(r *mail.Request) *proto.Error {
 	mode := p.Topic.Config.Overload
 	if wait := p.throttle(); mode == core.OverloadThrottle && (wait > 0 || p.delays != nil) {
@@ -64,22 +62,24 @@ func (p *delayer) place(r *mail.Request) *proto.Error {
 	return p.delay(r, p.Shard.Deadline(r))
 }
 
-// passesSoon says that a batch lacks room which the disk is about to make. One that has met the
-// limit of ids may lack it for days: it would be hashed in each turn, and hold up all behind it.
+// passesSoon reports whether err is a memory shortage that disk writes will soon relieve. The
+// deduplication limit can last for days, so a batch delayed for it would be hashed in every turn
+// and block all later batches.
 func passesSoon(err *proto.Error) bool {
 	return err != nil && err.Code == proto.CodeOverloaded && err.Limit == 0
 }
 
-// throttle is how long a batch waits that comes now: the longer the fuller the partition
-// is, and not at all while it holds less than half of what it may.
+// throttle returns the delay for a batch that arrives now. It is zero until the partition has used
+// half of its memory, and then grows with usage.
 func (p *delayer) throttle() int64 {
 	half := p.Shard.PartitionShare() / 2
 	return throttleNanosMax * min(max(p.pendingBytes-half, 0), half) / half
 }
 
-// delay puts a batch behind those that wait.
+// delay adds a batch to the end of the queue.
 func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
-	// No window holds its sender, who would take the slabs that all topics receive into.
+	// No flow-control window limits this sender, so it could use up the slabs that all topics
+	// share.
 	if r.Acks == acksNone && r.Slab.Scarce() {
 		return errOverloadedDelay
 	}
@@ -100,11 +100,11 @@ func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
 
 func (d *delays) arm() { d.partition.Shard.Wheel.Arm(&d.timer, d, d.queue.Front().due) }
 
-// Expire brings a turn, which looks at what waits.
+// Expire only triggers a turn, which checks the delayed batches.
 func (d *delays) Expire() {}
 
-// runDelays looks at what waits, once in each turn. Partitions share the shard's room, so the next
-// turn begins behind the last one that got some.
+// runDelays retries delayed batches once per turn. Partitions share the shard's memory, so the next
+// turn starts after the last partition that got some.
 func runDelays(delaying *core.Queue[*delayer]) {
 	kept, served := 0, 0
 	for n := delaying.Len(); n > 0; n-- {
@@ -123,7 +123,7 @@ func runDelays(delaying *core.Queue[*delayer]) {
 	}
 }
 
-// run appends what is due or has room now; true when none is left.
+// run appends the batches that are due or now fit, and reports whether the queue is empty.
 func (d *delays) run() bool {
 	p := d.partition
 	m := p.Shard
@@ -155,7 +155,7 @@ func (d *delays) run() bool {
 	return true
 }
 
-// endDelays refuses all that wait.
+// endDelays rejects all delayed batches.
 func (p *delayer) endDelays(err *proto.Error) {
 	d := p.delays
 	if d == nil {

@@ -49,7 +49,7 @@ func (s *subscription) Serve() push.Next {
 	return push.InTurn
 }
 
-// Want is how much the next push may take.
+// Want returns the maximum size of the next push.
 func (s *subscription) Want() int64 {
 	switch {
 	case s.Ended():
@@ -60,7 +60,7 @@ func (s *subscription) Want() int64 {
 	return min(s.Credit, core.AnswerChunkBytesMax)
 }
 
-// reserve begins a delivery of what the share has not read.
+// reserve starts a delivery of the share's unread records.
 func (h *share) reserve(want int64) *delivery {
 	s, p := h.subscription, h.partition
 	h.state = shareReading
@@ -71,7 +71,7 @@ func (h *share) reserve(want int64) *delivery {
 	return d
 }
 
-// ReadDone pushes what the store found.
+// ReadDone pushes the result of the read.
 func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.share
 	s, p := h.subscription, h.partition
@@ -110,17 +110,16 @@ func (d *delivery) withdraw(r *segment.Read) {
 	case err != nil:
 		h.fail(err)
 		return
-	case empty: // nothing but frames without records
-		// What the client read last says nothing of what is skipped here, which may be of later
-		// epochs.
+	case empty: // only frames without records
+		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		h.offset, h.lastEpoch = max(h.offset, next), -1
-	default: // the durability was raised meanwhile: what has not reached it waits
+	default: // the durability was raised during the read: wait for the records to reach it
 	}
 	h.state = shareIdle
 	h.wake()
 }
 
-// Returned goes on when a push has left for its socket.
+// Returned resumes the subscription once a push has been written to its socket.
 func (d *delivery) Returned(bytes int64) {
 	s := d.share.subscription
 	d.Reset()

@@ -8,13 +8,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// describedDamagesMax bounds the damaged ranges that a partition's description
-// lists; how many there are is said beside them.
+// describedDamagesMax limits the corrupt ranges listed in a partition's description. The total
+// count is reported separately.
 const describedDamagesMax = 100
 
-// describe answers with a partition's offsets and size, and with how whole its
-// records are known to be; RequestVerify first has them read again. A partition
-// that cannot serve says why.
+// describe responds with a partition's offsets, size and known corruption. RequestVerify first
+// starts a scrub. A partition that cannot serve responds with the reason.
 func (p *partition) describe(r *mail.Request) {
 	m := p.Shard
 	if r.Kind == mail.RequestVerify {
@@ -35,8 +34,8 @@ func (p *partition) describe(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// partitionStorage is what is known of a log's records, for the wire. Ranges that
-// lost nothing a consumer could read, or that lie below the log start, are left out.
+// partitionStorage describes a log's integrity in wire format. It omits corrupt ranges that lost no
+// readable records or are below the log start.
 func partitionStorage(store *segment.Store, log *segment.Log) *proto.PartitionStorage {
 	v := store.Verification(log)
 	s := &proto.PartitionStorage{VerifiedMs: -1, Verifying: v.Asked,

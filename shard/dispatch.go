@@ -7,16 +7,16 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// How a request finds the partition that serves it.
+// This file routes requests to their partitions.
 
-// dispatch has a partition take a request; nil is one that is not served here. After an error the
-// request is still the caller's.
+// dispatch passes a request to p, which is nil if the partition is not served here. After an error,
+// the caller still owns the request.
 func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if p == nil {
 		return m.absent(r.Partition)
 	}
 	epoch := r.LeaderEpoch
-	if r.Kind == mail.RequestGroup { // whoever asks for a group knows nothing of epochs
+	if r.Kind == mail.RequestGroup { // group requests carry no leader epoch
 		epoch = -1
 	}
 	if err := p.Servable(epoch); err != nil {
@@ -25,7 +25,7 @@ func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	return p.receive(r)
 }
 
-// refuse answers a request for a partition with an error, and frees its batch.
+// refuse fails a partition request and frees its batch.
 func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
 	if r.Kind == mail.RequestProduce {
 		r.Slab.Release()
@@ -33,7 +33,7 @@ func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
 	m.Refuse(r, err)
 }
 
-// serve finds the partition of a request and checks the epoch that the client believes.
+// serve looks up a partition and checks the client's leader epoch.
 func (m *Machine) serve(id core.PartitionID, epoch core.LeaderEpoch) (*partition, *proto.Error) {
 	p := m.partitions[id]
 	if p == nil {
@@ -45,7 +45,8 @@ func (m *Machine) serve(id core.PartitionID, epoch core.LeaderEpoch) (*partition
 	return p, nil
 }
 
-// absent says why a partition is not here: another node has it or will have it, or it is gone.
+// absent returns the error for a partition that is not here: another node has it or will have it,
+// or it was deleted.
 func (m *Machine) absent(id core.PartitionID) *proto.Error {
 	if m.replicas != nil {
 		if r := m.replicas.byID[id]; r != nil {

@@ -1,32 +1,30 @@
-// Package shard is the state machine that owns a node's partitions: produce,
-// fetch, push, look-ups, trims, and on one shard the metadata.
+// Package shard is the state machine that owns a node's partitions. It handles produces, fetches,
+// pushes, offset lookups and trims. One shard also owns the metadata.
 //
-// A Machine is a value that reacts. Its loop (shard/reactor, or a simulator)
-// calls it on one thread:
+// A Machine is event-driven. Its loop (shard/reactor, or a simulator) calls it on one thread:
 //
 //	Receive   a request from a reactor
-//	Message   what another shard asks or answers
-//	Complete  an ended disk operation; JobDone an ended job
-//	Tick      the time: time-outs, retention, flush intervals
-//	Flush     the end of a turn: gathers writes into one journal group, answers
+//	Message   a request or response from another shard
+//	Complete  a finished disk operation (JobDone: a finished job)
+//	Tick      the current time, for timeouts, retention and flush intervals
+//	Flush     the end of a turn: gathers writes into one journal group, sends responses
 //
-// It has no goroutines, channels, locks, wall clock or sockets. The same calls
-// in the same order with the same clock give the same answers in the same order:
-// no order of a map ever reaches an output.
+// It has no goroutines, channels, locks, wall clock or sockets. The same calls in the same order
+// with the same clock produce the same responses in the same order. Map iteration order never
+// affects the output.
 //
 // # A produce
 //
-// The partition's write side is a chain in which each part knows only what comes behind it.
+// A partition's write path is a chain in which each stage knows only the stages after it.
 //
 //	Receive ─> receive.go ─> inspect.go ─> delay.go ─> produce.go ─> producer_state.go: sequence
 //	           partition     compressed    waits for   checks, log   │
 //	                         records       room                      v
 //	answer <────────────────────────────────────────────────────── ack.go
 //
-// Acks of one partition are answered in the order of their offsets, when the
-// log says that the topic's durability is reached there. A duplicate takes the
-// place in that queue that its original has or had, so it is never answered
-// before the original is safe.
+// A partition's produces are acknowledged in offset order, once the log has reached the topic's
+// durability level at their offsets. A duplicate takes its original's position in that queue, so it
+// is never acknowledged before the original.
 //
 // # A fetch
 //
@@ -36,8 +34,7 @@
 //	                            v
 //	                         segment.Store.Read ─> answer
 //
-// A fetch without enough data hangs on its partition and on one timer wheel of
-// the shard.
+// A fetch without enough data waits on its partition, with a timer in the shard's timer wheel.
 //
 // # A push
 //
@@ -45,23 +42,23 @@
 //	                         shares with unread  one push,
 //	                         data, in turn       with its memory
 //
-// Package push is what this has in common with leases. A partition without data is in no queue at
-// all.
+// Package push holds the code that subscriptions share with leases. A partition without new data is
+// not in any queue.
 //
 // # The metadata
 //
-// On the shard that owns it, admin_request.go plans commands, and change.go takes them into the
-// metadata's log and has every shard apply them (order.go). Nothing of a partition knows of it.
+// On the shard that owns the metadata, admin_request.go plans commands. change.go appends them to
+// the metadata log and has every shard apply them (order.go). Partitions are unaware of this.
 //
 // # In a cluster
 //
-// The files named member are this node's part in the metadata group and run its controller. Those
-// named replica keep a partition's copy and decide whether it serves: begin with replica.go.
+// The member*.go files implement this node's membership in the metadata group and run the
+// controller. The replica*.go files maintain a partition's replica and decide whether it serves.
+// Start with replica.go.
 //
 // # Bounds
 //
-// Every queue has a bound in limits.go, and beyond it a request is answered
-// OVERLOADED with a wait (overload.go). Answers that do not fit a reactor's ring
-// are kept and offered again at the next turn; the windows of the connections
-// bound how many there can be.
+// Every queue has a limit in limits.go, beyond which a request gets OVERLOADED with a backoff time
+// (overload.go). Responses that do not fit in a reactor's ring are retried in the next turn. The
+// connections' flow-control windows bound their number.
 package shard

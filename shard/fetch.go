@@ -9,17 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// fetch is one FETCH from its arrival until the last batches of its answer are back.
+// fetch is one FETCH, from its arrival until the reactor returns its last batches.
 //
-// Invariant: it is in exactly one of: the partition's waiters (waiting >= 0), a
-// queue of the shard, or waiting for memory (queued), the store (reading), the reactor
-// (out). done means that it is over and only waits to surface from where it is.
+// Invariant: it is in exactly one place: the partition's waiters (waiting >= 0), a run or memory
+// queue (queued), the store (reading) or the reactor (out). If done is set, it has finished and is
+// released when it comes back from there.
 type fetch struct {
 	read      segment.Read
 	timer     port.Timer
 	partition *fetches
 	client    *port.Connection
-	place     int // among its fetches
+	place     int // index in the connection's fetches
 
 	conn     mail.ConnRef
 	id       uint64
@@ -27,31 +27,31 @@ type fetch struct {
 	received int64
 
 	offset core.Offset
-	// of the last record that the client read or was sent; -1: not known
+	// Epoch of the last record that the client read or was sent; -1 if unknown.
 	lastEpoch   core.LeaderEpoch
 	bytesLeft   int
 	recordsLeft int
 	bytesMin    int
 	gaps        mail.Gaps
 	deadline    int64
-	wakeBytes   int64 // of partition.appendedBytes, from which there may be enough
+	wakeBytes   int64 // value of partition.appendedBytes at which there may be enough data
 
-	waiting int // place in partition.waiters, or -1
+	waiting int // index in partition.waiters, or -1
 	queued  bool
 	reading bool
 	out     bool
 	done    bool
-	late    bool // its wait is over: answer with what is there
-	sent    bool // a chunk has been answered with More
+	late    bool // the wait has expired: respond with whatever is available
+	sent    bool // a chunk has been sent with More set
 	held    int64
 }
 
-// fetchShard is what a shard keeps for the fetches of all its partitions.
+// fetchShard holds the fetch state shared by all of a shard's partitions.
 type fetchShard struct {
 	runnable core.Queue[*fetch] // to be read in this turn or the next
 }
 
-// run reads for the fetches that can be read, while more is true.
+// run serves the runnable fetches while more returns true.
 func (s *fetchShard) run(more func() bool) {
 	for n := s.runnable.Len(); n > 0 && more(); n-- {
 		f := s.runnable.Pop()
@@ -62,14 +62,14 @@ func (s *fetchShard) run(more func() bool) {
 
 var fetchPool = port.NewPool[fetch]()
 
-// release lets the next FETCH use this one.
+// release returns the fetch to the pool.
 func (f *fetch) release() {
 	shard := f.partition.Shard
 	*f = fetch{read: segment.Read{Slices: f.read.Slices[:0], Slabs: f.read.Slabs[:0]}}
 	fetchPool.Put(shard, f)
 }
 
-// fetch takes one FETCH. It is read when the turn is flushed, with all others.
+// fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	if err := p.ReadableAt(r.Offset, r.LastEpoch); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// limited is what was asked for, at most the limit; 0 asks for the limit.
+// limited caps asked at limit. 0 selects the limit.
 func limited(asked uint32, limit int) int {
 	if asked == 0 || int64(asked) > int64(limit) {
 		return limit
@@ -142,7 +142,7 @@ func (f *fetch) run() {
 	}
 }
 
-// begin takes what one chunk may need and says what is to be read for it.
+// begin reserves memory for one chunk and sets up its read.
 func (f *fetch) begin(want int64) {
 	f.held = want
 	f.partition.Shard.Hold(f.client, f.held)
@@ -151,7 +151,7 @@ func (f *fetch) begin(want int64) {
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
 }
 
-// Want is how much the next read may take.
+// Want returns the maximum size of the next read.
 func (f *fetch) Want() int64 {
 	if f.done {
 		return 0
@@ -170,7 +170,7 @@ func (f *fetch) servable() *proto.Error {
 	return p.ReadableAt(f.offset, f.lastEpoch)
 }
 
-// ReadDone takes what the store found.
+// ReadDone handles the result of the read.
 func (f *fetch) ReadDone(r *segment.Read) {
 	p := f.partition
 	f.reading = false
@@ -189,7 +189,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		return
 	}
 	if r.Next > p.HighWatermark() {
-		// the durability was raised meanwhile: what has not reached it waits
+		// The durability was raised during the read: wait for the records to reach it.
 		r.Release()
 		f.unhold()
 		f.enqueue()
@@ -211,15 +211,14 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		return
 	}
 	if f.sent && (found > f.bytesLeft || r.Records > f.recordsLeft) {
-		// Only the first batch of an answer may be larger than the limits.
+		// Only the first batch of a response may exceed the limits.
 		r.Release()
 		f.unhold()
 		f.answerEmpty()
 		return
 	}
-	if found == 0 { // nothing but frames without records between offset and limit
-		// What the client read last says nothing of what is skipped here, which may be of later
-		// epochs.
+	if found == 0 { // only frames without records between offset and limit
+		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		f.offset, f.lastEpoch = max(f.offset, r.Next), -1
 		r.Release()
 		f.unhold()
@@ -233,10 +232,10 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	f.answer(r)
 }
 
-// skipGapMax is how long beyond its wait a fetch looks for the end of a gap.
+// skipGapMax is how long past its deadline a fetch searches for the end of a gap.
 const skipGapMax = 1e9
 
-// skipGap reads on when no batch of a read has a record left and the log has more.
+// skipGap continues reading if a read returned only empty batches and the log has more.
 func (f *fetch) skipGap(r *segment.Read) bool {
 	p := f.partition
 	if r.Bytes == 0 || r.Next >= p.HighWatermark() || p.Shard.Now >= f.deadline+skipGapMax ||
@@ -258,10 +257,9 @@ func (f *fetch) answer(r *segment.Read) {
 	p.CountRead(r)
 	m.Adjust(f.client, int64(r.Bytes), f.held)
 	f.held = int64(r.Bytes)
-	// the log may be cut before the next chunk
+	// The log may be truncated before the next chunk.
 	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
-	// Another chunk follows when it was the chunk that ended this one, and not what
-	// the client asked for.
+	// Another chunk follows if this read was limited by the chunk size rather than by the client.
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
 	f.recordsLeft -= r.Records
@@ -273,7 +271,7 @@ func (f *fetch) answer(r *segment.Read) {
 	}
 }
 
-// send hands out an answer; without batches it has no records.
+// send sends a response. batches is nil if it has no records.
 func (f *fetch) send(batches *mail.Batches) {
 	p := f.partition
 	p.Shard.Answer = mail.Answer{
@@ -291,14 +289,14 @@ func (f *fetch) answerEmpty() {
 	f.end()
 }
 
-// fail answers the fetch with an error.
+// fail responds to the fetch with an error.
 func (f *fetch) fail(err *proto.Error) {
 	p := f.partition
 	p.Shard.RefuseAt(f.reactor, f.conn, f.id, p.ID, f.received, err)
 	f.end()
 }
 
-// end takes the fetch off its connection; it is given back when it surfaces.
+// end removes the fetch from its connection. It is released once nothing refers to it.
 func (f *fetch) end() {
 	m := f.partition.Shard
 	f.done = true
@@ -310,10 +308,10 @@ func (f *fetch) end() {
 	}
 }
 
-// Moved tells the fetch its place.
+// Moved records the fetch's new index in its connection.
 func (f *fetch) Moved(place int) { f.place = place }
 
-// Cancel ends the fetch without an answer: its connection is gone.
+// Cancel ends the fetch without a response, because its connection has closed.
 func (f *fetch) Cancel() {
 	if f.waiting >= 0 {
 		f.leave()
@@ -327,7 +325,7 @@ func (f *fetch) unhold() {
 	f.partition.Shard.Unhold(f.client, held)
 }
 
-// Returned goes on when a chunk has left for its socket.
+// Returned resumes the fetch once a chunk has been written to its socket.
 func (f *fetch) Returned(int64) {
 	f.out = false
 	f.unhold()

@@ -6,18 +6,18 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// fetches are those of one partition. Who finds too little waits here.
+// fetches holds a partition's fetches that are waiting for more data.
 type fetches struct {
 	*port.Partition
 	shard   *fetchShard
 	written *written
 	waiters []*fetch
-	visible core.Offset // the high watermark that waiters were last told
-	hidden  core.Offset // acked below it, and not visible since the durability was raised
+	visible core.Offset // the high watermark at the last wakeup
+	hidden  core.Offset // records below it were acked, then hidden by a raised durability
 }
 
-// waitFor hangs the fetch on its partition until there is more than the bytes
-// that were found, or answers with nothing when its time is over.
+// waitFor parks the fetch on its partition until more than found bytes are available. If its wait
+// has expired, it sends an empty response.
 func (f *fetch) waitFor(found int) {
 	p := f.partition
 	if f.late || f.sent {
@@ -26,8 +26,8 @@ func (f *fetch) waitFor(found int) {
 	}
 	f.wakeBytes = 0
 	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden {
-		// What is appended and not yet visible counts as new: it is not in found. How
-		// much of it was acked before a raised durability hid it is not known.
+		// Bytes that are appended but not yet visible count as new, since found excludes them. The
+		// number of acked bytes hidden by a raised durability is unknown.
 		f.wakeBytes = p.written.appendedBytes - p.written.pendingBytes + int64(f.bytesMin-found)
 	}
 	f.waiting = len(p.waiters)
@@ -35,7 +35,7 @@ func (f *fetch) waitFor(found int) {
 	p.Shard.Wheel.Arm(&f.timer, f, f.deadline)
 }
 
-// leave takes the fetch off its partition.
+// leave removes the fetch from its partition's waiters.
 func (f *fetch) leave() {
 	p := f.partition
 	last := len(p.waiters) - 1
@@ -47,7 +47,8 @@ func (f *fetch) leave() {
 	p.Shard.Wheel.Disarm(&f.timer)
 }
 
-// wake lets those on that may have enough; true when more has become visible.
+// wake resumes the fetches that may have enough data, and reports whether the high watermark has
+// advanced.
 func (p *fetches) wake() bool {
 	visible := p.HighWatermark()
 	if visible <= p.visible {
@@ -70,15 +71,15 @@ func (p *fetches) wake() bool {
 	return true
 }
 
-// configured looks at a high watermark that a raised durability takes back to what is synced: who
-// waits for what lies behind it is told when it comes again.
+// configured handles a raised durability, which moves the high watermark back to the fsynced
+// offset. Waiting fetches are woken when it advances again.
 func (p *fetches) configured() {
 	if visible := p.HighWatermark(); visible < p.visible {
 		p.visible, p.hidden = visible, max(p.visible, p.hidden)
 	}
 }
 
-// truncated lets those on that wait beyond the log's new end: they are told that it was cut.
+// truncated resumes the fetches that wait beyond the log's new end, so that they get an error.
 func (p *fetches) truncated(next core.Offset) {
 	p.visible, p.hidden = min(p.visible, next), min(p.hidden, next)
 	for i := len(p.waiters) - 1; i >= 0; i-- {
@@ -89,7 +90,7 @@ func (p *fetches) truncated(next core.Offset) {
 	}
 }
 
-// end answers all that wait with an error.
+// end fails all waiting fetches.
 func (p *fetches) end(err *proto.Error) {
 	for _, f := range p.waiters {
 		f.waiting = -1
@@ -99,8 +100,8 @@ func (p *fetches) end(err *proto.Error) {
 	p.waiters = nil
 }
 
-// Expire ends the wait: for data it is answered with what is there, for memory
-// with OVERLOADED.
+// Expire ends the wait. A fetch waiting for data returns what is available, and a fetch waiting for
+// memory gets OVERLOADED.
 func (f *fetch) Expire() {
 	if f.waiting >= 0 {
 		f.leave()
@@ -111,7 +112,7 @@ func (f *fetch) Expire() {
 	f.fail(errOverloadedRead)
 }
 
-// waitForMemory begins a wait for memory that other answers hold.
+// waitForMemory starts waiting for memory that other responses hold.
 func (f *fetch) waitForMemory() {
 	m := f.partition.Shard
 	f.queued = true
@@ -120,14 +121,14 @@ func (f *fetch) waitForMemory() {
 	}
 }
 
-// ReadNow goes on behind a wait for memory.
+// ReadNow resumes the fetch after a wait for memory.
 func (f *fetch) ReadNow() {
 	f.queued = false
 	f.run()
 }
 
-// ReadLater goes on in its turn.
+// ReadLater puts the fetch back in the run queue.
 func (f *fetch) ReadLater() { f.enqueue() }
 
-// memoryWaitMin is the least that a fetch waits for memory before it is refused.
+// memoryWaitMin is the minimum time that a fetch waits for memory before it is rejected.
 const memoryWaitMin = 1e9

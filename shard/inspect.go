@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// inspection is the order in which a partition's produces go on while compressed
-// records are opened on a worker: strictly the order of their arrival.
+// inspection keeps a partition's produces in strict arrival order while a worker decompresses and
+// checks their records.
 //
-// Invariant: the first request is the one at the worker; it is one at a time.
+// Invariant: only the first request can be at the worker.
 type inspection struct {
 	partition *inspector
 	held      core.Queue[mail.Request]
@@ -20,8 +20,8 @@ type inspection struct {
 	submitted bool
 }
 
-// inspectJob opens one batch. The worker only reads the slab, which nobody
-// touches until the job is done.
+// inspectJob decompresses and checks one batch. The worker only reads the slab, and nothing else
+// touches it until the job is done.
 type inspectJob struct {
 	inspection *inspection
 	batch      proto.Batch
@@ -33,18 +33,17 @@ type inspectJob struct {
 	err          error
 }
 
-// inspector takes the produces of one partition.
+// inspector receives a partition's produces.
 type inspector struct {
 	delayer
-	inspect *inspection // checks of compressed records under way; nil while there are none
-	// of the shard: those whose next check did not fit the workers' queue
+	inspect *inspection // nil unless compressed records are being checked
+	// The shard's partitions whose next check did not fit in the worker queue.
 	stalled *core.Queue[*inspector]
 }
 
-// produce takes one batch. Requests of one connection for one partition take
-// effect in the order in which they were sent: while compressed records of an
-// earlier one are being checked, later ones are held. After an error the slab is
-// still the caller's.
+// produce accepts one batch. A connection's requests for a partition take effect in the order they
+// were sent, so later ones are held while an earlier one is being checked. After an error, the
+// caller still owns the slab.
 func (p *inspector) produce(r *mail.Request) *proto.Error {
 	if p.inspect != nil {
 		return p.hold(r)
@@ -59,9 +58,9 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 	return p.place(r)
 }
 
-// inspectionNeeded says whether a worker has to open the batch. Uncompressed
-// records are looked at here, where a topic needs it: the reactor has verified
-// them, so that is a walk over memory that is in the cache.
+// inspectionNeeded reports whether a worker has to decompress the batch. Uncompressed records are
+// checked inline if the topic requires it, which is cheap because the reactor has just verified
+// them and they are in the CPU cache.
 func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	config := &p.Topic.Config
 	compacted, batch := config.Cleanup.Compacts(), requestBatch(r)
@@ -83,10 +82,10 @@ func (p *inspector) repairsTime(r *mail.Request) bool {
 
 func plausibleTime(b proto.Batch) bool { return b.MaxTimestamp() >= b.BaseTimestamp() }
 
-// keylessMax bounds the records that a refusal names.
+// keylessMax limits the records listed in a keylessError.
 const keylessMax = 1000
 
-// keylessError is that of a batch with records that have no key.
+// keylessError lists the records of a batch that have no key.
 type keylessError mail.Keyless
 
 func (e keylessError) Error() string {
@@ -94,7 +93,7 @@ func (e keylessError) Error() string {
 		e[0])
 }
 
-// keysPresent refuses a record without a key: compaction keeps the newest of each key.
+// keysPresent rejects records without a key, because compaction keeps the newest record per key.
 func keysPresent(it *proto.RecordIterator, batch proto.Batch) error {
 	if err := it.Reset(batch, core.DecompressedBytesMax); err != nil {
 		return err
@@ -111,7 +110,7 @@ func keysPresent(it *proto.RecordIterator, batch proto.Batch) error {
 	return it.Err()
 }
 
-// reject answers with what the inspection has found, and frees the batch.
+// reject responds with the inspection's error and frees the batch.
 func (p *inspector) reject(r *mail.Request, err error) {
 	r.Slab.Release()
 	if keyless, ok := err.(keylessError); ok {
@@ -126,12 +125,12 @@ func (p *inspector) inspectError(err error) *proto.Error {
 	code, _ := proto.CodeOf(err)
 	text := err.Error()
 	if e := (*proto.Error)(nil); errors.As(err, &e) && e.Text != "" {
-		text = e.Text // else the code's name would stand in the text again
+		text = e.Text // avoid repeating the code's name in the text
 	}
 	return code.Errorf("topic %s: %s", p.TopicLabel(), text)
 }
 
-// Run opens the batch on a worker.
+// Run checks the batch on a worker.
 func (j *inspectJob) Run() {
 	if j.validate || j.repair {
 		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(),
@@ -154,7 +153,7 @@ func (j *inspectJob) Run() {
 	}
 }
 
-// Done goes on with the batch, and with those behind it that need no worker.
+// Done processes the checked batch, and any following batches that need no worker.
 func (j *inspectJob) Done() {
 	in := j.inspection
 	p := in.partition
@@ -169,7 +168,7 @@ func (j *inspectJob) Done() {
 	p.runHeld()
 }
 
-// finish appends a held batch, unless the partition has changed meanwhile.
+// finish appends a held batch, unless its check failed or the partition can no longer serve.
 func (p *inspector) finish(r *mail.Request, found error) {
 	if found != nil {
 		p.reject(r, found)
@@ -185,7 +184,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 	}
 }
 
-// startInspection puts the first batch of a queue on its way.
+// startInspection creates the queue and submits its first batch.
 func (p *inspector) startInspection(r *mail.Request) *proto.Error {
 	p.inspect = &inspection{partition: p}
 	p.inspect.job.inspection = p.inspect
@@ -197,7 +196,7 @@ func (p *inspector) startInspection(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// hold keeps a produce until those before it have been checked.
+// hold queues a produce until the earlier ones have been checked.
 func (p *inspector) hold(r *mail.Request) *proto.Error {
 	if p.inspect.held.Len() >= heldPerPartitionMax {
 		return errOverloadedCheck
@@ -211,8 +210,8 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// runHeld takes held produces until one needs a worker. When the pool is full the
-// partition comes back at the next turn.
+// runHeld processes held produces until one needs a worker. If the pool is full, the partition
+// retries in the next turn.
 func (p *inspector) runHeld() {
 	in := p.inspect
 	for in != nil && !in.submitted && in.held.Len() > 0 {
@@ -237,7 +236,7 @@ func (p *inspector) runHeld() {
 	}
 }
 
-// endHeld refuses what is held; the one at the worker is refused when it is back.
+// endHeld rejects the held produces. The one at the worker is rejected when it comes back.
 func (p *inspector) endHeld(err *proto.Error) {
 	p.endDelays(err)
 	if p.inspect == nil {

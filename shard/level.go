@@ -7,17 +7,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// levelFile repeats the finalized feature level in meta/, where an older build finds it before it
-// touches anything. No view shows a level before the file has been written.
+// levelFile copies the finalized feature level to meta/, where an older build finds it before
+// modifying anything. No view shows a level until the file has been written.
 type levelFile struct {
 	ports   *port.Ports
 	written core.Level
-	writing core.Level // by a worker; 0: none is at work
+	writing core.Level // the level that a worker is writing, or 0
 	err     error
 }
 
-// bootLevel finalizes the newest level in a new data folder, to which no older release can want to
-// return. It blocks on the file.
+// bootLevel finalizes the newest level in a new data directory, which never needs a downgrade. It
+// blocks on file I/O.
 func (a *admin) bootLevel() (refused *proto.Error) {
 	level := a.metadata.FeatureLevel()
 	if a.member == nil && len(a.metadata.Nodes()) == 0 {
@@ -30,7 +30,7 @@ func (a *admin) bootLevel() (refused *proto.Error) {
 	return refused
 }
 
-// reached says whether the file has a level, and has it written if not.
+// reached reports whether the file holds level, and starts writing it if not.
 func (f *levelFile) reached(level core.Level) bool {
 	if f.written < level && f.writing == 0 {
 		if f.writing = level; !f.ports.Workers.Submit(f) {
@@ -47,8 +47,8 @@ func (f *levelFile) Run() {
 	}
 }
 
-// Done goes on after a failure too: a full disk must not hold up the deletion that makes room, and
-// an older build is stopped by the metadata as well, only later in its start.
+// Done proceeds even after a failure, because a full disk must not block a deletion that would free
+// space. The metadata also stops an older build, just later in its startup.
 func (f *levelFile) Done() {
 	if f.err != nil {
 		f.ports.Log.Warn("cannot write the feature level to meta/; will retry at the next startup",

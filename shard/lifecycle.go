@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A shard from its recovery to its stop.
+// This file covers a shard's lifecycle, from recovery to shutdown.
 
-// New makes a machine without partitions. The store may not be started yet.
+// New returns a machine without partitions. The store does not have to be started yet.
 func New(ports port.Ports, options port.Options) *Machine {
 	m := &Machine{partitions: make(map[core.PartitionID]*partition)}
 	m.Shard.Init(ports, options)
@@ -24,8 +24,8 @@ func New(ports port.Ports, options port.Options) *Machine {
 	return m
 }
 
-// Open recovers partitions together, and calls failed for each that cannot serve:
-// it answers PARTITION_UNAVAILABLE, and the others are not concerned. It blocks.
+// Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
+// partition returns PARTITION_UNAVAILABLE, and the others are unaffected. Open blocks.
 func (m *Machine) Open(places []Place, failed func(error)) {
 	partitions, logs := make([]*partition, len(places)), make([]segment.LogRequest, len(places))
 	for i, at := range places {
@@ -57,9 +57,9 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 	}
 }
 
-// Serve ends the start-up phase: every partition of this shard is open. What the
-// journal holds of those that could not be opened is set aside first, and frames of
-// partitions that known does not know are put into quarantine. It blocks.
+// Serve ends startup, after all of this shard's partitions have been opened. It first sets aside
+// the journal data of partitions that failed to open, and quarantines the frames of partitions for
+// which known returns false. It blocks.
 func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 	if err := m.Store.Hold(known); err != nil {
 		return err
@@ -80,8 +80,8 @@ func (m *Machine) ServeNothing() error {
 	return m.Serve(func(core.PartitionID) bool { return false })
 }
 
-// Stop refuses new work and ends what waits; then the store writes and syncs
-// what it has. The loop goes on with turns until Stopped.
+// Stop rejects new work and fails waiting requests. The store then writes and fsyncs its data. The
+// loop keeps running turns until Stopped returns true.
 func (m *Machine) Stop() {
 	if m.Stopping {
 		return
@@ -94,12 +94,12 @@ func (m *Machine) Stop() {
 		m.admin.stop()
 	}
 	if m.replicas != nil {
-		m.replicas.tickWatched() // refuses what waits for a leader
+		m.replicas.tickWatched() // rejects the requests that wait for a leader
 	}
 	m.Store.Stop()
 }
 
-// Stopped reports whether everything is on disk and every answer is out.
+// Stopped reports whether all data is on disk and all responses have been sent.
 func (m *Machine) Stopped() bool {
 	if !m.Stopping || !m.Store.Stopped() {
 		return false

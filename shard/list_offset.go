@@ -8,14 +8,14 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// lookup is one look-up by time on its way through the store and a worker.
+// lookup is an offset lookup by time, in progress in the store or on a worker.
 type lookup struct {
 	port.RequestTimeout
 	partition *port.Partition
-	waiting   *int // look-ups of the shard
+	waiting   *int // the shard's count of pending lookups
 }
 
-// listOffset looks one offset up. Earliest and latest are known; times are read.
+// listOffset looks up one offset. Earliest and latest are in memory, but times need a read.
 func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	m := p.Shard
 	switch r.Lookup {
@@ -44,8 +44,7 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 	return nil
 }
 
-// LookupDone takes what the store found. A record that consumers may not see yet
-// is as good as none.
+// LookupDone handles the store's result. A record above the high watermark counts as not found.
 func (l *lookup) LookupDone(found segment.Lookup, err error) {
 	p, r := l.partition, &l.Request
 	m := p.Shard
@@ -63,8 +62,8 @@ func (l *lookup) LookupDone(found segment.Lookup, err error) {
 	}
 }
 
-// answerLookup answers with an offset, the time of its record and its leader
-// epoch: that of the record, or the current one when there is no record yet.
+// answerLookup responds with an offset and its record's timestamp and leader epoch. If the record
+// does not exist yet, the epoch is the current one.
 func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timestamp int64) {
 	m := p.Shard
 	epoch := core.LeaderEpoch(-1)
@@ -80,8 +79,8 @@ func answerLookup(p *port.Partition, r *mail.Request, offset core.Offset, timest
 	m.Send(r.Reactor)
 }
 
-// answerEpochEnd answers with -1 for an epoch that is yet to come. One that is older than the log
-// ends where that starts.
+// answerEpochEnd responds with an epoch's end offset: -1 for a future epoch, and the log start for
+// an epoch that is older than the log.
 func answerEpochEnd(p *port.Partition, r *mail.Request) {
 	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
 	if epoch < 0 || epoch > p.LeaderEpoch() {

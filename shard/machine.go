@@ -18,16 +18,16 @@ type Machine struct {
 	ticked   int64 // monotonic, when the store was last ticked
 	requests int   // since the last Tick
 
-	partitions map[core.PartitionID]*partition // in a cluster those that it serves
+	partitions map[core.PartitionID]*partition // in a cluster, only those that it serves
 	replicas   *replicas                       // nil without a cluster
-	// metadata epoch of the newest change that this shard was told
+	// The metadata epoch of the newest change that this shard has received.
 	metadataEpoch uint64
 	admin         *admin // nil unless this shard owns the metadata partition
 
-	moved core.Queue[*partition] // whose log advanced since the last advance
-	// whose next check did not fit the workers' queue
+	moved core.Queue[*partition] // partitions whose log has moved since the last advance
+	// Partitions whose next check did not fit in the worker queue.
 	stalled  core.Queue[*inspector]
-	delaying core.Queue[*delayer] // with batches that wait for room
+	delaying core.Queue[*delayer] // partitions with delayed batches
 
 	fetches       fetchShard
 	subscriptions subscriptionShard
@@ -36,17 +36,17 @@ type Machine struct {
 	queues        queue.Shard
 	schedules     schedule.Shard
 
-	lookups int // look-ups waiting
+	lookups int // pending lookups by time
 	ids     idBudget
 	counts  Counts
 	fatal   error
 }
 
-// Relieve gives memory up that is only kept for readers: a reactor found none for
-// a batch.
+// Relieve frees memory that is only cached for readers. It is called when a reactor has no memory
+// for a batch.
 func (m *Machine) Relieve() { m.Store.Relieve() }
 
-// sortedByID is what a shard keeps for partitions, in ascending order of their ids.
+// sortedByID returns the map's values in ascending order of partition ID.
 func sortedByID[T any](of map[core.PartitionID]T) []T {
 	sorted := make([]T, 0, len(of))
 	for _, id := range slices.Sorted(maps.Keys(of)) {

@@ -12,68 +12,68 @@ import (
 )
 
 const (
-	// memberTick is the beat of the metadata group.
+	// memberTick is the metadata group's tick interval.
 	memberTick = 100 * time.Millisecond
 
 	// registerEvery is the pause between two attempts to register this node.
 	registerEvery = 500 * time.Millisecond
 
-	// waitsEvery is how often a start that waits for others says so.
+	// waitsEvery is how often a startup logs that it is waiting for other nodes.
 	waitsEvery = 10 * time.Second
 
-	// keptEntriesMax is how many entries are remembered behind the last state.
+	// keptEntriesMax is how many entries are kept after the last snapshot.
 	keptEntriesMax = 4096
 
-	// spreadWaitMax is how long a change waits for other nodes to follow, and how long ago these
-	// may have been heard.
+	// spreadWaitMax is how long a change waits for other nodes to apply it, and how recently a node
+	// must have been heard from to be waited for.
 	spreadWaitMax = 1500 * time.Millisecond
 
-	// awaitingMax bounds the questions of other nodes that wait for an epoch.
+	// awaitingMax limits the requests from other nodes that wait for a metadata epoch.
 	awaitingMax = 1024
 )
 
-// member is this node's part in the metadata group: it keeps what the group writes in the log of
-// the metadata partition, carries its messages, and hands what it decides to admin.
+// member is this node's membership in the metadata group. It stores the group's writes in the
+// metadata partition's log, carries its messages, and passes its decisions to admin.
 //
-// The log is appended to and never cut: a write says which indexes its entries have, and takes the
-// place of what was written for them before. A command becomes effective on this node when the log
-// says that it is applied (mark): a start opens every partition that may hold records without
-// having to ask anybody.
+// The log is append-only: each write names the indexes of its entries and supersedes earlier writes
+// for them. A command takes effect on this node only once the log records it as applied (mark), so
+// startup can open every partition that may hold records without asking other nodes.
 //
-// Invariant: kept is what a start would find if all records in the log were durable.
+// Invariant: kept is what a startup would find if all records in the log were durable.
 type member struct {
 	admin     *admin
 	group     *consensus.Group // nil while this node belongs to no cluster
 	clusterID string
 	kept      consensus.Kept
-	start     uint64 // of the data folder, this one included
+	start     uint64 // the data directory's startup count, including this startup
 	began     bool   // start is durable
 
-	// expected are the seeds with which this start has founded the cluster, until they register.
+	// expected lists the seeds that this startup bootstrapped the cluster with, until they
+	// register.
 	expected []core.NodeID
 
-	records core.Queue[*memberRecord] // that the log has not taken
-	written core.Queue[*memberRecord] // that are not durable
-	marked  core.Index                // durably known as applied
+	records core.Queue[*memberRecord] // not yet appended to the log
+	written core.Queue[*memberRecord] // appended but not yet durable
+	marked  core.Index                // durably recorded as applied
 	marking core.Index
 
 	proposed map[consensus.Token]*change
 	again    []*change // to be proposed when there is a leader
 	asking   []*asked  // requests that wait for the newest state
-	// confirming is the term in which it was asked for
+	// confirming is the term in which those requests asked for confirmation.
 	confirming core.Term
-	ended      []ended // what the group has told since the last turn
+	ended      []ended // outcomes that the group has reported since the last turn
 
 	tokens
 	recovery
 	readiness
 	control
-	awaiting []mail.Message // questions of other nodes for an epoch that clients do not see
+	awaiting []mail.Message // other nodes' requests for an epoch that is not published yet
 
 	timer      port.Timer
 	bootedAt   int64
 	registerAt int64
-	waitsAt    int64 // when it is said next that the start waits
+	waitsAt    int64 // when to log next that startup is waiting
 }
 
 func (m *member) options() cluster.Options {
@@ -82,10 +82,10 @@ func (m *member) options() cluster.Options {
 	return o
 }
 
-// Start counts the starts of the data folder.
+// Start returns the data directory's startup count.
 func (m *Machine) Start() uint64 { return m.admin.member.start }
 
-// show lets this node's threads know the newest state.
+// show publishes the newest state to this node's threads.
 func (m *member) show() {
 	m.expected = slices.DeleteFunc(m.expected, func(id core.NodeID) bool {
 		return m.admin.metadata.Node(id) != nil
@@ -93,7 +93,7 @@ func (m *member) show() {
 	m.admin.machine.Ports.Members.Publish(m.admin.metadata.View())
 }
 
-// registered says whether the cluster knows of this start of the node.
+// registered reports whether the cluster has registered this startup of the node.
 func (m *member) registered() bool { return m.registeredIn(m.admin.metadata) }
 
 func (m *member) registeredIn(state *cluster.Metadata) bool {
@@ -102,7 +102,7 @@ func (m *member) registeredIn(state *cluster.Metadata) bool {
 		m.history.Includes(n.Token)
 }
 
-// Send takes a message of the group to another member.
+// Send sends a consensus message to another member.
 func (m *member) Send(to core.NodeID, message []byte) {
 	machine := m.admin.machine
 	machine.Tell(&mail.Message{Kind: mail.MessageConsensus, From: machine.Address(),

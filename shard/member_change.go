@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// asked is a request that is judged when this node knows everything that was done before it.
+// asked is a request that waits until this node has applied all earlier changes.
 type asked struct {
 	port.RequestTimeout
 	token consensus.Token
@@ -23,7 +23,7 @@ type ended struct {
 	outcome consensus.Outcome
 }
 
-// propose asks the group for a change. Without a leader it waits for one.
+// propose proposes a change to the group, or queues it until there is a leader.
 func (m *member) propose(c *change) {
 	if c.deadline == 0 {
 		c.deadline = m.admin.machine.Now + int64(m.admin.machine.Options.RequestTimeout)
@@ -70,14 +70,14 @@ func (m *member) proposeAgain() {
 	}
 }
 
-// lost ends a change of which nobody knows what became.
+// lost fails a change whose outcome is unknown.
 func (m *member) lost(c *change) {
-	if _, ok := c.command.(*cluster.NodeStart); !ok { // which says so again
+	if _, ok := c.command.(*cluster.NodeStart); !ok { // a registration is retried instead
 		c.fail(port.ErrTimedOutRequest)
 	}
 }
 
-// confirm keeps a request until this node knows everything that was done before it.
+// confirm holds a request until this node has applied all earlier changes.
 func (m *member) confirm(r *mail.Request) {
 	machine := m.admin.machine
 	if len(m.asking) >= changesMax {
@@ -94,7 +94,7 @@ func (m *member) confirm(r *mail.Request) {
 	m.asking = append(m.asking, waiting)
 }
 
-// Done notes what became of a proposal or a confirmation.
+// Done records the outcome of a proposal or a confirmation.
 func (m *member) Done(token consensus.Token, o consensus.Outcome) {
 	m.ended = append(m.ended, ended{token, o})
 }
@@ -104,7 +104,7 @@ func (m *member) end(e ended) {
 	if i := slices.IndexFunc(m.asking, func(r *asked) bool { return r.token == e.token }); i >= 0 {
 		r := m.asking[i]
 		if e.outcome.Verdict != consensus.Committed && !r.Expired() {
-			r.token = 0 // it is asked again
+			r.token = 0 // retry the confirmation
 			return
 		}
 		m.asking = slices.Delete(m.asking, i, i+1)
@@ -138,7 +138,7 @@ func (m *member) end(e ended) {
 	}
 }
 
-// Apply takes a command that the group has agreed on.
+// Apply applies a command that the group has committed.
 func (m *member) Apply(at core.Index, b []byte) any {
 	a := m.admin
 	command, err := cluster.ParseCommand(b)
@@ -163,13 +163,13 @@ func (m *member) Apply(at core.Index, b []byte) any {
 	return c
 }
 
-// state is the metadata as they are now, whatever is applied later.
+// state returns a copy of the current metadata, which later commands don't affect.
 func (a *admin) state() *cluster.Metadata {
-	a.metadata.View() // made once, for the copy too
+	a.metadata.View() // build the view once, so that the copy shares it
 	return a.metadata.Clone()
 }
 
-// Snapshot is the state for a member that is far behind.
+// Snapshot returns the state to send to a member that is far behind.
 func (m *member) Snapshot() []byte { return m.encode(m.admin.metadata) }
 
 func (m *member) encode(state *cluster.Metadata) []byte {
@@ -178,14 +178,14 @@ func (m *member) encode(state *cluster.Metadata) []byte {
 	return state.AppendSnapshot(id)
 }
 
-// clusterIDOf are the bytes of a cluster's id.
+// clusterIDOf decodes a hexadecimal cluster ID.
 func clusterIDOf(id string) []byte {
 	b := make([]byte, 0, clusterIDBytes)
 	_, _ = fmt.Sscanf(id, "%x", &b)
 	return b
 }
 
-// Restore takes the state of another member, and lists what differs.
+// Restore installs another member's snapshot and queues the resulting changes.
 func (m *member) Restore(state []byte) {
 	a := m.admin
 	before := a.metadata.View()

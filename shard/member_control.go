@@ -12,29 +12,29 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// The controller runs beside the leader of the metadata group. Every member notes who lives, so
-// that a new leader can appoint at once.
+// The controller runs on the metadata group's leader. Every member tracks which nodes are alive, so
+// that a new controller can appoint partition leaders immediately.
 
-// membersEvery is the pause between two looks at who belongs to the group. It is short, since a
-// new cluster depends on its founder until the others vote.
+// membersEvery is the interval between checks of the group's membership. It is short, because a new
+// cluster depends on the node that bootstrapped it until the others become voters.
 const membersEvery = memberTick
 
-// control is a member's part in deciding who leads partitions.
+// control is a member's state for choosing partition leaders.
 type control struct {
 	controller *controller.Controller // while this node leads
-	term       core.Term              // in which it was made
+	term       core.Term              // in which the controller was created
 	stepDue    bool
-	underWay   map[consensus.Token]bool // commands of its last step
+	underWay   map[consensus.Token]bool // in-flight commands from its last step
 	membersAt  int64
 
-	heard map[core.NodeID]int64         // when a node was heard last
-	hears map[core.NodeID][]core.NodeID // whom it heard then
-	gone  map[core.NodeID]bool          // whose process is known to have ended
+	heard map[core.NodeID]int64         // when each node was last heard from
+	hears map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
+	gone  map[core.NodeID]bool          // nodes whose process is known to have exited
 
 	loggedDown []core.NodeID // nodes that the log has reported as down
 }
 
-// pinged notes that a node lives.
+// pinged records that a node is alive.
 func (m *member) pinged(r *mail.Message) {
 	node, now, hears := r.From.Node, m.admin.machine.Now, parseNodeIDs(r.Body)
 	m.heard[node], m.hears[node] = now, hears
@@ -52,7 +52,7 @@ func parseNodeIDs(b []byte) []core.NodeID {
 	return ids
 }
 
-// nodeEnded goes on without a node at once: nobody has to wait for its silence.
+// nodeEnded marks a node as down immediately, without waiting for a timeout.
 func (m *member) nodeEnded(node core.NodeID) {
 	delete(m.heard, node)
 	m.gone[node], m.stepDue = true, true
@@ -64,7 +64,7 @@ func (m *member) nodeEnded(node core.NodeID) {
 	}
 }
 
-// living are the other nodes that were heard lately, ascending.
+// living returns the other nodes that were heard from recently, in ascending order.
 func (m *member) living() []core.NodeID {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.heard)), func(node core.NodeID) bool {
 		return m.admin.machine.Now-m.heard[node] >= int64(spreadWaitMax)
@@ -86,8 +86,8 @@ func (m *member) publishSilent() {
 			silent = append(silent, b.ID)
 		}
 	}
-	// A node that is cut off cannot tell who is down. If it left the others out, its clients would
-	// forget them.
+	// A node that is cut off cannot tell which nodes are down. If it omitted the others, its
+	// clients would forget them.
 	if m.stale != "" || 2*len(silent) > len(view.Brokers()) {
 		silent = nil
 	}
@@ -95,7 +95,7 @@ func (m *member) publishSilent() {
 	m.logLiveness(silent)
 }
 
-// logLiveness reports the nodes that this one has heard before and no longer does, and their return.
+// logLiveness logs when a previously reachable node goes down, and when it comes back.
 func (m *member) logLiveness(silent []core.NodeID) {
 	machine := m.admin.machine
 	for _, node := range silent {
@@ -114,7 +114,7 @@ func (m *member) logLiveness(silent []core.NodeID) {
 	})
 }
 
-// reported takes a shard's report to the controller.
+// reported passes a shard's report to the controller.
 func (m *member) reported(r *mail.Message) {
 	machine := m.admin.machine
 	if m.controller != nil {
@@ -132,7 +132,7 @@ func (m *member) reported(r *mail.Message) {
 	}
 }
 
-// runController lets the controller take a step when one is due.
+// runController runs a controller step when one is due.
 func (m *member) runController() {
 	machine := m.admin.machine
 	own, now, status := machine.Options.Rules.Node, machine.Now, m.group.Status()
@@ -154,7 +154,7 @@ func (m *member) runController() {
 		members := m.group.Members()
 		vote, learn := m.controller.Members(now, m.admin.metadata, members.Voters, members.Learners)
 		if len(vote) > 0 {
-			_ = m.group.ChangeMembers(vote, learn) // what does not work now is tried again
+			_ = m.group.ChangeMembers(vote, learn) // a failure is retried later
 		}
 	}
 }
@@ -172,7 +172,7 @@ func (m *member) beginController(term core.Term) {
 	}
 }
 
-// carryOut proposes and sends what a step has decided. What is lost is decided again.
+// carryOut proposes a step's commands and sends its orders. Lost ones are reissued by a later step.
 func (m *member) carryOut(orders controller.Orders) {
 	machine := m.admin.machine
 	for _, command := range orders.Commands {
@@ -215,8 +215,8 @@ func (m *member) carryOut(orders controller.Orders) {
 	}
 }
 
-// transfer asks a partition's leader, once, to let another voter lead. It does so when that one is
-// in sync; the metadata tell when it has happened.
+// transfer asks a partition's leader, once, to hand leadership to another voter. The leader does so
+// if that voter is in sync, and the metadata shows the result.
 func (m *member) transfer(id core.PartitionID, to core.NodeID) {
 	if a, there := m.admin.metadata.Appointment(id); there {
 		m.carryOut(controller.Orders{Yields: []controller.Yield{

@@ -9,20 +9,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// With cluster.force-controller a start that hears no majority makes this node the only voter of
-// the metadata. The setting names a metadata epoch, which the step leaves behind: forgotten in a
-// configuration, it never acts again.
+// With cluster.force-controller, a starting node that cannot reach a majority becomes the only
+// metadata voter. The setting names a metadata epoch, and forcing moves past that epoch, so a
+// setting left in the configuration never acts again.
 
 const (
-	// forceWait is how long a start listens for a majority first.
+	// forceWait is how long a starting node first waits for a majority.
 	forceWait = 3 * time.Second
 
-	// The new log begins so far ahead that every other survivor takes it in place of its own.
+	// The new log starts far enough ahead that it replaces the log of every other survivor.
 	forcedIndexGap = 1 << 20
 	forcedTermGap  = 1 << 16
 )
 
-// mustForce says that the operator has asked for it, and that there is no other way.
+// mustForce reports whether the operator has asked to force and no majority is reachable.
 func (m *member) mustForce() bool {
 	machine := m.admin.machine
 	if m.group == nil || m.admin.ready || m.group.Status().Leader != 0 ||
@@ -38,7 +38,7 @@ func (m *member) mustForce() bool {
 		(lacks(members.Voters) || lacks(members.Outgoing))
 }
 
-// force begins the group anew with all that this node has, which may have been committed.
+// force restarts the group from all of this node's entries, since any of them may be committed.
 func (m *member) force() {
 	machine, state := m.admin.machine, m.admin.metadata.Clone()
 	applied, _ := m.group.Position()
@@ -51,7 +51,7 @@ func (m *member) force() {
 			machine.fatal = err
 			return
 		}
-		_, _ = state.Apply(command) // a refusal is an outcome too
+		_, _ = state.Apply(command) // a rejection is a valid outcome
 	}
 	machine.Ports.Log.Warn("this node was forced to become the only metadata voter",
 		"metadata_epoch", state.Epoch(), "voters", m.group.Members().Voters)

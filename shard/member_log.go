@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Records of a member begin with memberRecordVersion, where a command has its version, and a kind;
-// its state with memberStateVersion, where the state of a single node has its version.
+// A member's record starts with memberRecordVersion, in place of a command's version, and a kind.
+// Its state starts with memberStateVersion, in place of a standalone broker's state version.
 //
 //	recordWrite: consensus.Write
 //	recordStart: start u64
@@ -20,7 +20,7 @@ import (
 //
 // A memberStateLost has only a version and a start. It says that the log before it is corrupt.
 //
-// The state of the group's snapshots is the cluster's id (16) and that of cluster.Metadata.
+// A group snapshot holds the cluster ID (16 bytes), followed by a cluster.Metadata snapshot.
 const (
 	memberRecordVersion = 2
 	recordWrite         = 1
@@ -34,10 +34,10 @@ const (
 	clusterIDBytes     = 16
 )
 
-// memberRecord is a record of the metadata log with what follows when it is durable.
+// memberRecord is a metadata log record, with the action to take once it is durable.
 type memberRecord struct {
 	value    []byte
-	write    *consensus.Write // nil: of the member's own
+	write    *consensus.Write // nil for the member's own records
 	told     bool             // the group waits for the write
 	marked   core.Index
 	history  *core.History // of a recordHistory
@@ -56,7 +56,7 @@ func isMemberState(state []byte) bool {
 
 var errMemberRecord = errors.New("a metadata record is malformed or was written by a newer release")
 
-// replay takes a record that a recovery finds.
+// replay applies a record during recovery.
 func (m *member) replay(value []byte) error {
 	switch body := value[2:]; {
 	case value[1] == recordStart && len(body) == 8:
@@ -96,7 +96,7 @@ func (m *member) restoreState(state []byte) error {
 	return err
 }
 
-// appendState appends what stands for the whole log.
+// appendState appends a state that summarizes the whole log.
 func (m *member) appendState(b []byte) []byte {
 	if m.lacksState {
 		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint16(b, memberStateLost), 0)
@@ -113,14 +113,14 @@ func (m *member) appendState(b []byte) []byte {
 	return kept.Append(m.history.Append(binary.BigEndian.AppendUint64(b, m.start)))
 }
 
-// snapshot is the newest applied state.
+// snapshot returns the newest applied state.
 func (m *member) snapshot() consensus.Snapshot {
 	index, term := m.group.Position()
 	return consensus.Snapshot{Index: index, Term: term, Members: m.group.Members(),
 		State: m.Snapshot()}
 }
 
-// Write takes what the group wants to be durable.
+// Write queues a write that the group needs to be durable.
 func (m *member) Write(w *consensus.Write) { m.write(w, true) }
 
 func (m *member) write(w *consensus.Write, told bool) {
@@ -128,7 +128,7 @@ func (m *member) write(w *consensus.Write, told bool) {
 		value: w.Append([]byte{memberRecordVersion, recordWrite})})
 }
 
-// keep appends what waits to the log, and tells what is durable.
+// keep processes the records that have become durable, and appends queued records to the log.
 func (m *member) keep() {
 	a := m.admin
 	durable := a.replica.CommittedOffset(core.DurabilitySync)
@@ -150,7 +150,7 @@ func (m *member) keep() {
 		r := *m.records.Front()
 		next, err := a.append(r.value, true)
 		if err != nil {
-			return // the next beat tries again
+			return // the next tick retries
 		}
 		if r.write != nil {
 			err := m.kept.Take(r.write)
@@ -164,8 +164,8 @@ func (m *member) keep() {
 	}
 }
 
-// mark makes durable that the commands up to the newest one are applied. Their partitions are made
-// after that.
+// mark durably records that all commands up to the newest are applied. Their partitions are created
+// only after that.
 func (m *member) mark() {
 	a := m.admin
 	if a.queued.Len() == 0 {

@@ -18,13 +18,13 @@ const (
 	staleCluster = "it cannot reach a controller"
 )
 
-// readiness tracks whether this node should take clients.
+// readiness tracks whether this node should accept clients.
 type readiness struct {
 	votersBy       int64  // monotonic, until when startup waits for voters; 0 if it does not
 	founding       bool   // the node has joined a cluster that has not had all its voters yet
 	waiting        string // as last reported to the probes
 	stopCheckAt    int64  // monotonic, before which no stop check starts
-	leaderMessages uint64 // the group's count at the last beat
+	leaderMessages uint64 // the group's count at the last tick
 	controllerAt   int64  // monotonic, when the node last heard from a controller
 	stale          string // why the metadata may be out of date, or ""
 }

@@ -71,7 +71,7 @@ func (m *member) recoverStep() {
 			Body: consensus.RecoveryRequest(m.request)})
 	case m.lacksState || a.replica.CommittedOffset(core.DurabilitySync) <= m.recoveredAt:
 	case a.replica.LogStartOffset() < m.recoveredAt:
-		_ = a.replica.MoveLogStart(m.recoveredAt) // the next beat tries again
+		_ = a.replica.MoveLogStart(m.recoveredAt) // the next tick retries
 	default:
 		machine.Ports.Log.Info("recovered the metadata from the other nodes")
 		machine.fatal = ErrMetadataRecovered
@@ -93,7 +93,7 @@ func (m *member) receiveState(r *mail.Message) {
 		return
 	}
 	if !machine.registeredIn(state) {
-		return // another cluster, or this directory was replaced: the refusal follows
+		return // wrong cluster, or this directory was replaced: a rejection follows
 	}
 	start := state.Node(machine.Options.Rules.Node).Start + recoveredStartGap
 	token := core.StartToken{Start: start, Value: recoveredToken}

@@ -6,12 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// spread is a change that this node's clients see already. Who has asked for it is answered when
-// those of the other living nodes do too, so that a new topic can be used everywhere at once.
+// spread is a change that is already visible on this node. The response waits until it is also
+// visible on the other live nodes, so that a new topic is immediately usable everywhere.
 type spread struct {
 	change *change
 	asked  []spreadQuestion // by node
-	left   int              // that have not answered
+	left   int              // nodes that have not responded
 	timer  port.Timer
 }
 
@@ -20,7 +20,7 @@ type spreadQuestion struct {
 	spread *spread
 }
 
-// spread asks the other nodes, and waits for them, but not for long.
+// spread waits up to spreadWaitMax for the other nodes to publish the epoch.
 func (m *member) spread(c *change, epoch uint64) {
 	machine := m.admin.machine
 	s := &spread{change: c}
@@ -45,7 +45,7 @@ func (m *member) spread(c *change, epoch uint64) {
 	machine.Wheel.Arm(&s.timer, s, machine.Now+int64(spreadWaitMax))
 }
 
-// Answered counts a node.
+// Answered counts one node's response.
 func (q *spreadQuestion) Answered(*mail.Message) {
 	if q.spread.left--; q.spread.left == 0 {
 		q.spread.change.admin.machine.Wheel.Disarm(&q.spread.timer)
@@ -53,7 +53,7 @@ func (q *spreadQuestion) Answered(*mail.Message) {
 	}
 }
 
-// Expire goes on without the nodes that have not answered.
+// Expire finishes the change without the nodes that have not responded.
 func (s *spread) Expire() {
 	for i := range s.asked {
 		s.asked[i].Withdraw()

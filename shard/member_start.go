@@ -9,12 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// How a member begins: with what its log has kept, or by founding a cluster.
+// A member starts either from its stored log or by bootstrapping a cluster.
 
 // ErrHasData ends the startup of a standalone broker that has topics or users and was given seeds.
 var ErrHasData = errors.New("this data directory already has topics, users or grants, so it can bootstrap a cluster but cannot join one")
 
-// open goes on where the last start has ended, before partitions are opened.
+// open resumes from the stored state. It runs before partitions are opened.
 func (m *member) open() error {
 	a := m.admin
 	options := &a.machine.Options
@@ -46,19 +46,20 @@ func (m *member) open() error {
 		return err
 	}
 	m.drawToken()
-	// Behind what founds a cluster: a state that is taken between the two would lack the topics.
+	// This must follow the bootstrap record. Otherwise a snapshot taken between the two would lack
+	// the topics.
 	m.records.Push(&memberRecord{value: binary.BigEndian.AppendUint64(
 		[]byte{memberRecordVersion, recordStart}, m.start)})
 	return nil
 }
 
-// found begins a cluster with what this node has.
+// found bootstraps a cluster from this node's metadata.
 func (m *member) found() {
 	options := &m.admin.machine.Options
 	m.clusterID = options.Metadata.ClusterID
 	state := m.admin.metadata.Clone()
 	level := core.LevelCluster
-	if len(state.Nodes()) == 0 { // a new data folder: no older release can want to return to it
+	if len(state.Nodes()) == 0 { // a new data directory never needs a downgrade
 		level = core.LevelNewest
 	}
 	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
@@ -69,7 +70,7 @@ func (m *member) found() {
 	m.beginAlone(state, 1, 1)
 }
 
-// beginAlone begins a log with a state, and this node as the only voter.
+// beginAlone starts a log from a snapshot, with this node as the only voter.
 func (m *member) beginAlone(state *cluster.Metadata, index core.Index, term core.Term) {
 	options := &m.admin.machine.Options
 	w := &consensus.Write{Promise: consensus.Promise{Term: term, Commit: index},

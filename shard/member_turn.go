@@ -13,19 +13,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What a member does with its beat, its messages and each turn.
+// This file handles a member's ticks, messages and turns.
 
-// boot begins to take part, when the store takes records.
+// boot starts the member, once the store accepts records.
 func (m *member) boot() {
 	machine := m.admin.machine
 	machine.Ports.Log.Info("the node looks for its cluster",
 		"metadata_epoch", m.admin.metadata.Epoch())
-	machine.ReadClock() // the recovery has taken its time
+	machine.ReadClock() // recovery may have taken a while
 	m.bootedAt = machine.Now
 	m.Expire()
 }
 
-// Expire is the beat.
+// Expire runs one tick.
 func (m *member) Expire() {
 	machine := m.admin.machine
 	if machine.Stopping {
@@ -59,7 +59,7 @@ func (m *member) Expire() {
 	}
 }
 
-// waitsFor says what keeps this node from being ready.
+// waitsFor returns the reason why this node is not ready.
 func (m *member) waitsFor() string {
 	switch {
 	case m.recovers():
@@ -77,7 +77,7 @@ func (m *member) waitsFor() string {
 	return "this node is still opening its partitions"
 }
 
-// register tells the cluster that this node has started, until it knows.
+// register announces this startup to the cluster, and retries until it is registered.
 func (m *member) register() {
 	machine := m.admin.machine
 	if err := m.checkHistory(); err != nil {
@@ -104,13 +104,13 @@ func (m *member) register() {
 		m.propose(&change{admin: m.admin, command: command, answered: true})
 		return
 	}
-	// Who does not belong to the group yet, or is looked for at an address that it had before,
-	// hears of no leader. Any node passes it on.
+	// A node that is not in the group yet, or whose address has changed, hears from no leader. Any
+	// node can forward the registration.
 	machine.Tell(&mail.Message{Kind: mail.MessageNodeStart, From: machine.Address(),
 		Body: cluster.AppendCommand(nil, command)})
 }
 
-// receive takes what other nodes, and the connections with them, tell.
+// receive handles messages from other nodes and events on their connections.
 func (m *member) receive(r *mail.Message) {
 	machine := m.admin.machine
 	if machine.Stopping {
@@ -138,7 +138,7 @@ func (m *member) receive(r *mail.Message) {
 			start.Node == r.From.Node &&
 			m.admin.metadata.Retired(start.Node, start.Incarnation) == nil {
 			if n := m.admin.metadata.Node(start.Node); n == nil || n.Start < start.Start {
-				_, _ = m.group.Propose(r.Body) // it says so again until it is known
+				_, _ = m.group.Propose(r.Body) // the sender retries until it is registered
 			}
 		}
 	case mail.MessageFound:
@@ -153,7 +153,7 @@ func (m *member) receive(r *mail.Message) {
 			m.begin(m.kept)
 		}
 	case mail.MessageAwaitMetadata:
-		if len(m.awaiting) < awaitingMax { // else it is asked again
+		if len(m.awaiting) < awaitingMax { // otherwise the sender retries
 			m.awaiting = append(m.awaiting, *r)
 		}
 	case mail.MessageWrote:
@@ -174,7 +174,7 @@ func (m *member) receive(r *mail.Message) {
 	}
 }
 
-// run does what the turn has brought.
+// run does the member's work for one turn.
 func (m *member) run() {
 	a := m.admin
 	if a.machine.Stopping {
@@ -183,7 +183,7 @@ func (m *member) run() {
 	m.keep()
 	if m.group != nil {
 		m.proposeAgain()
-		for i := 0; i < len(m.ended); i++ { // what ends may propose anew
+		for i := 0; i < len(m.ended); i++ { // end may propose again
 			m.end(m.ended[i])
 		}
 		m.ended = m.ended[:0]
@@ -206,7 +206,7 @@ func (m *member) run() {
 	}
 }
 
-// stop refuses what waits for the group.
+// stop fails the requests that wait for the group.
 func (m *member) stop() {
 	for _, r := range m.asking {
 		if r.Stop() {

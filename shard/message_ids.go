@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	// idMemoryBytes is about what one id takes in a table.
+	// idMemoryBytes is the approximate memory that one ID uses in a table.
 	idMemoryBytes = 80
-	// idStateEnd leaves room for the frames that travel with a state to another replica.
+	// idStateEnd leaves room for the frames that are sent to another replica along with a state.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
-	// idSweepEvery is how often the ids of partitions that nobody writes to are looked at.
+	// idSweepEvery is how often the IDs of idle partitions are checked for expiry.
 	idSweepEvery = int64(time.Second)
 )
 
-// idBudget counts the ids that the partitions of a shard remember: those of the last sweep, and
-// those admitted since.
+// idBudget counts the message IDs that a shard's partitions remember: those found by the last
+// sweep, plus those admitted since.
 type idBudget struct {
-	inUse   atomic.Bool // some may have ids; recoveries set it side by side
+	inUse   atomic.Bool // a partition may have IDs; concurrent recoveries set it
 	held    dedup.Shares
 	sweepAt int64 // monotonic
 }
 
-// messageIDs takes the batches with attributes into the log of one partition, each id once.
+// messageIDs appends batches with attributes to a partition's log, dropping duplicate IDs.
 type messageIDs struct {
 	partition *port.Partition
 	budget    *idBudget
 	table     dedup.Table
-	records   *proto.RecordIterator // for excerpts: recoveries cannot share that of the shard
+	records   *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
 }
 
 func (d *messageIDs) window() time.Duration {
@@ -46,7 +46,7 @@ func (d *messageIDs) window() time.Duration {
 	return 0
 }
 
-// forget drops the ids that have left the window, and returns how many stay.
+// forget drops the IDs that have left the window, and returns how many stay.
 func (d *messageIDs) forget() int {
 	if d.table.Len() > 0 {
 		m, window := d.partition.Shard, int64(d.window())
@@ -56,14 +56,15 @@ func (d *messageIDs) forget() int {
 	return d.table.Len()
 }
 
-// sweep is forget that counts those that stay.
+// sweep calls forget and adds the remaining IDs to the budget.
 func (d *messageIDs) sweep() {
 	if n := d.forget(); n > 0 {
 		d.budget.held.Add(d.partition.Topic.ID, n)
 	}
 }
 
-// copies is how often a leader keeps an id: in a cluster also in the state of what is committed.
+// copies returns how many copies of an ID a leader keeps. In a cluster, the committed state holds a
+// second one.
 func (d *messageIDs) copies() int {
 	if d.partition.Shard.Options.Cluster != nil {
 		return 2
@@ -71,8 +72,8 @@ func (d *messageIDs) copies() int {
 	return 1
 }
 
-// append is Replica.Append that leaves out duplicates, and returns them. Their originals lie
-// before the batch, so its acknowledgement covers them.
+// append is like Replica.Append, but drops duplicates and returns them. Their originals precede the
+// batch, so its acknowledgment covers them.
 func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	[]proto.DuplicateRecord, error) {
 	p := d.partition
@@ -114,8 +115,8 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 	return found, nil
 }
 
-// appendWithout cuts the batch where it lies. One that is refused is whole again: it may wait for
-// room and come back.
+// appendWithout removes the duplicates in place and appends the batch. A rejected batch is
+// restored, because it may be delayed and retried.
 func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	duplicates []proto.DuplicateRecord) error {
 	var overwritten []byte
@@ -134,7 +135,7 @@ func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	return err
 }
 
-// recall is what append returned for a batch that comes again.
+// recall returns the duplicates that append reported for the original of a retried batch.
 func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
 	if !batch.HasAttributes() {
 		return nil
@@ -142,7 +143,7 @@ func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.Duplica
 	return d.table.Recall(&d.partition.Shard.Records, batch, base)
 }
 
-// appendExcerpt appends what replay needs of a batch with attributes beside its header.
+// appendExcerpt appends the data, other than the header, that replay needs from a batch.
 func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
 	if d.window() == 0 {
 		batch = nil
@@ -152,15 +153,15 @@ func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
 	return dedup.AppendExcerpt(b, d.records, batch)
 }
 
-// replay learns what append would have, and returns what follows the excerpt.
+// replay rebuilds the state that append produced, and returns the bytes after the excerpt.
 func (d *messageIDs) replay(header proto.Batch, excerpt []byte, appended int64) []byte {
 	d.partition.AttributesEnd = core.Offset(header.NextOffset())
 	d.budget.inUse.Store(true)
 	return d.table.Replay(excerpt, appended)
 }
 
-// appendState appends: the offset behind the last batch with attributes i64 | the table.
-// It comes last, and takes what the sections in b have left.
+// appendState appends the offset after the last batch with attributes (i64), then the table. It is
+// the last section, and uses the space that the sections in b have left.
 func (d *messageIDs) appendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
 	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))

@@ -10,10 +10,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listedMovesMax bounds the moves of one answer.
+// listedMovesMax limits the moves in one response.
 const listedMovesMax = 10_000
 
-// alterCluster does what an operator asks of nodes, replicas or the feature level.
+// alterCluster handles an operator's request to change nodes, replicas or the feature level.
 func (a *admin) alterCluster(r *mail.Request, body *proto.AlterClusterRequest) *proto.Error {
 	commands, moves, err := a.metadata.PlanOperation(body, a.machine.Options.Rules)
 	if err != nil {
@@ -36,8 +36,7 @@ func (a *admin) alterCluster(r *mail.Request, body *proto.AlterClusterRequest) *
 	return nil
 }
 
-// describeCluster answers from what this node knows: it is needed most when there is no majority
-// that could confirm it.
+// describeCluster responds from local state, because it is needed most when there is no quorum.
 func (a *admin) describeCluster(r *mail.Request, body *proto.DescribeClusterRequest) {
 	m, rules := a.metadata, a.machine.Options.Rules
 	controller, voters := rules.Node, []core.NodeID{rules.Node}
@@ -48,14 +47,15 @@ func (a *admin) describeCluster(r *mail.Request, body *proto.DescribeClusterRequ
 		Controller: uint32(controller), Level: uint16(m.FeatureLevel()), Balancing: m.Balancing()}
 	for _, n := range m.Nodes() {
 		if n.ID == rules.Node {
-			n.Level = core.LevelNewest // a broker that is alone tells nobody
+			n.Level = core.LevelNewest // a standalone broker does not register its level
 		}
 		response.Nodes = append(response.Nodes, proto.ClusterNode{NodeID: uint32(n.ID),
 			State: nodeState(&n), Heard: rules.Up(n.ID), Voter: slices.Contains(voters, n.ID),
 			LevelMax: uint16(n.Level), Leaders: uint32(n.Leaders), Replicas: uint32(n.Replicas)})
 	}
 	if a.member != nil {
-		for _, id := range a.member.expected { // a cluster that is half founded must not look whole
+		// a partly bootstrapped cluster must not look complete
+		for _, id := range a.member.expected {
 			response.Nodes = append(response.Nodes,
 				proto.ClusterNode{NodeID: uint32(id), State: proto.NodeStateActive})
 		}
@@ -90,13 +90,13 @@ func listMoves(moves []cluster.Move) (list []proto.PartitionMove) {
 	return list
 }
 
-// down says that another node has not been heard lately.
+// down reports whether another node has not been heard from recently.
 func (m *member) down(node core.NodeID) bool {
 	at, heard := m.heard[node]
 	return !heard || m.admin.machine.Now-at >= int64(spreadWaitMax)
 }
 
-// describeReplicas answers with how far the followers of a partition are behind.
+// describeReplicas responds with the lag of each of a partition's followers.
 func (p *partition) describeReplicas(r *mail.Request) {
 	answer := &proto.PartitionReplicas{Served: true, LeaderEpoch: int32(p.LeaderEpoch()),
 		SizeBytes: uint64(max(0, p.Log.SizeBytes()))}

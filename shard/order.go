@@ -5,9 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// applyOrder carries out a change of the metadata on this shard. The next change is told when every
-// shard has applied it, so what comes from one before the newest is late: it was applied when it
-// first came.
+// applyOrder applies a metadata change on this shard. A change is sent only after every shard has
+// applied the previous one, so an order from an older epoch is a duplicate.
 func (m *Machine) applyOrder(r *mail.Message) {
 	if r.Epoch < m.metadataEpoch {
 		return

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Refusals that need no text of their own are made once: an overloaded shard
-// must not allocate for each request that it refuses. They are never changed.
+// Errors with fixed text are allocated once, because an overloaded shard must not allocate for each
+// request that it rejects. They are never modified.
 var (
 	errOverloadedRead       = port.Overloaded("the broker is out of memory for responses")
 	errOverloadedConnection = port.Overloaded("the connection has too many fetches in flight")

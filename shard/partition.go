@@ -13,30 +13,30 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue"
 )
 
-// partition is this shard's replica of one partition of a topic. An idle one is
-// this struct alone: queues and tables are made with their first use.
+// partition is this shard's replica of a topic partition. An idle partition costs only this struct,
+// because queues and tables are allocated on first use.
 //
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
 	port.Partition
 	machine *Machine
-	local   *localReplica // for which it serves an epoch; nil without a cluster
+	local   *localReplica // the replica that it serves an epoch for; nil without a cluster
 	moved   bool          // in machine.moved
 
-	// What writes to it, each knowing only what comes behind it: checks, then batches that wait for
-	// room, then the log, then acks.
+	// The write path: checks, delayed batches, the log, then acks. Each stage knows only the stages
+	// after it.
 	inspector
-	// what reads from it
+	// The read path.
 	fetches     fetches
 	subscribers subscribers
 	trims       trims
 
 	cursors *group.Cursors   // nil while no group reads the partition
-	queues  *queue.Partition // nil while no queue group does
-	// coordinator keeps groups; of the partitions of core.GroupsTopic.
+	queues  *queue.Partition // nil while no queue group reads the partition
+	// coordinator manages groups. It is set only on partitions of core.GroupsTopic.
 	coordinator      *group.Coordinator
 	deadLetterWrites []deadLetterWrite
-	// why a frame of the log could not be understood; checked after its recovery
+	// The error from a frame that could not be replayed. It is checked after recovery.
 	replayErr error
 }
 
@@ -60,8 +60,8 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	return p
 }
 
-// begin takes the log and starts what needs it. Recoveries may run side by side, and touch nothing
-// but their own partition.
+// begin attaches the log and starts the components that need it. Recoveries may run concurrently,
+// and touch only their own partition.
 func (p *partition) begin(log *segment.Log, writer replica.Replica) {
 	p.Log, p.Replica = log, writer
 	if p.cursors != nil {
@@ -78,7 +78,7 @@ func (p *partition) begin(log *segment.Log, writer replica.Replica) {
 	}
 }
 
-// cursorsFor is what the partition keeps for groups; it is made when there is none.
+// cursorsFor returns the partition's group cursors, creating them on first use.
 func (p *partition) cursorsFor() *group.Cursors {
 	if p.cursors == nil {
 		p.cursors = p.machine.groups.NewCursors(&p.Partition)
@@ -86,7 +86,7 @@ func (p *partition) cursorsFor() *group.Cursors {
 	return p.cursors
 }
 
-// queuesFor is what it keeps for queue groups.
+// queuesFor returns the partition's queue group state, creating it on first use.
 func (p *partition) queuesFor() *queue.Partition {
 	if p.queues == nil {
 		p.queues = p.machine.queues.NewPartition(&p.Partition, p.cursorsFor())
@@ -98,7 +98,7 @@ func (p *partition) identity() segment.LogIdentity {
 	return Place{Topic: p.Topic, Number: p.Number}.identity()
 }
 
-// logOptions are the settings of a topic that storage acts on.
+// logOptions returns the topic settings that apply to storage.
 func logOptions(c core.TopicConfig) segment.LogOptions {
 	bound := func(n int64) int64 {
 		if n == math.MaxInt64 {
@@ -124,8 +124,8 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 	}
 }
 
-// Advanced is the log's word that an offset moved. What follows from it is done
-// when the turn is flushed, because the log may be in the middle of its own work.
+// Advanced is called by the log when an offset has moved. The work is deferred until the turn is
+// flushed, because the log may be in the middle of an operation.
 func (p *partition) Advanced(*segment.Log) {
 	if !p.moved {
 		p.moved = true
@@ -133,7 +133,7 @@ func (p *partition) Advanced(*segment.Log) {
 	}
 }
 
-// advance answers acks and trims, and wakes who waits for data.
+// advance responds to finished produces and trims, and wakes waiting readers.
 func (p *partition) advance() {
 	p.producers.durable(p.Replica.CommittedOffset(core.DurabilitySync))
 	p.releaseAcks()
@@ -156,12 +156,12 @@ func (p *partition) advance() {
 	}
 }
 
-// RolledBack is the log's word that everything from next on is gone.
+// RolledBack is called by the log when everything from next onward has been lost.
 func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
 	p.producers.rollback(next)
 	p.ids.table.RollBack(next)
 	p.failAcks(next, port.StorageError(err))
-	// those that were durable have been answered, or are answered when tried again
+	// Durable trims have already had a response, or get one when retried.
 	p.trims.end(port.StorageError(err))
 	if p.cursors != nil {
 		p.cursors.RollBack(port.StorageError(err))
@@ -177,14 +177,14 @@ func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
 		p.scheduler.RollBack(port.StorageError(err))
 	}
 	p.machine.counts.RolledBack++
-	// Who has read or waits beyond the new end is told that it was cut.
+	// Readers beyond the new end get a truncation error.
 	p.fetches.truncated(next)
 	p.subscribers.truncated()
 	p.Advanced(p.Log)
 }
 
-// Excerpt is what Replay needs of a frame: of data the headers of batches that a producer
-// has numbered or that have attributes, the latter with their ids.
+// Excerpt appends the part of a frame that Replay needs. For a data frame, that is the headers of
+// batches with a producer ID or attributes, plus the message IDs of the latter.
 func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
 	if h.Kind != format.FrameData {
 		return append(b, payload...)
@@ -202,7 +202,7 @@ func (p *partition) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []b
 	return b
 }
 
-// Replay learns from a frame what append would have.
+// Replay rebuilds the state that appending the frame produced.
 func (p *partition) Replay(h *format.FrameHeader, excerpt []byte) {
 	switch {
 	case format.IsRestored(h, excerpt):
@@ -237,7 +237,7 @@ func (p *partition) Replay(h *format.FrameHeader, excerpt []byte) {
 	}
 }
 
-// configure takes a changed configuration.
+// configure applies a changed topic configuration.
 func (p *partition) configure(topic *core.Topic) {
 	p.Topic = topic
 	if p.Log != nil {
@@ -246,7 +246,7 @@ func (p *partition) configure(topic *core.Topic) {
 	}
 }
 
-// configured goes on with what the new configuration may allow.
+// configured resumes work that the new configuration may allow.
 func (p *partition) configured() {
 	p.fetches.configured()
 	if p.queues != nil {
@@ -256,7 +256,7 @@ func (p *partition) configured() {
 	p.Advanced(p.Log) // a lower durability may already be reached
 }
 
-// drop deletes the partition of a single broker.
+// drop deletes the partition on a standalone broker.
 func (p *partition) drop() {
 	p.retire(p.deleted())
 	if p.Log != nil {
@@ -268,7 +268,7 @@ func (p *partition) deleted() *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
 
-// retire serves no more. Whoever waits, or comes late, is told why.
+// retire stops serving. Waiting and later requests fail with why.
 func (p *partition) retire(why *proto.Error) {
 	p.end(why)
 	p.Gone, p.WhyGone = true, why
@@ -277,7 +277,7 @@ func (p *partition) retire(why *proto.Error) {
 	delete(p.machine.partitions, p.ID)
 }
 
-// stop ends what waits for data; acks are still answered while the store stops.
+// stop fails the requests that wait for data. Acks are still sent while the store stops.
 func (p *partition) stop() {
 	p.endReaders(port.ErrShuttingDown)
 	p.endHeld(port.ErrShuttingDown)
@@ -286,7 +286,7 @@ func (p *partition) stop() {
 	}
 }
 
-// end answers everything that waits with an error.
+// end fails all waiting requests.
 func (p *partition) end(err *proto.Error) {
 	p.failAcks(-1, err)
 	p.endHeld(err)

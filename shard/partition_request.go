@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 )
 
-// receive takes a request for the partition, which can serve. After an error it is still the
-// caller's.
+// receive handles a request for a partition that can serve. After an error, the caller still owns
+// the request.
 func (p *partition) receive(r *mail.Request) *proto.Error {
 	switch r.Kind {
 	case mail.RequestProduce:
@@ -35,8 +35,8 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	return p.receiveOfGroup(r)
 }
 
-// receiveOfGroup takes a request about a group. Groups live on partitions of core.GroupsTopic, and
-// what they read on all others.
+// receiveOfGroup handles a group request. Coordinators are on the partitions of core.GroupsTopic,
+// and cursors are on the partitions that the groups read.
 func (p *partition) receiveOfGroup(r *mail.Request) *proto.Error {
 	switch coordinator := r.Kind == mail.RequestGroup; {
 	case coordinator && p.coordinator == nil:

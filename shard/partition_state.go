@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// The derived state of a partition is that of its producers alone, as it has always been
-// written, or sections:
+// A partition's derived state is either just its producer state (the original format) or a list of
+// sections:
 //
 //	version u16 (2) | sections: kind u8 (1 producers, 2 cursors, 3 queues, 4 ids) | length u32 | bytes
 //
-// That of a partition of the groups' topic is its coordinator's.
+// A partition of the groups topic stores its coordinator's state instead.
 const (
 	partitionStateVersion   = 2
 	partitionStateProducers = 1
 	partitionStateCursors   = 2
-	partitionStateQueues    = 3 // behind the cursors; only when a queue group has begun
+	partitionStateQueues    = 3 // after the cursors; only once a queue group has started
 	partitionStateIDs       = 4 // only when a batch has had attributes
-	partitionStateSchedule  = 5 // of a schedule topic, which has producers beside it and no more
+	partitionStateSchedule  = 5 // schedule topics only, which otherwise have just producers
 )
 
 // Snapshot appends the derived state at the log's end.
@@ -62,7 +62,8 @@ func (p *partition) Restore(state []byte) error {
 	if p.coordinator != nil {
 		return p.coordinator.Restore(state)
 	}
-	p.scheduler = p.machine.schedules.NewScheduler(&p.Partition) // without a state tried before
+	// discard any state from an earlier attempt
+	p.scheduler = p.machine.schedules.NewScheduler(&p.Partition)
 	p.ids.table.RollBack(0)
 	if len(state) < 2 || binary.BigEndian.Uint16(state) != partitionStateVersion {
 		return p.producers.restore(state)

@@ -8,19 +8,18 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// Parts are what lives on one partition in packages of its own. The tests of these packages look at
-// it; the broker does not.
+// Parts exposes a partition's components from other packages. Only their tests use it.
 type Parts struct {
 	*port.Partition
-	Groups      *group.Shard // of the whole shard, like Queues
+	Groups      *group.Shard // shard-wide, like Queues
 	Queues      *queue.Shard
-	Coordinator *group.Coordinator  // nil but on core.GroupsTopic
+	Coordinator *group.Coordinator  // nil except on core.GroupsTopic
 	Cursors     *group.Cursors      // nil while no group reads the partition
-	Queue       *queue.Partition    // nil while no queue group does
-	Scheduler   *schedule.Scheduler // nil but on a schedule topic
+	Queue       *queue.Partition    // nil while no queue group reads the partition
+	Scheduler   *schedule.Scheduler // nil except on a schedule topic
 }
 
-// Parts are those of a partition; of one that is not here only what the whole shard has.
+// Parts returns a partition's components, or only the shard-wide ones if it is not here.
 func (m *Machine) Parts(id core.PartitionID) Parts {
 	parts := Parts{Groups: &m.groups, Queues: &m.queues}
 	if p := m.partitions[id]; p != nil {

@@ -13,11 +13,11 @@ import (
 type Place struct {
 	Topic  *core.Topic
 	Number core.PartitionNumber
-	// Base and Target are those of its cluster.Appointment; Base is nil when the epoch is active.
+	// Base and Target come from its cluster.Appointment. Base is nil when the epoch is active.
 	Base, Target []core.NodeID
 }
 
-// placeOf is what the metadata say of a partition that exists.
+// placeOf returns the placement of an existing partition.
 func placeOf(metadata *cluster.Metadata, id core.PartitionID) Place {
 	topic, number, _ := metadata.Partition(id)
 	a, _ := metadata.Appointment(id)
@@ -28,8 +28,9 @@ func placeOf(metadata *cluster.Metadata, id core.PartitionID) Place {
 	return at
 }
 
-// withoutLostFolder takes a node whose data folder is given up out of a base, as far as a majority
-// stays as many: one of an odd number. A leader among suspect replicas waits for the whole base.
+// withoutLostFolder removes a node whose data directory is being replaced from a base, provided the
+// quorum size stays the same: one node out of an odd number. A leader among suspect replicas waits
+// for the whole base.
 func withoutLostFolder(metadata *cluster.Metadata, base []core.NodeID) []core.NodeID {
 	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
 		n := metadata.Node(id)
@@ -56,7 +57,7 @@ func (at Place) identity() segment.LogIdentity {
 		Number: at.Number, Name: at.Topic.Name}
 }
 
-// Places are the partitions that a start opens on this shard. It blocks.
+// Places returns the partitions to open on this shard at startup. It blocks.
 func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
 	if m.replicas != nil && !m.registeredIn(metadata) {
 		return nil
@@ -65,8 +66,8 @@ func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
 		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
 			continue
 		}
-		// A replica that these metadata do without may count again in newer ones: its promise
-		// tells.
+		// Also open a replica that this metadata omits. Newer metadata may include it again, which
+		// its promise reveals.
 		at := placeOf(metadata, id)
 		if a := at.appointment(); m.replicas == nil || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Has(at.identity()) {
@@ -76,14 +77,14 @@ func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
 	return places
 }
 
-// registeredIn says whether metadata mean this data folder when they name this node. What they said
-// before that was meant for a folder that this one has replaced.
+// registeredIn reports whether the metadata has this data directory registered for this node.
+// Earlier metadata applied to the directory that this one replaced.
 func (m *Machine) registeredIn(metadata *cluster.Metadata) bool {
 	n := metadata.Node(m.Options.Rules.Node)
 	return n != nil && n.Incarnation == m.Options.Incarnation
 }
 
-// partitionIDs are those of all topics.
+// partitionIDs returns the partition IDs of all topics.
 func partitionIDs(metadata *cluster.Metadata) (ids []core.PartitionID) {
 	metadata.View().TopicsAfter("", func(t *core.Topic) bool {
 		for i := range t.Partitions {

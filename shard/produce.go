@@ -16,8 +16,8 @@ import (
 // appender puts batches into the log of one partition.
 type appender struct {
 	acker
-	owner       segment.LogOwner // hears that a batch may count at once
-	coordinated bool             // a coordinator alone writes to it
+	owner       segment.LogOwner // notified when a batch may be acknowledged immediately
+	coordinated bool             // only a coordinator may write to the partition
 	producers   producerTable
 	scheduler   *schedule.Scheduler // of a schedule topic; else nil
 	ids         messageIDs
@@ -27,8 +27,8 @@ func requestBatch(r *mail.Request) proto.Batch {
 	return proto.Batch(r.Slab.Bytes[r.Start : r.Start+r.Bytes])
 }
 
-// appendBatch checks the batch against the topic and the producer's state and
-// hands it to the log. After an error the slab is still the caller's.
+// appendBatch validates the batch against the topic and producer state, and appends it to the log.
+// After an error, the caller still owns the slab.
 func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	m, batch := p.Shard, requestBatch(r)
 	if err := p.allowed(batch); err != nil {
@@ -76,7 +76,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if stored != nil {
 		return p.appendError(stored)
 	}
-	// The slab is the store's now, and the batch with it.
+	// The store now owns the slab and the batch.
 	if idempotent {
 		if m.Options.Cluster == nil { // a leader that loses entries drops its whole state
 			p.producers.note(last.id, base)
@@ -100,7 +100,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// allowed checks what the topic's configuration says about a batch.
+// allowed validates a batch against the topic's configuration.
 func (p *appender) allowed(batch proto.Batch) *proto.Error {
 	m, config := p.Shard, &p.Topic.Config
 	if p.coordinated {
@@ -135,8 +135,8 @@ func (p *appender) allowed(batch proto.Batch) *proto.Error {
 	return nil
 }
 
-// entry fills the shard's entry: one is in use at a time. Each field is set where it
-// lies: a literal would be made elsewhere, and to copy it waits for the stores to the batch.
+// entry fills in the shard's single reusable entry. Fields are set in place, because copying a
+// struct literal would stall on the preceding stores to the batch.
 func (p *appender) entry(r *mail.Request, level core.Durability, span uint32,
 	maxTimestamp int64) *segment.Entry {
 	e := &p.Shard.Entry
@@ -146,7 +146,7 @@ func (p *appender) entry(r *mail.Request, level core.Durability, span uint32,
 	return e
 }
 
-// appendError is the answer to what the store refused.
+// appendError converts a store error to a protocol error.
 func (p *appender) appendError(err error) *proto.Error {
 	if refusal, is := err.(*proto.Error); is {
 		return refusal
@@ -160,8 +160,8 @@ func (p *appender) appendError(err error) *proto.Error {
 	return port.StorageError(err)
 }
 
-// joinOriginal answers a duplicate with the first offset of its original, when
-// the original has reached the topic's durability and not before.
+// joinOriginal responds to a duplicate with its original's base offset, but only once the original
+// has reached the topic's durability level.
 func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
 	p.counts.Duplicates++
 	a := p.newAck(r)
@@ -169,5 +169,5 @@ func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
 	r.Slab.Release()
 	a.base, a.nextOffset, a.duplicate = original, original+span, true
 	p.wait(a, r)
-	p.owner.Advanced(p.Log) // the original may be safe already
+	p.owner.Advanced(p.Log) // the original may already be durable
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// producerIDs gives out ids from blocks that the metadata log has reserved for
-// this node. What is left of a block when the broker stops is never used.
+// producerIDs allocates IDs from blocks that the metadata log has reserved for this node. IDs left
+// in a block at shutdown are never used.
 type producerIDs struct {
 	next, end core.ProducerID
 	reserving bool
 	waiting   core.Queue[*port.RequestTimeout]
 }
 
-// initProducer answers with the next id, after a reservation when the block is empty.
+// initProducer responds with the next ID, first reserving a new block if necessary.
 func (a *admin) initProducer(r *mail.Request) *proto.Error {
 	ids := &a.ids
 	if ids.next == ids.end {
@@ -35,7 +35,7 @@ func (a *admin) initProducer(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// reserve asks for another block, unless one is on its way.
+// reserve requests another block, unless a request is already in flight.
 func (a *admin) reserve() *proto.Error {
 	if a.ids.reserving {
 		return nil
@@ -54,22 +54,23 @@ func (ids *producerIDs) answer(m *Machine, r *mail.Request) {
 	ids.next++
 }
 
-// reservedHere says whether a block is this process's; state is that after the command. A node also
-// applies the reservations of its earlier startups and data directories, whose IDs may be in use.
+// reservedHere reports whether a block belongs to this process, given the state after the command.
+// A node also applies the reservations of its earlier startups and data directories, whose IDs may
+// be in use.
 func (a *admin) reservedHere(r *cluster.ProducerReserve, state *cluster.Metadata) bool {
 	o := &a.machine.Options
 	return r.Node == o.Rules.Node && (a.member == nil || a.member.registeredIn(state))
 }
 
-// reserveAhead has a node of a cluster keep ids in stock, so that a new producer waits for no
-// election, and is served without the metadata's majority.
+// reserveAhead keeps a cluster node stocked with IDs, so that new producers are served during an
+// election or without a metadata quorum.
 func (a *admin) reserveAhead() {
 	if a.ready && a.ids.end-a.ids.next < core.ProducerIDBlock/2 {
-		_ = a.reserve() // it is tried again with the next beat
+		_ = a.reserve() // the next tick retries
 	}
 }
 
-// reserved takes a block that is durable and answers who waited for it.
+// reserved installs a durable block and responds to the waiting requests.
 func (ids *producerIDs) reserved(m *Machine, c cluster.Change) {
 	ids.next, ids.end = c.ProducerFirst, c.ProducerFirst+core.ProducerID(c.ProducerCount)
 	ids.reserving = false
@@ -78,14 +79,14 @@ func (ids *producerIDs) reserved(m *Machine, c cluster.Change) {
 			ids.answer(m, &waiting.Request)
 		}
 	}
-	if ids.waiting.Len() > 0 { // more waited than a block holds
+	if ids.waiting.Len() > 0 { // more requests were waiting than a block holds
 		if err := m.admin.reserve(); err != nil {
 			ids.refuse(m, err)
 		}
 	}
 }
 
-// refuse ends the wait of those whose block will not come.
+// refuse fails the requests that wait for a block.
 func (ids *producerIDs) refuse(m *Machine, err *proto.Error) {
 	ids.reserving = false
 	for ids.waiting.Len() > 0 {

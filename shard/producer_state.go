@@ -10,21 +10,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// producerTable is what a partition remembers of idempotent producers. All of it
-// follows from the log: batches and the append times of their frames. So a
-// replay, and every replica, comes to the same table.
+// producerTable is a partition's idempotent producer state. It is derived entirely from the log's
+// batches and frame append times, so every replay and replica builds the same table.
 //
-// Invariants: byID and the list from oldest to newest hold the same producers;
-// the list is in the order of their last appends; there are at most
-// core.ProducersPerPartitionMax.
+// Invariants: byID and the list from oldest to newest hold the same producers. The list is ordered
+// by last append. There are at most core.ProducersPerPartitionMax producers.
 type producerTable struct {
-	byID           map[core.ProducerID]*producer // nil while no producer was seen
+	byID           map[core.ProducerID]*producer // nil until the first producer
 	oldest, newest *producer
-	expiry         int64 // nanoseconds of silence after which a producer may be forgotten
+	expiry         int64 // idle nanoseconds after which a producer may be evicted
 
-	// of batches that are not durable, in the order of their offsets
+	// Undo records for batches that are not durable, in offset order.
 	undo      core.Queue[producerUndo]
-	undoFloor core.Offset // notes below it are missing; 0 none are
+	undoFloor core.Offset // undo records below it were dropped; 0 if none were
 }
 
 // producer is one producer's last batches in this partition.
@@ -34,11 +32,11 @@ type producer struct {
 	producerLast
 }
 
-// producerLast is what can change of a producer.
+// producerLast is a producer's mutable state.
 type producerLast struct {
 	appended int64 // append time of the newest batch, nanoseconds since the Unix epoch
 	epoch    int16
-	count    uint8 // of batches in use, the last one is the newest
+	count    uint8 // batches in use; the last is the newest
 	batches  [core.ProducerBatchesRemembered]producerBatch
 }
 
@@ -49,8 +47,7 @@ type producerBatch struct {
 	offset   core.Offset
 }
 
-// producedBatch is what a batch says of its producer, read out of it before its
-// memory is given away.
+// producedBatch is a batch's producer fields, copied before the store takes its memory.
 type producedBatch struct {
 	id       core.ProducerID
 	epoch    int16
@@ -65,7 +62,7 @@ func producedBatchOf(b proto.Batch) producedBatch {
 
 func (b producerBatch) sequenceNext() int32 { return proto.SequenceAdd(b.sequence, b.span) }
 
-// producerVerdict says what to do with a batch.
+// producerVerdict is the result of checking a batch's sequence.
 type producerVerdict uint8
 
 const (
@@ -113,7 +110,7 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 		}
 	}
 	expected := p.batches[p.count-1].sequenceNext()
-	switch ahead := uint32(sequence-expected) & 0x7fffffff; { // sequences are a circle of 2^31
+	switch ahead := uint32(sequence-expected) & 0x7fffffff; { // sequences wrap around at 2^31
 	case ahead == 0:
 		return producerAppend, 0, nil
 	case !anySequence && ahead >= 1<<30 && ahead+uint32(span) <= 1<<31: // entirely before expected
@@ -154,12 +151,12 @@ func (t *producerTable) append(b producedBatch, offset core.Offset, now int64) {
 	p.appended = now
 }
 
-// producerGapMax is the longest time between two appends that counts as silence of
-// the producers. A longer one is that of the whole partition, or of a clock that
-// jumped, and neither says that a producer is gone: its retries must be recognised.
+// producerGapMax is the longest gap between appends that counts as producer idle time. A longer gap
+// means that the whole partition was idle or the clock jumped. Neither shows that a producer is
+// gone, so its retries must still be recognized.
 const producerGapMax = int64(time.Hour)
 
-// shift moves all times, so that a gap in which nobody appended ages nobody.
+// shift moves all append times, so that a gap without appends ages no producer.
 func (t *producerTable) shift(by int64) {
 	for p := t.oldest; p != nil; p = p.next {
 		p.appended += by
@@ -169,8 +166,8 @@ func (t *producerTable) shift(by int64) {
 	}
 }
 
-// add makes room for one more producer: the silent ones beyond their time go, and
-// when that is not enough the one that has been silent longest.
+// add adds a producer. It first evicts expired producers and, if the table is still full, the one
+// that has been idle longest.
 func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	if t.byID == nil {
 		t.byID = make(map[core.ProducerID]*producer)
@@ -178,7 +175,7 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	spared := 0 // a scheduler adds a producer in each era, which must not fill the table
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
-		// A scheduler repeats a batch after any downtime.
+		// A scheduler may resend a batch after any amount of downtime.
 		if p := t.oldest; schedule.IsProducer(p.id) && spared < core.ProducersPerPartitionMax/2 {
 			spared++
 			t.unlink(p)
@@ -222,7 +219,7 @@ func (t *producerTable) reset() { *t = producerTable{expiry: t.expiry} }
 
 // producerStateVersion is the version of the snapshot's layout:
 //
-//	version u16 | producers u32 | from the one longest silent on:
+//	version u16 | producers u32 | longest idle first:
 //	    id i64 | appended i64 | epoch i16 | batches u8 | (sequence u32, span u32, offset u64)...
 const producerStateVersion = 1
 
@@ -252,7 +249,7 @@ func (t *producerTable) appendState(b []byte) []byte {
 	return b
 }
 
-// restore replaces the table by what appendState wrote; after an error it is empty.
+// restore replaces the table with the output of appendState. After an error, the table is empty.
 func (t *producerTable) restore(state []byte) error {
 	t.reset()
 	if len(state) == 0 {

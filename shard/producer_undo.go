@@ -2,17 +2,16 @@ package shard
 
 import "github.com/pulsemq/pulsemq/core"
 
-// A failed write takes a log back to its durable point, and with it what the
-// partition remembers of producers. Reading the state back from disk would stop
-// the partition for as long as that takes, so the table keeps what it had before
-// each batch that is not durable yet. There are few of them in sync topics. In
-// batch and none topics there can be many; beyond undoMax the oldest notes go,
-// and a rollback behind them may have to forget a producer, who then begins anew.
+// A failed write rolls a log back to its durable point, along with the producer state. Reloading
+// the state from disk would stall the partition, so the table keeps an undo record for each batch
+// that is not durable yet. Sync topics have few of them, but batch and none topics can have many.
+// Beyond undoMax the oldest are dropped, and a rollback past them may have to forget a producer,
+// which then starts over.
 
-// undoMax bounds the notes of one partition.
+// undoMax limits a partition's undo records.
 const undoMax = 4096
 
-// producerUndo is what the table had before the batch at offset.
+// producerUndo is a producer's state before the batch at offset.
 type producerUndo struct {
 	offset  core.Offset
 	id      core.ProducerID
@@ -20,7 +19,7 @@ type producerUndo struct {
 	before  producerLast
 }
 
-// note keeps what the table has before a batch at offset is appended.
+// note saves a producer's state before the batch at offset is appended.
 func (t *producerTable) note(id core.ProducerID, offset core.Offset) {
 	if t.undo.Len() == undoMax {
 		t.undoFloor = t.undo.Pop().offset + 1
@@ -32,27 +31,27 @@ func (t *producerTable) note(id core.ProducerID, offset core.Offset) {
 	t.undo.Push(u)
 }
 
-// durable forgets the notes of batches below an offset.
+// durable drops the undo records of batches below offset.
 func (t *producerTable) durable(offset core.Offset) {
 	for t.undo.Len() > 0 && t.undo.Front().offset < offset {
 		t.undo.Pop()
 	}
 }
 
-// rollback forgets every batch at or behind an offset.
+// rollback forgets every batch at or after next.
 func (t *producerTable) rollback(next core.Offset) {
 	for t.undo.Len() > 0 && t.undo.At(t.undo.Len()-1).offset >= next {
 		u := t.undo.PopBack()
 		p := t.byID[u.id]
 		switch {
-		case p == nil: // dropped meanwhile, for its silence or for room
+		case p == nil: // evicted in the meantime
 		case u.existed:
 			p.producerLast = u.before
 		default:
 			t.remove(p)
 		}
 	}
-	if t.undoFloor > next { // notes are missing: what is left tells most of it
+	if t.undoFloor > next { // undo records are missing: use the remembered batches
 		for p := t.oldest; p != nil; {
 			following := p.next
 			for p.count > 0 && p.batches[p.count-1].offset >= next {

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 )
 
-// Receive takes one request. The machine keeps no reference to r itself.
+// Receive handles one request. The machine keeps no reference to r itself.
 func (m *Machine) Receive(r *mail.Request) {
 	m.counts.Requests++
 	m.requests++
@@ -54,7 +54,7 @@ func (m *Machine) Receive(r *mail.Request) {
 	}
 }
 
-// receiveForPartition hands a request to its partition; when that cannot serve, the client is told.
+// receiveForPartition passes a request to its partition, or fails it if the partition cannot serve.
 func (m *Machine) receiveForPartition(r *mail.Request) {
 	var err *proto.Error
 	switch p := m.partitions[r.Partition]; {
@@ -70,7 +70,7 @@ func (m *Machine) receiveForPartition(r *mail.Request) {
 	}
 }
 
-// Message takes what another shard asks, or answers. It may come twice, and late.
+// Message handles a request or response from another shard, which may be duplicated or late.
 func (m *Machine) Message(r *mail.Message) {
 	switch r.Kind {
 	case mail.MessageAnswer:
@@ -111,7 +111,7 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
 		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
 		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled, mail.MessageWrote:
-		if m.admin != nil && m.admin.member != nil { // another node may not know which shard it is
+		if m.admin != nil && m.admin.member != nil { // another node may have picked the wrong shard
 			m.admin.member.receive(r)
 		}
 	default:
@@ -119,7 +119,7 @@ func (m *Machine) Message(r *mail.Message) {
 	}
 }
 
-// findGroup tells whether there is a group, when the partition that keeps it can tell.
+// findGroup handles another shard's request about a group, if its coordinator can serve.
 func (m *Machine) findGroup(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
 	if err == nil && p.coordinator == nil {
@@ -143,7 +143,7 @@ func (m *Machine) findGroup(r *mail.Message) {
 	m.AnswerQuestion(r.From, r.Question, answer)
 }
 
-// groupOffset has a partition read or write a group's offset for its coordinator.
+// groupOffset reads or writes a group's offset in a partition, on behalf of its coordinator.
 func (m *Machine) groupOffset(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
 	if err == nil && core.TopicReserved(p.Topic.Name) {

@@ -8,44 +8,44 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// localReplica is this node's replica of a partition of a cluster, whoever leads.
+// localReplica is this node's replica of a partition in a cluster, as leader or follower.
 //
-// It derives its state from committed entries alone, so nothing of it is ever undone. A leader
-// serves from a copy of that state, which runs ahead of what is committed and is thrown away when
-// the epoch ends: to begin to lead is like a start, to end like a deletion (ADR 34).
+// Its state is derived only from committed entries, so it is never rolled back. A leader serves
+// from a copy of that state, which runs ahead of the commit index and is discarded when the epoch
+// ends. Becoming leader is thus like a startup, and stepping down like a deletion (ADR 34).
 //
 // Invariant: serving is in machine.partitions exactly while it is not nil.
 type localReplica struct {
 	replicas    *replicas
 	log         *replica.Replicated // nil while it recovers, and when it could not be opened
-	applied     *partition          // takes no requests
+	applied     *partition          // the committed state; handles no requests
 	serving     *partition
-	readers     *partition // of those who read from this follower; nil while it serves
+	readers     *partition // serves follower reads; nil while the replica leads
 	appointment replica.Appointment
-	resigned    bool // from the appointment
+	resigned    bool // resigned from the current appointment
 	holds       bool // a majority has the first entry of the appointment's epoch
 
-	heir       core.NodeID // to whom it yields; 0: it does not
-	yielded    bool        // the heir has everything
+	heir       core.NodeID // the target of a leadership handoff, or 0
+	yielded    bool        // the heir has all entries
 	yieldUntil int64       // monotonic
 
-	held       core.Queue[heldRequest] // until it serves
-	confirming core.Queue[heldRequest] // until a majority has confirmed that it leads
-	// the round of confirmations that all requests wait for; 0: none
+	held       core.Queue[heldRequest] // requests that wait for the replica to serve
+	confirming core.Queue[heldRequest] // requests that wait for a quorum to confirm the leader
+	// The confirmation round that all requests wait for, or 0.
 	doubt uint32
 
-	scrubs   []*followerScrub // that this leader has asked for
-	scrubbed *ownScrub        // the last one that this follower was asked for
+	scrubs   []*followerScrub // scrubs that this leader has requested
+	scrubbed *ownScrub        // the last scrub requested of this follower
 
-	damageYieldAt int64 // monotonic, before which it does not yield for damage again
+	damageYieldAt int64 // monotonic; earliest next handoff because of corruption
 
-	moved, watched bool // in these lists of replicas
+	moved, watched bool // in replicas.moved and replicas.watched
 	removed        bool
 }
 
 func (r *localReplica) machine() *Machine { return r.replicas.machine }
 
-// appointed says that the metadata want this node to lead.
+// appointed reports whether the metadata names this node as the leader.
 func (r *localReplica) appointed() bool {
 	return r.appointment.Leader == r.machine().Options.Rules.Node
 }
@@ -56,7 +56,7 @@ func (r *localReplica) logOptions() segment.LogOptions {
 	return o
 }
 
-// begin takes the open log.
+// begin attaches the opened log.
 func (r *localReplica) begin(log *segment.Log) {
 	s, p := r.replicas, r.applied
 	r.log = s.replicator.Replicate(p.ID, s.machine.Store, log, p.Topic.Config.Durability)
@@ -67,7 +67,7 @@ func (r *localReplica) begin(log *segment.Log) {
 	s.bySlot[r.log.Slot] = r
 }
 
-// configure takes the topic as it is now.
+// configure applies the topic's current configuration.
 func (r *localReplica) configure(topic *core.Topic) {
 	changed := topic.Config != r.applied.Topic.Config
 	r.applied.Topic = topic
@@ -77,7 +77,7 @@ func (r *localReplica) configure(topic *core.Topic) {
 	}
 	if p := r.readers; p != nil {
 		p.Topic = topic
-		p.Advanced(p.Log) // what is visible goes by the durability
+		p.Advanced(p.Log) // the high watermark depends on the durability
 	}
 	if p := r.serving; p != nil {
 		if p.Topic = topic; changed {
@@ -86,7 +86,7 @@ func (r *localReplica) configure(topic *core.Topic) {
 	}
 }
 
-// move has the replica advanced in this turn, when its log is not in the middle of its own work.
+// move schedules advance for later in this turn, when the log is not in the middle of an operation.
 func (r *localReplica) move() {
 	if !r.moved {
 		r.moved = true
@@ -97,7 +97,7 @@ func (r *localReplica) move() {
 var errDeposed = &proto.Error{Code: proto.CodeTimedOut,
 	Text: "the partition's leader changed before the batch was committed; it may or may not be stored, so send it again"}
 
-// notLeader says why the replica does not serve, and who does as far as it knows.
+// notLeader returns the error for a replica that is not serving, with a leader hint if known.
 func (r *localReplica) notLeader() *proto.Error {
 	m, p := r.machine(), r.applied
 	if p.Unavailable != nil && r.appointed() {
@@ -121,7 +121,7 @@ func (r *localReplica) notLeader() *proto.Error {
 		p.Number, p.TopicLabel(), r.appointment.Voters.Count())
 }
 
-// Advanced is the log's word that something was written, committed or applied.
+// Advanced is called by the log when entries were written, committed or applied.
 func (r *localReplica) Advanced(log *segment.Log) {
 	if r.log == nil {
 		return
@@ -135,14 +135,14 @@ func (r *localReplica) Advanced(log *segment.Log) {
 	}
 }
 
-// RolledBack is the log's word that a write has failed. What it has lost comes back from the other
-// replicas, if they have it.
+// RolledBack is called by the log when a write has failed. Lost entries are fetched again from the
+// other replicas, if they have them.
 func (r *localReplica) RolledBack(*segment.Log, core.Offset, error) {
 	r.machine().counts.RolledBack++
 	r.log.RolledBack()
 }
 
-// Closed sends a frame of this leader to its followers.
+// Closed replicates a frame that this leader has completed to its followers.
 func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
 	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame,
 		slab)
@@ -151,7 +151,7 @@ func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, sl
 // Snapshot appends the applied state.
 func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.Snapshot(b) }
 
-// Restore sets the applied state: at a start, or to that of a copy, of which nothing before counts.
+// Restore replaces the applied state, at startup or when a full copy is installed.
 func (r *localReplica) Restore(state []byte) error {
 	old := r.applied
 	if old.Log != nil {
@@ -161,7 +161,7 @@ func (r *localReplica) Restore(state []byte) error {
 	return r.applied.Restore(state)
 }
 
-// Excerpt is what Replay needs of a frame.
+// Excerpt appends the part of a frame that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
 	return r.applied.Excerpt(b, h, payload)
 }
@@ -171,7 +171,7 @@ func (r *localReplica) Replay(h *format.FrameHeader, excerpt []byte) {
 	r.applied.Replay(h, excerpt)
 }
 
-// watch has the replica looked at with every tick, until it waits for nothing.
+// watch has the replica checked on every tick until it has nothing to wait for.
 func (r *localReplica) watch() {
 	if !r.watched {
 		r.watched = true

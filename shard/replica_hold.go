@@ -9,19 +9,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A change of leaders takes milliseconds, a client's back-off much longer. So requests wait here
-// while this node opens an epoch or yields one. Those that ask what is newest wait too, until a
-// majority has confirmed that nobody else leads by now.
+// A leader change takes milliseconds, and a client's backoff much longer, so requests wait here
+// while this node opens an epoch or hands off leadership. Requests for the latest state also wait,
+// until a quorum has confirmed that this node is still the leader.
 
 const (
 	// holdMax is how long a request waits for a leader.
 	holdMax = int64(time.Second)
 
-	// stallMin is from which gap between two ticks on a shard has stood still.
+	// stallMin is the shortest gap between two ticks that counts as a stall of the shard.
 	stallMin = int64(400 * time.Millisecond)
 
-	// heldMax bounds the requests that wait on a shard. Their batches are bounded by the windows of
-	// their connections.
+	// heldMax limits the held requests on a shard. Their batches are bounded by their connections'
+	// flow-control windows.
 	heldMax = 16_384
 )
 
@@ -33,15 +33,15 @@ var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
 type heldRequest struct {
 	mail.Request
 	until int64  // monotonic
-	round uint32 // of confirmations that it waits for
-	// refusal is its answer if this node still leads, and its batch is freed; nil: it is not
-	// judged.
+	round uint32 // the confirmation round that it waits for
+	// refusal is the response if this node still leads, and the batch is already freed. It is nil
+	// if the request has not been processed yet.
 	refusal *proto.Error
 	// question replaces the request when a group coordinator asks for a committed offset.
 	question *mail.Message
 }
 
-// pauses says that the replica is about to serve, or about to know who does.
+// pauses reports whether the replica is about to serve, or about to learn the new leader.
 func (r *localReplica) pauses() bool {
 	if r.log == nil || r.machine().Stopping {
 		return false
@@ -50,14 +50,14 @@ func (r *localReplica) pauses() bool {
 	return r.heir != 0 || r.doubt != 0 || r.serving == nil && (state.Opens() || state.Leads())
 }
 
-// receive takes a request for the partition. After an error it is still the caller's.
+// receive handles a request for the partition. After an error, the caller still owns the request.
 func (r *localReplica) receive(q *mail.Request) *proto.Error {
-	// What begins to stream is followed by credits and by the end of its connection, which must not
-	// overtake it.
+	// Never hold a request that starts a stream: the credits and the disconnect that follow it must
+	// not overtake it.
 	streams := q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 		q.Kind == mail.RequestLease
 	switch {
-	case q.Kind == mail.RequestReplicas: // asks how things stand now
+	case q.Kind == mail.RequestReplicas: // reports the current status, so it is never held
 	case r.readsFromFollower(q):
 		return r.readHere(q)
 	case !streams && (r.held.Len() > 0 || r.pauses()):
@@ -70,9 +70,9 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	return r.machine().dispatch(r.serving, q)
 }
 
-// doubtLeaders has every leader confirmed before it goes on: the shard has stood still or lost a
-// link, and others may take the node for dead. A leader that was replaced commits nothing, but
-// would describe partitions, groups and leases as they were before its successor.
+// doubtLeaders makes every leader get a quorum's confirmation before continuing. The shard has
+// stalled or lost a link, so other nodes may consider this one dead. A deposed leader commits
+// nothing, but would report stale partitions, groups and leases.
 func (s *replicas) doubtLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
@@ -81,16 +81,15 @@ func (s *replicas) doubtLeaders() {
 	}
 }
 
-// needsConfirmation says whether a leader that was replaced without knowing it would give a stale
-// answer.
+// needsConfirmation reports whether an unknowingly deposed leader would give a stale response to q.
 func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 	return r.serving != nil && (q.Kind == mail.RequestListOffset ||
 		q.Kind == mail.RequestSchedule ||
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 
-// withhold keeps a refusal until a majority has confirmed the leader, if it may come from not
-// knowing what a successor has done. Clients act on these: they reset offsets, or leave a group.
+// withhold delays an error until a quorum has confirmed the leader, if stale state may have caused
+// it. Clients act on these errors by resetting offsets or leaving a group.
 func (s *replicas) withhold(q mail.Request, err *proto.Error) bool {
 	switch err.Code {
 	case proto.CodeOffsetOutOfRange, proto.CodeLogTruncated, proto.CodeOutOfOrderSequence,
@@ -132,7 +131,7 @@ func (r *localReplica) holdQuestion(question *mail.Message) *proto.Error {
 	return err
 }
 
-// release goes on with requests that are due, in order: they are served, or told who leads.
+// release processes the due requests in order. Each is served or redirected to the leader.
 func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequest) bool) {
 	m := r.machine()
 	for from.Len() > 0 && due(from.Front()) {
@@ -158,7 +157,7 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 	from.Rest()
 }
 
-// expire refuses the requests that have waited for too long.
+// expire fails the requests that have timed out.
 func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 	m := r.machine()
 	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {

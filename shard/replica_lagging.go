@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Only its leader knows whether a follower is in sync, and Kafka's tools ask any node. That one
-// asks all leaders then, so that a cluster that nobody watches sends nothing.
+// Only the leader knows whether a follower is in sync, but Kafka's tools ask any node. That node
+// queries all leaders on demand, so an unmonitored cluster sends nothing.
 
 const (
 	// laggingWait is how long a client waits for the last leader, which may just have died.
@@ -49,7 +49,7 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 	}
 }
 
-// Answered takes the word of one shard.
+// Answered adds one shard's response.
 func (c *laggingCall) Answered(answer *mail.Message) {
 	for b := answer.Body; len(b) >= laggingEntryBytes; b = b[laggingEntryBytes:] {
 		id := core.PartitionID(binary.BigEndian.Uint64(b))
@@ -61,7 +61,7 @@ func (c *laggingCall) Answered(answer *mail.Message) {
 	}
 }
 
-// Expire answers with what is known by now.
+// Expire finishes with the responses received so far.
 func (c *laggingCall) Expire() {
 	for i := range c.questions {
 		c.questions[i].Withdraw()

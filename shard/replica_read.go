@@ -9,18 +9,18 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A consumer that allows it reads from a follower, up to what that knows to be committed. Such
-// readers are sent to the leader when the follower falls behind.
+// A consumer can opt in to reading from a follower, up to the follower's commit index. It is
+// redirected to the leader if the follower falls behind.
 
-// readsFromFollower says whether this replica answers a request without leading.
+// readsFromFollower reports whether this replica can serve a request as a follower.
 func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 	return q.LeaderEpoch == proto.LeaderEpochAnyReplica &&
 		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
 			q.Kind == mail.RequestDescribe) && r.keepsUp()
 }
 
-// keepsUp needs every voter to be heard: a silent one may lead by now, while the former leader
-// lives on and has nothing more to send.
+// keepsUp reports whether this follower is current. It must hear from every voter, because a silent
+// one may have become leader while the old leader is still up and has nothing to send.
 func (r *localReplica) keepsUp() bool {
 	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
 		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {
@@ -28,23 +28,24 @@ func (r *localReplica) keepsUp() bool {
 		})
 }
 
-// readHere takes a reader's request on a follower.
+// readHere handles a read request on a follower.
 func (r *localReplica) readHere(q *mail.Request) *proto.Error {
 	if r.applied.ReadableAt(q.Offset, q.LastEpoch) != nil {
-		return r.notLeader() // the leader alone knows whether the reader is wrong, or ahead
+		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
 	if r.readers == nil {
 		from := r.applied
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
 		p.Log, p.Replica, r.readers = from.Log, from.Replica, p
-		p.fetches.hidden = math.MaxInt64 // nobody counts the bytes that come: every commit wakes
-		p.AttributesEnd = math.MaxInt64  // nor looks at them
+		// bytes are not counted here, so every commit wakes readers
+		p.fetches.hidden = math.MaxInt64
+		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes
 		r.watch()
 	}
 	return r.readers.receive(q)
 }
 
-// endReaders sends them to the leader.
+// endReaders redirects this follower's readers to the leader.
 func (r *localReplica) endReaders() {
 	if p := r.readers; p != nil {
 		r.readers = nil
@@ -52,7 +53,7 @@ func (r *localReplica) endReaders() {
 	}
 }
 
-// readable is what readers of a partition wait on here; nil when there can be none.
+// readable returns the partition that serves reads here, or nil if there is none.
 func (m *Machine) readable(id core.PartitionID) *partition {
 	p := m.partitions[id]
 	if p == nil && m.replicas != nil && m.replicas.byID[id] != nil {

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// damageLookEvery is how often leaders look whether their logs are damaged.
+	// damageLookEvery is how often leaders check their logs for corruption.
 	damageLookEvery = int64(time.Second)
-	// damageYieldEvery is the pause between two attempts of one of them to yield: each holds up
+	// damageYieldEvery is the interval between a leader's handoff attempts, each of which delays
 	// its requests.
 	damageYieldEvery = int64(10 * time.Second)
 )
 
-// yieldDamaged has other voters lead the partitions whose logs are damaged here. Consumers get the
-// records from those, and a follower repairs its log by a copy.
+// yieldDamaged hands off leadership of the partitions whose logs are corrupt here. Consumers then
+// read from the new leader, and this replica repairs its log with a copy.
 func (s *replicas) yieldDamaged() {
 	now := s.machine.Now
 	if now < s.damageLookAt || !s.machine.SawUnreadable && !s.machine.Store.HasSeenDamage() {

@@ -9,13 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// What a shard tells the controller, and what it is told. A report is repeated at every tick until
-// the metadata show its outcome, so none is lost with a message or a controller.
+// This file handles a shard's reports to the controller and the controller's orders. A report is
+// repeated on every tick until the metadata shows its outcome, so it survives a lost message or a
+// controller change.
 
-// yieldMax is how long a leader takes nothing new while its heir is not appointed.
+// yieldMax is how long a leader pauses new requests while waiting for its heir to be appointed.
 const yieldMax = int64(700 * time.Millisecond)
 
-// tick says whether the replica still waits for something.
+// tick runs the replica's timeouts and reports whether it is still waiting for anything.
 func (r *localReplica) tick() bool {
 	if r.removed {
 		return false
@@ -36,7 +37,7 @@ func (r *localReplica) tick() bool {
 		r.appointed() && (r.serving == nil || !a.Active || a.Target.Count() > 0)
 }
 
-// report tells what the controller has to do about the replica, if anything.
+// report notifies the controller if the replica needs it to act.
 func (r *localReplica) report() {
 	a := &r.appointment
 	note := controller.Note{Partition: r.applied.ID, Epoch: core.LeaderEpoch(a.Epoch), Node: r.heir}
@@ -55,30 +56,30 @@ func (r *localReplica) report() {
 	r.replicas.note(note)
 }
 
-// filled says that the planned voters could take over.
+// filled reports whether all planned voters are in sync and could take over.
 func (r *localReplica) filled() bool {
 	target := r.appointment.Target[:r.appointment.Target.Count()]
 	return r.serving != nil && r.appointment.Active && len(target) > 0 &&
 		!slices.ContainsFunc(target, func(node core.NodeID) bool { return !r.log.InSync(node) })
 }
 
-// position tells the controller what the replica has.
+// position describes the replica's log position for the controller.
 func (r *localReplica) position() controller.Note {
 	state, last := r.log.State(), r.log.Last()
 	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
-		// A single broker has raised its log's term without a promise.
+		// A former standalone broker has raised its log's term without a promise.
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term())),
 		Term:  last.Term, Index: last.Index, InOffice: r.log.InOffice(),
 		Suspect: state.Suspect || r.damaged()}
 }
 
-// mayYieldTo says whether a node could lead instead of this one without a pause.
+// mayYieldTo reports whether a node could take over leadership without a pause.
 func (r *localReplica) mayYieldTo(node core.NodeID) bool {
 	return r.log != nil && r.log.State().Leads() && node != r.appointment.Leader &&
 		r.appointment.Voters.Has(node) && r.log.InSync(node) && !r.log.Copies(node)
 }
 
-// yield takes nothing new until another voter has everything and is appointed.
+// yield pauses new requests until another voter has all entries and is appointed leader.
 func (r *localReplica) yield(epoch core.LeaderEpoch, to core.NodeID) {
 	if r.heir != 0 || core.Term(epoch) != r.appointment.Epoch || !r.mayYieldTo(to) {
 		return
@@ -91,8 +92,8 @@ func (r *localReplica) yield(epoch core.LeaderEpoch, to core.NodeID) {
 // note adds to this turn's report.
 func (s *replicas) note(n controller.Note) { s.notes = n.Append(s.notes) }
 
-// sendReport gives the turn's notes to this node's member of the metadata group, who knows where
-// the controller is.
+// sendReport passes the turn's notes to this node's metadata member, which forwards them to the
+// controller.
 func (s *replicas) sendReport() {
 	if len(s.notes) == 0 {
 		return
@@ -100,10 +101,10 @@ func (s *replicas) sendReport() {
 	m := s.machine
 	m.Tell(&mail.Message{Kind: mail.MessageReplicaReport, From: m.Address(),
 		To: m.LocalAddress(core.MetadataPartition), Body: s.notes})
-	s.notes = nil // the message keeps them
+	s.notes = nil // the message now owns the buffer
 }
 
-// ordered does what the controller asks for.
+// ordered carries out the controller's orders.
 func (s *replicas) ordered(message *mail.Message) {
 	for _, n := range s.machine.parseNotes(message) {
 		r := s.byID[n.Partition]
@@ -129,8 +130,8 @@ func (m *Machine) parseNotes(message *mail.Message) []controller.Note {
 	return notes
 }
 
-// HandOver asks that other nodes lead what this shard leads, since the process is about to stop. It
-// says whether nothing is left that another node could take.
+// HandOver asks for this shard's leaderships to move to other nodes before shutdown. It reports
+// whether none is left that another node could take.
 func (m *Machine) HandOver() bool {
 	s := m.replicas
 	if s == nil {

@@ -5,9 +5,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// How a replica begins to lead, steps down and leaves.
+// This file covers how a replica becomes leader, steps down and is removed.
 
-// appoint takes the metadata's word on who leads and keeps the partition.
+// appoint applies the leader and voters that the metadata names.
 func (r *localReplica) appoint(a replica.Appointment) {
 	if a.Epoch != r.appointment.Epoch {
 		r.resigned, r.holds = false, false
@@ -25,7 +25,7 @@ func (r *localReplica) appoint(a replica.Appointment) {
 	r.watch()
 }
 
-// advance goes on with what waited for the replica to serve, or to know who does.
+// advance resumes the work that waited for the replica to serve or to learn the new leader.
 func (r *localReplica) advance() {
 	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
 		r.serve()
@@ -39,7 +39,7 @@ func (r *localReplica) advance() {
 	}
 }
 
-// serve begins to take requests.
+// serve starts serving requests as the leader.
 func (r *localReplica) serve() {
 	r.endReaders()
 	m, from := r.machine(), r.applied
@@ -49,7 +49,7 @@ func (r *localReplica) serve() {
 	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
 	p.begin(from.Log, r.log.Replica())
 	m.counts.Elections++
-	// Before the first request: a start that has met damage has built its state without it.
+	// Check before the first request: state that was recovered from a corrupt log is incomplete.
 	r.yieldDamaged()
 	r.damageYieldAt = m.Now + int64(replica.DamageKnownAfter)
 }
@@ -61,7 +61,7 @@ func (r *localReplica) stepDown() {
 	r.heir, r.yielded, r.doubt = 0, false, 0
 	if p := r.serving; p != nil {
 		r.serving, r.applied.Stats = nil, p.Stats
-		// Other replicas may have these batches and commit them: NOT_LEADER would say that they are
+		// Other replicas may still commit these batches, and NOT_LEADER would claim that they were
 		// not stored.
 		p.failAcks(-1, errDeposed)
 		p.retire(r.notLeader())

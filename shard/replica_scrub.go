@@ -123,7 +123,8 @@ func (r *localReplica) endScrubs(over func(*followerScrub) bool) {
 	})
 }
 
-// scrub starts a scrub at a leader's first request, and answers a repetition once it has finished.
+// scrub starts a scrub at a leader's first request, and responds to a retry once the scrub has
+// finished.
 func (s *replicas) scrub(question *mail.Message) {
 	m := s.machine
 	if len(question.Body) != 8 {

@@ -2,8 +2,8 @@ package shard
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Replication is how the replicas of a shard stand. Followers are counted by their leaders, so that
-// a sum over all nodes has each once.
+// Replication is the status of a shard's replicas. Followers are counted by their leaders, so a sum
+// over all nodes counts each one once.
 type Replication struct {
 	Replicas        int   `metric:"pulsemq_replicas Partition replicas on this node. Applies to clusters only."`
 	Leaders         int   `metric:"pulsemq_leaders Partitions that this node leads and serves. Applies to clusters only."`
@@ -18,7 +18,7 @@ type Replication struct {
 	LagNanos        int64 `metric:"pulsemq_replication_lag_seconds Time by which this node's slowest follower lags."`
 }
 
-// snapshot adds all replicas, whoever leads: each takes space here, and may be damaged.
+// snapshot adds all replicas, including followers, since each uses disk space and may be corrupt.
 func (s *replicas) snapshot(to *Snapshot) {
 	now := s.machine.Now
 	to.Replicas = len(s.byID)

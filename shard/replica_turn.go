@@ -9,8 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What moves the replicas of a shard: the metadata, turns and ticks, and the word of the
-// replicator.
+// This file drives a shard's replicas from metadata changes, turns, ticks and replicator events.
 
 func newReplicas(m *Machine) *replicas {
 	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
@@ -21,7 +20,7 @@ func newReplicas(m *Machine) *replicas {
 	return s
 }
 
-// start gives the replicas that have recovered their roles, when the store takes promises.
+// start gives the recovered replicas their roles, once the store can persist promises.
 func (s *replicas) start() {
 	s.deposedAt = s.machine.Ports.Members.Load().Epoch()
 	s.readLevel()
@@ -35,7 +34,7 @@ func (s *replicas) readLevel() {
 	s.replicator.Safeguards = s.machine.Ports.Members.Load().Level() >= core.LevelSafeguards
 }
 
-// assign makes this shard agree with what the metadata say of a partition.
+// assign updates this shard's replica of a partition to match the metadata.
 func (s *replicas) assign(at Place) {
 	m, a := s.machine, at.appointment()
 	r := s.byID[at.Topic.Partitions[at.Number].ID]
@@ -63,7 +62,7 @@ func (s *replicas) delete(id core.PartitionID) {
 	r.remove()
 }
 
-// flush counts what is committed, goes on with what waited for it, and sends what has gathered.
+// flush advances the commit indexes, resumes the work that waited for them, and sends reports.
 func (s *replicas) flush() {
 	if lost := s.replicator.LinksLost(); lost != s.linksLost {
 		s.linksLost = lost
@@ -85,7 +84,7 @@ func (s *replicas) flush() {
 
 func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0 }
 
-// Expire is the tick.
+// Expire runs one tick.
 func (s *replicas) Expire() {
 	m := s.machine
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
@@ -112,7 +111,7 @@ func (s *replicas) tickWatched() {
 	})
 }
 
-// Leads tells that a replica has opened its epoch, or leads no longer.
+// Leads is called when a replica has opened its epoch or stopped leading.
 func (s *replicas) Leads(slot replica.Slot, leads bool) {
 	r := s.bySlot[slot]
 	if r.watch(); !leads {
@@ -120,7 +119,7 @@ func (s *replicas) Leads(slot replica.Slot, leads bool) {
 	}
 }
 
-// Resigned has the controller appoint somebody.
+// Resigned asks the controller to appoint a new leader.
 func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.appointment.Epoch && !r.resigned {
 		r.resigned = true
@@ -130,7 +129,7 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	}
 }
 
-// Committed lets the log apply what is committed, and the leader answer for it.
+// Committed lets the log apply the committed entries and the leader acknowledge them.
 func (s *replicas) Committed(slot replica.Slot) {
 	r := s.bySlot[slot]
 	r.log.Commit()
@@ -147,7 +146,7 @@ func (s *replicas) Holds(slot replica.Slot, epoch core.Term) {
 	}
 }
 
-// Newest answers who has asked what is newest.
+// Newest releases the requests that waited for this leader confirmation round.
 func (s *replicas) Newest(slot replica.Slot, round uint32) {
 	r := s.bySlot[slot]
 	s.Committed(slot)

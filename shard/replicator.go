@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// replicas are those of a shard of a cluster's node. It is the owner of the shard's replicator.
+// replicas holds a shard's replicas on a cluster node, and owns the shard's replicator.
 type replicas struct {
 	machine    *Machine
 	replicator *replica.Replicator
@@ -18,10 +18,10 @@ type replicas struct {
 	sorted     []*localReplica // by id, for snapshots; nil after a change
 
 	moved     core.Queue[*localReplica] // to be advanced in this turn
-	yielding  []*localReplica           // that wait for their heirs' acks, turn by turn
-	watched   []*localReplica           // that wait for something, tick by tick
-	held      int                       // requests, of all together
-	notes     []byte                    // for the controller, of this turn
+	yielding  []*localReplica           // waiting for their heirs' acks; checked every turn
+	watched   []*localReplica           // checked every tick
+	held      int                       // held requests, across all replicas
+	notes     []byte                    // this turn's report to the controller
 	timer     port.Timer
 	linksLost int   // as last seen
 	tickedAt  int64 // monotonic
@@ -31,12 +31,12 @@ type replicas struct {
 	wrote         bool  // a log has advanced since the last MessageWrote
 	reportWriteAt int64 // monotonic, before which no MessageWrote is sent
 
-	// deposedAt is the newest metadata epoch at which a partition's lead went to another node.
+	// deposedAt is the newest metadata epoch at which this shard lost a leadership to another node.
 	deposedAt uint64
 	leaving   bool // the process is about to stop
 }
 
-// Replicator takes what the links to other nodes bring; nil without a cluster.
+// Replicator returns the receiver of replication traffic, or nil without a cluster.
 func (m *Machine) Replicator() *replica.Replicator {
 	if m.replicas == nil {
 		return nil
@@ -52,8 +52,8 @@ func (s *replicas) add(at Place) *localReplica {
 	return r
 }
 
-// servesAll says whether this shard serves every partition that it led at a metadata epoch. Who
-// asks all shards about a group misses no partition when each waits for that.
+// servesAll reports whether this shard serves every partition that it led at r's metadata epoch. If
+// each shard waits for this, a group query sent to all shards misses no partition.
 func (s *replicas) servesAll(r *mail.Message) bool {
 	view := s.machine.Ports.View()
 	return view != nil && view.Epoch() >= r.Epoch && s.deposedAt <= r.Epoch &&
@@ -62,7 +62,7 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 		})
 }
 
-// Lacks tells that a follower needs entries which this log has no more.
+// Lacks logs that a follower needs entries that this log no longer has.
 func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
 	s.machine.Ports.Log.Info("a replica is too far behind to catch up from the log and will get a full copy",
@@ -70,7 +70,7 @@ func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
 
-// Unclean tells that cluster.suspect-timeout has passed.
+// Unclean records an unclean election after cluster.suspect-timeout.
 func (s *replicas) Unclean(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	s.machine.counts.UncleanElections++
@@ -78,7 +78,7 @@ func (s *replicas) Unclean(slot replica.Slot) {
 		"topic", p.Topic.Name, "partition", int(p.Number))
 }
 
-// Discarded tells that records which nobody was told of are gone. Their producers send them again.
+// Discarded logs that unacknowledged records were dropped. Their producers resend them.
 func (s *replicas) Discarded(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	text := "discarded a corrupt log tail that was never committed"
@@ -88,8 +88,8 @@ func (s *replicas) Discarded(slot replica.Slot) {
 	s.machine.Ports.Log.Warn(text, "topic", p.Topic.Name, "partition", int(p.Number))
 }
 
-// Outdated replaces a follower's replica by an empty one. The new replica takes its promise from the
-// metadata, so this waits until they have the promised epoch.
+// Outdated replaces a follower's replica with an empty one. The new replica takes its promise from
+// the metadata, so this waits until the metadata has the promised epoch.
 func (s *replicas) Outdated(slot replica.Slot) {
 	old := s.bySlot[slot]
 	p, a := old.applied, old.appointment

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// PartitionSnapshot is one partition at a moment.
+// PartitionSnapshot is a partition's statistics at one moment.
 type PartitionSnapshot struct {
 	port.PartitionStats
 	Topic          string
@@ -19,7 +19,7 @@ type PartitionSnapshot struct {
 	LogEndOffset   core.Offset
 	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Size on disk, by partition." topic:"pulsemq_topic_size_bytes Size on disk, by topic."`
 	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
-	RiskNanos      int64 // since when
+	RiskNanos      int64 // age of the oldest data at risk
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers tracked, summed over partitions."`
 	IDs            int   `topic:"pulsemq_topic_message_ids Message IDs tracked for deduplication, summed over partitions."`
 	Damages        int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
@@ -28,7 +28,7 @@ type PartitionSnapshot struct {
 	Fragile        bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
 
-// Snapshot is a picture of a shard for other threads. It is never changed.
+// Snapshot is an immutable copy of a shard's statistics for other threads.
 type Snapshot struct {
 	port.Stats
 	Counts
@@ -48,13 +48,13 @@ type Snapshot struct {
 	GroupsMoving       int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
 	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics or new partitions that could not be added to a group because the group reached its size limit."`
 	Members            []group.Members // of the first groups by name
-	// the first by name of those that have committed here
+	// The first groups, by name, that have committed here.
 	Lags        []group.Lag
-	LagOthers   group.Lag          // of those behind them, together
+	LagOthers   group.Lag          // the sum of the remaining groups
 	Queues      []group.GroupQueue // the queue groups among those in Lags
-	QueueOthers group.GroupQueue   // and those among the others, together
+	QueueOthers group.GroupQueue   // the sum of the remaining queue groups
 
-	Readers   map[group.Reader]int64 // who reads which topic, and how many records behind
+	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
 
 	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
@@ -62,12 +62,12 @@ type Snapshot struct {
 	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
 	RiskNanos     int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
 	ScrubAgeNanos int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
-	Connections   int   // with something waiting here
+	Connections   int   // connections with state on this shard
 	Waiters       int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
 }
 
-// Snapshot copies the counters. It allocates: the loop calls it when somebody
-// asked for it, at most once a second.
+// Snapshot copies the counters. It allocates, so the loop calls it only on request, normally at
+// most once a second.
 func (m *Machine) Snapshot() *Snapshot {
 	s := &Snapshot{
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,

@@ -18,10 +18,10 @@ type subscription struct {
 	ready push.Round[*share]
 }
 
-// subscriptionShard is what a shard keeps for all its subscriptions.
+// subscriptionShard holds the state shared by all of a shard's subscriptions.
 type subscriptionShard struct {
 	*port.Shard
-	pushable push.Turns // with credit and unread data
+	pushable push.Turns // subscriptions with credit and unread data
 }
 
 type shareState uint8
@@ -49,10 +49,10 @@ type subscribers struct {
 	shares []*share
 }
 
-// PartitionID says which partition it is.
+// PartitionID returns the ID of the share's partition.
 func (h *share) PartitionID() core.PartitionID { return h.partition.ID }
 
-// subscription finds or makes the one that a request names.
+// subscription finds or creates the subscription that a request names.
 func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto.Error) {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *subscription {
@@ -63,7 +63,7 @@ func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto
 	})
 }
 
-// subscribe adds a partition. A partition that is there already is begun anew.
+// subscribe adds a partition to a subscription, or restarts it if it is already there.
 func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 	if err := p.ReadableAt(r.Offset, r.LastEpoch); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// unsubscribe takes a partition off a subscription, or ends it when that is nil.
+// unsubscribe removes a partition from a subscription, or ends the subscription if p is nil.
 func (m *subscriptionShard) unsubscribe(r *mail.Request, p *subscribers) {
 	s := push.Known[*subscription](m.Shard, r)
 	if s == nil {
@@ -100,8 +100,8 @@ func (m *subscriptionShard) unsubscribe(r *mail.Request, p *subscribers) {
 	m.Release(s.Client)
 }
 
-// credit lets a subscription push more. The reactor keeps the client's credit and
-// lends it to shards in pieces; what is lent here stays here until it is pushed.
+// credit lets a subscription push more. The reactor holds the client's credit and lends it to
+// shards in portions. Credit lent to this shard stays here until it is used.
 func (m *subscriptionShard) credit(r *mail.Request) {
 	s, err := m.subscription(r)
 	if err != nil {
@@ -112,17 +112,17 @@ func (m *subscriptionShard) credit(r *mail.Request) {
 	s.Resume()
 }
 
-// Resume lets the subscription have a turn, when it can push.
+// Resume schedules the subscription if it can push.
 func (s *subscription) Resume() {
 	if s.ready.Len() > 0 && s.Able() {
 		s.ready.Enqueue()
 	}
 }
 
-// End takes the subscription off its connection.
+// End removes the subscription from its connection.
 func (s *subscription) End() { s.Subscription.End((*share).end) }
 
-// wake makes the share ready when its partition has data that it has not read.
+// wake marks the share as ready if its partition has unread data.
 func (h *share) wake() {
 	if h.state == shareIdle && h.offset < h.partition.HighWatermark() {
 		h.state = shareReady
@@ -131,28 +131,28 @@ func (h *share) wake() {
 	}
 }
 
-// fail tells the client why no more of the partition will come.
+// fail sends the client an error for the partition and ends the share.
 func (h *share) fail(err *proto.Error) {
 	h.subscription.Refuse(mail.AnswerDeliver, h.partition.ID, err)
 	h.end()
 }
 
-// end takes the share off its partition and its subscription. One that is in a
-// queue or in the store is skipped when it surfaces.
+// end removes the share from its partition and subscription. If it is queued or being read, it is
+// skipped when it comes back.
 func (h *share) end() {
 	if s := h.subscription; s.Leave(h, &h.partition.shares) {
 		s.ready.Purge(len(s.Shares))
 	}
 }
 
-// wake lets those on that have not read all.
+// wake readies the shares that have unread data.
 func (p *subscribers) wake() {
 	for _, h := range p.shares {
 		h.wake()
 	}
 }
 
-// truncated tells those that have read behind the log's new end that it was cut.
+// truncated fails the shares that have read past the log's new end.
 func (p *subscribers) truncated() {
 	for i := len(p.shares) - 1; i >= 0; i-- {
 		h := p.shares[i]
@@ -162,7 +162,7 @@ func (p *subscribers) truncated() {
 	}
 }
 
-// end tells all why no more will come.
+// end fails all shares.
 func (p *subscribers) end(err *proto.Error) {
 	for len(p.shares) > 0 {
 		p.shares[len(p.shares)-1].fail(err)

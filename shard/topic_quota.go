@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// checkTopicQuota rejects a change that would give a topic so many partitions, if that exceeds the
-// quota of the request that is being handled. A change that adds nothing is always allowed.
+// checkTopicQuota rejects giving a topic the specified number of partitions if that exceeds the
+// current request's quota. A change that adds nothing is always allowed.
 func (a *admin) checkTopicQuota(name string, partitions uint32) *proto.Error {
 	quota := a.quota
 	if quota == nil || core.TopicReserved(name) {

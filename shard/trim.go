@@ -15,13 +15,13 @@ type trim struct {
 	before    core.Offset
 }
 
-// trims are those of one partition.
+// trims holds a partition's pending trims.
 type trims struct {
 	*port.Partition
 	waiting []*trim
 }
 
-// trim moves the log start forward. It is answered when the move is durable.
+// trim moves the log start forward, and responds once the move is durable.
 func (p *trims) trim(r *mail.Request) *proto.Error {
 	m := p.Shard
 	before := r.Offset
@@ -51,7 +51,7 @@ func (p *trims) trim(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// advance answers the trims that the log start has reached.
+// advance responds to the trims that the log start has reached.
 func (p *trims) advance() {
 	if len(p.waiting) == 0 {
 		return
@@ -82,7 +82,7 @@ func (p *trims) answer(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// Expire answers a trim whose time has passed; it may still happen.
+// Expire times out a trim, which may still take effect.
 func (t *trim) Expire() {
 	p := t.partition
 	for i, other := range p.waiting {

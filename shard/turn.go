@@ -4,19 +4,19 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What the loop calls in each turn.
+// This file holds the methods that the loop calls in each turn.
 
-// Complete hands an ended disk operation to its owner.
+// Complete passes a finished disk operation to its owner.
 func (m *Machine) Complete(op *core.DiskOp) { op.Owner.Complete(op) }
 
-// JobDone hands an ended job back to who submitted it.
+// JobDone passes a finished job back to its submitter.
 func (m *Machine) JobDone(job core.Job) { job.Done() }
 
-// storeTickNanos is how often a busy shard lets the store look at its logs: it
-// goes through hundreds of them, and its shortest interval is a millisecond.
+// storeTickNanos is how often a busy shard ticks the store. A tick scans hundreds of logs, and the
+// store's shortest interval is a millisecond.
 const storeTickNanos = 1_000_000
 
-// Tick reads the clock once and lets time pass.
+// Tick reads the clock once and fires due timers.
 func (m *Machine) Tick() {
 	m.ReadClock()
 	m.Wheel.Advance(m.Now)
@@ -30,7 +30,7 @@ func (m *Machine) Tick() {
 	}
 }
 
-// sweepIDs has all partitions forget the ids of old messages, and counts the others.
+// sweepIDs expires old message IDs in all partitions and counts the rest.
 func (m *Machine) sweepIDs() {
 	m.ids.sweepAt = m.Now + idSweepEvery
 	m.ids.held.Reset()
@@ -45,8 +45,8 @@ func (m *Machine) sweepIDs() {
 	m.ids.inUse.Store(m.ids.held.Total() > 0)
 }
 
-// Flush ends a turn: what advanced is answered, what can be read is read, what
-// was appended goes to the disk, and answers go out.
+// Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to
+// the disk and sends responses.
 func (m *Machine) Flush() {
 	m.BeginTurn()
 	m.advance()
@@ -60,7 +60,7 @@ func (m *Machine) Flush() {
 	m.ReceiveOwn(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
-	runDelays(&m.delaying) // behind all others that append: it leaves no room
+	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
 	m.Store.Flush(m.Now)
 	m.advance()
 	m.SendWaiting()
@@ -69,7 +69,7 @@ func (m *Machine) Flush() {
 	}
 }
 
-// runReads serves fetches and pushes within the turn's share of bytes.
+// runReads serves fetches and pushes within the turn's read budget.
 func (m *Machine) runReads() {
 	m.BeginReads()
 	m.queues.FollowSettings()
@@ -97,16 +97,16 @@ func (m *Machine) Busy() bool {
 // Wait is how long the loop may park, in nanoseconds, at most limit.
 func (m *Machine) Wait(limit int64) int64 { return m.Wheel.Wait(m.Ports.Clock.Monotonic(), limit) }
 
-// Quiet says that the machine does without turns for a while: the store does, and nothing
-// waits for it to take what it has refused.
+// Quiet reports whether the machine can go without turns for a while: the store is quiet, and no
+// write that it rejected is waiting to be retried.
 func (m *Machine) Quiet() bool {
 	return m.groups.Quiet() && m.Store.Quiet()
 }
 
-// Err is why the process must end; nil while all is well.
+// Err returns the fatal error that must end the process, or nil.
 func (m *Machine) Err() error { return m.fatal }
 
-// advance answers what the logs that advanced allow, until nothing moves.
+// advance processes the partitions whose logs have advanced, until none is left.
 func (m *Machine) advance() {
 	if m.replicas != nil {
 		m.replicas.flush()
@@ -114,7 +114,7 @@ func (m *Machine) advance() {
 	for m.moved.Len() > 0 {
 		p := m.moved.Pop()
 		p.moved = false
-		if !p.Gone && p.Log != nil { // a log tells of its recovery before it is handed over
+		if !p.Gone && p.Log != nil { // a recovering log calls Advanced before it is attached
 			p.advance()
 		}
 	}
