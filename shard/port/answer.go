@@ -6,10 +6,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// outbox keeps the answers that did not fit a reactor's ring, in order.
+// outbox holds, in order, the responses that did not fit in a reactor's ring.
 type outbox struct{ answers core.Queue[mail.Answer] }
 
-// Send hands s.Answer to a reactor, or keeps a copy until its ring has room.
+// Send sends s.Answer to a reactor, or keeps a copy until its ring has room.
 func (s *Shard) Send(reactor uint8) {
 	core.Assert(int(reactor) < len(s.outboxes), "a request must identify the reactor that sent it")
 	box := &s.outboxes[reactor].answers
@@ -22,7 +22,7 @@ func (s *Shard) Send(reactor uint8) {
 	s.Answer = mail.Answer{}
 }
 
-// SendWaiting offers the answers and messages again that found no room.
+// SendWaiting retries the responses and messages that did not fit in their rings.
 func (s *Shard) SendWaiting() {
 	for i := range s.outboxes {
 		box := &s.outboxes[i].answers
@@ -33,7 +33,7 @@ func (s *Shard) SendWaiting() {
 	s.sendMessages()
 }
 
-// AnswersWait says whether answers have found no room.
+// AnswersWait reports whether any responses are waiting for room in a ring.
 func (s *Shard) AnswersWait() bool {
 	for i := range s.outboxes {
 		if s.outboxes[i].answers.Len() > 0 {
@@ -43,14 +43,14 @@ func (s *Shard) AnswersWait() bool {
 	return false
 }
 
-// Reply answers a request about metadata or a group.
+// Reply responds to a metadata or group request.
 func (s *Shard) Reply(r *mail.Request, body any) {
 	s.Answer = mail.Answer{Kind: mail.AnswerAdmin, Conn: r.Conn, ID: r.ID, Received: r.Received,
 		LeaderEpoch: -1, Offset: -1, Timestamp: -1, Body: body}
 	s.Send(r.Reactor)
 }
 
-// Refuse answers a request with an error.
+// Refuse responds to a request with an error.
 func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
 	if s.Withhold == nil || !s.Withhold(*r, err) {
 		s.RefuseNow(r, err)
@@ -60,7 +60,7 @@ func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
 // RefuseNow is Refuse without Withhold.
 func (s *Shard) RefuseNow(r *mail.Request, err *proto.Error) {
 	kind := mail.AnswerError
-	switch r.Kind { // one of many of a subscription has an answer of its own
+	switch r.Kind { // these errors concern one partition, not the whole subscription
 	case mail.RequestSubscribe:
 		kind = mail.AnswerSubscribe
 	case mail.RequestLease:
@@ -69,14 +69,14 @@ func (s *Shard) RefuseNow(r *mail.Request, err *proto.Error) {
 	s.refuse(kind, r.Reactor, r.Conn, r.ID, r.Partition, r.Received, err)
 }
 
-// RefuseWith answers a request with an error, and a body that says more of it.
+// RefuseWith responds to a request with an error and a body with details.
 func (s *Shard) RefuseWith(r *mail.Request, err *proto.Error, body any) {
 	s.Answer = mail.Answer{Kind: mail.AnswerError, Conn: r.Conn, ID: r.ID, Partition: r.Partition,
 		Received: r.Received, Err: err, Offset: -1, Timestamp: -1, LeaderEpoch: -1, Body: body}
 	s.Send(r.Reactor)
 }
 
-// RefuseAt answers a request that is kept by its parts with an error.
+// RefuseAt is like RefuseNow for a caller that has kept only the request's identifying fields.
 func (s *Shard) RefuseAt(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {
 	s.refuse(mail.AnswerError, reactor, conn, id, partition, received, err)

@@ -2,7 +2,7 @@ package port
 
 import "time"
 
-// ReadClock begins a turn: all that happens in it happens at one moment.
+// ReadClock reads the clocks at the start of a turn. The whole turn uses these times.
 func (s *Shard) ReadClock() {
 	s.Now, s.Wall = s.Ports.Clock.Monotonic(), s.Ports.Clock.Now()
 	s.Stamp = s.Store.Stamp(s.Wall, s.Now)
@@ -19,17 +19,18 @@ func (s *Shard) SteadyNow() int64 {
 	return s.Store.SteadyClock().At(s.Now) / int64(time.Millisecond)
 }
 
-// SteadyOf is the steady time at which something was stored that carries the wall clock of its
-// moment; milliseconds. What expires is compared in steady time: core.SteadyClock says why.
+// SteadyOf converts a stored wall-clock timestamp to steady time, in milliseconds. Expiry is
+// compared in steady time; core.SteadyClock explains why.
 func (s *Shard) SteadyOf(wallMillis int64) int64 {
 	return s.Store.SteadyClock().Steady(wallMillis*int64(time.Millisecond)) /
 		int64(time.Millisecond)
 }
 
-// SteadyWall is the time by which delays are counted, milliseconds: setting the clock moves none.
+// SteadyWall returns the time used for delays, in milliseconds. Setting the system clock does not
+// affect it.
 func (s *Shard) SteadyWall() int64 { return s.wallBase + s.Now/int64(time.Millisecond) }
 
-// Due is when a delay is over by the monotonic clock that ends at a SteadyWall.
+// Due converts a SteadyWall time to a monotonic deadline.
 func (s *Shard) Due(steadyWall int64) int64 {
 	return (steadyWall - s.wallBase) * int64(time.Millisecond)
 }

@@ -12,16 +12,15 @@ type connectionKey struct {
 	Conn    mail.ConnRef
 }
 
-// Connection is what a shard holds for one connection. It exists while there is
-// something to hold.
+// Connection is a shard's state for one client connection. It exists only while it is not empty.
 type Connection struct {
 	key           connectionKey
 	fetches       []Fetch
 	subscriptions []Subscription // in the order of their creation
 
-	held int64 // bytes of answers that are out, or being read
-	// waiting for the connection's share of the memory; empty while held is 0, so that there is
-	// always something whose return lets them on
+	held int64 // bytes of responses that are being read or sent
+	// Readers waiting for the connection's share of memory. It is empty while held is 0, so there
+	// is always a pending release that will wake them.
 	waiting core.Queue[ConnectionReader]
 }
 
@@ -29,21 +28,21 @@ var connections = NewPool[Connection]()
 
 // Fetch is a request that waits for records.
 type Fetch interface {
-	// Cancel ends it without an answer: its connection is gone.
+	// Cancel ends the fetch without a response, because its connection has closed.
 	Cancel()
-	// Moved tells its place among the connection's fetches.
+	// Moved gives the fetch its new index among the connection's fetches.
 	Moved(place int)
 }
 
 // Subscription pushes records to a connection.
 type Subscription interface {
-	// ID is how its reactor names it.
+	// ID returns the reactor's ID for the subscription.
 	ID() uint64
-	// End takes it off the connection.
+	// End removes the subscription from the connection.
 	End()
 }
 
-// Connection finds what is held for the connection of a request, or begins to hold something.
+// Connection returns the state of a request's connection, creating it if necessary.
 func (s *Shard) Connection(r *mail.Request) *Connection {
 	key := connectionKey{r.Reactor, r.Conn}
 	c := s.connections[key]
@@ -55,15 +54,15 @@ func (s *Shard) Connection(r *mail.Request) *Connection {
 	return c
 }
 
-// Known is what is held for the connection of a request; nil when that is nothing.
+// Known returns the state of a request's connection, or nil if there is none.
 func (s *Shard) Known(r *mail.Request) *Connection {
 	return s.connections[connectionKey{r.Reactor, r.Conn}]
 }
 
-// Held counts the connections for which something is held.
+// Held returns the number of connections with state on this shard.
 func (s *Shard) Held() int { return len(s.connections) }
 
-// Release forgets a connection for which nothing is held any more.
+// Release drops a connection's state if it is empty.
 func (s *Shard) Release(c *Connection) {
 	if s.connections[c.key] != c || len(c.fetches) > 0 || len(c.subscriptions) > 0 || c.held != 0 {
 		return
@@ -74,8 +73,8 @@ func (s *Shard) Release(c *Connection) {
 	connections.Put(s, c)
 }
 
-// Disconnect forgets what a connection waits for. Batches that are out come back
-// by themselves.
+// Disconnect cancels a connection's fetches and subscriptions. The reactor still returns the
+// batches that it holds.
 func (s *Shard) Disconnect(r *mail.Request) {
 	c := s.Known(r)
 	if c == nil {
@@ -90,16 +89,16 @@ func (s *Shard) Disconnect(r *mail.Request) {
 	s.Release(c)
 }
 
-// Fetches counts the fetches that are not answered.
+// Fetches returns the number of pending fetches.
 func (c *Connection) Fetches() int { return len(c.fetches) }
 
-// AddFetch takes one more.
+// AddFetch adds a pending fetch.
 func (c *Connection) AddFetch(f Fetch) {
 	f.Moved(len(c.fetches))
 	c.fetches = append(c.fetches, f)
 }
 
-// RemoveFetch takes off the one at a place.
+// RemoveFetch removes the fetch at an index.
 func (c *Connection) RemoveFetch(place int) {
 	last := len(c.fetches) - 1
 	c.fetches[place] = c.fetches[last]
@@ -108,10 +107,11 @@ func (c *Connection) RemoveFetch(place int) {
 	c.fetches = c.fetches[:last]
 }
 
-// subscriptionsMax bounds the subscriptions of one kind that a connection has on a shard.
+// subscriptionsMax limits a connection's subscriptions of one kind on a shard.
 const subscriptionsMax = 256
 
-// FindSubscription finds one of a kind by its id, or makes it.
+// FindSubscription finds a subscription of type S by ID. If there is none and begin is not nil, it
+// creates one.
 func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) (S, *proto.Error) {
 	n := 0
 	for _, other := range c.subscriptions {
@@ -126,7 +126,7 @@ func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) 
 	if begin == nil {
 		return none, nil
 	}
-	if n >= subscriptionsMax { // so the connection is not a fresh one
+	if n >= subscriptionsMax { // c is not empty, so it needs no Release
 		err := proto.CodeTooManySubscriptions.Errorf(
 			"the connection has reached its limit of %d subscriptions of this kind on one shard",
 			n)
@@ -138,7 +138,7 @@ func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) 
 	return s, nil
 }
 
-// RemoveSubscription takes one off.
+// RemoveSubscription removes a subscription from the connection.
 func (c *Connection) RemoveSubscription(s Subscription) {
 	for i, other := range c.subscriptions {
 		if other == s {

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Stats are what all that lives on a shard counts together, since the start. They belong to the
+// Stats are the counters shared by all of a shard's components, since startup. They belong to the
 // shard's thread.
 type Stats struct {
 	MessagesIn  int64 `metric:"pulsemq_messages_produced_total Messages stored."`
@@ -18,7 +18,7 @@ type Stats struct {
 	MemoryWaits uint64 `metric:"pulsemq_starved_answers_total Responses that had to wait for memory."`
 	Internal    uint64 `metric:"pulsemq_internal_errors_total Internal errors, which indicate a bug in the broker."`
 
-	// Failed counts answers by error code.
+	// Failed counts error responses by code.
 	Failed map[proto.Code]uint64
 }
 
@@ -32,14 +32,14 @@ func (s *Stats) failed(err *proto.Error) {
 	}
 }
 
-// Copy is for other threads.
+// Copy returns a copy that other threads can read.
 func (s *Stats) Copy() Stats {
 	c := *s
 	c.Failed = maps.Clone(s.Failed)
 	return c
 }
 
-// PartitionStats are a partition's counters since the start.
+// PartitionStats are a partition's counters since startup.
 type PartitionStats struct {
 	MessagesIn  int64 `topic:"pulsemq_topic_messages_produced_total Messages stored, by topic."`
 	BytesIn     int64 `topic:"pulsemq_topic_bytes_produced_total Bytes stored, by topic."`

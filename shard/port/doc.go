@@ -1,10 +1,10 @@
-// Package port is what a shard gives to the parts that live on it: fetches and pushes, groups,
-// queues. They know nothing of each other or of the machine that calls them.
+// Package port provides a shard's services to its components: fetches, pushes, groups and queues.
+// The components know nothing about each other or the machine that calls them.
 //
-//	Shard       the time of the turn, timers, answers, messages to other shards, memory, the store
-//	Partition   a partition's log and replica, what may be read of it, its share of a turn
-//	Connection  what a client's connection has open on the shard: fetches, subscriptions
+//	Shard       the turn's time, timers, responses, messages to other shards, memory, the store
+//	Partition   a partition's log and replica, its readable range, its read budget per turn
+//	Connection  a client connection's fetches and subscriptions on the shard
 //
-// Memory for answers is the one thing that all compete for. Who finds none waits as a Reader, for
-// its connection's share or for the shard's, and goes on in the order in which it came.
+// Response memory is the one resource that all components compete for. A reader that gets none is
+// queued, for its connection's share or for the shard's memory, and resumes in arrival order.
 package port

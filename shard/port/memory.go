@@ -9,48 +9,49 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// Memory counts the payload bytes that the shard holds for others, and knows who waits for some.
+// Memory tracks the payload bytes that the shard holds, and the readers waiting for memory.
 //
-// Invariants: Pending is the sum of the batches of all queued acks, held produces and dead letters;
-// Answers is the sum of the answers that are out or being read.
+// Invariants: Pending is the total size of the batches in queued acks, held produces and
+// dead-letter writes. Answers is the total size of the responses being read or sent.
 type Memory struct {
-	// batches appended or held and not yet acked, or dead letters that are not durable yet
+	// Batches that are appended or held but not acked, and dead-letter writes that are not durable.
 	Pending int64
 	Answers int64
 
-	waiting core.Queue[Reader] // for the shard's memory
+	waiting core.Queue[Reader] // readers waiting for the shard's memory
 }
 
-// Reader is who reads records, and waits while the shard has no memory for them.
+// Reader reads records, and waits when the shard has no memory for them.
 type Reader interface {
-	// Want is how many bytes it reads next.
+	// Want returns the size of the next read.
 	Want() int64
-	// ReadNow goes on at once: it has waited longest.
+	// ReadNow resumes the reader immediately, because it has waited longest.
 	ReadNow()
 }
 
-// ConnectionReader is who reads records for a connection, and waits while that has its share of the
-// memory.
+// ConnectionReader reads records for a connection, and waits when the connection has used up its
+// share of memory.
 type ConnectionReader interface {
-	// ReadLater goes on in its turn.
+	// ReadLater schedules the reader to run again.
 	ReadLater()
 }
 
-// Owner is told that batches of its answer have left for the socket.
+// Owner is notified when the batches of its response have been written to the socket.
 type Owner interface{ Returned(bytes int64) }
 
-// memoryShareMin is a largest chunk or batch with its slab.
+// memoryShareMin fits the largest chunk or batch, including its slab.
 const memoryShareMin = 2 << 20
 
-// share is what one partition or connection may hold: an eighth, but at least
-// one largest batch, or it could never be served.
+// share returns the memory limit of one partition or connection: an eighth of the shard's, but at
+// least one maximum-size batch, which could otherwise never be served.
 func (s *Shard) share() int64 { return max(s.Options.MemoryBytes/8, memoryShareMin) }
 
-// PartitionShare is what the batches of one partition may hold.
+// PartitionShare returns the memory limit for one partition's batches.
 func (s *Shard) PartitionShare() int64 { return cmp.Or(s.Options.PartitionBytes, s.share()) }
 
-// Admit says whether a batch may wait for its ack beside those that wait in its partition, or why
-// not. Half of the memory is for batches on their way in, half for answers on their way out.
+// Admit returns an error if there is no memory for a new batch in a partition that already has
+// waiting bytes unacknowledged. Half of the shard's memory is for incoming batches, and half for
+// responses.
 func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 	if waiting > 0 && waiting+bytes > s.PartitionShare() {
 		return errOverloadedShare
@@ -62,43 +63,43 @@ func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 	return nil
 }
 
-// Readable says whether bytes more may be read now.
+// Readable reports whether the shard has memory to read bytes more.
 func (s *Shard) Readable(bytes int64) bool {
 	return s.Memory.Answers == 0 ||
 		s.Memory.Answers+bytes <= max(s.Options.MemoryBytes/2, memoryShareMin)
 }
 
-// ReadableFor says whether a connection's share has room for bytes more.
+// ReadableFor reports whether a connection's share of memory has room to read bytes more.
 func (s *Shard) ReadableFor(c *Connection, bytes int64) bool {
 	return c.held == 0 || c.held+bytes <= s.share()
 }
 
-// WaitForMemory lets a reader go on when answers that are out have given memory back.
+// WaitForMemory queues a reader until sent responses have released memory.
 func (s *Shard) WaitForMemory(r Reader) {
 	s.Stats.MemoryWaits++
 	s.Memory.waiting.Push(r)
 }
 
-// WaitForConnection lets a reader go on when answers of its connection have done so.
+// WaitForConnection queues a reader until its connection's responses have released memory.
 func (s *Shard) WaitForConnection(c *Connection, r ConnectionReader) {
 	s.Stats.MemoryWaits++
 	c.waiting.Push(r)
 }
 
-// Hold counts memory that answers for a connection take.
+// Hold charges response memory to a connection and the shard.
 func (s *Shard) Hold(c *Connection, bytes int64) {
 	s.Memory.Answers += bytes
 	c.held += bytes
 }
 
-// Unhold gives it back.
+// Unhold releases memory charged by Hold.
 func (s *Shard) Unhold(c *Connection, bytes int64) {
 	s.Hold(c, -bytes)
 	c.resume()
 	s.Release(c)
 }
 
-// Adjust counts what was found instead of what was reserved for it.
+// Adjust replaces a read's reservation with the size that it actually found.
 func (s *Shard) Adjust(c *Connection, found, reserved int64) {
 	s.Hold(c, found-reserved)
 	if found < reserved {
@@ -106,12 +107,11 @@ func (s *Shard) Adjust(c *Connection, found, reserved int64) {
 	}
 }
 
-// resumeMax bounds how many of those who wait for memory try again at a time.
+// resumeMax limits how many readers waiting for memory are retried at a time.
 const resumeMax = 16
 
-// resume gives those who wait for a connection's share of the memory another
-// try, when some of it has come back. With all of it back all of them try,
-// because nothing would call again.
+// resume retries the readers waiting for a connection's memory after some was released. If all of
+// it was released, it retries every reader, because nothing would call resume again.
 func (c *Connection) resume() {
 	n := c.waiting.Len()
 	if c.held > 0 {
@@ -122,25 +122,24 @@ func (c *Connection) resume() {
 	}
 }
 
-// Resume lets those on who have waited longest for the shard's memory, while there
-// is room for the first of them and more is true. Whoever finds then that the share of its own
-// connection is used up waits there, and not before the others.
+// Resume runs the readers that have waited longest for the shard's memory, while the first one fits
+// and more returns true. A reader whose connection has used up its share moves to that connection's
+// queue, so it does not block the others.
 func (s *Shard) Resume(more func() bool) {
 	for n := 0; n < resumeMax && more() && s.MemoryFits(); n++ {
 		s.Memory.waiting.Pop().ReadNow()
 	}
 }
 
-// MemoryFits says whether who has waited longest for memory can go on.
+// MemoryFits reports whether there is enough memory for the longest-waiting reader.
 func (s *Shard) MemoryFits() bool {
 	return s.Memory.waiting.Len() > 0 && s.Readable((*s.Memory.waiting.Front()).Want())
 }
 
 var spareBatches = NewPool[mail.Batches]()
 
-// Pack moves what a read found into an answer's batches. The read's lists are swapped
-// against their empty ones, so that neither is made anew. Short runs have
-// been copied together by the store, so they fit one socket write.
+// Pack moves a read's result into a response's batches. It swaps their slices to avoid allocating.
+// The store has already coalesced short runs, so they fit in one socket write.
 func (s *Shard) Pack(r *segment.Read, owner Owner) *mail.Batches {
 	batches := spareBatches.Take(s)
 	batches.Slices, r.Slices = r.Slices, batches.Slices[:0]
@@ -149,7 +148,7 @@ func (s *Shard) Pack(r *segment.Read, owner Owner) *mail.Batches {
 	return batches
 }
 
-// Unpack gives back the memory of an answer's batches.
+// Unpack releases the memory of a response's batches.
 func (s *Shard) Unpack(batches *mail.Batches) {
 	for i, slab := range batches.Slabs {
 		slab.Release()
@@ -160,7 +159,7 @@ func (s *Shard) Unpack(batches *mail.Batches) {
 	spareBatches.Put(s, batches)
 }
 
-// Returned goes on with what the batches belonged to.
+// Returned releases batches that the reactor has sent, and notifies their owner.
 func (s *Shard) Returned(batches *mail.Batches) {
 	owner, bytes := batches.Owner.(Owner), int64(batches.Bytes)
 	s.Unpack(batches)

@@ -9,59 +9,59 @@ import (
 )
 
 const (
-	// askAgainMin and askAgainMax are the waits after which a question is sent again, at first and
-	// after many times. Disks answer later than that when they are busy: who has been asked knows a
-	// repetition and goes on with what it has begun.
+	// askAgainMin and askAgainMax are the initial and maximum backoff for resending a question. A
+	// busy disk can take longer than that, so the receiver recognizes a retry and continues the
+	// work that it has started.
 	askAgainMin = 200 * time.Millisecond
 	askAgainMax = 5 * time.Second
 
-	// questionsMax bounds the questions without an answer that MayAsk allows.
+	// questionsMax is the number of pending questions that MayAsk allows.
 	questionsMax = 1024
 
-	// messagesWaitingMax bounds the messages that find no room in a ring. What is more is dropped:
-	// it is asked again, or asked for again.
+	// messagesWaitingMax limits the messages waiting for room in a ring. Further messages are
+	// dropped, and recovered by retrying the question.
 	messagesWaitingMax = 2 * questionsMax
 )
 
-// messages are those of a shard to other shards and to itself.
+// messages holds a shard's outgoing messages, to other shards and to itself.
 //
-// Invariant: questions holds exactly the questions that wait for an answer, by their numbers.
+// Invariant: questions holds exactly the pending questions, keyed by number.
 type messages struct {
 	questions map[uint64]*Question
 	number    uint64                   // of the newest question
-	waiting   core.Queue[mail.Message] // for room in a ring
-	own       core.Queue[mail.Message] // to this shard
-	out       mail.Message             // handed out by reference: one on the stack would escape
+	waiting   core.Queue[mail.Message] // messages waiting for room in a ring
+	own       core.Queue[mail.Message] // messages to this shard
+	out       mail.Message             // passed by reference; a message on the stack would escape
 }
 
-// init begins to number questions at the wall clock, so that a late answer to the process before
-// this one answers nothing.
+// init numbers questions starting from the wall clock, so that a late response to the previous
+// process matches no question.
 func (m *messages) init(wall int64) {
 	m.questions, m.number = make(map[uint64]*Question), uint64(wall)
 }
 
-// Question is a message that is sent again until it is answered. It is embedded in what waits for
-// the answer, or kept by it, and may be asked anew when it is over.
+// Question is a request to a shard that is resent until it gets a response. The caller embeds or
+// keeps it, and can reuse it once it has finished.
 type Question struct {
-	shard   *Shard // nil while nothing is asked
+	shard   *Shard // nil while the question is not in use
 	asker   Asker
 	message mail.Message
 	timer   Timer
 	wait    time.Duration // before it is sent again
 }
 
-// Asker waits for the answer to a question.
+// Asker receives the response to a question.
 type Asker interface {
-	// Answered takes it. The question is over, and may be asked anew at once.
+	// Answered handles the response. The question has finished and can be reused immediately.
 	Answered(answer *mail.Message)
 }
 
-// Address is that of this shard.
+// Address returns this shard's address.
 func (s *Shard) Address() mail.Address {
 	return mail.Address{Node: s.Options.Rules.Node, Shard: s.Options.Shard}
 }
 
-// AddressOf says where a partition lives. One that is gone is asked for on this node.
+// AddressOf returns the shard that leads a partition. A deleted partition maps to this node.
 func (s *Shard) AddressOf(id core.PartitionID) mail.Address {
 	own := s.Options.Rules.Node
 	if s.Options.Cluster != nil {
@@ -72,14 +72,14 @@ func (s *Shard) AddressOf(id core.PartitionID) mail.Address {
 	return s.LocalAddress(id)
 }
 
-// LocalAddress says which shard of this node has a partition, or would have it.
+// LocalAddress returns the shard of this node that has, or would have, a partition.
 func (s *Shard) LocalAddress(id core.PartitionID) mail.Address {
 	return mail.Address{Node: s.Options.Rules.Node, Shard: core.ShardOf(id, s.Options.Shards)}
 }
 
-// AddressAt says which shard of another node has a partition, or would have it.
+// AddressAt returns the shard of the given node that has, or would have, a partition.
 func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
-	if node == s.Options.Rules.Node { // the metadata may know the shards of its last start
+	if node == s.Options.Rules.Node { // the metadata may have an outdated shard count
 		return s.LocalAddress(id)
 	}
 	for _, b := range s.Ports.Members.Load().Brokers() {
@@ -90,7 +90,7 @@ func (s *Shard) AddressAt(node core.NodeID, id core.PartitionID) mail.Address {
 	return mail.Address{Node: node}
 }
 
-// Addresses are all shards that may lead partitions, by the published view.
+// Addresses returns all shards that may lead partitions, according to the published view.
 func (s *Shard) Addresses() (list []mail.Address) {
 	add := func(node core.NodeID, shards int) {
 		for i := range shards {
@@ -109,14 +109,15 @@ func (s *Shard) Addresses() (list []mail.Address) {
 	return list
 }
 
-// MayAsk says whether there is room for another question. Who has many asks no more until there is.
+// MayAsk reports whether there is room for another question. Callers that send many must wait until
+// there is.
 func (s *Shard) MayAsk() bool { return len(s.messages.questions) < questionsMax }
 
-// Questions counts those without an answer.
+// Questions returns the number of pending questions.
 func (s *Shard) Questions() int { return len(s.messages.questions) }
 
-// Ask sends a question until it is answered: one for a partition to where that lives at the time,
-// any other to m.To.
+// Ask resends a question until it gets a response. A question for a partition goes to that
+// partition's current leader, and any other goes to m.To.
 func (s *Shard) Ask(q *Question, asker Asker, m *mail.Message) {
 	core.Assert(q.shard == nil, "a request to another shard must finish before it is reused")
 	s.messages.number++
@@ -136,10 +137,10 @@ func (q *Question) send() {
 	s.Tell(&q.message)
 }
 
-// Expire asks again.
+// Expire resends the question.
 func (q *Question) Expire() { q.send() }
 
-// Withdraw forgets a question; it may be over already.
+// Withdraw cancels a question. It does nothing if the question has already finished.
 func (q *Question) Withdraw() {
 	if s := q.shard; s != nil {
 		s.Wheel.Disarm(&q.timer)
@@ -148,9 +149,9 @@ func (q *Question) Withdraw() {
 	}
 }
 
-// Answered takes an answer to who has asked. One that nobody waits for is dropped: the question was
-// answered before, or withdrawn. One that says that the partition is not there, or about to leave,
-// leaves the question as it is: it is sent again, to where the partition lives by then.
+// Answered passes a response to its asker. A response to a finished or withdrawn question is
+// dropped. NOT_LEADER and SHUTTING_DOWN leave the question open, so it is resent to the partition's
+// leader at that time.
 func (s *Shard) Answered(answer *mail.Message) {
 	q := s.messages.questions[answer.Question]
 	if q == nil || answer.Code == proto.CodeNotLeader || answer.Code == proto.CodeShuttingDown {
@@ -161,7 +162,7 @@ func (s *Shard) Answered(answer *mail.Message) {
 	asker.Answered(answer)
 }
 
-// AnswerQuestion tells a shard the answer to a question of its own.
+// AnswerQuestion responds to a shard's question.
 func (s *Shard) AnswerQuestion(to mail.Address, question uint64, answer mail.Message) {
 	s.messages.out = answer
 	m := &s.messages.out
@@ -169,8 +170,8 @@ func (s *Shard) AnswerQuestion(to mail.Address, question uint64, answer mail.Mes
 	s.Tell(m)
 }
 
-// Tell sends a message, or keeps a copy until there is room. One to this shard goes the same way:
-// it is received in the same turn, and not in the middle of what is being done.
+// Tell sends a message, or keeps a copy until there is room. A message to this shard is queued too,
+// so it is received later in the same turn rather than reentrantly.
 func (s *Shard) Tell(m *mail.Message) {
 	switch {
 	case m.To == s.Address():
@@ -181,8 +182,8 @@ func (s *Shard) Tell(m *mail.Message) {
 	}
 }
 
-// sendMessages offers those that found no room again. Their order does not matter, so that a full
-// ring holds up nobody else's.
+// sendMessages retries the messages that did not fit. It does not preserve their order, so one full
+// ring does not block the others.
 func (s *Shard) sendMessages() {
 	for n := s.messages.waiting.Len(); n > 0; n-- {
 		s.messages.out = s.messages.waiting.Pop()
@@ -192,10 +193,10 @@ func (s *Shard) sendMessages() {
 	}
 }
 
-// MessagesWait says whether messages have found no room, or are for this shard.
+// MessagesWait reports whether any messages are waiting for room or addressed to this shard.
 func (s *Shard) MessagesWait() bool { return s.messages.waiting.Len()+s.messages.own.Len() > 0 }
 
-// ReceiveOwn hands over the messages of this shard to itself.
+// ReceiveOwn delivers the messages that this shard has sent to itself.
 func (s *Shard) ReceiveOwn(receive func(*mail.Message)) {
 	for s.messages.own.Len() > 0 {
 		m := s.messages.own.Pop()

@@ -11,17 +11,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// Options are what an operator chose for a shard.
+// Options is a shard's configuration.
 type Options struct {
 	Shard    core.ShardID
 	Shards   int // of this node
 	Reactors int
 
-	// MemoryBytes bounds the payload that the shard holds for others: batches not yet
-	// acked, and answers that have not left for their sockets. A partition or a
-	// connection holds at most an eighth.
+	// MemoryBytes limits the payload that the shard holds: unacknowledged batches, and responses
+	// not yet written to their sockets. One partition or connection can use at most an eighth.
 	MemoryBytes int64
-	// PartitionBytes bounds the batches of one partition that are not yet acked; 0 is that eighth.
+	// PartitionBytes limits a partition's unacknowledged batches. 0 means an eighth of MemoryBytes.
 	PartitionBytes int64
 	// ScheduleBytes is how much of a topic's scheduled messages is sorted in memory at a time.
 	// Tests lower it.
@@ -33,32 +32,32 @@ type Options struct {
 
 	// BatchRecordsMax bounds the records of one batch.
 	BatchRecordsMax int
-	// ProducerExpiry is how long a silent producer is remembered.
+	// ProducerExpiry is how long an idle producer is remembered.
 	ProducerExpiry time.Duration
-	// OffsetsRetention is how long what a group has committed is kept after it has had its
-	// last member and commit.
+	// OffsetsRetention is how long a group's committed offsets are kept after its last member has
+	// left and its last commit.
 	OffsetsRetention time.Duration
-	// RequestTimeout stands for a timeout of 0.
+	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 
-	// Incarnation is that of the data folder; Rules are what CREATE_TOPIC allows, and name the
-	// node. The rest of them matters on the shard of the metadata partition only.
+	// Incarnation identifies the data directory. Rules names the node and limits CREATE_TOPIC.
+	// Apart from the node ID, these matter only on the metadata shard.
 	Incarnation [16]byte
 	Rules       cluster.Rules
 	Metadata    cluster.Options
-	// Cluster makes the broker a node of a cluster; nil: it is alone.
+	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
 }
 
-// Cluster is what a node tells the others of itself.
+// Cluster is the configuration of a cluster node.
 type Cluster struct {
 	// Seeds is the number of addresses in cluster.seeds.
 	Seeds     int
 	Rack      string
 	Listeners []core.Listener // in ascending order of names
-	// Limits are those of this shard's replicator.
+	// Limits configures this shard's replicator.
 	Limits replica.Limits
-	// ForceController is the metadata epoch at which a start does without a majority; 0: none.
+	// ForceController is the metadata epoch at which startup proceeds without a quorum, or 0.
 	ForceController uint64
 	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
 	RenewEvery time.Duration
@@ -66,15 +65,15 @@ type Cluster struct {
 	RebuildAfter time.Duration
 	// Probes is where the metadata shard reports to the health probes.
 	Probes *mail.Probes
-	// MayRecover says that corrupt metadata may be fetched from the other nodes.
+	// MayRecover allows fetching the metadata from other nodes if it is corrupt.
 	MayRecover bool
 }
 
-// Bounds of waits when the options leave them out.
+// Default timeouts.
 const (
 	requestTimeoutDefault = 30 * time.Second
 	fetchWaitDefault      = time.Minute
-	// offsetsRetentionDefault is what the configuration says too.
+	// offsetsRetentionDefault matches the configuration's default.
 	offsetsRetentionDefault = 7 * 24 * time.Hour
 )
 
@@ -109,18 +108,18 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Ports are how a machine reaches the world. None of them blocks or calls back.
+// Ports are a machine's interfaces to the outside. None of them blocks or calls back.
 type Ports struct {
 	Store   *segment.Store
 	Clock   core.Clock
 	Workers core.Workers
-	// Slabs are the shard's own: metadata commands, answers copied together.
+	// Slabs is the shard's own payload memory, such as for coalesced responses.
 	Slabs core.SlabSource
 	Out   Out
-	// View is the newest that was published, on whichever shard; nil before the first.
+	// View returns the newest view published by any shard, or nil before the first.
 	View func() core.View
 	// Members holds the newest metadata that this node has applied, which its shards may not have
-	// followed yet: where partitions are and who the other nodes are. nil without a cluster.
+	// caught up with: partition placement and the other nodes. nil without a cluster.
 	Members *mail.Views
 	// Links carry replication to the shards of other nodes. nil without a cluster.
 	Links replica.Links
@@ -130,18 +129,18 @@ type Ports struct {
 	SetStale func(reason string)
 	// TopicIDs returns random bytes for topic IDs and start tokens, on the metadata's shard.
 	TopicIDs func() core.TopicID
-	// RaiseLevel writes the feature level into the data folder. It is for workers and the start,
-	// since it blocks; nil: there is no folder.
+	// RaiseLevel writes the feature level to the data directory. It blocks, so only workers and
+	// startup may call it. It is nil if there is no data directory.
 	RaiseLevel func(core.Level) error
 	Log        *slog.Logger // nil discards
 }
 
-// Out takes what leaves the shard. A false means that the ring is full: the
-// machine keeps what it has and tries again at its next turn.
+// Out receives a shard's output. A false result means that the ring is full: the machine keeps the
+// item and retries in its next turn.
 type Out interface {
 	// Answer copies *a into the ring of a reactor.
 	Answer(reactor int, a *mail.Answer) bool
-	// Message copies *m into the ring of the shard that it is for.
+	// Message copies *m into the destination shard's ring.
 	Message(m *mail.Message) bool
 	// Publish makes the view the newest one of the node.
 	Publish(core.View)

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// Partition is what all that lives on a partition knows of it.
+// Partition is the state shared by all of a partition's components.
 //
-// Invariant: LogStartOffset <= HighWatermark <= LogEndOffset, of its replica.
+// Invariant: its replica has LogStartOffset <= HighWatermark <= LogEndOffset.
 type Partition struct {
 	Shard   *Shard
 	ID      core.PartitionID
@@ -17,29 +17,29 @@ type Partition struct {
 	Topic   *core.Topic
 	Log     *segment.Log // to read from; nil when unavailable
 	Replica replica.Replica
-	// Unavailable says why the partition cannot serve.
+	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
-	Gone        bool // deleted, or led by another node: late completions find nobody
+	Gone        bool // deleted or led by another node: late completions must stop
 	WhyGone     *proto.Error
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
-	// AttributesEnd is an offset from which on no batch has attributes.
+	// AttributesEnd is an offset at and after which no batch has attributes.
 	AttributesEnd core.Offset
 
 	readBytes int   // in the current turn
 	readTurn  int64 // the turn that readBytes counts
 }
 
-// HighWatermark is below which consumers may read.
+// HighWatermark returns the offset below which consumers may read.
 func (p *Partition) HighWatermark() core.Offset {
 	return p.Replica.HighWatermark(p.Topic.Config.Durability)
 }
 
-// LeaderEpoch is that of what is appended next.
+// LeaderEpoch returns the epoch of the next append.
 func (p *Partition) LeaderEpoch() core.LeaderEpoch { return p.Replica.Epoch() }
 
-// Servable says why a request cannot be served that believes in a leader epoch; -1 believes in
-// none.
+// Servable returns an error if a request with the given leader epoch cannot be served. An epoch of
+// -1 skips the epoch check.
 func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
 	switch {
 	case p.Gone:
@@ -61,7 +61,7 @@ func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
 	return nil
 }
 
-// UnknownPartition is the answer to who asks for a partition that was deleted.
+// UnknownPartition returns the error for a deleted partition.
 func UnknownPartition(id core.PartitionID) *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("the partition with ID %d no longer exists because its topic was deleted: refresh the metadata",
 		id)

@@ -1,16 +1,16 @@
 package port
 
-// Pool keeps what one request needs and the next can use again, for each shard by itself: steady
-// work allocates nothing. It is a variable that stands beside the type that it is of.
+// Pool is a per-shard free list, so that steady-state work allocates nothing. Declare it as a
+// package variable next to its element type.
 type Pool[T any] struct{ place int }
 
-// poolMax bounds what a shard keeps of each type.
+// poolMax limits the free items of each type on a shard.
 const poolMax = 4096
 
 // pools counts the pools of the process; it is final when main begins.
 var pools int
 
-// NewPool declares one, as the value of a package's variable.
+// NewPool returns a new pool. Call it only to initialize a package variable.
 func NewPool[T any]() Pool[T] {
 	pools++
 	return Pool[T]{pools - 1}
@@ -25,7 +25,7 @@ func (p Pool[T]) of(s *Shard) *[]*T {
 	return spare
 }
 
-// Take gives one that was put, or a new one.
+// Take returns a pooled item, or a new one.
 func (p Pool[T]) Take(s *Shard) *T {
 	spare := p.of(s)
 	if n := len(*spare); n > 0 {
@@ -37,7 +37,7 @@ func (p Pool[T]) Take(s *Shard) *T {
 	return new(T)
 }
 
-// Put keeps one to be used again. Who puts it has emptied it.
+// Put returns an item to the pool. The caller must have reset it.
 func (p Pool[T]) Put(s *Shard, item *T) {
 	if spare := p.of(s); len(*spare) < poolMax {
 		*spare = append(*spare, item)

@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// readBytesPerTurn is how much a turn reads before it lets requests and
-	// completions through again; readBytesPerPartition is one partition's part of it.
+	// readBytesPerTurn is how much a turn reads before it yields to requests and completions.
+	// readBytesPerPartition is one partition's share of that.
 	readBytesPerTurn      = 8 << 20
 	readBytesPerPartition = 2 << 20
 
 	_ = uint(readBytesPerPartition - core.AnswerChunkBytesMax)
 )
 
-// ReadableAt says why nothing can be read from an offset on.
+// ReadableAt returns an error if a read cannot start at offset.
 func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *proto.Error {
 	if lastEpoch >= 0 {
 		at, end, ok := p.Log.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
@@ -31,7 +31,7 @@ func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *
 			return err
 		}
 	}
-	// What has expired is passed over, whether it is still there or not: package expiry.
+	// Expired records are skipped, even if they were already deleted. See package expiry.
 	if offset < p.Replica.LogStartOffset() &&
 		(offset < 0 || !p.Topic.Config.RemovesOnlyExpired()) || offset > p.Replica.LogEndOffset() {
 		return p.OutOfRange(offset)
@@ -47,16 +47,16 @@ func (p *Partition) OutOfRange(offset core.Offset) *proto.Error {
 	return err
 }
 
-// BeginTurn gives everybody their share of bytes to read again.
+// BeginTurn resets the turn's read budget.
 func (s *Shard) BeginTurn() { s.reads = 0 }
 
-// BeginReads begins another share of bytes for everybody.
+// BeginReads resets every partition's read budget.
 func (s *Shard) BeginReads() { s.turn++ }
 
-// MayReadMore says whether there is something left of the turn's share of bytes.
+// MayReadMore reports whether any of the turn's read budget is left.
 func (s *Shard) MayReadMore() bool { return s.reads < readBytesPerTurn }
 
-// Spent counts bytes against the turn's and the partition's share.
+// Spent charges bytes to the turn's and the partition's read budgets.
 func (p *Partition) Spent(bytes int) {
 	if p.readTurn != p.Shard.turn {
 		p.readTurn, p.readBytes = p.Shard.turn, 0
@@ -65,12 +65,12 @@ func (p *Partition) Spent(bytes int) {
 	p.Shard.reads += bytes
 }
 
-// Exhausted says that the partition has had its share of the turn.
+// Exhausted reports whether the partition has used up its read budget for this turn.
 func (p *Partition) Exhausted() bool {
 	return p.readTurn == p.Shard.turn && p.readBytes >= readBytesPerPartition
 }
 
-// ReadError is the answer to a read that failed.
+// ReadError returns the protocol error for a failed read.
 func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	if p.Gone {
 		return p.WhyGone
@@ -95,15 +95,16 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	return err
 }
 
-// LeaveToOthers says of records that cannot be read here whether another voter may have them, and
-// asks that it lead. Nobody is told of the damage then: consumers and queues would pass over them.
+// LeaveToOthers reports whether another voter may have the records that are unreadable here, and if
+// so requests a leadership handoff. Clients must not be told of the corruption in that case,
+// because consumers and queues would skip the records.
 func (p *Partition) LeaveToOthers() bool {
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 	p.Shard.SawUnreadable = true
 	return p.Unreadable
 }
 
-// CountRead counts what consumers got.
+// CountRead counts the records and bytes sent to consumers.
 func (p *Partition) CountRead(r *segment.Read) {
 	p.Stats.Expired += int64(r.Hidden)
 	p.Stats.MessagesOut += int64(r.Records - r.Hidden)

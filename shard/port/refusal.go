@@ -9,12 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// overloadWaitMillis is what OVERLOADED asks a client to wait: some turns of the
-// disk, so that a full queue has moved on when it comes back.
+// overloadWaitMillis is the backoff that OVERLOADED asks of a client. It covers a few disk
+// operations, so that a full queue has made progress by the retry.
 const overloadWaitMillis = 20
 
-// Refusals that need no text of their own are made once: an overloaded shard
-// must not allocate for each request that it refuses. They are never changed.
+// Errors with fixed text are allocated once, because an overloaded shard must not allocate for each
+// request that it rejects. They are never modified.
 var (
 	errOverloadedStore = Overloaded("the broker's disk write queues are full")
 	errOverloadedFiles = Overloaded("the broker is out of file descriptors")
@@ -24,7 +24,7 @@ var (
 
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
-	// Of what is no produce. A change of the metadata or a trim may have been written.
+	// For requests other than produces. A metadata change or a trim may still have been written.
 	ErrTimedOutRequest = &proto.Error{Code: proto.CodeTimedOut,
 		Text: "the request timed out; it may still take effect"}
 
@@ -39,7 +39,7 @@ func Overloaded(text string) *proto.Error {
 		Text: text + "; the request had no effect, try again shortly", WaitMs: overloadWaitMillis}
 }
 
-// StorageError turns what the store says into an answer.
+// StorageError converts a store error to a protocol error.
 func StorageError(err error) *proto.Error {
 	corrupt, damaged := errors.AsType[*segment.CorruptError](err)
 	switch {
@@ -49,7 +49,7 @@ func StorageError(err error) *proto.Error {
 		return errStorageFull
 	case errors.Is(err, segment.ErrStoreBusy):
 		return errOverloadedStore
-	case errors.Is(err, core.ErrDiskFiles): // such as of a look-up that needs a segment's index
+	case errors.Is(err, core.ErrDiskFiles): // such as a lookup that needs a segment's index
 		return errOverloadedFiles
 	case errors.Is(err, segment.ErrStoreStopping):
 		return ErrShuttingDown

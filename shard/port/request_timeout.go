@@ -2,23 +2,22 @@ package port
 
 import "github.com/pulsemq/pulsemq/ring/mail"
 
-// RequestTimeout is a request that waits for a disk or for other shards, with the time
-// after which its client is told that nothing came of it so far. What was begun
-// for it goes on.
+// RequestTimeout is a request that waits for a disk or for other shards. When its deadline passes,
+// the client gets a timeout error, but the work already started continues.
 type RequestTimeout struct {
 	timer   Timer
 	Shard   *Shard
 	Request mail.Request
-	expired bool // the client has been told
+	expired bool // the client has received the timeout error
 }
 
-// Await starts the time of a request.
+// Await starts a request's timeout.
 func (s *Shard) Await(p *RequestTimeout, r *mail.Request) {
 	p.Shard, p.Request = s, *r
 	s.Wheel.Arm(&p.timer, p, s.Deadline(r))
 }
 
-// Deadline is when a request has been waited for long enough; monotonic.
+// Deadline returns the monotonic time at which a request times out.
 func (s *Shard) Deadline(r *mail.Request) int64 {
 	wait := r.Wait
 	if wait <= 0 {
@@ -27,13 +26,13 @@ func (s *Shard) Deadline(r *mail.Request) int64 {
 	return max(r.Received, s.Now-wait) + wait
 }
 
-// Stop stops the time. It returns false when the client was told already.
+// Stop cancels the timeout. It returns false if the request has already timed out.
 func (p *RequestTimeout) Stop() bool {
 	p.Shard.Wheel.Disarm(&p.timer)
 	return !p.expired
 }
 
-// Expired says that the client was told that its time has passed.
+// Expired reports whether the request has timed out.
 func (p *RequestTimeout) Expired() bool { return p.expired }
 
 func (p *RequestTimeout) Expire() {

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// Shard is what a shard gives to all that lives on it: time, timers, answers, messages to other
-// shards, memory, and its store.
+// Shard provides the services that a shard's components share: time, timers, responses, messages to
+// other shards, memory and the store.
 type Shard struct {
 	Options Options
 	Ports   Ports
@@ -18,13 +18,13 @@ type Shard struct {
 
 	Now  int64 // monotonic, of this turn
 	Wall int64 // nanoseconds since the Unix epoch, of this turn
-	// Stamp is what carries the time of this turn to disk, where its age counts: Store.Stamp.
+	// Stamp is this turn's time as written to disk, where it determines age. See Store.Stamp.
 	Stamp int64
-	// core.SteadyClock's Schedule when the monotonic clock was 0; milliseconds
+	// core.SteadyClock's Schedule at monotonic time 0, in milliseconds.
 	wallBase int64
 
 	Wheel    Wheel
-	Answer   mail.Answer // filled and handed out by reference: an Answer on the stack would escape
+	Answer   mail.Answer // passed by reference; an Answer on the stack would escape
 	outboxes []outbox    // per reactor
 	messages messages
 	Memory   Memory
@@ -32,21 +32,21 @@ type Shard struct {
 	Stopping bool
 	// SawUnreadable is false while no partition has been Unreadable.
 	SawUnreadable bool
-	// Withhold may take a refusal over, to give it later by RefuseNow; nil on a single broker.
-	// It takes a copy, or every request would escape to the heap.
+	// Withhold may take over an error response, to send it later with RefuseNow. It is nil on a
+	// standalone broker. It takes a copy, because otherwise every request would escape to the heap.
 	Withhold func(mail.Request, *proto.Error) bool
-	spare    []any // by pools
+	spare    []any // free lists, indexed by Pool
 
 	connections map[connectionKey]*Connection
-	turn        int64 // counts runs of reads
+	turn        int64 // counts calls of BeginReads
 	reads       int   // bytes read in this turn
 
-	// Used by one call at a time.
+	// Scratch space, used by one call at a time.
 	Entry   segment.Entry
 	Records proto.RecordIterator
 }
 
-// Init begins a shard's time. The store may not be started yet.
+// Init initializes the shard. The store does not have to be started yet.
 func (s *Shard) Init(ports Ports, options Options) {
 	s.Options, s.Ports, s.Store = options.withDefaults(), ports, ports.Store
 	if s.Ports.Log == nil {

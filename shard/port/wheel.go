@@ -5,19 +5,19 @@ import (
 	"math/bits"
 )
 
-// A shard has one timer wheel for all that waits: fetches, acks, trims, changes.
-// It is coarse, so that arming and disarming cost a few pointer writes and a
-// partition with ten thousand waiters needs no clock of its own.
+// A shard has one timer wheel for all its timeouts: fetches, acks, trims and changes. It is coarse,
+// so arming and disarming cost a few pointer writes, and a partition with ten thousand waiters
+// needs no clock of its own.
 const (
-	// wheelTickBits makes a tick of 2^22 ns, about 4 ms. A timer ends up to one tick
-	// late, never early.
+	// wheelTickBits makes a tick 2^22 ns, about 4 ms. A timer fires up to one tick late, never
+	// early.
 	wheelTickBits = 22
-	wheelSlots    = 1024 // one turn of the wheel is about 4 s; longer waits stay for more turns
+	wheelSlots    = 1024 // one revolution is about 4 s; longer timers stay for several
 )
 
-// Timer is one wait. It is embedded in what waits.
+// Timer is a timeout, embedded in the struct that waits for it.
 //
-// Invariant: it is in the list of slot due % wheelSlots, or armed is false.
+// Invariant: it is in the list of slot due % wheelSlots, or Armed is false.
 type Timer struct {
 	previous, next *Timer
 	due            int64 // tick
@@ -25,14 +25,14 @@ type Timer struct {
 	owner          Expirer
 }
 
-// Expirer is told that its time has passed; its timer is disarmed by then.
+// Expirer is called when its timer fires. The timer is already disarmed by then.
 type Expirer interface{ Expire() }
 
 // Wheel holds the armed timers. Times are nanoseconds of the monotonic clock.
 type Wheel struct {
 	slots  [wheelSlots]Timer // heads of circular lists
 	filled [wheelSlots / 64]uint64
-	tick   int64 // all ticks up to here have been looked at
+	tick   int64 // all ticks up to this one have been processed
 	Armed  int
 }
 
@@ -43,7 +43,7 @@ func (w *Wheel) Init(now int64) {
 	}
 }
 
-// Arm lets t expire at the first advance that is at or after the time given.
+// Arm sets t to fire in the first Advance that is past the tick containing at.
 func (w *Wheel) Arm(t *Timer, owner Expirer, at int64) {
 	w.Disarm(t)
 	t.due = max(at>>wheelTickBits+1, w.tick+1) // rounded up: never early
@@ -56,7 +56,7 @@ func (w *Wheel) Arm(t *Timer, owner Expirer, at int64) {
 	w.Armed++
 }
 
-// Disarm forgets t; it may be disarmed already.
+// Disarm cancels t. It does nothing if t is not armed.
 func (w *Wheel) Disarm(t *Timer) {
 	if !t.Armed {
 		return
@@ -70,13 +70,13 @@ func (w *Wheel) Disarm(t *Timer) {
 	}
 }
 
-// Passed says whether a timer for that time would have expired by now.
+// Passed reports whether a timer for that time would have expired by now.
 func (w *Wheel) Passed(at int64) bool { return at>>wheelTickBits < w.tick }
 
-// Advance expires what is due, in the order of ticks and of arming.
+// Advance fires the due timers, ordered by tick and then by when they were armed.
 func (w *Wheel) Advance(now int64) {
 	tick := now >> wheelTickBits
-	from := max(w.tick+1, tick-wheelSlots+1) // after a long pause every slot is looked at once
+	from := max(w.tick+1, tick-wheelSlots+1) // after a long pause, visit each slot once
 	w.tick = max(w.tick, tick)
 	if w.Armed == 0 {
 		return
@@ -86,8 +86,8 @@ func (w *Wheel) Advance(now int64) {
 		if w.filled[slot/64]&(1<<(slot%64)) == 0 {
 			continue
 		}
-		// An owner may arm and disarm others of this slot while it expires. New timers
-		// are due later than tick, so the walk starts again after each and ends.
+		// Expire may arm and disarm other timers in this slot, so restart the walk after each call.
+		// It terminates because new timers are due after tick.
 		for again := true; again; {
 			again = false
 			for t := w.slots[slot].next; t != &w.slots[slot]; t = t.next {
@@ -102,8 +102,8 @@ func (w *Wheel) Advance(now int64) {
 	}
 }
 
-// Wait is how long after now the next timer can be due, at most limit; it may be
-// too short when a timer waits for another turn of the wheel.
+// Wait returns the time until the next timer can be due, at most limit. The result may be too short
+// if a timer is waiting for a later revolution.
 func (w *Wheel) Wait(now, limit int64) int64 {
 	if w.Armed == 0 {
 		return limit
@@ -111,7 +111,7 @@ func (w *Wheel) Wait(now, limit int64) int64 {
 	first := (w.tick + 1) & (wheelSlots - 1)
 	distance := int64(math.MaxInt64)
 	for i := int64(0); i <= wheelSlots/64; i++ {
-		// the first word is looked at twice: its low part belongs to the end
+		// The first word is visited twice, because its low bits come last.
 		word := (first/64 + i) % (wheelSlots / 64)
 		filled := w.filled[word]
 		if i == 0 {
