@@ -2,7 +2,7 @@ package reactor
 
 import "os"
 
-// bootID changes with each start of the machine; it is "" where the system does not tell one.
+// bootID returns an ID that changes with each boot of the host, or "" if the system has none.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

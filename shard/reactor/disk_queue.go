@@ -2,18 +2,18 @@ package reactor
 
 import "github.com/pulsemq/pulsemq/core"
 
-// queuedChainsMax bounds the chains of operations that wait for the shard's thread.
+// queuedChainsMax limits the chains of operations that wait for the shard's thread.
 const queuedChainsMax = 256
 
-// diskQueue is the machine's disk. Only the shard's own thread may use the driver, so what an
-// inline turn submits waits here for that.
+// diskQueue is the machine's disk. Only the shard's own thread may use the driver, so operations
+// submitted in an inline turn wait here for that thread.
 type diskQueue struct {
 	driver core.Disk
-	inline bool // the turn is another thread's
+	inline bool // another thread is running the turn
 	chains core.Queue[*core.DiskOp]
 }
 
-// Submit takes a chain; none overtakes those that wait.
+// Submit accepts a chain of operations, which never overtakes queued chains.
 func (q *diskQueue) Submit(op *core.DiskOp) bool {
 	if !q.inline {
 		return q.chains.Len() == 0 && q.driver.Submit(op)
@@ -25,7 +25,7 @@ func (q *diskQueue) Submit(op *core.DiskOp) bool {
 	return true
 }
 
-// pass gives the driver what waits, as far as that has room.
+// pass submits queued chains to the driver until it is full.
 func (q *diskQueue) pass() {
 	for q.chains.Len() > 0 && q.driver.Submit(*q.chains.Front()) {
 		q.chains.Pop()

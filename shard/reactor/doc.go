@@ -1,5 +1,5 @@
-// Package reactor drives shard machines: one pinned thread per shard, with the
-// rings, the disk driver and the wakers that a machine knows only as ports.
+// Package reactor drives shard machines. Each shard has one pinned thread, along with the rings,
+// disk driver and wakers that the machine sees only as ports.
 //
 //	          requests (SPSC, one per reactor)          messages (SPSC, one per other shard)
 //	reactor ──────────────────────────> Loop <────────────────────────── Loop
@@ -7,14 +7,12 @@
 //	   └── answers (SPSC), one kick ─────┤
 //	                                     └──> DiskDriver ──> Park until a completion, a kick or a timer
 //
-// Start builds a node: it opens the data folder, recovers every shard's store,
-// the metadata first, opens the partitions, and returns when the node serves.
-// Each shard's store is recovered on the thread that serves it afterwards,
-// because a ring of the kernel belongs to the thread that made it.
+// Start builds a node: it opens the data directory, recovers every shard's store and the metadata,
+// opens the partitions, and returns once the node is serving. Each store is recovered on the thread
+// that later serves it, because an io_uring instance belongs to the thread that created it.
 //
-// A loop that has no work spins for a while before it parks, because a parked
-// thread takes about 100 µs to come back. How long it spins adapts to whether
-// spinning has paid, and its bound depends on how many processors there are: a
-// spinning shard on a machine of two takes one of them from the reactor that it
-// waits for. While it is parked, others may take its turns: inline.go.
+// An idle loop spins for a while before it parks, because a parked thread takes about 100 µs to
+// wake up. The spin time adapts to whether spinning has paid off, and its limit depends on the
+// number of CPUs: on a host with two, a spinning shard would take a CPU from the reactor that it is
+// waiting for. While a loop is parked, other threads may run its turns (inline.go).
 package reactor

@@ -8,17 +8,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk"
 )
 
-// FolderDisks is Disks on a folder of this machine.
+// FolderDisks implements Disks on a local directory.
 type FolderDisks struct {
 	Folder *disk.Folder
 	Bounds disk.Bounds
-	// Log is told once when io_uring was wanted and is refused. May be nil.
+	// Log gets one warning if io_uring was wanted but is unavailable. It may be nil.
 	Log *slog.Logger
 
 	warned *sync.Once
 }
 
-// NewFolderDisks are the drivers of an open folder.
+// NewFolderDisks returns the Disks for an open directory.
 func NewFolderDisks(folder *disk.Folder, log *slog.Logger) FolderDisks {
 	if err := folder.Cached(); err != nil && log != nil {
 		log.Warn("direct I/O is unavailable; using the page cache, which is slower", "reason",
@@ -27,7 +27,7 @@ func NewFolderDisks(folder *disk.Folder, log *slog.Logger) FolderDisks {
 	return FolderDisks{Folder: folder, Log: log, warned: new(sync.Once)}
 }
 
-// FS is the blocking view of the folder.
+// FS returns the directory's blocking file system.
 func (d FolderDisks) FS() core.FS { return d.Folder.FS() }
 
 // Driver makes the calling thread's driver.

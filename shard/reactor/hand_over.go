@@ -6,15 +6,14 @@ import (
 	"time"
 )
 
-// handOverPoll is how often a node that is about to stop asks its shards whether they still lead.
+// handOverPoll is how often a stopping node checks whether its shards still lead partitions.
 const handOverPoll = 5 * time.Millisecond
 
-// handOver is that question to one shard, and its answer.
+// handOver is the handoff request to one shard, and its result.
 type handOver struct{ asked, done atomic.Bool }
 
-// HandOver has other nodes lead what this one leads, while it still serves clients and can send
-// them there. It says whether that was done within the limit; what is left fails over after the
-// stop.
+// HandOver moves this node's leaderships to other nodes, while it can still redirect clients. It
+// reports whether that finished within limit. Remaining partitions fail over after shutdown.
 func (n *Node) HandOver(limit time.Duration) bool {
 	if n.nodes == nil {
 		return true
@@ -29,7 +28,7 @@ func (n *Node) HandOver(limit time.Duration) bool {
 	return true
 }
 
-// AskHandOver is one step of HandOver, and says whether that is done.
+// AskHandOver runs one step of HandOver, and reports whether the handoff is complete.
 func (n *Node) AskHandOver() bool {
 	if !slices.ContainsFunc(n.loops, func(l *Loop) bool { return !l.handOver.done.Load() }) {
 		return true

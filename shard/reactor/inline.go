@@ -1,30 +1,31 @@
 package reactor
 
-// To wake a thread takes longer than a turn with a few requests. So who has a few for a shard that
-// is parked takes the turn on its own thread, and wakes the shard's only for the disk (ADR 47).
+// Waking a thread takes longer than a turn with a few requests. A thread that has a few requests
+// for a parked shard therefore runs the turn itself, and wakes the shard's thread only for disk I/O
+// (ADR 47).
 
-// inlineRequestsMax is up to how many that pays. With more, two threads side by side are faster.
+// inlineRequestsMax is the most requests for an inline turn. With more, two threads are faster.
 const inlineRequestsMax = 4
 
-// inlineSlack is by how many nanoseconds the shard may wake later than the turn would have it.
+// inlineSlack is how many nanoseconds later than the turn requires the shard may wake up.
 const inlineSlack = 100e3
 
-// inlineKicker stands in a link for the shard's waker.
+// inlineKicker replaces the shard's waker in a link.
 type inlineKicker struct {
 	waker waker
-	loop  **Loop // is there before the first kick
+	loop  **Loop // set before the first kick
 	ring  interface{ Len() int }
 }
 
-// Kick has a turn taken, now or soon.
+// Kick runs a turn inline, or wakes the shard's thread to run one.
 func (k inlineKicker) Kick() {
 	if l := *k.loop; !l.parked.Load() || k.ring.Len() > inlineRequestsMax || !l.turnInline() {
 		k.waker.Kick()
 	}
 }
 
-// turnInline takes a turn if nobody else has the loop, and says whether the shard's thread may
-// sleep on.
+// turnInline runs a turn if the loop is free, and reports whether the shard's thread can stay
+// parked.
 func (l *Loop) turnInline() bool {
 	if !l.owner.TryLock() {
 		return false
@@ -32,7 +33,7 @@ func (l *Loop) turnInline() bool {
 	done := false
 	if !l.stopping.Load() && l.machine.Err() == nil {
 		l.disk.inline = true
-		_, err := l.turn() // the shard's next turn meets the error again
+		_, err := l.turn() // the shard's next turn gets the same error
 		l.disk.inline = false
 		now := l.clock.Monotonic()
 		l.busy += now - l.machine.Now
@@ -40,6 +41,6 @@ func (l *Loop) turnInline() bool {
 		done = err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.waiting() &&
 			l.sleep() >= rest
 	}
-	l.owner.Unlock() // not deferred: after a failed assertion nobody takes another turn
+	l.owner.Unlock() // not deferred: no turn may run after a failed assertion
 	return done
 }

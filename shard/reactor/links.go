@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// spareBuffersMax and spareBodyBytesMax bound what is kept for the next packets.
+	// spareBuffersMax and spareBodyBytesMax limit the buffers kept for reuse.
 	spareBuffersMax   = 128
 	spareBodyBytesMax = 64 << 10
 )
 
-// replicator is what links tell a replica.Replicator.
+// replicator is the part of replica.Replicator that links call.
 type replicator interface {
 	Connected(node core.NodeID, shards int)
 	Disconnected(node core.NodeID)
@@ -25,10 +25,11 @@ type replicator interface {
 	Message(*link.Message) error
 }
 
-// peerLinks are a shard's end of its links with other nodes, whose sockets another thread has.
+// peerLinks is a shard's end of its links to other nodes. Another thread owns the sockets.
 //
-// The shard counts credit for itself. It takes it before the session does and gets it back later,
-// so the session has credit for whatever the shard has let through, and both number batches alike.
+// The shard tracks credit itself. It takes credit before the session does and gets it back later,
+// so the session has credit for everything that the shard lets through, and both number batches the
+// same way.
 type peerLinks struct {
 	self  link.Address
 	rings *mail.NodesLink
@@ -39,9 +40,9 @@ type peerLinks struct {
 
 	unsent core.Queue[sendBuffer]
 	spare  []sendBuffer
-	wake   bool // the other thread waits for the room that this turn has made
+	wake   bool // the other thread is waiting for ring space that this turn freed
 
-	// Handed out by reference: on the stack they would escape.
+	// Passed by reference; on the stack they would escape.
 	batch   link.Batch
 	message link.Message
 }
@@ -53,7 +54,7 @@ type connection struct {
 	credit link.Credit
 }
 
-// sendBuffer is the memory of a packet, which the other thread reads until it has taken that.
+// sendBuffer is a packet's memory. The other thread reads it until it has taken the packet.
 type sendBuffer struct {
 	packet  uint64
 	slab    *core.Slab
@@ -87,7 +88,7 @@ func (l *peerLinks) Send(to link.Address, kind link.MessageKind, body []byte) bo
 	return c != nil && l.send(c, to, kind, body)
 }
 
-// Answer stages a message on the link of the other shard.
+// Answer stages a message on the link that the other shard opened.
 func (l *peerLinks) Answer(to link.Address, kind link.MessageKind, body []byte) bool {
 	c := l.accepted[to]
 	return c == nil || l.send(c, to, kind, body)
@@ -118,7 +119,7 @@ func (l *peerLinks) buffer() (b sendBuffer) {
 	return b
 }
 
-// reclaim takes back the memory of what has gone to the sockets.
+// reclaim frees the buffers of packets that have been written to their sockets.
 func (l *peerLinks) reclaim() {
 	for l.unsent.Len() > 0 && l.unsent.Front().packet <= l.rings.Sent.Taken() {
 		b := l.unsent.Pop()
@@ -131,8 +132,7 @@ func (l *peerLinks) reclaim() {
 	}
 }
 
-// receive hands over what has come, within the bounds of a turn, and says whether there was
-// something.
+// receive passes incoming packets to r, up to a turn's limits, and reports whether there were any.
 func (l *peerLinks) receive(r replicator) bool {
 	l.reclaim()
 	in := l.rings.Received
@@ -193,14 +193,14 @@ func (l *peerLinks) take(r replicator, p *mail.Packet) {
 	}
 }
 
-// flush shows what the turn has staged, and says whether the other thread is to be woken.
+// flush publishes the turn's staged packets, and reports whether to wake the other thread.
 func (l *peerLinks) flush() bool {
 	wake := l.rings.Sent.Flush() || l.wake
 	l.wake = false
 	return wake
 }
 
-// waiting says whether a turn would find work.
+// waiting reports whether a turn would find work.
 func (l *peerLinks) waiting() bool {
 	sent := l.rings.Sent
 	return l.rings.Received.Len() > 0 || sent.Backlog() > 0 && !sent.Blocked.Load()

@@ -14,34 +14,34 @@ import (
 )
 
 const (
-	// requestsPerTurn and bytesPerTurn bound what a turn takes from one reactor, so
-	// that completions and answers are not kept waiting by a flood.
+	// requestsPerTurn and bytesPerTurn limit what a turn takes from one reactor, so that a flood of
+	// requests does not delay completions and responses.
 	requestsPerTurn = 512
 	bytesPerTurn    = 4 << 20
 
-	// requestsPerBatch is after how many requests their room goes back to the reactor.
+	// requestsPerBatch is how many requests are consumed before their ring slots are freed.
 	requestsPerBatch = 64
 	completionsMax   = 256
 
-	// parkMax is the longest sleep: the store looks after retention and idle files
-	// by the time that Tick tells it. For a while after the last work it is shorter,
-	// because flush.ms of batch topics runs by the same time.
+	// parkMax is the longest normal sleep, because the store relies on Tick for retention and for
+	// closing idle files. For a while after any work the sleep is shorter, because flush.ms of
+	// batch topics relies on Tick too.
 	parkMax      = int64(100 * time.Millisecond)
 	parkBusyMax  = int64(2 * time.Millisecond)
 	parkBusyTime = 2 * time.Second
 
-	// parkQuietMax is the longest sleep of a shard that has had no work for parkQuietTime,
-	// and whose store waits for nothing. Each sleep costs more than the turn behind it:
-	// the Go runtime looks for a while whether it should run something else instead.
+	// parkQuietMax is the longest sleep of a shard that has been idle for parkQuietTime and whose
+	// store is quiet. Each sleep costs more than the turn that follows it, because the Go runtime
+	// first searches for other work to run.
 	parkQuietMax  = int64(time.Second)
 	parkQuietTime = 3 * time.Second
 
-	// trimIdle is after how long without work a shard returns free memory to the
-	// kernel, trimBytesPerPark at a time.
+	// trimIdle is how long a shard is idle before it returns free memory to the kernel,
+	// trimBytesPerPark at a time.
 	trimIdle         = time.Minute
 	trimBytesPerPark = 32 << 20
 
-	// snapshotEvery is how often counters are published while somebody reads them.
+	// snapshotEvery is how often counters are published while they are being read.
 	snapshotEvery = int64(time.Second)
 )
 
@@ -58,16 +58,16 @@ type Loop struct {
 	clock   core.Clock
 	spin    ring.Spinner
 
-	// owner is held by who takes turns: the shard's thread, unless that is parked.
+	// owner is held by the thread that runs turns: the shard's own, unless it is parked.
 	owner   sync.Mutex
 	parked  atomic.Bool
 	wakesAt int64 // monotonic, the end of the park
 
-	spinLimit atomic.Int64 // the bound of spins; benchmarks change it
+	spinLimit atomic.Int64 // maximum spin time; benchmarks change it
 	workedAt  int64        // monotonic, of the last turn with work
 
 	links []*mail.Link // by reactor
-	// from each other shard, nil at its own place
+	// One ring from each other shard; nil at this shard's index.
 	messages []*ring.SPSC[mail.Message]
 	out      *outlet
 
@@ -75,13 +75,13 @@ type Loop struct {
 
 	handOver handOver
 	stopping atomic.Bool
-	deadline atomic.Int64 // monotonic, when a stop is given up
+	deadline atomic.Int64 // monotonic, when a shutdown times out
 	stopped  bool         // Stop of the machine was called
 
-	wanted      atomic.Bool // somebody asked for a snapshot
+	wanted      atomic.Bool // a snapshot was requested
 	page        atomic.Pointer[shard.Snapshot]
 	snapshotted int64
-	urgent      atomic.Bool // and cannot do with one that is less than snapshotEvery old
+	urgent      atomic.Bool // the snapshot is needed now, regardless of snapshotEvery
 	busy        int64       // nanoseconds
 }
 
@@ -89,7 +89,7 @@ type Loop struct {
 func (l *Loop) run() error {
 	for {
 		idle, ended, err := l.step()
-		l.busy += l.clock.Monotonic() - l.machine.Now // which the turn began with
+		l.busy += l.clock.Monotonic() - l.machine.Now // machine.Now is the turn's start time
 		if err != nil || ended {
 			return err
 		}
@@ -101,8 +101,7 @@ func (l *Loop) run() error {
 	}
 }
 
-// step takes one turn. It says whether there is nothing to do until something
-// comes, and whether the shard has stopped.
+// step runs one turn, and reports whether the shard is idle and whether it has stopped.
 func (l *Loop) step() (idle, ended bool, err error) {
 	worked, err := l.turn()
 	switch {
@@ -117,8 +116,7 @@ func (l *Loop) step() (idle, ended bool, err error) {
 	return !worked && !l.machine.Busy(), false, nil
 }
 
-// turn does everything that there is to do, within its bounds, and says whether
-// there was something.
+// turn does all pending work, up to its limits, and reports whether there was any.
 func (l *Loop) turn() (worked bool, err error) {
 	m := l.machine
 	if l.stopping.Load() && !l.stopped {
@@ -148,18 +146,18 @@ func (l *Loop) turn() (worked bool, err error) {
 	if worked {
 		l.workedAt = l.clock.Monotonic()
 	}
-	// Ended jobs are work, but no reason to sleep less afterwards: the scrubber's never cease.
+	// Finished jobs count as work but don't shorten later sleeps, because the scrubber never stops.
 	worked = l.workers.reap(m.JobDone) > 0 || worked
-	// Nor do pings. What else other nodes send ends in operations of the disk.
+	// The same goes for pings. Other messages from nodes lead to disk operations, which do count.
 	worked = l.receiveNodes() || worked
-	// Nor do the heartbeats and fetches of consumers that have nothing to read.
+	// The same goes for the heartbeats and fetches of idle consumers.
 	worked = asked || worked
 	m.Flush()
 	if err := m.Err(); err != nil {
 		return worked, fmt.Errorf("shard %d: %w", l.id, err)
 	}
 	l.out.flushNodes() // first, so that the disks of all replicas work at the same time
-	l.out.flush()      // and no answer waits for a system call
+	l.out.flush()      // before the disk, so that no response waits for a system call
 	l.publishSnapshot()
 	if l.disk.inline {
 		return worked, nil
@@ -170,7 +168,7 @@ func (l *Loop) turn() (worked bool, err error) {
 	return worked, nil
 }
 
-// reap gives the machine the operations that have ended, and says whether there were any.
+// reap passes finished disk operations to the machine, and reports whether there were any.
 func (l *Loop) reap() (found bool) {
 	for n := len(l.completions); n == len(l.completions); {
 		n = l.driver.Reap(l.completions[:])
@@ -184,9 +182,9 @@ func (l *Loop) reap() (found bool) {
 	return found
 }
 
-// receive takes requests of one reactor, where they lie: each is a few cache lines
-// that another core has written, and to copy them first would be most of the work.
-// polls counts those whose work, if any, shows as an operation of the disk or as returned batches.
+// receive handles one reactor's requests in place. Each is a few cache lines written by another
+// core, so copying it first would be most of the work. polls counts the requests whose work, if
+// any, shows up later as a disk operation or as returned batches.
 func (l *Loop) receive(link *mail.Link) (count, polls int) {
 	bytes := 0
 	for count < requestsPerTurn && bytes < bytesPerTurn {
@@ -210,7 +208,7 @@ func (l *Loop) receive(link *mail.Link) (count, polls int) {
 	return count, polls
 }
 
-// receiveNodes takes what other nodes have sent.
+// receiveNodes handles messages and packets from other nodes.
 func (l *Loop) receiveNodes() bool {
 	peers := l.out.peers
 	if peers == nil {
@@ -242,7 +240,7 @@ func (l *Loop) waiting() bool {
 	return l.workers.ready() || l.stopping.Load() && !l.stopped
 }
 
-// rest spins for a while and then parks, until there may be work.
+// rest spins for a while and then parks until there may be work.
 func (l *Loop) rest() error {
 	l.spin.Limit = time.Duration(l.spinLimit.Load())
 	start := l.clock.Monotonic()
@@ -266,7 +264,7 @@ func (l *Loop) rest() error {
 	l.yield.Idle(now)
 	err := l.driver.Park(timeout)
 	if l.reclaim(); err == nil {
-		err = l.driver.Flush() // what a turn of another thread has left does not wait for the next
+		err = l.driver.Flush() // submit what an inline turn left, without waiting for the next turn
 	}
 	if err != nil {
 		return fmt.Errorf("shard %d: cannot wait for events: %w", l.id, err)
@@ -275,21 +273,22 @@ func (l *Loop) rest() error {
 	return nil
 }
 
-// lend lets other threads take turns while the shard's is parked, at most until a time.
+// lend lets other threads run turns while the shard's thread is parked, at most until the given
+// time.
 func (l *Loop) lend(until int64) {
 	l.wakesAt = until
 	l.owner.Unlock()
 	l.parked.Store(true)
 }
 
-// reclaim ends that, behind the turn that is under way.
+// reclaim takes the loop back, after any inline turn in progress has finished.
 func (l *Loop) reclaim() {
 	l.parked.Store(false)
 	l.owner.Lock()
 	l.disk.pass()
 }
 
-// sleep is how long an idle loop may sleep.
+// sleep returns how long an idle loop may sleep.
 func (l *Loop) sleep() int64 {
 	limit, now := parkMax, l.clock.Monotonic()
 	switch rested := now - l.workedAt; {
@@ -302,7 +301,7 @@ func (l *Loop) sleep() int64 {
 	return l.machine.Wait(limit)
 }
 
-// trim returns memory that a burst has left behind, and the rest once there is nothing else to do.
+// trim releases memory left over from a burst, and all free memory once the shard is idle.
 func (l *Loop) trim(now int64) {
 	for _, memory := range l.memory {
 		memory.Shrink(now)
@@ -312,19 +311,18 @@ func (l *Loop) trim(now int64) {
 	}
 }
 
-// stop has the loop end what is under way, at the latest at the deadline. Any
-// thread may call it.
+// stop asks the loop to finish its in-flight work by the deadline. Any thread may call it.
 func (l *Loop) stop(deadline int64) {
 	l.deadline.Store(deadline)
 	l.stopping.Store(true)
 	l.waker.Kick()
 }
 
-// abandon ends the loop at once, after a start that failed elsewhere.
+// abandon ends the loop immediately, after startup has failed elsewhere.
 func (l *Loop) abandon() { l.stop(0) }
 
-// close ends the driver, on the loop's thread. What is in flight is waited for:
-// the kernel may still write into its memory.
+// close closes the driver, on the loop's thread. It waits for in-flight operations, because the
+// kernel may still write to their memory.
 func (l *Loop) close() error {
 	for deadline := l.clock.Monotonic() + int64(closeWait); l.driver.Pending() > 0 &&
 		l.clock.Monotonic() < deadline; {
@@ -343,7 +341,7 @@ func (l *Loop) close() error {
 // closeWait is how long a loop that has ended waits for operations in flight.
 const closeWait = time.Second
 
-// publishSnapshot copies the counters for other threads, when one asked.
+// publishSnapshot copies the counters for other threads, if a snapshot was requested.
 func (l *Loop) publishSnapshot() {
 	if !l.wanted.Load() {
 		return
@@ -359,9 +357,9 @@ func (l *Loop) publishSnapshot() {
 	}
 }
 
-// Snapshot returns the newest published counters, nil before the first, and asks
-// for the next: a page that is read again and again is at most its own interval
-// behind. Any thread may call it.
+// Snapshot returns the newest published counters, or nil before the first, and requests the next
+// snapshot. Metrics that are scraped regularly thus lag by at most one scrape interval. Any thread
+// may call it.
 func (l *Loop) Snapshot() *shard.Snapshot {
 	if !l.wanted.Swap(true) {
 		l.waker.Kick()

@@ -2,48 +2,48 @@ package reactor
 
 import "github.com/pulsemq/pulsemq/core"
 
-// budget is how memory.limit is shared out. The rest is the Go heap's: code,
-// metadata, histograms, connections' buffers.
+// budget divides memory.limit. The remainder is for the Go heap: code, metadata, histograms and
+// connection buffers.
 type budget struct {
-	ingest int64 // arena of one reactor and one shard, for batches on their way in
+	ingest int64 // arena per reactor and shard, for incoming batches
 	local  int64 // a shard's own arena: tail cache, journal groups, reads
-	reads  int64 // another, for reads alone: what they have when tails hold all of local
+	reads  int64 // a shard's arena for reads only, in case log tails fill local
 	cache  int64 // part of local that keeps written frames for readers
-	hold   int64 // what a machine lets batches and answers hold
-	burst  int64 // what none topics may hold beyond the cache, in ingest and local
+	hold   int64 // limit for a machine's batches and responses
+	burst  int64 // memory that durability-none topics may use beyond the cache, in ingest and local
 	// schedule is port.Options.ScheduleBytes; only a simulation sets it.
 	schedule int64
 
-	// Of a node of a cluster.
-	links  int64  // arena of one shard, for batches of other nodes until its next turn
-	credit uint32 // what one link may have under way to this node
+	// Cluster nodes only.
+	links  int64  // arena per shard, holding other nodes' batches until its next turn
+	credit uint32 // bytes that one link may have in flight to this node
 }
 
 const (
 	// ingestMin holds two slabs of the largest class, so that one can be filled while one is read.
 	ingestMin = 2 * core.SlabClassBytesMax
 
-	// localMin holds the journal groups in flight, a largest tail slab and a few reads.
+	// localMin holds the in-flight journal groups, a maximum-size tail slab and a few reads.
 	localMin = 8 * core.SlabClassBytesMax
 
-	// burstAbove is what memory.limit keeps from bursts: a small broker's heap needs it.
+	// burstAbove is the part of memory.limit that bursts cannot use, because a small broker's heap
+	// needs it.
 	burstAbove = 1 << 30
 
-	// readsMin holds a largest answer that is read while one is sent.
+	// readsMin holds two maximum-size responses: one being read and one being sent.
 	readsMin = 2 * core.SlabClassBytesMax
 
-	// creditMin keeps a few large frames under way on a link; creditMax lasts for 25 ms of a
-	// network of 10 Gbit/s.
+	// creditMin keeps a few large frames in flight on a link. creditMax covers 25 ms at 10 Gbit/s.
 	creditMin = 4 << 20
 	creditMax = 32 << 20
 
-	// readsLeast is address space for a largest batch there can be: one may have been stored
-	// while larger ones were allowed. It takes no memory until such a one is read.
+	// readsLeast is enough address space for the largest possible batch, which may have been stored
+	// when the limit was higher. It uses no memory until such a batch is read.
 	readsLeast = core.SlabBytesMax + core.SlabClassBytesMax
 )
 
-// ingestLeast is what the arena of a pair needs for the largest batches that the operator
-// allows: room for two of them, or for one where so many pairs have to share so little.
+// ingestLeast returns the arena size that a reactor-shard pair needs for the largest configured
+// batch: room for two, or for one if there are too many pairs for the memory limit.
 func ingestLeast(c *core.Config, pairs int64) int64 {
 	slab := int64(core.SlabClassBytes(core.BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 	if slab <= core.SlabClassBytesMax {
@@ -52,17 +52,16 @@ func ingestLeast(c *core.Config, pairs int64) int64 {
 	return max(slab+core.SlabClassBytesMax, min(2*slab, int64(c.Memory.Limit)/2/pairs))
 }
 
-// share divides: a quarter of the limit for batches on their way in, the tail
-// cache as configured, and an eighth for reads and journal groups.
+// share divides memory.limit: a quarter for incoming batches, the configured tail cache, and an
+// eighth for reads and journal groups.
 //
-// A quarter of that eighth is for reads alone. The tails of a busy producer take
-// what comes free, of whatever size, and a read needs a whole block: beside such a
-// producer a reader of old records would be refused for as long as it sends.
+// A quarter of that eighth is for reads only. A busy producer's tails take any memory that becomes
+// free, while a read needs a whole block, so reads of old records would otherwise be rejected for
+// as long as the producer sends.
 //
-// The cache keeps a large batch in the slab that it came in, which is the ingest
-// arena's. A cache that may hold as much as those arenas would leave no room for
-// the next batch, and would never have a reason to give something up: producers
-// would be refused for good. So it keeps at most half of them.
+// The cache keeps a large batch in its original slab, which belongs to an ingest arena. If the
+// cache could fill those arenas, it would leave no room for the next batch and never need to evict,
+// so producers would be rejected forever. It is therefore limited to half of them.
 func share(c *core.Config) budget {
 	shards, pairs := int64(c.Broker.Shards), int64(c.Broker.Shards)*int64(c.Broker.Reactors)
 	limit := int64(c.Memory.Limit)
@@ -76,7 +75,7 @@ func share(c *core.Config) budget {
 	if c.Cluster.Enabled() { // a sixteenth, for two nodes that send at once
 		b.links = max(2*creditMin, limit/16/shards)
 		b.credit = uint32(min(b.links/2, creditMax))
-	} else { // most for large batches, which also use what the cache leaves of ingest
+	} else { // mostly for large batches, which also use the rest of ingest
 		part := max(0, limit-burstAbove) / 16
 		b.ingest += 4 * part / pairs
 		b.local += part / shards
@@ -85,11 +84,11 @@ func share(c *core.Config) budget {
 	return b
 }
 
-// heapShareMin: the Go heap is left at least this part of memory.limit.
+// heapShareMin guarantees the Go heap at least 1/heapShareMin of memory.limit.
 const heapShareMin = 4
 
-// HeapBytes is what memory.limit leaves to the Go heap beside the arenas, whose memory
-// the collector does not see.
+// HeapBytes returns the part of memory.limit left for the Go heap after the arenas, which the
+// garbage collector does not see.
 func HeapBytes(c *core.Config) int64 {
 	b := share(c)
 	shards, pairs := int64(c.Broker.Shards), int64(c.Broker.Shards)*int64(c.Broker.Reactors)

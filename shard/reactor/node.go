@@ -15,18 +15,18 @@ import (
 
 // Node is the shards of this process.
 type Node struct {
-	// Links by reactor and shard are what a server of reactors is made with.
+	// Links is indexed by reactor and shard. The server creates its reactors from it.
 	Links [][]*mail.Link
 	Views *mail.Views
-	// ClusterID and Incarnation are those of the data folder.
+	// ClusterID and Incarnation come from the data directory.
 	ClusterID   string
 	Incarnation [16]byte
-	// Starts counts the starts of a data folder that belongs to a node of a cluster.
+	// Starts is the startup count of a cluster node's data directory.
 	Starts uint64
-	// History is that of a cluster node's data directory, as of this startup.
+	// History is the history of a cluster node's data directory, as of this startup.
 	History *core.History
 	level   core.Level // of a cluster node's data directory, as of this startup
-	// Unavailable are the partitions that could not be opened, one line each.
+	// Unavailable holds one error for each partition that could not be opened.
 	Unavailable []error
 
 	options  Options
@@ -38,16 +38,16 @@ type Node struct {
 	wakers   []waker
 	nodes    *mail.Nodes                  // nil without a cluster
 	messages [][]*ring.SPSC[mail.Message] // [from][to]
-	// intercept takes what shards tell each other; nil outside of simulations
+	// intercept receives messages between shards. It is nil outside simulations.
 	intercept func(mail.Message)
-	// each is set by its thread, under mu until the start is over
+	// Each loop is set by its own thread, under mu until startup has finished.
 	loops  []*Loop
 	arenas []memory
 
 	connected bool // with other nodes
 
 	topicIDs func() core.TopicID
-	// together is nil where a start has one thread.
+	// together is nil if startup is single-threaded.
 	together core.Together
 
 	threads  sync.WaitGroup
@@ -58,7 +58,7 @@ type Node struct {
 	finished chan struct{} // closed when every thread has ended
 }
 
-// fail notes the first failure. It is fatal: the process must end.
+// fail records the first failure. It is fatal: the process must end.
 func (n *Node) fail(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -68,19 +68,19 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// Failed is closed when a shard has failed; Err says why. The process must end
-// with it: nothing in doubt has been acknowledged.
+// Failed returns a channel that is closed when a shard fails, and Err then returns the reason. The
+// process must exit. No write with an uncertain outcome has been acknowledged.
 func (n *Node) Failed() <-chan struct{} { return n.failed }
 
-// Err is the first failure, or nil.
+// Err returns the first failure, or nil.
 func (n *Node) Err() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.failure
 }
 
-// Stop writes and syncs everything and ends the threads, within a limit. The
-// reactors must have stopped sending before.
+// Stop writes and fsyncs everything and ends the threads, within limit. The reactors must already
+// have stopped sending.
 func (n *Node) Stop(limit time.Duration) error {
 	deadline := n.options.Clock.Monotonic() + int64(limit)
 	for _, l := range n.loops {
@@ -92,7 +92,7 @@ func (n *Node) Stop(limit time.Duration) error {
 	return n.Err()
 }
 
-// release gives back what wire took, after the threads have ended.
+// release frees the resources that wire allocated, after the threads have ended.
 func (n *Node) release() {
 	if n.connected {
 		n.connected = false
@@ -106,8 +106,8 @@ func (n *Node) release() {
 	}
 }
 
-// closeMemory returns an arena's address space. One with slabs out is left alone:
-// the tail cache and batches that were never answered die with the process.
+// closeMemory unmaps an arena, unless slabs are still in use. The tail cache and unacknowledged
+// batches are freed when the process exits.
 func closeMemory(a memory) {
 	if a.Gauges().InUseBytes == 0 {
 		_ = a.Close()
@@ -119,18 +119,18 @@ type memory interface {
 	Close() error
 }
 
-// waker is a ring.Waker, or what stands for one where there are no threads.
+// waker is a ring.Waker, or its substitute in a node without threads.
 type waker interface {
 	core.Waker
 	Close() error
 }
 
-// Snapshot is the newest counters that a shard has published, nil before the
-// first. It asks for fresh ones, for the next call.
+// Snapshot returns a shard's newest published counters, or nil before the first. It requests fresh
+// ones for the next call.
 func (n *Node) Snapshot(shard int) *shard.Snapshot { return n.loops[shard].Snapshot() }
 
-// SnapshotSince is the newest counters too. When they were taken before a moment of the monotonic
-// clock, the shard's next turn takes new ones.
+// SnapshotSince also returns the newest counters. If they were taken before the monotonic time
+// since, the shard's next turn takes new ones.
 func (n *Node) SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool) {
 	l := n.loops[shard]
 	if s = l.page.Load(); s != nil && s.Taken >= since {

@@ -6,18 +6,18 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// outlet is the machine's way out. Answers are staged and shown to each reactor
-// once per turn, with one kick.
+// outlet is the machine's output. Responses are staged, then published to each reactor once per
+// turn with a single kick.
 type outlet struct {
 	links    []*mail.Link
-	answered []bool // by reactor: staged and not shown
+	answered []bool // by reactor: staged but not published
 	messages []*ring.SPSC[mail.Message]
 	wakers   []waker // of the shards
 	posted   []bool  // by shard
-	// intercept takes messages instead of the rings; nil outside of simulations
+	// intercept receives messages instead of the rings. It is nil outside simulations.
 	intercept func(mail.Message)
 
-	// Of a node of a cluster.
+	// Cluster nodes only.
 	node   core.NodeID
 	shard  core.ShardID
 	nodes  *mail.Nodes
@@ -33,10 +33,10 @@ func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers [
 		posted: make([]bool, len(messages)), views: views}
 }
 
-// Answer stages an answer for a reactor.
+// Answer stages a response for a reactor.
 func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
 	if !o.links[reactor].Answers.Stage(*a) {
-		o.flushAnswers() // what was staged before must be seen, or room never comes
+		o.flushAnswers() // publish the staged responses, or the ring never drains
 		return false
 	}
 	o.answered[reactor] = true
@@ -60,8 +60,8 @@ func (o *outlet) Message(m *mail.Message) bool {
 	return true
 }
 
-// leave stages a message for another node. What it says is copied: the shard may need the memory
-// before the message is sent.
+// leave stages a message for another node. It copies the content, because the shard may reuse the
+// memory before the message is sent.
 func (o *outlet) leave(m *mail.Message) bool {
 	body := m.AppendBody(make([]byte, 0, 64+len(m.Body)+len(m.Batch)+len(m.Group)))
 	staged := o.nodes.Shards[o.shard].Out.Stage(mail.Message{Kind: m.Kind, From: m.From, To: m.To,
@@ -70,7 +70,7 @@ func (o *outlet) leave(m *mail.Message) bool {
 	return staged
 }
 
-// Publish shows a new view to all reactors.
+// Publish makes a new view visible to all reactors.
 func (o *outlet) Publish(v core.View) { o.views.Publish(v) }
 
 func (o *outlet) flushAnswers() {
@@ -94,7 +94,7 @@ func (o *outlet) flush() {
 	}
 }
 
-// flushNodes shows what is staged for other nodes, with one kick.
+// flushNodes publishes everything staged for other nodes, with a single kick.
 func (o *outlet) flushNodes() {
 	if o.peers != nil && (o.peers.flush() || o.beyond) {
 		o.beyond = false

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pinThread keeps the calling thread, which is locked to its goroutine, on one processor.
+// pinThread pins the calling thread, which is locked to its goroutine, to one CPU.
 func pinThread(cpu int) error {
 	var set unix.CPUSet
 	set.Set(cpu)

@@ -2,11 +2,11 @@ package reactor
 
 import "time"
 
-// spinLong is the longest spin: twice what a parked thread takes to come back.
+// spinLong is the longest spin: twice a parked thread's wakeup latency.
 const spinLong = 200 * time.Microsecond
 
-// spinMax is the bound of a spin on a machine: a shard may spin only when every pinned thread has a
-// processor and one is left for the rest, such as the kernel's workers that do its writes.
+// spinMax returns the spin limit for a host. A shard spins only if every pinned thread has its own
+// CPU and one is left for other work, such as the kernel workers that perform its writes.
 func spinMax(cpus, pinned int) time.Duration {
 	if cpus > pinned {
 		return spinLong

@@ -20,42 +20,42 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// Disks is the data folder: its blocking view and the drivers of the shards.
+// Disks provides the data directory's blocking file system and the shards' disk drivers.
 type Disks interface {
 	FS() core.FS
 	// Driver makes a driver for the calling thread, which is locked to its goroutine.
 	Driver(core.Waker) (core.DiskDriver, error)
 }
 
-// Options make a node's shards.
+// Options configures a node's shards.
 type Options struct {
 	Config *core.Config
 	Disks  Disks
 	Clock  core.Clock
 	Log    *slog.Logger
-	// CPUs says on which processor each shard runs; nil leaves it to the kernel.
+	// CPUs lists the CPU for each shard. nil leaves scheduling to the kernel.
 	CPUs []int
-	// Progress is told how far the start has come, from several threads. May be nil.
+	// Progress receives startup progress, from several threads. It may be nil.
 	Progress func(Progress)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
 	SegmentFiles int
-	// BootID is that of segment.Options. Start takes the machine's when it is "".
+	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.
 	BootID string
-	// Stop gives the start up when it is closed; nil never does.
+	// Stop aborts startup when it is closed. It may be nil.
 	Stop <-chan struct{}
-	// Cluster makes the broker a node of a cluster; nil: it is alone.
+	// Cluster is nil on a standalone broker.
 	Cluster *Cluster
 }
 
-// Cluster is what a node of a cluster needs beyond its shards.
+// Cluster holds the additional options of a cluster node.
 type Cluster struct {
 	// Listeners are where clients and other nodes reach this one, in ascending order of names.
 	Listeners []core.Listener
 	// Bootstrap makes a standalone broker bootstrap a cluster with its data although it has seeds.
 	Bootstrap bool
-	// Connect starts the connections with other nodes. The start waits for the cluster behind it.
+	// Connect starts the connections to other nodes. Startup then waits for the cluster.
 	Connect func(*Node, *mail.Nodes) error
-	// Disconnect ends them: after the shards have stopped, before what they share is given back.
+	// Disconnect closes them, after the shards have stopped and before shared memory is freed.
 	Disconnect func()
 	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
 	RenewEvery time.Duration
@@ -63,10 +63,10 @@ type Cluster struct {
 	Probes *mail.Probes
 }
 
-// ErrStopped is the end of a start that was given up. The next one begins anew.
+// ErrStopped is returned by an aborted startup. The next startup begins from scratch.
 var ErrStopped = errors.New("stopped while starting")
 
-// Progress says how far a start has come.
+// Progress describes how far startup has come.
 type Progress struct {
 	Shard      core.ShardID
 	Stage      string // "journal", "metadata", "partitions", "ready"
@@ -83,8 +83,8 @@ const (
 // slots are the sizes of the rings.
 type slots struct{ requests, answers, messages int }
 
-// Start recovers the data folder and returns when the node serves: all
-// partitions that can be opened are, and the first view is published.
+// Start recovers the data directory and returns once the node is serving: every partition that can
+// be opened is open, and the first view is published.
 func Start(o Options) (*Node, error) {
 	n, err := start(o)
 	if errors.Is(err, shard.ErrMetadataRecovered) {
@@ -134,7 +134,8 @@ func newNode(o Options) *Node {
 	}
 }
 
-// openFolder opens the data folder, or makes it. random gives its identity; nil is crypto/rand.
+// openFolder opens or creates the data directory. random generates its identity, and nil selects
+// crypto/rand.
 func (n *Node) openFolder(random io.Reader) error {
 	config := n.options.Config
 	folder, err := datafolder.Open(n.options.Disks.FS(), datafolder.Options{
@@ -156,7 +157,7 @@ func (n *Node) openFolder(random io.Reader) error {
 	return nil
 }
 
-// wire makes the rings and arenas between all threads; the wakers are there.
+// wire creates the rings and arenas between all threads. The wakers must already exist.
 func (n *Node) wire() error {
 	shards, reactors := n.options.Config.Broker.Shards, n.options.Config.Broker.Reactors
 	n.loops = make([]*Loop, shards)
@@ -208,8 +209,8 @@ func (n *Node) wire() error {
 	return nil
 }
 
-// launch brings up the threads step by step: all replay their journals, one
-// recovers the metadata, all open their partitions, all serve.
+// launch starts the threads in lockstep: all replay their journals, one recovers the metadata, all
+// open their partitions, and all serve.
 func (n *Node) launch() error {
 	shards := n.options.Config.Broker.Shards
 	steps := newSteps(shards)
@@ -225,7 +226,7 @@ func (n *Node) launch() error {
 	if err != nil {
 		n.fail(err)
 		steps.abandon()
-		n.mu.Lock() // a shard may be on its way still; it finds the gates closed
+		n.mu.Lock() // a shard may still be starting; it will find the gates closed
 		for _, l := range n.loops {
 			if l != nil {
 				l.abandon()
@@ -257,11 +258,11 @@ func (n *Node) bringUp(steps *steps) error {
 		return err
 	}
 	steps.open(stepServe)
-	// every shard has taken its first turns, the node is registered
+	// Wait until every shard has run its first turns and the node is registered.
 	return steps.wait(n.options.Stop)
 }
 
-// connect begins to talk to other nodes, if there may be any.
+// connect starts the connections to other nodes, in a cluster.
 func (n *Node) connect() error {
 	if n.options.Cluster == nil {
 		return nil
@@ -273,8 +274,8 @@ func (n *Node) connect() error {
 	return err
 }
 
-// recovered is between the journals and the partitions: what the metadata says is
-// there, and what it does not know is put aside.
+// recovered runs between journal replay and opening the partitions. It returns the metadata, and
+// quarantines partitions that the metadata does not know.
 func (n *Node) recovered() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
 	metadata := home.Metadata().Clone()
@@ -282,7 +283,7 @@ func (n *Node) recovered() (*cluster.Metadata, error) {
 		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
 			"fault", fault.Error())
 	}
-	metadata.View() // is made by the first call, and every shard's thread reads it from here on
+	metadata.View() // build the view now, before the shards' threads share it
 	if home.RecoversMetadata() {
 		n.nodes.Recovering = true
 		return metadata, nil
@@ -307,8 +308,7 @@ func (n *Node) reportUnavailable() {
 	}
 }
 
-// sortOut removes the folders of deleted partitions and puts those of unknown
-// ones into quarantine.
+// sortOut removes the directories of deleted partitions and quarantines those of unknown ones.
 func (n *Node) sortOut(metadata *cluster.Metadata) error {
 	var deleted []string
 	_, err := n.folder.QuarantineFolders(n.together, func(topic core.TopicID,
@@ -316,7 +316,7 @@ func (n *Node) sortOut(metadata *cluster.Metadata) error {
 		if id == core.MetadataPartition || topic == (core.TopicID{}) {
 			return topic == core.TopicID{} && (id == 0 || id == core.MetadataPartition)
 		}
-		if id == 0 { // a folder without a segment: nothing was written into it
+		if id == 0 { // a directory without a segment was never written to
 			t := metadata.View().TopicByID(topic)
 			return t != nil && int(number) < len(t.Partitions)
 		}

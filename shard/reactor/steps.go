@@ -2,15 +2,14 @@ package reactor
 
 import "github.com/pulsemq/pulsemq/cluster"
 
-// The steps of a start that shards take together.
+// The startup steps that all shards take together.
 const (
 	stepPartitions = iota // every journal is replayed and the metadata recovered
 	stepServe             // every partition is open
 	stepCount
 )
 
-// steps keeps the shards' start in step: each waits at a gate until the starter
-// has heard from all of them.
+// steps keeps the shards' startup in lockstep. Each shard waits at a gate until all have reported.
 type steps struct {
 	shards  int
 	results chan error
@@ -33,7 +32,7 @@ func newSteps(shards int) *steps {
 // done reports a shard's result of its step.
 func (s *steps) done(err error) { s.results <- err }
 
-// passed waits at a gate; false when the start was abandoned.
+// passed waits at a gate. It returns false if startup was abandoned.
 func (s *steps) passed(step int) bool {
 	select {
 	case <-s.gates[step]:
@@ -43,7 +42,7 @@ func (s *steps) passed(step int) bool {
 	}
 }
 
-// abandoned says whether the start was abandoned, for a step that takes long.
+// abandoned reports whether startup was abandoned. Long steps poll it.
 func (s *steps) abandoned() bool {
 	select {
 	case <-s.quit:
@@ -53,11 +52,11 @@ func (s *steps) abandoned() bool {
 	}
 }
 
-// wait collects the results of all shards and returns the first failure, or
-// ErrStopped when stop is closed before.
+// wait collects the results of all shards. It returns the first failure, or ErrStopped if stop is
+// closed first.
 func (s *steps) wait(stop <-chan struct{}) error {
 	for range s.shards {
-		select { // a stop comes before results that are there as well
+		select { // a stop takes priority over available results
 		case <-stop:
 			return ErrStopped
 		default:

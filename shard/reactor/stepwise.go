@@ -11,18 +11,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// StepOptions make a node that is driven step by step. A bound of 0 is that of a
-// broker; smaller ones make full what a broker seldom fills.
+// StepOptions configures a node that is driven step by step. A limit of 0 selects the broker's
+// default. Smaller limits fill queues that a real broker rarely fills.
 type StepOptions struct {
 	Options
-	// Random gives the identity of a new data folder and the ids of topics, so that
-	// the same source gives the same run.
+	// Random generates a new data directory's identity and topic IDs, so that the same source
+	// reproduces the same run.
 	Random io.Reader
-	// Kicked is told that a shard which sleeps has something to do. It must not call back.
+	// Kicked is called when a sleeping shard has work. It must not call back.
 	Kicked func(core.ShardID)
-	// Intercept takes every message between shards on its way. It must not call back; Deliver
-	// brings the message to its shard, at any time and as often as the caller likes. nil leaves
-	// them alone.
+	// Intercept, if not nil, receives every message between shards. It must not call back. The
+	// caller passes messages on with Deliver, at any time and any number of times.
 	Intercept                               func(mail.Message)
 	RequestSlots, AnswerSlots, MessageSlots int
 	JobsMax                                 int
@@ -30,25 +29,25 @@ type StepOptions struct {
 	HoldBytes, CacheBytes                   int64
 	ScheduleBytes                           int64
 	Credit                                  uint32 // of a link
-	// Unspoiled saves the time for overwriting memory that is given back.
+	// Unspoiled saves time by not overwriting freed memory.
 	Unspoiled bool
-	// Inline lets who kicks a sleeping shard take its turn, as in a node with threads.
+	// Inline lets the caller that kicks a sleeping shard run its turn, as in a node with threads.
 	Inline bool
-	// BurstBytes is what none topics may hold beyond the cache.
+	// BurstBytes is the memory that topics with durability none may use beyond the cache.
 	BurstBytes int64
 }
 
-// Stepwise is a node without threads: the caller gives each shard its turns and
-// runs the workers' jobs, all on one goroutine. It walks the same way as Start,
-// with the loops' own turns, so that a simulation tests what a broker does.
+// Stepwise is a node without threads: the caller runs each shard's turns and the workers' jobs on
+// one goroutine. It uses the same code as Start and the same loop turns, so a simulation tests the
+// real broker's behavior.
 type Stepwise struct {
 	*Node
 	unspoiled bool
 	inline    bool
 }
 
-// StartStepwise recovers the data folder as Start does and begins to serve; the
-// node is Ready after a few turns. When it fails, the node is abandoned.
+// StartStepwise recovers the data directory as Start does and starts serving. The node is Ready
+// after a few turns. On failure, the node is abandoned.
 func StartStepwise(o StepOptions) (*Stepwise, error) {
 	n := newNode(o.Options)
 	n.slots = slots{cmp.Or(o.RequestSlots, n.slots.requests),
@@ -89,7 +88,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	return s, nil
 }
 
-// bringUp is what the threads of a node do together, one after the other.
+// bringUp runs sequentially the startup steps that a node's threads run in parallel.
 func (s *Stepwise) bringUp() error {
 	n := s.Node
 	for i := range n.loops {
@@ -123,14 +122,14 @@ func (s *Stepwise) bringUp() error {
 	return nil
 }
 
-// spoil has memory overwritten that is given back, so that a use after that is seen.
+// spoil makes an arena overwrite freed memory, to expose use after free.
 func (s *Stepwise) spoil(m memory) {
 	if m, ok := m.(interface{ Spoil() }); ok && !s.unspoiled {
 		m.Spoil()
 	}
 }
 
-// Ready says whether every shard serves.
+// Ready reports whether every shard serves.
 func (s *Stepwise) Ready() bool {
 	for _, l := range s.loops {
 		if !l.machine.Ready() {
@@ -140,9 +139,9 @@ func (s *Stepwise) Ready() bool {
 	return true
 }
 
-// Turn has a shard take one turn. After it the shard wants the next at once (0),
-// or sleeps for so many nanoseconds unless it is kicked, or an operation of its
-// disk ends before. An error is fatal for the process.
+// Turn runs one turn of a shard. It returns how many nanoseconds the shard sleeps, unless it is
+// kicked or a disk operation finishes first. 0 asks for another turn immediately. An error is fatal
+// for the process.
 func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 	l := s.loops[id]
 	if l.parked.Load() {
@@ -168,7 +167,7 @@ func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 	return sleep, false, nil
 }
 
-// Deliver brings a message to its shard, and says whether there was room.
+// Deliver passes a message to its shard, and reports whether there was room.
 func (s *Stepwise) Deliver(m mail.Message) bool {
 	if !s.messages[m.From.Shard][m.To.Shard].Push(m) {
 		return false
@@ -185,10 +184,10 @@ func (s *Stepwise) CurrentHistory() *core.History {
 // Jobs is how many jobs wait for RunJob.
 func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
 
-// JobsOut is how many jobs of a shard have not come back to it.
+// JobsOut returns how many of a shard's jobs have not been handed back to it.
 func (s *Stepwise) JobsOut(shard int) int { return s.loops[shard].workers.taken }
 
-// RunJob does the oldest job that was submitted.
+// RunJob runs the oldest submitted job, and reports whether there was one.
 func (s *Stepwise) RunJob() bool {
 	select {
 	case j := <-s.pool.queue:
@@ -199,19 +198,18 @@ func (s *Stepwise) RunJob() bool {
 	}
 }
 
-// BeginStop has every shard end what is under way within a limit. Each has
-// stopped when its Turn says so; End follows.
+// BeginStop asks every shard to finish its in-flight work within limit. Call End once Turn has
+// reported that each shard has ended.
 func (s *Stepwise) BeginStop(limit time.Duration) {
 	for _, l := range s.loops {
 		l.stop(s.options.Clock.Monotonic() + int64(limit))
 	}
 }
 
-// Pending says how many operations of a shard are with its disk, for a caller that
-// waits for them before End.
+// Pending returns a shard's in-flight disk operations, for a caller that waits for them before End.
 func (s *Stepwise) Pending(id core.ShardID) int { return s.loops[id].driver.Pending() }
 
-// Snapshots are the counters of the shards, fresh ones.
+// Snapshots returns fresh counters for all shards.
 func (s *Stepwise) Snapshots() []*shard.Snapshot {
 	list := make([]*shard.Snapshot, len(s.loops))
 	for i, l := range s.loops {
@@ -230,8 +228,8 @@ func (s *Stepwise) End() error {
 	return failed
 }
 
-// Abandon gives the node's memory back whatever is in it, as the end of a process
-// does. Nothing of the node may be used any more.
+// Abandon frees the node's memory even if it is in use, as a process exit does. The node must not
+// be used afterward.
 func (s *Stepwise) Abandon() {
 	for _, w := range s.wakers {
 		_ = w.Close()
@@ -245,8 +243,8 @@ func (s *Stepwise) Abandon() {
 	}
 }
 
-// stepWaker stands for a ring.Waker where nobody sleeps: it tells the caller that a
-// shard is to have its turn.
+// stepWaker replaces ring.Waker in a node without threads. It tells the caller that a shard needs a
+// turn.
 type stepWaker struct {
 	shard  core.ShardID
 	kicked func(core.ShardID)

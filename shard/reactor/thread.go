@@ -19,7 +19,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// thread is one shard from its recovery to its end.
+// thread runs one shard from recovery to shutdown.
 func (n *Node) thread(id core.ShardID, steps *steps) {
 	defer n.threads.Done()
 	runtime.LockOSThread() // and never unlocked: the thread ends with its goroutine
@@ -55,7 +55,7 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 	}
 }
 
-// open recovers the shard's journal, and the metadata where it lives.
+// open recovers the shard's journal, and the metadata if this shard owns it.
 func (n *Node) open(id core.ShardID) (*Loop, error) {
 	config := n.options.Config
 	n.progress(Progress{Shard: id, Stage: "journal"})
@@ -193,12 +193,12 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 	return o
 }
 
-// openTogether is how many partitions are opened between two reports, and how many
-// have their files synced together.
+// openTogether is how many partitions are opened between progress reports. Their files are fsynced
+// together.
 const openTogether = 64
 
-// openPartitions opens the shard's partitions. One that cannot be opened is
-// reported and answers PARTITION_UNAVAILABLE; the others serve.
+// openPartitions opens the shard's partitions. A partition that cannot be opened is reported and
+// returns PARTITION_UNAVAILABLE, while the others serve.
 func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned func() bool) error {
 	if n.recovering() {
 		return l.machine.ServeNothing()

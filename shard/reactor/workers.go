@@ -7,11 +7,10 @@ import (
 )
 
 const (
-	// jobsPerShardMax bounds the jobs of one shard that are queued, running or not
-	// yet taken back.
+	// jobsPerShardMax limits a shard's jobs that are queued, running or not yet handed back.
 	jobsPerShardMax = 64
 
-	// jobsMax bounds what waits for a worker, of all shards together.
+	// jobsMax limits the jobs waiting for a worker, across all shards.
 	jobsMax = 1024
 )
 
@@ -21,7 +20,7 @@ type Pool struct {
 	waiting sync.WaitGroup
 }
 
-// shardJob is a job with where it is to be handed back.
+// shardJob is a job and the shard to hand it back to.
 type shardJob struct {
 	job     core.Job
 	workers *Workers
@@ -51,14 +50,14 @@ func (j shardJob) run() {
 	j.workers.done(j.job)
 }
 
-// Close waits for the jobs that were taken. No shard may submit any more.
+// Close waits for the accepted jobs to finish. No shard may submit jobs afterward.
 func (p *Pool) Close() {
 	close(p.queue)
 	p.waiting.Wait()
 }
 
-// Workers is one shard's port to the pool. Jobs are rare and long, so a lock at
-// their end costs nothing that can be measured.
+// Workers is one shard's port to the pool. Jobs are rare and long, so taking a lock when one
+// finishes has no measurable cost.
 type Workers struct {
 	pool  *Pool
 	waker core.Waker
@@ -73,7 +72,7 @@ type Workers struct {
 // Workers makes the port of the shard that the waker wakes.
 func (p *Pool) Workers(waker core.Waker) *Workers { return &Workers{pool: p, waker: waker} }
 
-// Submit takes the job, or returns false when the queue or the shard's share of it is full.
+// Submit queues the job, or returns false if the queue or the shard's share of it is full.
 func (w *Workers) Submit(job core.Job) bool {
 	if w.taken >= jobsPerShardMax {
 		return false
@@ -94,7 +93,7 @@ func (w *Workers) done(job core.Job) {
 	w.waker.Kick()
 }
 
-// reap hands ended jobs to each and says how many there were.
+// reap calls each for every finished job, and returns their number.
 func (w *Workers) reap(each func(core.Job)) int {
 	if w.taken == 0 {
 		return 0
