@@ -6,25 +6,25 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Delivery is one push: a read and then an answer.
+// Delivery is one push: a read followed by a response.
 type Delivery struct {
 	Read segment.Read
-	Held int64 // memory: what was reserved for the read, then what was found
+	Held int64 // memory reserved for the read, and then the size actually read
 }
 
-// Reset empties a delivery and keeps its lists.
+// Reset empties a delivery but keeps the capacity of its slices.
 func (d *Delivery) Reset() {
 	*d = Delivery{Read: segment.Read{Slices: d.Read.Slices[:0], Slabs: d.Read.Slabs[:0]}}
 }
 
-// Wanted is what a delivery reads of a partition.
+// Wanted describes the part of a partition that a delivery reads.
 type Wanted struct {
 	Offset  core.Offset
 	Bytes   int64
 	Records int
 }
 
-// Reserve takes the credit and the memory of a delivery, and says what Read reads for it.
+// Reserve takes a delivery's credit and memory, and sets up its read.
 func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want Wanted, credit int64,
 	owner segment.ReadOwner) {
 	s.Credit -= credit
@@ -35,20 +35,20 @@ func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want Wanted, c
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
 }
 
-// Read has a delivery read; its owner hears of it when that is done, which may be at once.
+// Read starts a delivery's read. Its owner is called on completion, possibly before Read returns.
 func (s *Subscription[S]) Read(d *Delivery) {
 	if s.Shard.Store.Read(&d.Read) {
 		d.Read.Owner.ReadDone(&d.Read)
 	}
 }
 
-// Found counts the memory of what is delivered instead of what was reserved for it.
+// Found replaces a delivery's memory reservation with the size actually delivered.
 func (s *Subscription[S]) Found(d *Delivery, bytes int64) {
 	s.Shard.Adjust(s.Client, bytes, d.Held)
 	d.Held = bytes
 }
 
-// Delivered says that a delivery is over, and gives back what it held.
+// Delivered ends a delivery and releases its memory.
 func (s *Subscription[S]) Delivered(held int64) {
 	s.inFlight--
 	s.kind.Resume()

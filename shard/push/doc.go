@@ -1,17 +1,17 @@
-// Package push is how records come to a connection without being asked for each time. SUBSCRIBE and
+// Package push streams records to a connection without a request for each batch. SUBSCRIBE and
 // LEASE are built on it.
 //
-//	Subscription  what one connection has subscribed to: its credit, its deliveries under way
+//	Subscription  one connection's subscription, with its credit and in-flight deliveries
 //	Share         one partition of a subscription
-//	Round         shares that are ready for records, and are served in turn
-//	Delivery      a read that becomes a push, with the memory that it holds until it has left
+//	Round         shares that are ready for records, served round-robin
+//	Delivery      a read that becomes a push, and holds memory until it is sent
 //
-// A push goes one way: a share that is ready waits in a round, the round's turn comes, the shard
-// has memory for the answer, a delivery reads, the answer leaves, and what it held lets the next
-// one begin.
+// Every push takes the same path. A ready share waits in a round until the round gets its turn and
+// the shard has memory for the response. A delivery then reads the records and sends the response.
+// Releasing its memory lets the next delivery start.
 //
-// What differs is with the two kinds. Credit is counted in bytes or in records. A subscription
-// serves its own shares, and each partition gives all that lies behind the share's offset; a queue
-// group serves the shares of all its members, gives each record to one of them, and takes back what
-// a member leaves behind.
+// The two kinds of subscription implement their differences. SUBSCRIBE counts credit in bytes,
+// serves its own shares, and delivers every record from each share's offset onward. LEASE counts
+// credit in records: a queue group serves the shares of all its workers, gives each record to one
+// of them, and takes back the records of a worker that leaves.
 package push

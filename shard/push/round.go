@@ -5,11 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Round holds the shares that are ready for records and are served in turn: those of one
-// subscription, or those of the members of one queue group in one partition.
+// Round holds the shares that are ready for records, and serves them round-robin. They belong to
+// one subscription, or to one queue group's workers in one partition.
 //
-// Invariant: it is queued while it is among the shard's turns, is being served, or waits for
-// memory.
+// Invariant: queued is set while it is in the shard's Turns, being served, or waiting for memory.
 type Round[S sharer] struct {
 	ready  core.Queue[S]
 	queued bool
@@ -18,23 +17,23 @@ type Round[S sharer] struct {
 	server Server
 }
 
-// Turns are the rounds of one kind that have something to do.
+// Turns queues the rounds of one kind that have work.
 type Turns struct{ core.Queue[port.Reader] }
 
-// Server gives records to the shares of its round.
+// Server delivers records to the shares of its round.
 type Server interface {
-	// Serve begins deliveries, and says how the round goes on.
+	// Serve starts deliveries, and returns when to serve the round next.
 	Serve() Next
-	// Want is how many bytes the next delivery reads.
+	// Want returns the size of the next delivery's read.
 	Want() int64
 }
 
-// Next says how a round goes on.
+// Next determines when a round is served next.
 type Next uint8
 
 const (
 	Done          Next = iota // there is nothing to do until something happens
-	InTurn                    // when others have had their turn
+	InTurn                    // after the other rounds have had their turn
 	WithoutMemory             // when the shard has memory for it
 )
 
@@ -43,15 +42,15 @@ func (r *Round[S]) Begin(shard *port.Shard, turns *Turns, server Server) {
 	r.shard, r.turns, r.server = shard, turns, server
 }
 
-// Serve gives each of the rounds that wait one turn, while more is true.
+// Serve gives each waiting round one turn, while more returns true.
 func (t *Turns) Serve(more func() bool) {
 	for n := t.Len(); n > 0 && more(); n-- {
 		t.Pop().ReadNow()
 	}
 }
 
-// Enqueue lets the round have a turn. While it is served that does nothing: Serve says how it goes
-// on.
+// Enqueue schedules the round. It does nothing while the round is being served, because Serve's
+// result decides what happens next.
 func (r *Round[S]) Enqueue() {
 	if !r.queued {
 		r.queued = true
@@ -71,29 +70,29 @@ func (r *Round[S]) ReadNow() {
 	}
 }
 
-// Want is how many bytes the round reads next.
+// Want returns the size of the round's next read.
 func (r *Round[S]) Want() int64 { return r.server.Want() }
 
 // Len counts the shares that are ready, and some that have ended.
 func (r *Round[S]) Len() int { return r.ready.Len() }
 
-// Push adds a share behind all others.
+// Push adds a share at the end.
 func (r *Round[S]) Push(s S) { r.ready.Push(s) }
 
 // Front is the share that has been ready longest; there must be one.
 func (r *Round[S]) Front() S { return *r.ready.Front() }
 
-// Pop takes it.
+// Pop removes and returns the front share.
 func (r *Round[S]) Pop() S { return r.ready.Pop() }
 
-// readySpare is how many shares that have ended may stay in a round in any case.
+// readySpare is how many ended shares a round always tolerates.
 const readySpare = 16
 
-// Crowded says that of so many shares most must have ended, when live have not.
+// Crowded reports whether most of a round's shares have ended, given that at most live have not.
 func Crowded(shares, live int) bool { return shares > 2*live+readySpare }
 
-// Purge takes ended shares out when they outnumber the others: a client that seeks again and again
-// without credit leaves one behind each time.
+// Purge removes ended shares once they outnumber the others. A client that seeks repeatedly without
+// credit leaves one each time.
 func (r *Round[S]) Purge(live int) {
 	if !Crowded(r.ready.Len(), live) {
 		return

@@ -2,17 +2,17 @@ package push
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Share is one partition of a subscription. The kinds embed it in what they know of one.
+// Share is one partition of a subscription. Each kind of subscription embeds it in its own type.
 //
-// Invariant: until it has ended it is among those of its subscription and those of what it reads.
+// Invariant: until it has ended, it is listed by both its subscription and its source.
 type Share struct {
-	Ended  bool // over; skipped when it surfaces from a round or the store
+	Ended  bool // skipped when it comes back from a round or the store
 	places [2]int
 }
 
 func (s *Share) share() *Share { return s }
 
-// list names one of the two lists that a share is in, each of which it leaves at once.
+// list identifies one of the two lists that a share is in. Removal from either takes constant time.
 type list int
 
 const (
@@ -23,7 +23,7 @@ const (
 type sharer interface {
 	comparable
 	share() *Share
-	// PartitionID says which partition it is.
+	// PartitionID returns the ID of the share's partition.
 	PartitionID() core.PartitionID
 }
 

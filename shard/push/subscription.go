@@ -7,14 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Subscription is a shard's part of what one connection has subscribed to.
+// Subscription is a shard's part of one connection's subscription.
 //
-// Invariant: inFlight counts the deliveries from their begin until they have left for the socket.
+// Invariant: inFlight counts deliveries from their start until they are written to the socket.
 type Subscription[S sharer] struct {
 	Shard  *port.Shard
 	Client *port.Connection
-	Shares []S   // that have not ended
-	Credit int64 // lent by the reactor and taken by no delivery
+	Shares []S   // excludes ended shares
+	Credit int64 // lent by the reactor and not yet used by a delivery
 
 	kind        Kind
 	id          uint64
@@ -22,25 +22,25 @@ type Subscription[S sharer] struct {
 	reactor     uint8
 	inFlight    int
 	inFlightMax int
-	blocked     bool // waits for memory that other answers of its connection hold
+	blocked     bool // waiting for memory held by its connection's other responses
 	ended       bool
 }
 
-// Kind is what a kind of subscription does by itself.
+// Kind is the behavior specific to one kind of subscription.
 type Kind interface {
 	port.Subscription
-	// Resume goes on with its shares, when it is able to.
+	// Resume schedules the subscription's shares, if it can deliver.
 	Resume()
 }
 
-// Begin sets up what a request asks for. No more than inFlightMax of its deliveries are under way.
+// Begin initializes the subscription for a request, with at most inFlightMax deliveries in flight.
 func (s *Subscription[S]) Begin(shard *port.Shard, client *port.Connection, r *mail.Request,
 	kind Kind, inFlightMax int) {
 	*s = Subscription[S]{Shard: shard, Client: client, kind: kind, id: r.ID, conn: r.Conn,
 		reactor: r.Reactor, inFlightMax: inFlightMax}
 }
 
-// Known is the subscription of a kind that a request names; nil when there is none.
+// Known returns the subscription of type K that a request names, or nil.
 func Known[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
 	if client := shard.Known(r); client != nil {
 		known, _ = port.FindSubscription[K](client, r.ID, nil)
@@ -48,18 +48,19 @@ func Known[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
 	return known
 }
 
-// ID is how the reactor names the subscription.
+// ID returns the reactor's ID for the subscription.
 func (s *Subscription[S]) ID() uint64 { return s.id }
 
-// Able says whether a delivery may begin.
+// Able reports whether a delivery may begin.
 func (s *Subscription[S]) Able() bool {
 	return !s.ended && !s.blocked && s.Credit > 0 && s.inFlight < s.inFlightMax
 }
 
-// Ended says that the subscription is over.
+// Ended reports whether the subscription has ended.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 
-// Find is its share of a partition; others are the shares in that partition, where they are known.
+// Find returns the subscription's share of a partition. others, if not nil, lists the partition's
+// shares, and the shorter list is searched.
 func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	if others == nil || len(s.Shares) < len(others) {
 		others = s.Shares
@@ -73,13 +74,13 @@ func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	return found
 }
 
-// Join adds a share, to those of what it reads as well.
+// Join adds a share to the subscription and to its source's list.
 func (s *Subscription[S]) Join(h S, source *[]S) {
 	add(&s.Shares, h, ofSubscription)
 	add(source, h, ofSource)
 }
 
-// Leave takes a share off both; false when it had ended.
+// Leave removes a share from both lists. It returns false if the share had already ended.
 func (s *Subscription[S]) Leave(h S, source *[]S) bool {
 	if h.share().Ended {
 		return false
@@ -90,7 +91,7 @@ func (s *Subscription[S]) Leave(h S, source *[]S) bool {
 	return true
 }
 
-// End takes the subscription off its connection, and its shares by the way of its kind.
+// End calls leave for each share, and removes the subscription from its connection.
 func (s *Subscription[S]) End(leave func(S)) {
 	s.ended = true
 	for len(s.Shares) > 0 {
@@ -99,8 +100,8 @@ func (s *Subscription[S]) End(leave func(S)) {
 	s.Client.RemoveSubscription(s.kind)
 }
 
-// Fits says whether the connection's share of the memory has room for a delivery; when it has not,
-// the subscription goes on when others have given some back.
+// Fits reports whether the connection's share of memory has room for a delivery. If not, the
+// subscription resumes when other responses have released some.
 func (s *Subscription[S]) Fits(bytes int64) bool {
 	if s.Shard.ReadableFor(s.Client, bytes) {
 		return true
@@ -110,20 +111,20 @@ func (s *Subscription[S]) Fits(bytes int64) bool {
 	return false
 }
 
-// ReadLater goes on behind a wait for the connection's memory.
+// ReadLater resumes the subscription after a wait for the connection's memory.
 func (s *Subscription[S]) ReadLater() {
 	s.blocked = false
 	s.kind.Resume()
 }
 
-// Answer begins an answer to the connection, which Send hands out.
+// Answer starts a response to the connection, which Send then sends.
 func (s *Subscription[S]) Answer(kind mail.AnswerKind) *mail.Answer {
 	a := &s.Shard.Answer
 	a.Kind, a.Conn, a.ID, a.LeaderEpoch, a.Offset, a.Timestamp = kind, s.conn, s.id, -1, -1, -1
 	return a
 }
 
-// AnswerOf begins one with records of a partition.
+// AnswerOf starts a response that carries a partition's records.
 func (s *Subscription[S]) AnswerOf(kind mail.AnswerKind, p *port.Partition, offset core.Offset,
 	batches *mail.Batches) *mail.Answer {
 	a := s.Answer(kind)
@@ -133,12 +134,12 @@ func (s *Subscription[S]) AnswerOf(kind mail.AnswerKind, p *port.Partition, offs
 	return a
 }
 
-// Refuse tells the client why no more of a partition will come.
+// Refuse sends the client the error that ends delivery from a partition.
 func (s *Subscription[S]) Refuse(kind mail.AnswerKind, id core.PartitionID, err *proto.Error) {
 	a := s.Answer(kind)
 	a.Partition, a.Err = id, err
 	s.Send()
 }
 
-// Send hands the answer out.
+// Send sends the response.
 func (s *Subscription[S]) Send() { s.Shard.Send(s.reactor) }
