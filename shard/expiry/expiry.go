@@ -1,5 +1,6 @@
-// Package expiry finds the records of a read that have expired, by their topic's TTL or by their
-// own time, and hides them from stream readers. The log is not changed: retention removes them.
+// Package expiry finds the records in a read that have expired, by their topic's TTL or their own
+// expiration time, and hides them from stream consumers. It does not change the log; retention
+// deletes them.
 package expiry
 
 import (
@@ -13,12 +14,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Possible says without a look at its batches whether a read may have expired records or gaps.
+// Possible reports whether a read may contain expired records or gaps, without inspecting it.
 func Possible(p *port.Partition, r *segment.Read) bool {
 	return r.Offset < r.Expired || r.Offset < p.AttributesEnd && p.Topic.HeedsAttributes()
 }
 
-// Batches are those of a read.
+// Batches iterates over a read's batches.
 func Batches(r *segment.Read) iter.Seq[proto.Batch] {
 	return func(yield func(proto.Batch) bool) {
 		for _, rest := range r.Slices {
@@ -33,7 +34,7 @@ func Batches(r *segment.Read) iter.Seq[proto.Batch] {
 	}
 }
 
-// HasRecords is false for a read that is all gap.
+// HasRecords reports whether any batch of a read has records.
 func HasRecords(r *segment.Read) bool {
 	for batch := range Batches(r) {
 		if batch.Count() > 0 {
@@ -43,7 +44,7 @@ func HasRecords(r *segment.Read) bool {
 	return false
 }
 
-// DropEmpty takes the batches without records out of a read.
+// DropEmpty removes the batches without records from a read.
 func DropEmpty(p *port.Partition, r *segment.Read) {
 	empty := 0
 	for batch := range Batches(r) {
@@ -64,14 +65,14 @@ func DropEmpty(p *port.Partition, r *segment.Read) {
 	r.Replace(out)
 }
 
-// Expired says whether a record of a batch with attributes has expired by its own time.
+// Expired reports whether a record in a batch with attributes is past its own expiration time.
 func Expired(m *port.Shard, r *proto.Record) bool {
 	a, _ := proto.AttributesOf(r.Headers)
 	return a.Expired(m.WallMillis())
 }
 
-// Hide takes what has expired out of a read that has ended. To its reader the log looks compacted:
-// batches have gaps, and one without records moves the reader over those that have none left.
+// Hide removes expired records from a completed read. To the consumer, the log looks compacted:
+// batches have gaps, and an empty batch stands for those with no records left.
 func Hide(p *port.Partition, r *segment.Read) {
 	switch {
 	case p.Gone:
@@ -82,8 +83,8 @@ func Hide(p *port.Partition, r *segment.Read) {
 	}
 }
 
-// passRemoved moves a reader over what retention has removed since it had expired. Else it would
-// depend on the moment whether a late reader goes on or is stopped.
+// passRemoved moves a reader past expired records that retention has deleted. Otherwise, timing
+// would decide whether a late reader continues or gets an error.
 func passRemoved(p *port.Partition, r *segment.Read) {
 	var outside *segment.RangeError
 	if !errors.As(r.Err, &outside) || r.Offset >= outside.Start ||
@@ -91,7 +92,7 @@ func passRemoved(p *port.Partition, r *segment.Read) {
 		return
 	}
 	r.Release()
-	r.Next, r.Term = outside.Start, math.MaxUint32 // as a leader epoch -1: not known
+	r.Next, r.Term = outside.Start, math.MaxUint32 // leader epoch -1: unknown
 	r.Slices = append(r.Slices, proto.AppendEmptyBatch(nil, int64(r.Offset), int64(r.Next), -1))
 	r.Bytes = proto.BatchHeaderBytes
 }
@@ -110,12 +111,12 @@ func anyExpired(m *port.Shard, r *segment.Read) bool {
 	return false
 }
 
-// rewrite replaces the batches of a read by copies without what has expired.
+// rewrite replaces a read's batches with copies that omit the expired records.
 func rewrite(p *port.Partition, r *segment.Read) {
 	var filter proto.BatchFilter
 	var out []byte
 	live := func(record *proto.Record) bool { return !Expired(p.Shard, record) }
-	keptBytes, keptNext := 0, int64(r.Offset) // behind the last batch with records
+	keptBytes, keptNext := 0, int64(r.Offset) // after the last batch with records
 	for batch := range Batches(r) {
 		count := int(batch.Count())
 		switch {
@@ -127,7 +128,7 @@ func rewrite(p *port.Partition, r *segment.Read) {
 				out, count = cut, left
 				break
 			}
-			fallthrough // it is damaged, which its reader finds
+			fallthrough // the batch is corrupt, which the consumer detects
 		default:
 			out = append(out, batch...)
 		}
