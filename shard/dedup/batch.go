@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// eachID calls with the key of each record that has an id, and its place in the batch.
+// eachID calls each for every record that has an ID, with its key and position in the batch.
 func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int64)) {
 	for it.Reset(b, core.DecompressedBytesMax); it.Next(); {
 		// A replayed job repeats the ID of its original on purpose.
@@ -19,16 +19,16 @@ func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int6
 	}
 }
 
-// Admission is a batch on its way into a log.
+// Admission is a batch that is about to be appended.
 type Admission struct {
 	Batch proto.Batch
-	Base  core.Offset // that it gets
+	Base  core.Offset // the base offset that it will get
 	Time  int64       // of its append
-	Room  int         // for how many new ids the shard has memory
+	Room  int         // how many new IDs the shard has memory for
 }
 
-// Admit takes the new ids of a batch, and returns its records with known ones, also from the same
-// batch. False: there is no room for all new ones, and none was taken.
+// Admit adds a batch's new IDs, and returns its duplicates, including those within the batch. If
+// there is no room for all new IDs, it adds none and ok is false.
 func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.DuplicateRecord,
 	ok bool) {
 	room := max(0, min(a.Room, core.IDsPerPartitionMax-t.Len()))
@@ -46,7 +46,8 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 	return found, true
 }
 
-// Recall is what Admit returned for a batch that was stored at base, as far as it is remembered.
+// Recall returns the duplicates that Admit found in the batch stored at base, as far as their IDs
+// are still remembered.
 func (t *Table) Recall(it *proto.RecordIterator, b proto.Batch,
 	base core.Offset) (found []proto.DuplicateRecord) {
 	eachID(it, b, func(k key, place int64) {
@@ -57,7 +58,7 @@ func (t *Table) Recall(it *proto.RecordIterator, b proto.Batch,
 	return found
 }
 
-// Cut is a copy of a batch without its duplicates. It spans as many offsets and sequences.
+// Cut returns a copy of a batch without its duplicates. It spans the same offsets and sequences.
 func Cut(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
 	var filter proto.BatchFilter
 	out, _, err := filter.Append(nil, b, core.DecompressedBytesMax, func(r *proto.Record) bool {
@@ -73,7 +74,7 @@ func Cut(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
 
 const excerptIDBytes = keyBytes + 8
 
-// AppendExcerpt appends what Replay needs of a stored batch; of nil, that it has no ids.
+// AppendExcerpt appends the data that Replay needs from a stored batch. A nil batch has no IDs.
 func AppendExcerpt(dst []byte, it *proto.RecordIterator, b proto.Batch) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	if start := len(dst); b != nil {
@@ -85,7 +86,7 @@ func AppendExcerpt(dst []byte, it *proto.RecordIterator, b proto.Batch) []byte {
 	return dst
 }
 
-// Replay takes the ids of an excerpt, and returns what follows it.
+// Replay adds the IDs in an excerpt, and returns the bytes after it.
 func (t *Table) Replay(excerpt []byte, time int64) (rest []byte) {
 	rest = excerpt[4:]
 	for range binary.BigEndian.Uint32(excerpt) {

@@ -2,18 +2,18 @@ package dedup
 
 import "github.com/pulsemq/pulsemq/core"
 
-// freeFactor is how many times the free room a topic may hold.
+// freeFactor limits a topic to this multiple of the capacity that is still free.
 const freeFactor = 4
 
-// Shares divides a shard's room for ids among its topics by a dynamic threshold. Ids cannot be
-// taken back from a topic, so each has to leave room for those that come later: one alone gets four
-// fifths, and busy ones come to equal shares as their ids leave the window.
+// Shares divides a shard's ID capacity among its topics with a dynamic threshold. IDs cannot be
+// evicted early, so each topic must leave room for later ones. A single topic gets four fifths, and
+// busy topics converge to equal shares as their IDs leave the window.
 type Shares struct {
 	total   int
 	byTopic map[core.TopicID]int
 }
 
-// Add counts ids that a topic holds.
+// Add counts IDs that a topic holds.
 func (s *Shares) Add(topic core.TopicID, ids int) {
 	if s.byTopic == nil {
 		s.byTopic = make(map[core.TopicID]int)
@@ -22,12 +22,12 @@ func (s *Shares) Add(topic core.TopicID, ids int) {
 	s.total += ids
 }
 
-// Room is how many more a topic may take, when the shard has memory for so many in all.
+// Room returns how many more IDs a topic may add, given the shard's total capacity.
 func (s *Shares) Room(topic core.TopicID, capacity int) int {
 	return max(0, freeFactor*(capacity-s.total)-s.byTopic[topic]) / (freeFactor + 1)
 }
 
-// Total is how many all topics hold.
+// Total returns the number of IDs in all topics.
 func (s *Shares) Total() int { return s.total }
 
 // Reset begins a new count.

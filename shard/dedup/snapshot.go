@@ -12,8 +12,8 @@ const entryBytesMax = keyBytes + 2*binary.MaxVarintLen64
 
 var errSnapshot = errors.New("the stored deduplication state is malformed")
 
-// AppendSnapshot appends the table in at most bytesMax, and says how many of the oldest ids did not
-// fit.
+// AppendSnapshot appends the table in at most bytesMax bytes, and returns how many of the oldest
+// IDs did not fit.
 func (t *Table) AppendSnapshot(b []byte, bytesMax int) (_ []byte, missing int) {
 	end, newer := len(b)+bytesMax, entry{}
 	b = slices.Grow(b, t.Len()*(keyBytes+4))

@@ -1,6 +1,6 @@
-// Package dedup remembers the ids of the messages that a partition has stored, and cuts messages
-// with such an id out of new batches (docs/adr/0050-message-attributes.md). All of a table follows
-// from the log, so a restart and every replica come to the same.
+// Package dedup remembers the IDs of the messages that a partition has stored, and removes messages
+// with a known ID from new batches (docs/adr/0050-message-attributes.md). A table is derived
+// entirely from the log, so every restart and replica builds the same one.
 //
 //	snapshot  from the newest on: key 16 bytes | offset | append time, varints from the one before
 //	excerpt   ids u32 | for each: key 16 bytes | offset i64
@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// key stands for an id of any length. The hash is cryptographic since ids often come from outside,
-// and who could make two collide could have another's message dropped.
+// key is the hash of an ID of any length. The hash is cryptographic because IDs often come from
+// untrusted sources, and a forced collision would drop someone else's message.
 type key [keyBytes]byte
 
 const keyBytes = 16
@@ -29,21 +29,21 @@ type entry struct {
 	time   int64 // of its append, nanoseconds since the Unix epoch
 }
 
-// Table is the ids of one partition. The zero value is empty.
+// Table holds one partition's IDs. The zero value is empty.
 //
-// Invariants: entries are in the order of their offsets, at most core.IDsPerPartitionMax; offsets
-// has that of the newest entry of a key, unless that was rolled back.
+// Invariants: entries is in offset order and has at most core.IDsPerPartitionMax items. offsets
+// maps a key to the offset of its newest entry, unless that entry was rolled back.
 type Table struct {
 	entries core.Queue[entry]
 	offsets map[key]int64
-	peak    int // of entries, since the two were made
+	peak    int // most entries since the queue and map were allocated
 }
 
-// Len is the number of ids.
+// Len is the number of IDs.
 func (t *Table) Len() int { return t.entries.Len() }
 
-// add drops the oldest id of a full table. Only a replay meets one, and whoever appended had
-// forgotten that id by then.
+// add adds an entry, evicting the oldest if the table is full. That happens only in a replay, and
+// the original writer had already forgotten the evicted ID.
 func (t *Table) add(e entry) {
 	if t.Len() == core.IDsPerPartitionMax {
 		t.remove(t.entries.Pop())
@@ -62,10 +62,10 @@ func (t *Table) remove(e entry) {
 	}
 }
 
-// shrinkMin is from how many ids on a table gives memory back when most have gone.
+// shrinkMin is the smallest peak size at which a mostly empty table releases memory.
 const shrinkMin = 256
 
-// Forget drops the oldest ids while their append times are old.
+// Forget drops the oldest IDs for as long as old returns true for their append times.
 func (t *Table) Forget(old func(time int64) bool) {
 	for t.Len() > 0 && old(t.entries.Front().time) {
 		t.remove(t.entries.Pop())
@@ -78,7 +78,7 @@ func (t *Table) Forget(old func(time int64) bool) {
 	}
 }
 
-// RollBack drops the ids at and behind an offset.
+// RollBack drops the IDs at or after an offset.
 func (t *Table) RollBack(next core.Offset) {
 	for t.Len() > 0 && t.entries.At(t.Len()-1).offset >= int64(next) {
 		t.remove(t.entries.PopBack())
