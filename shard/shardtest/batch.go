@@ -14,7 +14,7 @@ import (
 // BatchSpec describes a batch to build.
 type BatchSpec struct {
 	Records   int
-	Value     int // bytes of each
+	Value     int // bytes per value
 	NoKeys    bool
 	Codec     proto.Codec
 	Producer  int64
@@ -23,7 +23,7 @@ type BatchSpec struct {
 	Timestamp int64 // milliseconds; 0 is now
 }
 
-// Batch builds one.
+// Batch builds a batch from a spec.
 func (n *Node) Batch(s BatchSpec) proto.Batch {
 	var b proto.BatchBuilder
 	b.Reset(s.Codec)
@@ -52,12 +52,12 @@ func (n *Node) Batch(s BatchSpec) proto.Batch {
 	return batch
 }
 
-// ProduceRequest is a PRODUCE of a batch that is built for it.
+// ProduceRequest returns a PRODUCE for a batch built from a spec.
 func (n *Node) ProduceRequest(id core.PartitionID, s BatchSpec) mail.Request {
 	return n.ProduceBatch(id, n.Batch(s))
 }
 
-// ProduceBatch is one of a batch that is there.
+// ProduceBatch returns a PRODUCE for an existing batch.
 func (n *Node) ProduceBatch(id core.PartitionID, batch proto.Batch) mail.Request {
 	slab := core.HeapSlabs{}.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], batch)
@@ -74,12 +74,12 @@ func (n *Node) FetchRequest(id core.PartitionID, offset core.Offset) mail.Reques
 		Offset: offset}
 }
 
-// GiveBack returns an answer's batches, as the reactor does once the socket has taken them.
+// GiveBack returns a response's batches, as the reactor does after writing them to the socket.
 func (n *Node) GiveBack(id core.PartitionID, batches *mail.Batches) {
 	n.Owner(id).Receive(&mail.Request{Kind: mail.RequestReturn, Batches: batches})
 }
 
-// records reads an answer's batches through their checksums.
+// RecordsIn returns the records in a response's batches, verifying their checksums.
 func RecordsIn(t testing.TB, batches *mail.Batches) (records []proto.Record) {
 	t.Helper()
 	if batches == nil {

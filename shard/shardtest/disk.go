@@ -12,23 +12,23 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// Folder is a node's data folder in memory.
+// Folder is a node's in-memory data directory.
 type Folder struct {
 	FS     *mem.FS
 	folder *datafolder.Folder
 }
 
-// Disk is one shard's driver on it.
+// Disk is one shard's driver for a Folder.
 type Disk struct {
 	Folder *Folder
 	shard  core.ShardID
 	driver *mem.Driver
 	store  *segment.Store
 	ops    []*core.DiskOp
-	null   *quietDisk // nil: the driver
+	null   *quietDisk // if set, used instead of driver
 }
 
-// seeded gives the same salts in every run.
+// seeded is a deterministic random source, so that salts are the same in every run.
 type seeded struct{ r *rand.Rand }
 
 func (s seeded) Read(p []byte) (int, error) {
@@ -38,7 +38,7 @@ func (s seeded) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// OpenDisks opens a folder, and a driver for each shard.
+// OpenDisks opens a data directory and returns a Disk for each shard.
 func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
 	f := &Folder{FS: fs}
 	var err error
@@ -81,7 +81,7 @@ func (d *Disk) open(n *Node, workers core.Workers) *segment.Store {
 	return store
 }
 
-// Reap ends what is due and says whether there was something.
+// Reap completes the finished operations, and reports whether there were any.
 func (d *Disk) Reap(m *shard.Machine) bool {
 	if d.null != nil {
 		return d.null.reap(m) > 0
@@ -93,11 +93,11 @@ func (d *Disk) Reap(m *shard.Machine) bool {
 	return n > 0
 }
 
-// Pending says whether operations are under way.
+// Pending reports whether operations are in flight.
 func (d *Disk) Pending() bool { return d.driver.Pending() > 0 }
 
-// Crash cuts the power: what was not durable is gone as the options say. The
-// node starts again on what is left.
+// Crash simulates a power loss and restarts the node. options decides what happens to data that was
+// not durable.
 func (n *Node) Crash(seed uint64, options mem.CrashOptions) {
 	n.T.Helper()
 	n.Restart(n.Disks[0].Folder.FS.Crash(seed, options))

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// Admin sends a command for the metadata.
+// Admin sends a metadata request.
 func (n *Node) Admin(body any) mail.Answer {
 	n.T.Helper()
 	return n.One(mail.Request{Kind: mail.RequestAdmin, Body: body})
@@ -35,7 +35,7 @@ func (n *Node) GroupRequest(group string, m proto.Message) mail.Request {
 		Body: &mail.GroupCommand{Message: m, View: n.View, Host: "test"}}
 }
 
-// Join makes a member of a stream group.
+// Join adds a member to a consumer group.
 func (n *Node) Join(group, member, instance string, topics ...string) *proto.JoinGroupResponse {
 	n.T.Helper()
 	a := n.One(n.GroupRequest(group, &proto.JoinGroupRequest{
@@ -48,7 +48,7 @@ func (n *Node) Join(group, member, instance string, topics ...string) *proto.Joi
 	return a.Body.(*proto.JoinGroupResponse)
 }
 
-// Beat is a heartbeat that does not wait.
+// Beat sends a heartbeat that does not wait.
 func (n *Node) Beat(group, member string, epoch, applied int64) (*proto.HeartbeatResponse,
 	*proto.Error) {
 	n.T.Helper()
@@ -70,7 +70,7 @@ func (n *Node) Cursor(id core.PartitionID, c mail.Cursor) (*mail.CursorState, *p
 	return a.Body.(*mail.CursorState), nil
 }
 
-// MustCursor does so where nothing may be refused.
+// MustCursor is like Cursor, but fails the test on an error.
 func (n *Node) MustCursor(id core.PartitionID, c mail.Cursor) *mail.CursorState {
 	n.T.Helper()
 	s, err := n.Cursor(id, c)
@@ -80,13 +80,13 @@ func (n *Node) MustCursor(id core.PartitionID, c mail.Cursor) *mail.CursorState 
 	return s
 }
 
-// Own takes a partition over.
+// Own takes ownership of a partition for a group.
 func (n *Node) Own(id core.PartitionID, group string, epoch int64) {
 	n.T.Helper()
 	n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: group, Owner: epoch})
 }
 
-// WantCode fails unless that is the error.
+// WantCode fails the test unless err has the given code.
 func WantCode(t testing.TB, err *proto.Error, code proto.Code) {
 	t.Helper()
 	if err == nil || err.Code != code {
@@ -94,7 +94,7 @@ func WantCode(t testing.TB, err *proto.Error, code proto.Code) {
 	}
 }
 
-// PowerCut takes everything that is not durable.
+// PowerCut crashes the node and drops all data that is not durable.
 func PowerCut(n *Node) {
 	n.T.Helper()
 	n.Crash(7, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})

@@ -9,12 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// MessageFaults lose, double and delay what shards tell each other, as connections between nodes do
-// that break. What may leave a node goes through its bytes.
+// MessageFaults drops, duplicates and delays messages between shards, as failing connections
+// between nodes do. Messages that can leave a node are encoded and decoded on the way.
 type MessageFaults struct {
 	random *rand.Rand
 	seen   []mail.Message // everything that was sent
-	under  []mail.Message // on their way
+	under  []mail.Message // in flight
 	Lost   int
 }
 
@@ -27,7 +27,7 @@ func (f *MessageFaults) take(t testing.TB, m mail.Message) {
 		m = parsed
 	}
 	f.seen = append(f.seen, m)
-	copies := f.random.IntN(4) // none, one, two, three
+	copies := f.random.IntN(4) // 0 to 3
 	if copies == 0 {
 		f.Lost++
 	}
@@ -36,7 +36,7 @@ func (f *MessageFaults) take(t testing.TB, m mail.Message) {
 	}
 }
 
-// deliver hands over some of them, in any order.
+// deliver delivers some of the in-flight messages, in random order.
 func (f *MessageFaults) deliver(n *Node) bool {
 	if f == nil {
 		return false
@@ -52,12 +52,12 @@ func (f *MessageFaults) deliver(n *Node) bool {
 	return len(f.under) > 0
 }
 
-// NewFaults draws them from a seed.
+// NewFaults returns faults drawn from a seed.
 func NewFaults(seed uint64) *MessageFaults {
 	return &MessageFaults{random: rand.New(rand.NewPCG(seed, 1))}
 }
 
-// Until lets time pass until something is true, and then everything arrive that is on its way.
+// Until advances time until enough returns true, and then delivers all in-flight messages.
 func (n *Node) Until(what string, enough func() bool) {
 	n.T.Helper()
 	for range 10_000 {
@@ -71,7 +71,7 @@ func (n *Node) Until(what string, enough func() bool) {
 	n.T.Fatalf("%s never comes", what)
 }
 
-// AskLossy sends a request and waits for its answer.
+// AskLossy sends a request and advances time until its response arrives.
 func (n *Node) AskLossy(r mail.Request) mail.Answer {
 	n.T.Helper()
 	n.Send(&r)
@@ -86,7 +86,7 @@ func (n *Node) AskLossy(r mail.Request) mail.Answer {
 	return got[0]
 }
 
-// Replay brings every message again that was ever sent, in any order.
+// Replay redelivers every message ever sent, in random order.
 func (n *Node) Replay() {
 	f := n.Faults
 	all := slices.Clone(f.seen)

@@ -27,13 +27,13 @@ type Node struct {
 	Faults   *MessageFaults // nil: messages between shards arrive, once and in order
 	ids      byte
 	requests uint64
-	Held     bool // disk operations do not end
+	Held     bool // disk operations do not complete
 	Defaults core.TopicConfig
 	Store    segment.Options
-	null     *QuietNode // when the disk stores nothing
+	null     *QuietNode // set if the disk stores nothing
 }
 
-// Config is that of topics which name nothing else.
+// Config is the default topic configuration.
 var Config = core.TopicConfig{
 	Durability: core.DurabilitySync, FlushTime: 10 * time.Millisecond, FlushBytes: core.MiB,
 	RetentionTime: 24 * time.Hour, RetentionBytes: core.SizeUnlimited,
@@ -43,7 +43,7 @@ var Config = core.TopicConfig{
 	Queue: core.QueueConfig{WindowMax: 1000, AckTimeout: 30 * time.Second, DeliveriesMax: 3},
 }
 
-// New makes a node of a few shards on a fresh folder and boots it.
+// New creates a node on a fresh data directory and boots it.
 func New(t testing.TB, shards int, change ...func(*port.Options)) *Node {
 	n := &Node{T: t, Clock: NewClock(), Defaults: Config}
 	n.incoming = make([][]mail.Message, shards)
@@ -61,7 +61,7 @@ func NewWithStore(t testing.TB, options segment.Options) *Node {
 	return n
 }
 
-// Start makes the machines on whatever the disks hold, as start-up does.
+// Start creates the machines from the disks' contents, as a broker's startup does.
 func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	n.Machines, n.Workers, n.Outs = nil, nil, nil
 	for i := range shards {
@@ -90,7 +90,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	if err := home.OpenMetadata(); err != nil {
 		n.T.Fatal(err)
 	}
-	// each shard opens its partitions together, side by side
+	// Each shard opens all its partitions in one call.
 	places := make([][]shard.Place, shards)
 	home.Metadata().View().TopicsAfter("", func(topic *core.Topic) bool {
 		for number, p := range topic.Partitions {
@@ -136,7 +136,7 @@ func (n *Node) Owner(id core.PartitionID) *shard.Machine {
 	return n.Machines[core.ShardOf(id, len(n.Machines))]
 }
 
-// Turn is one turn of every machine. It says whether anything moved.
+// Turn runs one turn of every machine, and reports whether any made progress.
 func (n *Node) Turn() bool {
 	moved := n.Faults.deliver(n)
 	for i, m := range n.Machines {
@@ -169,7 +169,7 @@ func (n *Node) Turn() bool {
 	return moved
 }
 
-// Settle runs turns until nothing moves any more.
+// Settle runs turns until no machine makes progress.
 func (n *Node) Settle() {
 	quiet := 0
 	for i := 0; quiet < 3; i++ {
@@ -194,7 +194,7 @@ func (n *Node) Settle() {
 	}
 }
 
-// Answers takes what reactors have got since the last call, shard by shard.
+// Answers returns the responses sent since the last call, shard by shard.
 func (n *Node) Answers() (all []mail.Answer) {
 	for _, o := range n.Outs {
 		all = append(all, o.Answers...)
@@ -203,8 +203,7 @@ func (n *Node) Answers() (all []mail.Answer) {
 	return all
 }
 
-// Ask sends a request for a partition or the metadata and settles. It returns
-// the answers that came.
+// Ask sends a partition or metadata request, calls Settle, and returns the responses.
 func (n *Node) Ask(r mail.Request) []mail.Answer {
 	n.Send(&r)
 	n.Settle()
@@ -235,7 +234,7 @@ func (n *Node) Send(r *mail.Request) {
 	m.Receive(r)
 }
 
-// Create makes a topic. Settings are keys with their values.
+// Create creates a topic. settings alternates keys and values.
 func (n *Node) Create(name string, partitions uint32, settings ...string) *core.Topic {
 	n.T.Helper()
 	body := &proto.CreateTopicRequest{Name: name, Partitions: partitions}
@@ -253,8 +252,8 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 	return topic
 }
 
-// order tells a shard of a change of the metadata, as the shard of the metadata does, at once and
-// whatever the disks do.
+// order sends a metadata change to a shard as the metadata shard would, but immediately and
+// regardless of the disks.
 func (n *Node) order(m mail.Message) {
 	m.From, m.Question, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)

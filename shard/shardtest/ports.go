@@ -7,14 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Clock is moved by hand.
+// Clock is a manually advanced clock.
 type Clock struct{ Wall, monotonic int64 }
 
 func (c *Clock) Now() int64 { return c.Wall }
 
 func (c *Clock) Monotonic() int64 { return c.monotonic }
 
-// Advance lets time pass.
+// Advance moves the clock forward.
 func (c *Clock) Advance(d time.Duration) {
 	c.Wall += int64(d)
 	c.monotonic += int64(d)
@@ -28,7 +28,7 @@ func NewClock() *Clock {
 	return &Clock{Wall: Start.UnixNano(), monotonic: 1_000_000_000}
 }
 
-// Workers run jobs when the test says so.
+// Workers queues jobs until the test runs a turn.
 type Workers struct {
 	jobs []core.Job
 	Full bool
@@ -49,9 +49,9 @@ type Out struct {
 	Answers      []mail.Answer
 	AnswersFull  bool
 	MessagesFull bool
-	keep         bool // false: answers are counted and forgotten
+	keep         bool // if false, responses are counted and discarded
 	Count        int
-	Batches      bool // keep the batches of forgotten answers
+	Batches      bool // keep the batches of discarded responses
 	Out          []*mail.Batches
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// quietDisk ends every operation at the next reap and stores nothing: what is
-// measured with it is the machine and the store.
+// quietDisk completes every operation at the next reap and stores nothing, so measurements cover
+// only the machine and the store.
 type quietDisk struct {
 	ops  []*core.DiskOp
 	done []*core.DiskOp
@@ -37,7 +37,7 @@ func (d *quietDisk) reap(m *shard.Machine) int {
 	return len(d.done)
 }
 
-// slabPool is a source that uses its slabs again.
+// slabPool is a slab source that reuses its slabs.
 type slabPool struct{ free map[int][]*core.Slab }
 
 func (p *slabPool) Get(n int) *core.Slab {
@@ -53,7 +53,7 @@ func (p *slabPool) Get(n int) *core.Slab {
 
 func (p *slabPool) Put(s *core.Slab) { p.free[len(s.Bytes)] = append(p.free[len(s.Bytes)], s) }
 
-// quietCacheBytes is a cache that is full soon: until then it takes memory for each batch.
+// quietCacheBytes is small so that the cache fills quickly. Until then, each batch allocates.
 const quietCacheBytes = 8 << 20
 
 // QuietNode is one machine on a quiet disk with one topic.
@@ -66,7 +66,7 @@ type QuietNode struct {
 	crc   uint32
 }
 
-// NewQuiet makes one.
+// NewQuiet returns a QuietNode whose topic has the given settings.
 func NewQuiet(t testing.TB, settings ...string) *QuietNode {
 	n := &QuietNode{disk: &quietDisk{}, slabs: &slabPool{free: map[int][]*core.Slab{}}}
 	n.Node = &Node{T: t, Clock: NewClock(), Defaults: Config,
@@ -79,7 +79,7 @@ func NewQuiet(t testing.TB, settings ...string) *QuietNode {
 	return n
 }
 
-// SetBatch chooses what Produce sends.
+// SetBatch sets the batch that Produce sends.
 func (n *QuietNode) SetBatch(spec BatchSpec) {
 	batch := n.Node.Batch(spec)
 	n.Batch, n.crc = batch, batch.RecordsCRC()
@@ -96,7 +96,7 @@ func (n *QuietNode) Produce() {
 	m.Receive(&r)
 }
 
-// Turns are so many of the machine.
+// Turns runs count turns of the machine.
 func (n *QuietNode) Turns(count int) {
 	m := n.Machines[0]
 	for range count {

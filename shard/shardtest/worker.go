@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Delivered is one record as a member got it.
+// Delivered is one record as a worker received it.
 type Delivered struct {
 	Offset  int64
 	Attempt uint32
@@ -24,10 +24,10 @@ type Worker struct {
 	Conn mail.ConnRef
 	ID   core.PartitionID
 	Got  []Delivered
-	Told []*proto.Error // that no more will come
-	More int            // how often there were records and no credit
-	Rest uint32         // given back by a recall
-	Full bool           // keeps batches
+	Told []*proto.Error // errors that ended delivery
+	More int            // how often records were available without credit
+	Rest uint32         // credit returned by a recall
+	Full bool           // keep batches instead of returning them
 	Kept []*mail.Batches
 	Sent int // bytes of batches
 }
@@ -35,18 +35,18 @@ type Worker struct {
 // LeaseID names the lease subscription of every worker.
 const LeaseID = 77
 
-// Worker is the member of a slot.
+// Worker returns the worker for a connection slot.
 func (n *Node) Worker(id core.PartitionID, slot uint32) *Worker {
 	return &Worker{N: n, Name: fmt.Sprint("m", slot), Conn: mail.ConnRef{Slot: slot, Serial: 1},
 		ID: id}
 }
 
-// Request is one of the worker's connection.
+// Request returns a request on the worker's connection.
 func (w *Worker) Request(kind mail.RequestKind) mail.Request {
 	return mail.Request{Kind: kind, Conn: w.Conn, ID: LeaseID, Partition: w.ID, LeaderEpoch: -1}
 }
 
-// Take goes through answers: those of leases are kept, the others come back.
+// Take consumes the worker's lease responses, and returns all other responses.
 func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
 	w.N.T.Helper()
 	for _, a := range answers {
@@ -69,7 +69,7 @@ func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
 	return others
 }
 
-// leased takes a push apart: what is leased must be among the batches.
+// leased records a push, and checks that every leased record is in its batches.
 func (w *Worker) leased(a mail.Answer) {
 	w.N.T.Helper()
 	there := map[int64]bool{}
@@ -102,7 +102,8 @@ func (w *Worker) leased(a mail.Answer) {
 	w.N.GiveBack(w.ID, a.Batches)
 }
 
-// Settle runs turns until nothing moves, and keeps what came for the worker.
+// Settle runs turns until the node is idle, consumes the worker's lease responses, and returns the
+// others.
 func (w *Worker) Settle() []mail.Answer {
 	w.N.T.Helper()
 	w.N.Settle()
@@ -111,7 +112,7 @@ func (w *Worker) Settle() []mail.Answer {
 	return append(others, w.Take(w.N.Answers())...)
 }
 
-// TryLease asks for records from a start on, and returns why not.
+// TryLease sends a LEASE for records from start, and returns its error.
 func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestLease)
@@ -124,7 +125,7 @@ func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	return others[0].Err
 }
 
-// Lease does so where nothing may be refused.
+// Lease is like TryLease, but fails the test on an error.
 func (w *Worker) Lease(start core.Offset) {
 	w.N.T.Helper()
 	if err := w.TryLease(1, start); err != nil {
@@ -132,7 +133,7 @@ func (w *Worker) Lease(start core.Offset) {
 	}
 }
 
-// Credit lets the worker have more, and returns what it got.
+// Credit grants credit for more records, and returns the new deliveries.
 func (w *Worker) Credit(records uint32) []Delivered {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestLeaseCredit)
@@ -144,17 +145,17 @@ func (w *Worker) Credit(records uint32) []Delivered {
 	return w.Fresh()
 }
 
-// Fresh is what came since the last call.
+// Fresh returns the deliveries since the last call.
 func (w *Worker) Fresh() []Delivered {
 	got := w.Got
 	w.Got = nil
 	return got
 }
 
-// Wait lets time pass.
+// Wait advances the clock and returns the new deliveries.
 func (w *Worker) Wait(d time.Duration) []Delivered {
 	w.N.T.Helper()
-	for range 4 { // a timer ends up to a tick late, and a window is looked through every 10 ms
+	for range 4 { // timers fire up to a tick late, and a window is scanned every 10 ms
 		w.N.Clock.Advance(d / 4)
 		w.Settle()
 	}
@@ -163,7 +164,7 @@ func (w *Worker) Wait(d time.Duration) []Delivered {
 	return w.Fresh()
 }
 
-// TrySettle says what becomes of records.
+// TrySettle sends a SETTLE and returns its results.
 func (w *Worker) TrySettle(ranges ...proto.SettledRange) ([]proto.SettledResult, *proto.Error) {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestSettle)
@@ -179,7 +180,7 @@ func (w *Worker) TrySettle(ranges ...proto.SettledRange) ([]proto.SettledResult,
 	return others[0].Body.(*proto.SettleResponse).Ranges, nil
 }
 
-// Settles wants every outcome to take effect.
+// Settles is like TrySettle, but fails the test unless every outcome takes effect.
 func (w *Worker) Settles(ranges ...proto.SettledRange) {
 	w.N.T.Helper()
 	results, err := w.TrySettle(ranges...)
@@ -194,7 +195,7 @@ func (w *Worker) Settles(ranges ...proto.SettledRange) {
 	}
 }
 
-// Outcome is one of a range.
+// Outcome returns the settlement of a range of offsets.
 func Outcome(o proto.Settlement, attempt uint32, base, next int64) proto.SettledRange {
 	return proto.SettledRange{BaseOffset: base, NextOffset: next, Attempt: attempt, Outcome: o}
 }
@@ -211,7 +212,7 @@ func (w *Worker) Disconnect() {
 	w.N.Settle()
 }
 
-// Describe is how the group stands.
+// Describe returns the group's state in the partition.
 func (w *Worker) Describe() proto.QueuePartition {
 	w.N.T.Helper()
 	r := w.Request(mail.RequestQueue)
@@ -224,7 +225,7 @@ func (w *Worker) Describe() proto.QueuePartition {
 	return *others[0].Body.(*proto.QueuePartition)
 }
 
-// WantStands compares how the group stands.
+// WantStands fails the test unless the group's state matches.
 func (w *Worker) WantStands(low, high int64, available, leased, delayed, dead uint64) {
 	w.N.T.Helper()
 	d := w.Describe()
@@ -236,12 +237,12 @@ func (w *Worker) WantStands(low, high int64, available, leased, delayed, dead ui
 	}
 	if s, _ := w.N.Owner(w.ID).Parts(w.ID).Cursors.Table.Get("g"); s.Offset != low &&
 		dead == 0 || s.Offset < low {
-		// it passes over dead records
+		// The committed offset may skip past dead records.
 		w.N.T.Fatalf("the committed offset is %d, low is %d", s.Offset, low)
 	}
 }
 
-// Records are those of a range in one attempt.
+// Records returns the deliveries of a range of offsets in one attempt.
 func Records(attempt uint32, base, next int64) (list []Delivered) {
 	for o := base; o < next; o++ {
 		list = append(list, Delivered{o, attempt})
@@ -249,7 +250,7 @@ func Records(attempt uint32, base, next int64) (list []Delivered) {
 	return list
 }
 
-// WantRecords compares what was delivered.
+// WantRecords fails the test unless the deliveries match.
 func WantRecords(t testing.TB, what string, got, want []Delivered) {
 	t.Helper()
 	if !slices.Equal(got, want) {
@@ -257,7 +258,7 @@ func WantRecords(t testing.TB, what string, got, want []Delivered) {
 	}
 }
 
-// NewQueue is a topic of one partition with records, a batch for each five.
+// NewQueue returns a node with a single-partition topic that holds count records, five per batch.
 func NewQueue(t testing.TB, count int, settings ...string) (*Node, core.PartitionID) {
 	n := New(t, 1)
 	id := n.Create("jobs", 1, settings...).Partitions[0].ID
