@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// acceptPauseMax is the longest pause after a failed accept: usually the process
-	// has no file descriptors left, and has them again when a connection closes.
+	// acceptPauseMax is the longest pause after a failed accept. The usual cause is that the
+	// process is out of file descriptors until a connection closes.
 	acceptPauseMax = time.Second
 
-	// enrollsMax bounds the connections that are accepted and not yet with their loop.
+	// enrollsMax limits the accepted connections that are not yet registered with their loop.
 	enrollsMax = 64
 )
 
-// acceptor takes connections from listening sockets.
+// acceptor accepts connections from listening sockets.
 type acceptor struct {
 	log      *slog.Logger
-	stopping chan struct{} // closed when no more are taken
+	stopping chan struct{} // closed when accepting stops
 	failures atomic.Uint64
 	running  sync.WaitGroup
-	enrolls  chan struct{} // holds one for each that is under way
+	enrolls  chan struct{} // semaphore for registrations in progress
 }
 
 func newAcceptor(log *slog.Logger) acceptor {
@@ -34,12 +34,12 @@ func newAcceptor(log *slog.Logger) acceptor {
 		enrolls: make(chan struct{}, enrollsMax)}
 }
 
-// run takes connections until the socket is closed. admit is told what to call when the
-// connection is with its loop, or gone.
+// run accepts connections until the socket is closed. admit must call enrolled once the connection
+// is registered with its loop or closed.
 func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolled func())) {
 	defer a.running.Done()
 	pause := time.Duration(0)
-	// retry waits before the next try and returns false when there is none.
+	// retry backs off, and returns false if the acceptor is stopping.
 	retry := func(err error) bool {
 		a.failures.Add(1)
 		if pause == 0 {
@@ -61,8 +61,8 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 			}
 			continue
 		}
-		// gnet makes a copy of the descriptor, and closes the connection when there is none
-		// left for it: its client would be reset instead of waiting as the others do.
+		// gnet duplicates the descriptor and closes the connection if that fails. Wait for a free
+		// descriptor, so that the client is not reset.
 		for err := a.spare(conn); err != nil; err = a.spare(conn) {
 			if !retry(err) {
 				conn.Close()
@@ -75,8 +75,8 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 	}
 }
 
-// spare fails when the process has no descriptor left for a copy of each connection that is
-// being enrolled, and of this one.
+// spare returns an error if the process lacks the descriptors to duplicate this connection and all
+// those being enrolled.
 func (a *acceptor) spare(conn *net.TCPConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {

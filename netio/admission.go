@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// When a connection is let in, and whether it may stay.
+// This file decides when a connection is admitted and whether it may stay open.
 
-// expectLogin takes all rights from a new connection where logins are required.
+// expectLogin removes all permissions from a new connection if authentication is required.
 func (c *Conn) expectLogin() {
 	g := &c.reactor.gate
 	if !g.required {
@@ -20,12 +20,12 @@ func (c *Conn) expectLogin() {
 		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
 			oldest.dismiss(tooManyConnections(most,
 				"too many connections are waiting to authenticate"))
-			oldest.ended -= lingerTime // the next tick frees its place
+			oldest.ended -= lingerTime // the next tick closes it
 		}
 	}
 }
 
-// admit is called before the session sees bytes or an answer, so that they meet the newest policy.
+// admit applies the latest policy before the session receives bytes or a shard's response.
 func (c *Conn) admit() {
 	if c.login.policy != c.reactor.gate.policy {
 		c.review()
@@ -35,8 +35,8 @@ func (c *Conn) admit() {
 	}
 }
 
-// review holds a connection against the policy, the certificates and the time. It is called at each
-// tick, which bounds how long access lingers.
+// review checks a connection against the policy, the certificates and the clock. It runs on every
+// tick, which limits how long revoked access lasts.
 func (c *Conn) review() {
 	r, l := c.reactor, &c.login
 	g := &r.gate
@@ -65,7 +65,7 @@ func (c *Conn) review() {
 	}
 }
 
-// certificateEnded says why the client's certificate holds no longer, or "".
+// certificateEnded returns why the client's certificate is no longer valid, or "".
 func (c *Conn) certificateEnded() string {
 	p := &c.login.proof
 	if p.chains == nil {
@@ -110,8 +110,8 @@ func (c *Conn) reviewLogin() {
 			c.endLogin(l.ended)
 		}
 	} else if l.reads && l.narrowed != c.Principal.narrowed {
-		// Subscriptions, long polls and leases of every protocol end with their connection, and the
-		// client's next one is judged anew.
+		// In every protocol, subscriptions, long polls and leases end with their connection. The
+		// client's next connection is authorized again.
 		c.endLogin(rightTaken)
 	}
 	l.narrowed = c.Principal.narrowed

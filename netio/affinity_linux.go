@@ -2,7 +2,7 @@ package netio
 
 import "golang.org/x/sys/unix"
 
-// pinThread has the calling thread run on one processor only.
+// pinThread pins the calling thread to one CPU.
 func pinThread(cpu int) error {
 	var set unix.CPUSet
 	set.Set(cpu)

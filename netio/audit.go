@@ -9,7 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Audit writes a line about the connection, unless it is anonymous because no login is required.
+// Audit records an audit event for the connection, unless it is anonymous because authentication is
+// not required.
 func (c *Conn) Audit(event, outcome, object, detail string) {
 	if c.Principal != Anonymous {
 		c.audit(c.Identity(), core.AuditEvent{Event: event, Outcome: outcome, Object: object,
@@ -30,7 +31,7 @@ func (c *Conn) audit(who *access.Identity, e core.AuditEvent) {
 
 var nobody = &access.Identity{Name: Anonymous.Name}
 
-// Identity is who the connection has proved to be.
+// Identity returns the connection's authenticated identity.
 func (c *Conn) Identity() *access.Identity {
 	if c.login.identity == nil {
 		return nobody

@@ -7,27 +7,26 @@ import (
 )
 
 const (
-	// backlogRequestsMax bounds the refusable requests that wait for room in the ring
-	// of one shard. It is the windows of sixteen connections. With more, the shard is far
-	// behind and OVERLOADED is the honest answer.
+	// backlogRequestsMax limits the rejectable requests waiting for space in one shard's ring. It
+	// equals the windows of 16 connections. Beyond that, requests get OVERLOADED.
 	backlogRequestsMax = 16384
 
-	// overloadedWaitMs is what a client is told to wait after OVERLOADED: long
-	// enough for a full ring to drain, short enough not to idle a producer.
+	// overloadedWaitMs is the retry delay sent with OVERLOADED. It is long enough for a full ring
+	// to drain, and short enough to keep a producer busy.
 	overloadedWaitMs = 50
 )
 
-// ErrOverloaded is the refusal when there is no room. It is shared and never changed.
+// ErrOverloaded rejects a request for lack of capacity. It is shared and must not be modified.
 var ErrOverloaded = &proto.Error{Code: proto.CodeOverloaded,
 	Text:   "the broker is too busy to accept the request; try again shortly",
 	WaitMs: overloadedWaitMs}
 
-// admits says whether there is room on the way to a shard for a request that can be refused.
+// admits reports whether a shard's backlog has space for a rejectable request.
 func (r *Reactor) admits(shard core.ShardID) bool {
 	return r.backlogs[shard].Len() < backlogRequestsMax
 }
 
-// tell passes a request to a shard, behind those that wait for room.
+// tell sends a request to a shard, after any requests in the backlog.
 func (r *Reactor) tell(shard core.ShardID, request *mail.Request) {
 	request.Reactor = r.index
 	backlog := &r.backlogs[shard]
@@ -38,11 +37,10 @@ func (r *Reactor) tell(shard core.ShardID, request *mail.Request) {
 	r.unpublished[shard] = true
 }
 
-// place shows where the next request for a shard can be filled in: where the ring
-// has it, or, with a backlog before it, in a place of the reactor's. It is zero. To
-// make a request elsewhere and copy it would cost more than the request: the copy
-// reads with wide loads what narrow stores have just written, and has to wait until
-// all stores before them, into a cold slab, have left the processor's queue.
+// place returns a zeroed request to fill in for a shard: a ring slot, or the reactor's scratch
+// request if the ring is full or has a backlog. Building the request elsewhere and copying it would
+// stall the CPU: the copy's wide loads must wait for the preceding narrow stores, including those
+// to a cold slab, to leave the store buffer.
 func (r *Reactor) place(shard core.ShardID) *mail.Request {
 	if r.backlogs[shard].Len() == 0 {
 		if slot := r.links[shard].Requests.Room(); slot != nil {
@@ -52,7 +50,7 @@ func (r *Reactor) place(shard core.ShardID) *mail.Request {
 	return &r.request
 }
 
-// placed passes the request that was filled in where place said.
+// placed sends the request that place returned.
 func (r *Reactor) placed(shard core.ShardID, q *mail.Request) {
 	q.Reactor = r.index
 	if q == &r.request {
@@ -64,7 +62,7 @@ func (r *Reactor) placed(shard core.ShardID, q *mail.Request) {
 	r.unpublished[shard] = true
 }
 
-// Return gives batches back to the shard that it is from; nil is none.
+// Return gives batches back to the shard that lent them. It ignores nil.
 func (r *Reactor) Return(shard core.ShardID, batches *mail.Batches) {
 	if batches != nil {
 		r.tell(shard, &mail.Request{Kind: mail.RequestReturn, Batches: batches})

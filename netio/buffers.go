@@ -1,12 +1,12 @@
 package netio
 
 const (
-	// buffersSpareMax and bufferSpareBytesMax bound what is kept for the next user.
+	// buffersSpareMax and bufferSpareBytesMax limit the number and size of pooled buffers.
 	buffersSpareMax     = 64
 	bufferSpareBytesMax = 256 << 10
 )
 
-// buffers are those that the connections of a reactor lend and give back.
+// buffers is a pool shared by a reactor's connections.
 type buffers [][]byte
 
 // lend returns an empty buffer.
@@ -20,7 +20,7 @@ func (l *buffers) lend() []byte {
 	return make([]byte, 0, 4<<10)
 }
 
-// take takes one back; nil is none.
+// take returns a buffer to the pool. It ignores nil.
 func (l *buffers) take(b []byte) {
 	if cap(b) > 0 && cap(b) <= bufferSpareBytesMax && len(*l) < buffersSpareMax {
 		*l = append(*l, b)

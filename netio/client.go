@@ -9,45 +9,45 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Client is what a session has learned of the program at the other end, for operators.
+// Client describes the client program for operators.
 type Client struct {
-	Name, Version string     // as it calls itself
-	Failures      uint32     // errors that it was sent
-	LastFailure   proto.Code // the newest of them
+	Name, Version string     // as reported by the client
+	Failures      uint32     // number of errors sent to the client
+	LastFailure   proto.Code // the most recent error
 	Writes        []string   // the first topics that it has produced to
-	// Commands has, by the number of each native command, the version that it sent last; 0: none.
+	// Commands holds the last version used of each native command, by number, or 0 if unused.
 	Commands [128]uint8
 }
 
 // clientTopicsMax bounds Client.Writes.
 const clientTopicsMax = 8
 
-// Produced notes a topic. It allocates only when that is new.
+// Produced records a topic in Writes. It allocates only for a new topic.
 func (c *Client) Produced(topic string) {
 	if len(c.Writes) < clientTopicsMax && !slices.Contains(c.Writes, topic) {
 		c.Writes = append(c.Writes, topic)
 	}
 }
 
-// Failed notes an error that the client is sent.
+// Failed records an error sent to the client.
 func (c *Client) Failed(code proto.Code) {
 	c.Failures++
 	c.LastFailure = code
 }
 
-// ConnID names a connection among all that a server has had.
+// ConnID identifies a connection uniquely for the lifetime of a server.
 type ConnID struct {
 	Reactor int
 	mail.ConnRef
 }
 
-// ConnInfo is a copy of what is known of an open connection.
+// ConnInfo is a snapshot of an open connection.
 type ConnInfo struct {
 	Client
 	ID                       ConnID
 	Remote, Principal        string
 	Age, Idle                time.Duration
-	Blocked                  time.Duration // for how long it has not taken output that waits
+	Blocked                  time.Duration // how long pending output has gone unread
 	BytesReceived, BytesSent int64
 	BytesWaiting             int
 }
@@ -64,7 +64,7 @@ func (c *Conn) info() ConnInfo {
 	return info
 }
 
-// infosPerTurn bounds the connections that a reactor copies while its clients wait.
+// infosPerTurn limits how many connections a reactor copies per turn, since its clients wait.
 const infosPerTurn = 1024
 
 // Connections lists the open connections. It must not be called by a reactor.
@@ -90,8 +90,8 @@ func (s *Server) Connections(ctx context.Context) ([]ConnInfo, error) {
 	return all, nil
 }
 
-// CloseConnection ends a connection and says whose it was; nil when it was not open. It must not be
-// called by a reactor.
+// CloseConnection closes a connection and returns its details, or nil if it was not open. It must
+// not be called by a reactor.
 func (s *Server) CloseConnection(ctx context.Context, id ConnID) (*ConnInfo, error) {
 	if id.Reactor < 0 || id.Reactor >= len(s.loops) {
 		return nil, nil
@@ -110,7 +110,7 @@ func (s *Server) CloseConnection(ctx context.Context, id ConnID) (*ConnInfo, err
 	return closed, nil
 }
 
-// call runs a function on the reactor's thread and waits for it. After an error it may still run.
+// call runs f on the reactor's thread and waits for it. f may still run after call has failed.
 func (r *Reactor) call(ctx context.Context, f func()) error {
 	done := make(chan struct{})
 	if r.Post(func() { f(); close(done) }) {

@@ -5,77 +5,77 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// connState is how far a connection has come.
+// connState is a connection's lifecycle state.
 type connState uint8
 
 const (
 	connOpen connState = iota
-	// connEnding has been sent its last bytes. What still arrives is thrown away until the
-	// client closes or the linger time is over: closing at once with unread bytes would reset
-	// the connection and could take the last bytes from the client.
+	// connEnding means that the last bytes have been sent. Input is discarded until the client
+	// closes or lingerTime expires. Closing with unread input would reset the connection, and the
+	// client could lose those last bytes.
 	connEnding
-	// connClosed has no socket any more.
+	// connClosed means that the socket is closed.
 	connClosed
 )
 
-// Conn is a connection as its session uses it: what it sends to the client, and what it asks of
-// shards. Below it is a core.Conn, the socket or what stands in front of it.
+// Conn is a session's interface for writing to the client and sending requests to shards. It wraps
+// a core.Conn, which is a socket or a layer on top of one.
 type Conn struct {
 	reactor *Reactor
 	socket  core.Conn
-	polled  *socket // the one below it; nil in a simulation
+	polled  *socket // the underlying socket; nil in a simulation
 	session Session
 	ref     mail.ConnRef
 
-	// Address is where this client is told to connect to.
+	// Address is the address advertised to this client.
 	Address Address
-	// Principal is on whose behalf requests are made. A login replaces it.
+	// Principal is the identity that requests run as. A login replaces it.
 	Principal *Principal
 	// Client is filled in by the session.
 	Client Client
 
 	state      connState
-	halfClosed bool // the client has been told that no more bytes come
-	paused     bool // it is not read
+	halfClosed bool // the write side has been shut down
+	paused     bool // reading is paused
 	dirty      bool // in reactor.dirty
 	blocked    bool // in reactor.blocked
 	waiting    bool // in reactor.waiting
 
-	heard int64 // Awake when the last byte arrived
+	heard int64 // Reactor.Awake when the last byte arrived
 	ended int64 // when connEnding began
 
-	opened   int64 // Now at that moment
+	opened   int64 // Reactor.Now when the connection was opened
 	received int64 // bytes
 
-	room    []byte // where the next bytes are best read to; set by Ingest
-	touched uint64 // bit per shard that has been sent something about this connection
+	room    []byte // preferred buffer for the next read; set by Ingest
+	touched uint64 // one bit per shard that was sent a request for this connection
 
 	out      output
 	login    standing
 	throttle throttle
 }
 
-// Reactor is the one that serves the connection.
+// Reactor returns the reactor that serves the connection.
 func (c *Conn) Reactor() *Reactor { return c.reactor }
 
-// Ref is what shards know the connection by.
+// Ref returns the reference by which shards identify the connection.
 func (c *Conn) Ref() mail.ConnRef { return c.ref }
 
 // Remote is the client's address.
 func (c *Conn) Remote() string { return c.socket.Remote() }
 
-// Open says whether the connection can be sent something.
+// Open reports whether the connection still accepts output.
 func (c *Conn) Open() bool { return c.state == connOpen }
 
-// Silence is for how many nanoseconds nothing has arrived.
+// Silence returns the nanoseconds since data last arrived.
 func (c *Conn) Silence() int64 { return c.reactor.awake - c.heard }
 
-// Room is where the next bytes are best read to, before Receive is told of them: the rest of a
-// large batch goes straight into its slab. It is nil when any place is as good.
+// Room returns the buffer to read into before calling Receive, so that the rest of a large batch
+// goes straight into its slab. It returns nil if any buffer will do.
 func (c *Conn) Room() []byte { return c.room }
 
-// Ask passes a request to a shard, which answers the session. It returns false when there is no
-// room for it on the way; nothing was taken then, and OVERLOADED is the answer.
+// Ask sends a request to a shard, which responds to the session. If the backlog is full, Ask
+// returns false, the caller still owns the request, and the client should get OVERLOADED.
 func (c *Conn) Ask(shard core.ShardID, request *mail.Request) bool {
 	if !c.reactor.admits(shard) {
 		return false
@@ -87,16 +87,16 @@ func (c *Conn) Ask(shard core.ShardID, request *mail.Request) bool {
 	return true
 }
 
-// Tell passes a request that cannot be refused: something given back, something ended. There is
-// at most one for each thing that was lent or begun before, which bounds them.
+// Tell sends a request that cannot be rejected, such as one that returns or ends a resource. These
+// are bounded, because there is at most one for each resource lent or started earlier.
 func (c *Conn) Tell(shard core.ShardID, request *mail.Request) {
 	request.Conn = c.ref
 	c.touched |= 1 << shard
 	c.reactor.tell(shard, request)
 }
 
-// AwaitTurn has the session's Room called at the reactor's next turn, for requests that found
-// every way full.
+// AwaitTurn schedules a call to the session's Room on the reactor's next turn, to retry requests
+// that found a backlog full.
 func (c *Conn) AwaitTurn() {
 	if !c.waiting {
 		c.waiting = true

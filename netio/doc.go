@@ -1,4 +1,4 @@
-// Package netio is the broker's edge: connections on one side, rings to the shards on the other.
+// Package netio is the broker's network layer. It links client connections to the shards' rings.
 //
 //	             one event loop of gnet, one thread
 //	           ┌─────────────────────────────────────────────┐
@@ -8,47 +8,46 @@
 //	             stream     output,  protocol    slots,
 //	                        Ingest               backlogs
 //
-// A Reactor serves sessions of several kinds side by side. Each Listener names the Kind that its
-// connections get: those of the broker's own protocol are in netio/native. A session knows frames,
-// commands and answers, and nothing of sockets, buffers or rings; these it uses through its Conn.
+// A Reactor serves sessions of several protocols. Each Listener specifies the Kind of session for
+// its connections, and netio/native implements the broker's own protocol. A session deals with
+// frames, commands and responses. It uses sockets, buffers and rings only through its Conn.
 //
-// Conn, Session and Reactor are values that react, like the shard's machine: bytes, answers and
-// ticks go in, writes to a core.Conn and requests in rings come out. They have no goroutine,
-// socket, lock or clock of their own, so that the simulator drives them too. Everything about gnet
-// is in network.go, socket.go, loop.go and package wake.
+// Conn, Session and Reactor are state machines, like the shard. Their inputs are bytes, shard
+// responses and ticks. Their outputs are writes to a core.Conn and requests in rings. They have no
+// goroutine, socket, lock or clock of their own, so the simulator can drive them. All gnet code is
+// in network.go, socket.go, loop.go and package wake.
 //
 // # Between socket and session
 //
-// A Conn writes to a core.Conn, and Conn.Receive takes bytes from anywhere, best those that were
-// put into Conn.Room. What encrypts stands there, as a stream of socket.go; a plain socket is a
-// stream itself.
+// A Conn writes to a core.Conn. Conn.Receive accepts bytes from any buffer, preferably Conn.Room.
+// TLS plugs in here as a stream (see socket.go). A plain socket is its own stream.
 //
-// # Who a connection is
+// # Authentication and authorization
 //
-// Logins, rights and quotas lie below the sessions, so that all protocols share them: admission.go
-// holds each connection against the policy, login.go runs the steps of a login beside the reactor,
-// rights.go answers the sessions, quota.go delays. local.go is the socket in the data folder.
+// Logins, permissions and quotas are implemented below the sessions, so all protocols share them.
+// admission.go checks connections against the policy, login.go runs authentication off the
+// reactor's thread, rights.go checks permissions, and quota.go throttles. local.go serves the Unix
+// socket in the data directory.
 //
-// # A batch on its way in
+// # Incoming batches
 //
-// A session that has found where a batch goes passes it to Ingest while it arrives. It is copied
-// once, in pieces as small as the cache likes, and checksummed on the way; the rest of a large one
-// is read from the socket straight into the slab. What is refused (too large, no slab, damaged) is
-// not kept, and the session finds what follows it.
+// Once a session knows a batch's destination, it streams the batch to Ingest. The batch is copied
+// once, in cache-sized chunks, and checksummed along the way. The rest of a large batch is read
+// from the socket straight into the slab. A rejected batch (too large, corrupt, or no slab
+// available) is dropped, and the session skips to the data after it.
 //
-// # An answer on its way out
+// # Outgoing responses
 //
-// Answers come back in a ring, many per wake-up, and each connection is written
-// to once per turn: answers without records first, then one chunk of those with
-// records. The next chunk follows when the socket has taken the last. Batches
-// return to their shard after the write.
+// Responses arrive in a ring, many per wake-up. Each connection is written once per turn: first the
+// responses without records, then one chunk of those with records. The next chunk follows when the
+// socket has accepted the previous one. Batches go back to their shard after the write.
 //
-// # What is bounded, and what happens at the bound
+// # Limits, and what happens when they are reached
 //
-//	batches between reactor and shard     arena       OVERLOADED
-//	requests for a shard                  ring and backlog  OVERLOADED
-//	output of a connection                send buffer       its session asks for no more, then Conn.Slow
-//	connections, also per address         count       refused, with a word where the protocol has one
+//	batches in flight to a shard   arena             OVERLOADED
+//	requests for a shard           ring and backlog  OVERLOADED
+//	output of a connection         send buffer       the session stops fetching, then Conn.Slow
+//	connections, total and per IP  count             refused, with an error if the protocol allows
 //
-// Each kind of sessions has bounds of its own beside these.
+// Each kind of session has further limits of its own.
 package netio

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Receive takes the bytes that have arrived. They may begin and end anywhere; those that were
-// read into Room lie where they belong already.
+// Receive handles incoming bytes, which need not align with frames. Bytes that were read into Room
+// are already in place.
 func (c *Conn) Receive(b []byte) {
 	r := c.reactor
 	r.begin()
@@ -21,7 +21,7 @@ func (c *Conn) Receive(b []byte) {
 	r.packs.end()
 }
 
-// Lost is called once when the connection is gone, whoever closed it.
+// Lost is called once when the connection is gone, whichever side closed it.
 func (c *Conn) Lost() {
 	if c.state == connClosed {
 		return
@@ -38,10 +38,10 @@ func (c *Conn) Lost() {
 	c.reactor.release(c)
 }
 
-// restTime is the silence after which a connection gives up what a burst needed.
+// restTime is the idle time after which a connection frees the memory that a burst needed.
 const restTime = int64(1e9)
 
-// tick looks after deadlines.
+// tick checks deadlines.
 func (c *Conn) tick() {
 	c.review()
 	c.unthrottle()

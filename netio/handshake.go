@@ -19,22 +19,22 @@ import (
 )
 
 const (
-	// handshakesMax bounds the handshakes of TLS that are under way.
+	// handshakesMax limits the TLS handshakes in progress.
 	handshakesMax = 1024
-	// handshakesPerProcessor is how many are computed in a second, so that a flood of them leaves
-	// most of the machine to those who are connected.
+	// handshakesPerProcessor limits handshakes per CPU per second, so that a flood leaves most of
+	// the machine to connected clients.
 	handshakesPerProcessor = 200
 )
 
 var errSpeaksTLS = proto.CodeHandshakeRequired.Errorf("this port requires TLS: use mqs://")
 
-// handshakes runs those of new connections, each in a goroutine.
+// handshakes runs the TLS handshakes of new connections, each in its own goroutine.
 type handshakes struct {
 	security *Security
 	log      *slog.Logger
 	config   *tls.Config
-	most     int           // under way
-	tokens   chan struct{} // holds one for each that was computed within the last second
+	most     int           // limit on handshakes in progress
+	tokens   chan struct{} // one per handshake in the last second
 	failures atomic.Uint64
 
 	mu      sync.Mutex
@@ -45,7 +45,7 @@ type handshakes struct {
 	logged  time.Time
 }
 
-// handshake is one that is under way.
+// handshake is a TLS handshake in progress.
 type handshake struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -60,7 +60,7 @@ func newHandshakes(security *Security, most int, log *slog.Logger) *handshakes {
 	return h
 }
 
-// awaitToken is called behind the ClientHello, so silent sockets use up none.
+// awaitToken is called after the ClientHello, so silent sockets use no tokens.
 func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	select {
 	case h.tokens <- struct{}{}:
@@ -75,7 +75,8 @@ func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error)
 	}
 }
 
-// begin finds room for one more: the oldest of the address that has the most gives way.
+// begin registers a handshake. At the limit, it cancels the oldest handshake of the address that
+// has the most.
 func (h *handshakes) begin(from limitKey) *handshake {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -115,7 +116,7 @@ func (h *handshakes) endLocked(one *handshake) {
 	}
 }
 
-// stop ends all that are under way.
+// stop cancels all handshakes in progress.
 func (h *handshakes) stop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -127,7 +128,7 @@ func (h *handshakes) stop() {
 	}
 }
 
-// run shakes hands, and puts TLS in front of the socket.
+// run performs the handshake and wraps the socket in TLS.
 func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 	defer h.end(one)
 	began := time.Now()
@@ -142,13 +143,13 @@ func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 		s.proof = proof{chains: chains, trust: h.security.TLS.Current(), took: time.Since(began)}
 		s.proof.identity, err = s.proof.trust.Identity(s.proof.chains)
 	}
-	if err != nil && err != io.EOF { // which is a load balancer's probe
+	if err != nil && err != io.EOF { // EOF is a load balancer's probe
 		h.failed(s.remote, err)
 	}
 	return err
 }
 
-// chainsOf are those of the certificate that a connection logs in with, if any.
+// chainsOf returns the verified chains of the client's certificate, if any.
 func (h *handshakes) chainsOf(state tls.ConnectionState) (secure.Chains, error) {
 	if state.NegotiatedProtocol == secure.DelegationProtocol {
 		return h.security.Delegation.Verify(state.PeerCertificates)
@@ -156,7 +157,7 @@ func (h *handshakes) chainsOf(state tls.ConnectionState) (secure.Chains, error) 
 	return state.VerifiedChains, nil
 }
 
-// failed counts. Strangers cause failures, so the log gets one line a minute.
+// failed counts a failure. Anyone can cause one, so it logs at most one line per minute.
 func (h *handshakes) failed(remote string, err error) {
 	total := h.failures.Add(1)
 	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
@@ -175,7 +176,7 @@ func (h *handshakes) failed(remote string, err error) {
 	}
 }
 
-// secure gives a connection to its loop once it has shaken hands.
+// secure performs the TLS handshake and then hands the connection to its loop.
 func (s *Server) secure(conn *net.TCPConn, c *socket) {
 	one := s.handshakes.begin(c.address)
 	if c.awaited != nil {
@@ -199,7 +200,7 @@ func (s *Server) secure(conn *net.TCPConn, c *socket) {
 	})
 }
 
-// HandshakeFailures counts the handshakes of TLS that have failed.
+// HandshakeFailures returns the number of failed TLS handshakes.
 func (s *Server) HandshakeFailures() uint64 {
 	if s.handshakes == nil {
 		return 0

@@ -10,41 +10,40 @@ import (
 )
 
 const (
-	// ingestChunkBytes is how much is copied before it is checksummed, so that the
-	// checksum finds the bytes in the nearest cache.
+	// ingestChunkBytes is how much is copied before it is checksummed, so that the bytes are still
+	// in the CPU cache.
 	ingestChunkBytes = 32 << 10
 
-	// recheckBytesMax is up to where reading a batch again is cheaper than combining
-	// the checksums of its two parts.
+	// recheckBytesMax is the largest batch for which rereading is cheaper than combining the
+	// checksums of its two parts.
 	recheckBytesMax = 1 << 10
 
-	// directBytesMin is how much of a batch must be missing so that reading the
-	// socket straight into the slab is worth a system call of its own.
+	// directBytesMin is how much of a batch must be outstanding to justify an extra system call
+	// that reads straight into the slab.
 	directBytesMin = 16 << 10
 )
 
-// Ingest takes the record batches of one connection, one after the other, from the bytes that
-// arrive into slabs, and sends them to their shards. Each byte is copied once and checksummed once,
-// on the way; what was read into Conn.Room is not even copied. It serves every protocol that has
-// record batches: its session finds the header that stands before a batch, and then
+// Ingest copies one connection's record batches into slabs, one batch at a time, and sends them to
+// their shards. Each byte is copied and checksummed once, and bytes read into Conn.Room are not
+// copied at all. Every protocol uses it. The session parses the header before a batch and calls:
 //
 //	e := ingest.Begin(&destination, size, b)   b: all that is left of the event
 //	e  = ingest.More(b)                        the next piece, until there are size bytes
 //
-// Both use up what belongs to the batch. With its last byte it is verified and on its way: the
-// shard answers the session with mail.AnswerProduce. An error refuses it, at any time: nothing is
-// kept, nothing will be answered, and the session skips the bytes that still come. What can be
-// known before the batch has come is refused by Begin.
+// Both calls consume the bytes that belong to the batch. After the last byte, the batch is verified
+// and sent, and the shard responds with mail.AnswerProduce. An error from either call rejects the
+// batch: nothing is kept, no response follows, and the session must skip the remaining bytes. Begin
+// makes all checks that do not need the batch's contents.
 //
 //	slab: [ room for mark and frame header: BatchRoomBytes | batch ... | padding ]
 type Ingest struct {
 	conn *Conn
 
-	// Damaged says that the last batch was refused for its checksum: its bytes have changed on the
-	// way, and sending it again may help.
+	// Damaged is set if the last batch failed its checksum. It was corrupted in transit, so a retry
+	// may succeed.
 	Damaged bool
 
-	slab       *core.Slab // nil when no batch is under way
+	slab       *core.Slab // nil when no batch is in progress
 	shard      core.ShardID
 	size       int
 	got        int
@@ -54,25 +53,25 @@ type Ingest struct {
 	deadLetters deadLetterCheck
 }
 
-// Destination says where a batch goes, and what the shard has to know of it.
+// Destination specifies a batch's partition and the options that its shard needs.
 type Destination struct {
 	Topic       *core.Topic
 	Partition   *core.TopicPartition
-	Request     uint64 // what the answer is called by
+	Request     uint64 // request ID, echoed in the response
 	LeaderEpoch core.LeaderEpoch
 	Acks        proto.Acks
 	Version     uint8
-	AnySequence bool  // a producer that the partition does not know may begin with any sequence
+	AnySequence bool  // an unknown producer may start at any sequence
 	RepairTime  bool  // a wrong max timestamp in the batch header is corrected, not rejected
 	TrustTime   bool  // with RepairTime: a plausible max timestamp in a compressed batch is not checked
 	Wait        int64 // how long the request may take, in nanoseconds
 }
 
-// NewIngest returns one without a batch.
+// NewIngest returns an Ingest with no batch in progress.
 func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 
-// Begin takes a batch of some bytes, of which b has the first. What follows the batch in b says how
-// much the event still brings.
+// Begin starts a batch of size bytes at the start of b. b holds the rest of the event's input,
+// which may be shorter or longer than the batch.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	in.Damaged = false
 	if e := in.sizeAllowed(to.Topic, size); e != nil {
@@ -112,13 +111,13 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	return in.More(b[:min(len(b), size)])
 }
 
-// More takes the next piece of the batch, and nothing beyond it.
+// More consumes the next piece of the batch. b must not extend past the batch's end.
 func (in *Ingest) More(b []byte) *proto.Error {
 	batch := in.slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+in.size]
 	for len(b) > 0 {
 		chunk := b[:min(len(b), ingestChunkBytes)]
 		b = b[len(chunk):]
-		copy(batch[in.got:], chunk) // costs nothing when they were read into Conn.Room
+		copy(batch[in.got:], chunk) // a no-op if read into Conn.Room
 		if e := in.look(batch, len(chunk)); e != nil {
 			in.Drop()
 			return e
@@ -134,7 +133,7 @@ func (in *Ingest) More(b []byte) *proto.Error {
 	return nil
 }
 
-// look takes note of n more bytes in the slab.
+// look validates and checksums n more bytes in the slab.
 func (in *Ingest) look(batch []byte, n int) *proto.Error {
 	before := in.got
 	in.got += n
@@ -158,7 +157,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		err = b.ValidateCRCParts(in.recordsCRC)
 	}
 	if in.Damaged = err != nil; !in.Damaged {
-		err = checkRecords(b, in.request.RepairTime) // compressed records are the shard's business
+		err = checkRecords(b, in.request.RepairTime) // the shard checks compressed records
 	}
 	if err != nil {
 		in.Drop()
@@ -178,12 +177,12 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 		return ErrOverloaded
 	}
 	r.Stats.ingested(b)
-	// The slab is the shard's now.
+	// The shard now owns the slab.
 	in.slab, in.conn.room, in.request = nil, nil, mail.Request{}
 	return nil
 }
 
-// Drop gives up the batch that is under way, if there is one.
+// Drop discards the batch in progress, if any.
 func (in *Ingest) Drop() {
 	if in.slab != nil {
 		in.conn.reactor.links[in.shard].Arena.Discard(in.slab)
@@ -191,8 +190,8 @@ func (in *Ingest) Drop() {
 	}
 }
 
-// pack takes a batch that has arrived as a whole and may share its slab: it is
-// verified where it lies, and copied once it is known to be good.
+// pack handles a complete batch that may share a slab. The batch is verified in place and copied
+// only if it is valid.
 func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	if e := in.headerAllowed(b, to.RepairTime); e != nil {
 		return e
@@ -249,7 +248,7 @@ func checkRecords(b proto.Batch, repairTime bool) error {
 	return b.ValidateRecords()
 }
 
-// headerAllowed checks the header of a batch, of which the rest may be missing.
+// headerAllowed checks a batch's header. The rest of the batch need not have arrived.
 func (in *Ingest) headerAllowed(batch []byte, repairTime bool) *proto.Error {
 	var err error
 	if header := batch[:proto.BatchHeaderBytes]; repairTime {
@@ -301,7 +300,7 @@ func (in *Ingest) sizeAllowed(topic *core.Topic, size int) *proto.Error {
 	}
 }
 
-// noSlab refuses a batch for which there is no memory, and has the shard give some up.
+// noSlab rejects a batch for lack of memory, and asks the shard to free some.
 func (r *Reactor) noSlab(shard core.ShardID) *proto.Error {
 	r.Stats.SlabsRefused++
 	if link := r.links[shard]; !link.OutOfSlabs.Swap(true) {

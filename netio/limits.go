@@ -9,12 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// refusalsMax bounds the refused connections that are told why at one time;
-// beyond it they are closed without a word.
+// refusalsMax limits how many refused connections are being sent an error at once. Any more are
+// closed silently.
 const refusalsMax = 64
 
-// limitKey is what connections are counted by: an IPv4 address, or the network
-// of an IPv6 one, because a host has a whole network of those.
+// limitKey is the unit of the per-IP limit: an IPv4 address, or an IPv6 /64 network, because one
+// host can own a whole network.
 type limitKey = netip.Prefix
 
 func limitKeyOf(a *net.TCPAddr) limitKey {
@@ -28,7 +28,7 @@ func limitKeyOf(a *net.TCPAddr) limitKey {
 	return prefix
 }
 
-// connectionLimits counts connections. Its lock is taken when one comes or goes.
+// connectionLimits counts connections. It is locked when a connection opens or closes.
 type connectionLimits struct {
 	mu       sync.Mutex
 	max      int
@@ -43,7 +43,7 @@ func newConnectionLimits(most, perIP int) *connectionLimits {
 	return &connectionLimits{max: most, perIPMax: perIP, perIP: make(map[limitKey]int)}
 }
 
-// enter counts a connection, or says why it is one too many.
+// enter counts a connection, or returns an error if it would exceed a limit.
 func (c *connectionLimits) enter(key limitKey) *proto.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func tooManyConnections(limit int, why string) *proto.Error {
 	}
 }
 
-// Refused is how many connections were one too many.
+// Refused returns the number of connections refused because of a limit.
 func (c *connectionLimits) Refused() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

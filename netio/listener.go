@@ -16,32 +16,32 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Listener is where clients of one protocol connect.
+// Listener is an endpoint for clients of one protocol.
 type Listener struct {
-	// Name tells it from the others; empty is that of the broker's own protocol.
+	// Name identifies the listener. It is empty for the native protocol.
 	Name string
 
-	// Host is an address or a name; empty is every address. Port 0 is a free one.
+	// Host is an IP address or host name; empty means all addresses. Port 0 picks a free port.
 	Host string
 	Port int
-	// Settings names the two in the configuration, Flag on the command line: errors say so.
+	// Settings and Flag name the settings and flag for Host and Port, for use in errors.
 	Settings, Flag string
 
-	// Advertised is where clients are told to connect to. What it leaves open is the address
-	// that the client has reached.
+	// Advertised is the address that clients are told to use. Unset fields default to the address
+	// that the client connected to.
 	Advertised Address
 
-	// Kind makes the sessions of a reactor. It is called once for each.
+	// Kind returns a reactor's session factory. It is called once per reactor.
 	Kind func(*Reactor) Kind
 
-	// Refuse says what a client is sent that cannot be served; nil is nothing.
+	// Refuse encodes the error for a client that cannot be served. If nil, nothing is sent.
 	Refuse func(*proto.Error) []byte
 
 	bound []*net.TCPListener
 }
 
-// Bind opens the sockets before the server does, for who has to know early whether the port is free
-// and which it is. Clients that connect wait until the server starts.
+// Bind opens the sockets early, for callers that need to know the port and whether it is free.
+// Clients that connect wait until the server starts.
 func (l *Listener) Bind(log *slog.Logger) (port int, err error) {
 	if l.bound, err = l.listen(log); err != nil {
 		return 0, err
@@ -49,8 +49,8 @@ func (l *Listener) Bind(log *slog.Logger) (port int, err error) {
 	return l.bound[0].Addr().(*net.TCPAddr).Port, nil
 }
 
-// listen opens sockets: one for an address, one for each address of a name.
-// The wildcard of IPv6, and no host at all, serve IPv4 as well.
+// listen opens one socket for an IP address, or one for each address of a host name. The IPv6
+// wildcard and an empty host also serve IPv4.
 func (l *Listener) listen(log *slog.Logger) ([]*net.TCPListener, error) {
 	if l.bound != nil {
 		return l.bound, nil
@@ -62,8 +62,8 @@ func (l *Listener) listen(log *slog.Logger) ([]*net.TCPListener, error) {
 	return l.listenAll(hosts, log)
 }
 
-// listenAll listens on every host that is an address of this machine; one is enough.
-// Names mean more than there is: localhost is ::1 also where IPv6 is switched off.
+// listenAll listens on every host that is an address of this machine, and needs at least one. A
+// name can resolve to unavailable addresses: localhost includes ::1 even if IPv6 is disabled.
 func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListener, error) {
 	port := l.Port
 	var open []*net.TCPListener
@@ -79,12 +79,12 @@ func (l *Listener) listenAll(hosts []string, log *slog.Logger) ([]*net.TCPListen
 				absent = append(absent, err)
 				continue
 			}
-			// Who has the port there would get some of our clients.
+			// Another process on this address and port would get some of our clients.
 			closeAll(open)
 			return nil, err
 		}
 		open = append(open, socket.(*net.TCPListener))
-		port = socket.Addr().(*net.TCPAddr).Port // port 0 takes the same one for every address
+		port = socket.Addr().(*net.TCPAddr).Port // with port 0, reuse it for every address
 	}
 	if len(open) == 0 {
 		return nil, errors.Join(absent...)
@@ -102,7 +102,7 @@ func closeAll(sockets []*net.TCPListener) {
 	}
 }
 
-// hosts are the addresses of the host, each once.
+// hosts resolves Host to its distinct addresses.
 func (l *Listener) hosts() ([]string, error) {
 	if l.Host == "" {
 		return []string{""}, nil
@@ -117,16 +117,16 @@ func (l *Listener) hosts() ([]string, error) {
 	}
 	var once []string
 	for _, host := range hosts {
-		if !slices.Contains(once, host) { // a hosts file may name one twice
+		if !slices.Contains(once, host) { // a hosts file may list an address twice
 			once = append(once, host)
 		}
 	}
 	return once, nil
 }
 
-// advertised is what a client is told to connect to. Without a host that is configured it is
-// the address that this client has reached: the machine's name may mean nothing to it, as
-// that of a container.
+// advertised returns the address that a client is told to use. It defaults to the address that the
+// client connected to, because the client may be unable to resolve the machine's name, such as a
+// container's.
 func (l *Listener) advertised(reached *net.TCPAddr) Address {
 	a := l.Advertised
 	if a.Host == "" {

@@ -13,28 +13,29 @@ import (
 )
 
 const (
-	// SocketName is the Unix socket in the data folder. Its clients may do everything without a
-	// login: they could read and write the folder anyway.
+	// SocketName is the Unix socket in the data directory. Its clients have full access without a
+	// login, since they could read and write the directory anyway.
 	SocketName = "admin.sock"
 
 	// localPrefix starts the principal of a client of that socket. Its user ID follows.
 	localPrefix = "local:"
 
-	// socketPathBytesMax is what the address of a Unix socket holds on every system.
+	// socketPathBytesMax is the longest Unix socket path that works on every system.
 	socketPathBytesMax = 103
-	// localConnectionsMax is apart from the other limits, so that the owner gets in during a flood.
+	// localConnectionsMax is separate from the other limits, so the owner can connect during a
+	// flood.
 	localConnectionsMax = 64
 )
 
-// ServeLocal serves the protocol of the first listener on SocketName in a folder, which the caller
-// has locked. It is called after Start.
+// ServeLocal serves the first listener's protocol on SocketName in a directory that the caller has
+// locked. Call it after Start.
 func (s *Server) ServeLocal(folder string) error {
 	path := filepath.Join(folder, SocketName)
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
-		_ = os.Remove(path) // of a broker that was killed
+		_ = os.Remove(path) // left by a broker that was killed
 	}
 	address := path
-	if len(path) > socketPathBytesMax { // Linux has a short name for every open folder
+	if len(path) > socketPathBytesMax { // Linux has a short path for every open directory
 		dir, err := os.Open(folder)
 		if err != nil {
 			return err
@@ -67,7 +68,7 @@ func (s *Server) acceptLocal(l *net.UnixListener) {
 			time.Sleep(acceptPauseMax)
 			continue
 		}
-		// The mode is set only after the socket is there, and not every file system honours it.
+		// The mode is set only after the socket exists, and not every file system honors it.
 		uid, ok := peerUID(conn)
 		if !ok || uid != 0 && int(uid) != os.Geteuid() || limits.enter(limitKey{}) != nil {
 			conn.Close()
@@ -80,7 +81,7 @@ func (s *Server) acceptLocal(l *net.UnixListener) {
 	}
 }
 
-// peerUID is the user of the process at the other end.
+// peerUID returns the user ID of the process at the other end.
 func peerUID(conn *net.UnixConn) (uid uint32, ok bool) {
 	if raw, err := conn.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { uid, ok = socketUID(int(fd)) })

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// LoginBytesMax bounds a frame of a connection that has to log in.
+	// LoginBytesMax limits the frame size before a connection has authenticated.
 	LoginBytesMax = login.DataBytesMax
-	// loginFailuresMax is after how many failed logins a connection is closed.
+	// loginFailuresMax is the number of failed logins that closes a connection.
 	loginFailuresMax = 3
-	// loginStepsMax bounds the steps of all connections that are being checked.
+	// loginStepsMax limits the authentication steps in progress across all connections.
 	loginStepsMax = 1024
-	// postPause is the wait for room among a reactor's tasks.
+	// postPause is the retry interval when a reactor's task queue is full.
 	postPause = 10 * time.Millisecond
 )
 
 var (
-	// ErrLoginRequired answers a request before a login.
+	// ErrLoginRequired is the response to a request sent before authentication.
 	ErrLoginRequired = proto.CodeUnauthenticated.Errorf(
 		"authentication required: configure the client with a user name and password, a token or a certificate")
-	// errLoginFailed answers every failed login.
+	// errLoginFailed is the response to every failed login.
 	errLoginFailed = proto.CodeUnauthenticated.Errorf(
 		"wrong user name or password, or invalid token or certificate; the broker's audit log has the reason")
 	// errLoginUnavailable is retriable, so that a client with valid credentials keeps running.
@@ -34,7 +34,7 @@ var (
 		"the broker cannot verify credentials right now, so try again; its audit log has the reason")
 )
 
-// LoginStep is the answer to one message of a login.
+// LoginStep is the response to one authentication message.
 type LoginStep struct {
 	Reply    []byte
 	Done     bool          // the connection is logged in
@@ -42,10 +42,10 @@ type LoginStep struct {
 	Err      *proto.Error
 }
 
-// LoggedIn says whether requests are served: there was a login, or none is required.
+// LoggedIn reports whether the connection has authenticated or does not need to.
 func (c *Conn) LoggedIn() bool { return c.Principal != stranger }
 
-// Mechanisms are the ways to log in; nil where no login is required.
+// Mechanisms returns the SASL mechanisms, or nil if authentication is not required.
 func (c *Conn) Mechanisms() []string {
 	if g := &c.reactor.gate; g.required {
 		return g.Logins.Mechanisms()
@@ -64,8 +64,8 @@ func (c *Conn) OfferLogin() []string {
 	return c.Mechanisms()
 }
 
-// Login takes one message of a SASL mechanism; an empty mechanism goes on with the one before. done
-// is called on the reactor's thread, during this call or later, unless the connection ends first.
+// Login handles one SASL message. An empty mechanism continues the current exchange. done is called
+// on the reactor's thread, during this call or later, unless the connection ends first.
 func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	r, l := c.reactor, &c.login
 	security, policy := r.gate.Security, r.gate.policy
@@ -112,7 +112,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		step = LoginStep{Err: errLoginUnavailable}
 		c.audit(&access.Identity{}, core.AuditEvent{Event: core.AuditLogin,
 			Outcome: core.AuditDenied, Detail: err.Error()})
-	case err != nil: // written down also when the client has not waited for the answer
+	case err != nil: // audited even if the client did not wait for the response
 		step = LoginStep{Err: errLoginFailed}
 		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
 	case id != nil && !c.reactor.gate.required:
@@ -142,7 +142,7 @@ func (c *Conn) refuseLogin(claimed *access.Identity, why string) {
 		Detail: why})
 }
 
-// become has the connection act as an identity from now on.
+// become switches the connection to the given identity.
 func (c *Conn) become(id *access.Identity) *proto.Error {
 	g, l := &c.reactor.gate, &c.login
 	if why := g.policy.Ended(id, c.reactor.Wall()); why != "" {

@@ -29,7 +29,7 @@ func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *c
 	return topic, p, nil
 }
 
-// Leads refuses a partition that another node leads.
+// Leads returns an error if this node does not lead the partition.
 func (r *Reactor) Leads(p *core.TopicPartition) *proto.Error {
 	if p.Leader == r.settings.NodeID {
 		return nil
@@ -42,7 +42,7 @@ func (r *Reactor) Leads(p *core.TopicPartition) *proto.Error {
 	}
 }
 
-// addressOf is where clients reach another node; "": it has not said so.
+// addressOf returns a node's client address, or "" if it has not announced one.
 func (r *Reactor) addressOf(node core.NodeID) string {
 	for _, b := range r.view.Brokers() {
 		if b.ID == node {
@@ -52,7 +52,7 @@ func (r *Reactor) addressOf(node core.NodeID) string {
 	return ""
 }
 
-// Topic finds a topic by its name or its id, of which exactly one is given.
+// Topic finds a topic by name or ID. Exactly one of the two must be given.
 func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	byID := core.TopicID(id) != core.TopicID{}
 	switch {
@@ -84,15 +84,15 @@ func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
 		r.settings.NodeID, reason)
 }
 
-// UnknownTopicID refuses the id of a topic that does not exist.
+// UnknownTopicID returns the error for a topic ID that does not exist.
 func UnknownTopicID(id core.TopicID) *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("no topic has the ID %v; refresh the metadata", id)
 }
 
-// UnknownTopicName refuses the name of a topic that does not exist.
+// UnknownTopicName returns the error for a topic name that does not exist.
 func UnknownTopicName(name string) *proto.Error {
 	if problem := core.TopicNameProblem(name); problem != "" && name != core.GroupsTopic {
-		// which is made with the first group
+		// core.GroupsTopic is exempt because it is created with the first group.
 		return &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	}
 	return proto.CodeUnknownTopic.Errorf("there is no topic %s", core.Quote(name))

@@ -13,42 +13,42 @@ import (
 // loop drives one Reactor from one gnet event loop.
 type loop struct {
 	reactor *Reactor
-	kinds   []Kind // of the reactor's sessions, by listener
+	kinds   []Kind // session factories, by listener
 	wake    *wake.Wake
 	tls     secure.Buffers
 	events  gnet.EventLoop
-	timer   *time.Timer // kicks when the reactor wants a turn later
-	round   int         // events of sockets since the last turn
-	lastFD  int         // of the last of them
-	lone    bool        // that was small, and of the same socket as the one before
-	cpu     int         // to run on, -1 for any
+	timer   *time.Timer // wakes the loop for a delayed turn
+	round   int         // socket events since the last turn
+	lastFD  int         // descriptor of the last event
+	lone    bool        // the last event was small and on the same socket as the one before
+	cpu     int         // CPU to pin to, or -1 for any
 
-	// for the choice of the loop of a new connection
+	// used to pick the loop for a new connection
 	connections atomic.Int64
-	// nanoseconds since the tick before, 0: none is due
+	// nanoseconds since the previous tick, or 0 if no tick is due
 	tickDue                               atomic.Int64
 	drainDue                              atomic.Bool
 	drained                               atomic.Bool
 	shutdownNoticeDue, shutdownNoticeSent atomic.Bool
-	turned                                atomic.Int64 // monotonic, the last turn
-	ticked                                int64        // monotonic, the last tick
+	turned                                atomic.Int64 // monotonic time of the last turn
+	ticked                                int64        // monotonic time of the last tick
 }
 
 const (
-	// smallEventBytes is up to where an event has less work for a shard than waking it is.
+	// smallEventBytes is the largest event that costs a shard less to process than to wake up for.
 	smallEventBytes = 2 << 10
 
-	// spinRoundMax is above how many events in a round the processor is of more use to others than
-	// for a spin.
+	// spinRoundMax is the number of events per round above which the loop does not spin, because
+	// other threads need the CPU more.
 	spinRoundMax = 2
 
-	// spinAnswered is what a client nearby takes from an answer to its next request. For a lone one
-	// that sends little, spinSynced also covers a fast disk's sync.
+	// spinAnswered is how long a nearby client takes from a response to its next request. For a
+	// single client with small requests, spinSynced also covers an fsync on a fast disk.
 	spinAnswered = 100 * time.Microsecond
 	spinSynced   = 250 * time.Microsecond
 )
 
-// spin is for how long the loop may look for the next event before it sleeps.
+// spin returns how long the loop may poll for the next event before it sleeps.
 func (l *loop) spin() time.Duration {
 	switch {
 	case l.cpu < 0 || l.round > spinRoundMax:
@@ -59,8 +59,8 @@ func (l *loop) spin() time.Duration {
 	return spinAnswered
 }
 
-// received ends the event of a socket. Each round of events ends with a turn, and shards are kicked
-// for the first event and in that turn, not for every small one between.
+// received finishes a socket event. Each round of events ends with a turn. Shards are woken for the
+// first event and in that turn, but not for the small events in between.
 func (l *loop) received(fd, bytes int) {
 	l.round++
 	l.lastFD, l.lone = fd, fd == l.lastFD && bytes <= smallEventBytes
@@ -70,7 +70,7 @@ func (l *loop) received(fd, bytes int) {
 	l.wake.Kick()
 }
 
-// turn is what a wake-up is for.
+// turn handles a wake-up.
 func (l *loop) turn() {
 	l.turned.Store(l.reactor.clock.Monotonic())
 	if l.drainDue.Load() {
@@ -88,12 +88,12 @@ func (l *loop) turn() {
 	l.later(l.reactor.Turn())
 }
 
-// pauseMin is how late a tick has to be for the process, or the machine, to have
-// stood still rather than have been busy.
+// pauseMin is how late a tick must be to conclude that the process or machine was suspended rather
+// than busy.
 const pauseMin = int64(time.Second)
 
-// tick looks after deadlines, of which a pause of the whole process is no part. It was due
-// some nanoseconds after the one before.
+// tick checks deadlines, excluding time that the process was suspended. The tick was scheduled
+// since nanoseconds after the previous one.
 func (l *loop) tick(since int64) {
 	now := l.reactor.clock.Monotonic()
 	if late := now - l.ticked - since; l.ticked != 0 && late >= pauseMin {
@@ -103,14 +103,14 @@ func (l *loop) tick(since int64) {
 	l.later(l.reactor.Tick())
 }
 
-// later has the reactor take a turn after some nanoseconds, if it wants one.
+// later schedules a turn in wait nanoseconds, if wait is positive.
 func (l *loop) later(wait int64) {
 	if wait > 0 {
 		l.timer.Reset(time.Duration(wait))
 	}
 }
 
-// busySince counts the time of an event that ends now.
+// busySince adds the time since began to the reactor's busy time.
 func (l *loop) busySince(began int64) {
 	l.reactor.Stats.BusyNanos += l.reactor.clock.Monotonic() - began
 }

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// quotaBurst is the time whose bytes may come at once.
+	// quotaBurst is the burst allowance, as a duration at the quota's rate.
 	quotaBurst = int64(time.Second)
-	// QuotaDelayMax is the longest that an answer is held back. A producer that is further ahead,
-	// as one that waits for no acknowledgement, is refused.
+	// QuotaDelayMax is the longest delay of a response. A producer that is further over its quota,
+	// such as one that does not wait for acknowledgments, is rejected.
 	QuotaDelayMax = int64(5 * time.Second)
 )
 
-// meter is what one principal uses of this node, on all reactors.
+// meter tracks one principal's usage on this node, across all reactors.
 type meter struct {
 	produce, fetch bucket
 	connections    int // under meters.mu
@@ -36,7 +36,7 @@ func (b *bucket) charge(now int64, bytes int, perSecond uint64) {
 	}
 }
 
-// debt is for how many nanoseconds the principal has to wait, if it is positive.
+// debt returns how many nanoseconds the principal must wait. Zero or less means no wait.
 func (b *bucket) debt(now int64) int64 { return b.paid.Load() - now - quotaBurst }
 
 // idle reports whether the principal has no connections and has paid for all of its bytes.

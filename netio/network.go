@@ -12,18 +12,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// readBufferBytes is what one read of a socket takes at most.
+// readBufferBytes is the maximum size of one socket read.
 const readBufferBytes = 128 << 10
 
-// network is what gnet calls. Every call about a connection comes from its loop's thread.
+// network implements gnet's callbacks. All calls for a connection come from its loop's thread.
 type network struct {
 	gnet.BuiltinEventEngine
 	log    *slog.Logger
 	client *gnet.Client // nil before start
 }
 
-// start starts the gnet loops and binds each to its reactor: the wake-ups
-// are the first connections, and gnet gives each loop one.
+// start starts the gnet loops and binds each to its reactor. The wake-up descriptors are enrolled
+// as the first connections, so gnet gives one to each loop.
 func (n *network) start(loops []*loop, pin bool) error {
 	client, err := gnet.NewClient(n,
 		gnet.WithNumEventLoop(len(loops)),
@@ -49,7 +49,7 @@ func (n *network) start(loops []*loop, pin bool) error {
 	return nil
 }
 
-// stop ends the loops, and closes the connections that are left.
+// stop stops the loops and closes the remaining connections.
 func (n *network) stop() error {
 	if n.client == nil {
 		return nil
@@ -57,10 +57,10 @@ func (n *network) stop() error {
 	return n.client.Stop()
 }
 
-// enroll gives an accepted connection to its loop, and returns when that has it.
+// enroll hands an accepted connection to its loop and waits until it is registered.
 func (n *network) enroll(conn net.Conn, s *socket) error {
-	// gnet puts the zone of an address into a pool of byte slices when it closes a
-	// connection, as if it had allocated it; these strings are not its to reuse.
+	// On close, gnet puts an address's zone string into its byte slice pool as if it had allocated
+	// it. Clear the zones so that it cannot reuse that memory.
 	if local, ok := conn.LocalAddr().(*net.TCPAddr); ok {
 		local.Zone, conn.RemoteAddr().(*net.TCPAddr).Zone = "", ""
 	}
@@ -71,13 +71,13 @@ func (n *network) enroll(conn net.Conn, s *socket) error {
 	if result := <-done; result.Err != nil {
 		return result.Err
 	}
-	if s.events == nil { // the loop could not watch it, which gnet does not report
+	if s.events == nil { // registration failed, which gnet does not report
 		return errors.New("the reactor could not accept the connection")
 	}
 	return nil
 }
 
-// OnOpen takes the wake-up of a loop, or a connection.
+// OnOpen registers a connection or a loop's wake-up descriptor.
 func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	switch at := c.Context().(type) {
 	case *loop:
@@ -100,7 +100,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	return nil, gnet.None
 }
 
-// OnTraffic takes what has arrived.
+// OnTraffic handles incoming data or a wake-up.
 func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	switch at := c.Context().(type) {
 	case *loop:
@@ -111,8 +111,8 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 		at.round = 0
 	case *socket:
 		began := at.loop.reactor.clock.Monotonic()
-		b, _ := c.Next(-1)  // without an error: all that there is
-		if at.conn.paused { // gnet watches reads again whenever a write has to wait
+		b, _ := c.Next(-1)  // returns all buffered bytes and cannot fail
+		if at.conn.paused { // gnet re-enables reads whenever a write blocks
 			at.watchReads(false)
 		}
 		at.stream.received(b)
@@ -125,7 +125,7 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	return gnet.None
 }
 
-// OnClose takes the end of a connection, whoever ended it.
+// OnClose handles a closed connection, whichever side closed it.
 func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
 	if at, ok := c.Context().(*socket); ok && !at.closed {
 		at.closed = true
@@ -137,10 +137,9 @@ func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
 	return gnet.None
 }
 
-// gnetLog passes gnet's messages on. Its warnings are about events of connections
-// that were closed a moment before, thousands of them when many clients leave at
-// once, and say nothing to an operator. Its texts hold numbers and addresses, so
-// they are a field: the message of a line is constant and can be searched for.
+// gnetLog forwards gnet's log messages. Its warnings are logged at debug level: they concern
+// connections that were just closed, and come by the thousand when many clients leave. gnet's text
+// contains numbers and addresses, so it goes in a field and the message stays searchable.
 type gnetLog struct{ log *slog.Logger }
 
 func (g gnetLog) write(level slog.Level, format string, args []any) {

@@ -6,21 +6,20 @@ import (
 )
 
 const (
-	// copyBytesMax is up to where record batches are copied behind their head: one
-	// write of few large slices beats one of many small ones.
+	// copyBytesMax is the largest size at which record batches are copied after their head. Writing
+	// a few large slices is faster than writing many small ones.
 	copyBytesMax = 8 << 10
 
-	// controlBytesMax bounds the frames without records that wait in front of a
-	// write: beyond it they are written at once.
+	// controlBytesMax is the buffered size at which frames without records are written immediately.
 	controlBytesMax = 256 << 10
 )
 
-// Records are record batches that wait for the socket behind their head.
+// Records is a queued frame: an encoded head followed by record batches.
 type Records struct {
 	Shard   core.ShardID
-	Batches *mail.Batches // nil: the head alone
+	Batches *mail.Batches // nil if there is only a head
 
-	// Request is what Withdraw calls them by; Push says that they answer no request.
+	// Request is the ID that Withdraw matches. Push marks records that respond to no request.
 	Request uint64
 	Push    bool
 
@@ -36,37 +35,36 @@ func (r *Records) bytes() int {
 	return r.Batches.Bytes
 }
 
-// output is what a connection has to send.
+// output is a connection's pending output.
 //
-// Frames without records (control) go before those with records. Control is written
-// at the end of each event. Records follow one chunk at a time, the next when the
-// previous has left for the socket, so that what one connection keeps in memory
-// beyond its answers is about one chunk.
+// Frames without records (control) go before frames with records. Control is written at the end of
+// each event. Records are written one chunk at a time, each after the socket has accepted the
+// previous one, so a connection buffers about one chunk in addition to its responses.
 //
-// Invariants: recordBytes is the sum over records; heads has the heads of records in their
-// order; control and heads are nil or lent from the reactor.
+// Invariants: recordBytes is the total size of records; heads holds the heads of records in order;
+// control and heads are nil or borrowed from the reactor.
 type output struct {
 	control     []byte
 	records     core.Queue[Records]
 	recordBytes int
 	heads       []byte
-	headsSent   int // bytes at the beginning of heads
-	chunk       int // bytes of the last write with records, which the socket may not have taken yet
+	headsSent   int // bytes of heads already written
+	chunk       int // size of the last write with records, which may still be buffered
 
-	// written counts the bytes handed to the socket, taken those that it had taken at the
-	// last look, stuckSince when it last had taken any.
+	// written counts the bytes passed to the socket, and taken those that it had accepted at the
+	// last check. stuckSince is when it last made progress.
 	written    int64
 	taken      int64
 	stuckSince int64
 }
 
-// headBytes is the size of the heads that wait. Where everything is sent as records, whole answers
-// are among them.
+// headBytes returns the size of the queued heads. These include whole responses if the protocol
+// sends everything through SendRecords.
 func (o *output) headBytes() int { return len(o.heads) - o.headsSent }
 
 func (o *output) empty() bool { return len(o.control) == 0 && o.records.Len() == 0 }
 
-// Buffer returns what frames without records are appended to. Send has to follow.
+// Buffer returns the buffer to append a frame without records to. Pass the result to Send.
 func (c *Conn) Buffer() []byte {
 	if c.out.control == nil {
 		c.out.control = c.reactor.buffers.lend()
@@ -74,10 +72,10 @@ func (c *Conn) Buffer() []byte {
 	return c.out.control
 }
 
-// Send takes the Buffer with one more frame for the client.
+// Send queues the frame that was appended to the result of Buffer.
 func (c *Conn) Send(b []byte) {
 	if c.state != connOpen {
-		return // what was appended is behind the end of the buffer
+		return // the appended bytes are past the buffer's length
 	}
 	c.out.control = b
 	c.reactor.Stats.FramesSent++
@@ -87,7 +85,7 @@ func (c *Conn) Send(b []byte) {
 	}
 }
 
-// Head returns what the head of records is appended to. SendRecords has to follow.
+// Head returns the buffer to append a frame's head to. Pass the result to SendRecords.
 func (c *Conn) Head() []byte {
 	o := &c.out
 	if o.heads == nil {
@@ -100,8 +98,8 @@ func (c *Conn) Head() []byte {
 	return o.heads
 }
 
-// SendRecords takes what Head returned, with the head, and the records that follow it. What Send
-// takes overtakes them: a protocol that answers in order sends all of it here.
+// SendRecords queues the head that was appended to the result of Head, followed by records. Frames
+// passed to Send overtake these, so a protocol with ordered responses must send everything here.
 func (c *Conn) SendRecords(head []byte, records Records) {
 	if c.state != connOpen {
 		c.reactor.Return(records.Shard, records.Batches)
@@ -115,7 +113,7 @@ func (c *Conn) SendRecords(head []byte, records Records) {
 	c.touch()
 }
 
-// Withdraw takes back what of the answer to a request has not been written.
+// Withdraw drops the unwritten parts of the response to a request.
 func (c *Conn) Withdraw(request uint64) {
 	for i := range c.out.records.Len() {
 		records := c.out.records.At(i)
@@ -128,19 +126,18 @@ func (c *Conn) Withdraw(request uint64) {
 	}
 }
 
-// Full says whether the connection has as much output waiting as it may, or is ahead of its
-// quota.
+// Full reports whether the connection has exceeded its send buffer or its fetch quota.
 func (c *Conn) Full() bool {
 	return c.overFetchQuota() || c.Congested()
 }
 
-// Congested is Full without regard to a quota.
+// Congested is like Full, but ignores the quota.
 func (c *Conn) Congested() bool {
 	return c.out.recordBytes+c.out.headBytes()+c.socket.Buffered() > c.reactor.settings.SendBufferMax
 }
 
-// Slow says whether the client has to be given up because it does not read, and how many bytes
-// wait for it. Its session says so to it in Tick; the connection ends after that.
+// Slow returns the number of pending bytes, and whether the client must be disconnected for not
+// reading. The session notifies the client in Tick, and the connection then ends.
 func (c *Conn) Slow() (waiting int, slow bool) {
 	buffered := c.socket.Buffered()
 	stuck := c.blocked && c.out.written-int64(buffered) <= c.out.taken && buffered > 0 &&
@@ -148,13 +145,13 @@ func (c *Conn) Slow() (waiting int, slow bool) {
 	return buffered + c.out.recordBytes, stuck || c.flooded()
 }
 
-// flooded says whether far more waits than may. Frames without records cannot be held back; a
-// client that goes on asking without reading is not waited for.
+// flooded reports whether pending output is far above the limit. Frames without records cannot be
+// held back, so a client that keeps sending requests without reading gets no grace period.
 func (c *Conn) flooded() bool {
 	return c.out.headBytes()+c.socket.Buffered() > 2*c.reactor.settings.SendBufferMax+c.out.chunk
 }
 
-// touch has the output written at the end of the event.
+// touch schedules a flush at the end of the event.
 func (c *Conn) touch() {
 	if !c.dirty {
 		c.dirty = true
@@ -162,8 +159,7 @@ func (c *Conn) touch() {
 	}
 }
 
-// flush writes what may be written now: all of control, and records when the socket
-// has taken the records before.
+// flush writes all control frames, and also records if the socket has accepted all earlier output.
 func (c *Conn) flush() {
 	if c.state == connClosed {
 		return
@@ -184,13 +180,13 @@ func (c *Conn) flush() {
 	if c.state != connClosed && (c.socket.Buffered() > 0 || c.out.records.Len() > 0) {
 		c.block()
 		if c.socket.Buffered() == 0 {
-			// The next chunk may go at once, after the others have had their turn.
+			// The next chunk can go as soon as the other connections have had their turn.
 			c.reactor.links[0].Reactor.Kick()
 		}
 	}
 }
 
-// block has the reactor look again whether the socket has taken the output.
+// block adds the connection to those that the reactor polls for write progress.
 func (c *Conn) block() {
 	if !c.blocked {
 		c.blocked = true
@@ -201,7 +197,7 @@ func (c *Conn) block() {
 	}
 }
 
-// watch notes whether the socket has taken anything since the last look.
+// watch records whether the socket has accepted any bytes since the last check.
 func (c *Conn) watch() {
 	if !c.blocked {
 		return
@@ -225,12 +221,12 @@ func (c *Conn) flushControl() {
 	c.reactor.buffers.take(control)
 }
 
-// wrote looks at the result of a write.
+// wrote handles the result of a write.
 func (c *Conn) wrote(err error) {
 	if err == nil || c.state == connClosed {
 		return
 	}
-	// The connection is gone or will be at once; there is nobody to tell.
+	// The connection is closed or about to be, so the error cannot be reported.
 	c.reactor.Stats.WritesFailed++
 	c.dropOutput()
 	if c.state == connOpen {
@@ -239,9 +235,9 @@ func (c *Conn) wrote(err error) {
 	}
 }
 
-// flushRecords writes control and the next chunk of records as one write. A frame that
-// has begun is written to its end, in several writes when it has too many slices:
-// nothing may come between its parts.
+// flushRecords writes the control frames and the next chunk of records in one write. A frame with
+// too many slices takes several writes, but is always finished, because nothing may come between
+// its parts.
 func (c *Conn) flushRecords() {
 	r := c.reactor
 	buf := c.out.control
@@ -272,9 +268,9 @@ func (c *Conn) flushRecords() {
 			break
 		}
 		first = false
-		// Taken out of the queue before anything is written: a failed write ends in
-		// Lost, which returns what is queued. The batches go back after the write,
-		// which copies what the socket does not take.
+		// Dequeue before writing, because a failed write calls Lost, which returns all queued
+		// batches. These batches are returned after the write, which copies any bytes that the
+		// socket does not accept.
 		records, head := c.out.pop()
 		if records.gone {
 			continue
@@ -319,7 +315,7 @@ func (c *Conn) flushRecords() {
 	c.wrote(err)
 }
 
-// pop takes the oldest records out; their head is good until the next Head.
+// pop dequeues the oldest records. Their head is valid until the next call to Head.
 func (o *output) pop() (Records, []byte) {
 	records := o.records.Pop()
 	o.recordBytes -= records.bytes()
@@ -328,14 +324,14 @@ func (o *output) pop() (Records, []byte) {
 	return records, head
 }
 
-// dropOutput forgets what was not written and returns the answers.
+// dropOutput discards unwritten output and returns its batches to their shards.
 func (c *Conn) dropOutput() {
 	c.reactor.buffers.take(c.out.control)
 	c.out.control = nil
 	c.dropRecords()
 }
 
-// dropRecords forgets the records that wait.
+// dropRecords discards the queued records.
 func (c *Conn) dropRecords() {
 	for c.out.records.Len() > 0 {
 		records := c.out.records.Pop()
@@ -350,8 +346,8 @@ func (c *Conn) dropRecords() {
 // lingerTime is how long an ending connection waits for the client to close.
 const lingerTime = int64(2e9)
 
-// End closes the connection once the client has what was sent without records. The session
-// hears nothing more but Lost.
+// End closes the connection after its frames without records have been sent. The only further call
+// to the session is Lost.
 func (c *Conn) End() {
 	if c.state != connOpen {
 		return
@@ -362,12 +358,12 @@ func (c *Conn) End() {
 	c.touch()
 }
 
-// halfCloser is a connection that can say that no more bytes will come.
+// halfCloser is a connection that can shut down its write side.
 type halfCloser interface {
 	CloseWrite()
 }
 
-// halfClose follows the last bytes once the socket has taken them.
+// halfClose shuts down the write side once the socket has accepted all output.
 func (c *Conn) halfClose() {
 	if c.halfClosed || len(c.out.control) > 0 || c.socket.Buffered() > 0 {
 		return

@@ -7,26 +7,24 @@ import (
 )
 
 const (
-	// packedBytesMax is the largest batch that shares its slab with others. Nobody asks
-	// for the checksum of its records alone.
+	// packedBytesMax is the largest batch that shares a slab. Batches this small need no separate
+	// checksum of their records.
 	packedBytesMax = core.CombineBytesMin - 1
 
-	// packBytesMax is the largest slab that is taken for batches which share it.
+	// packBytesMax is the largest slab requested for sharing.
 	packBytesMax = 64 << 10
 )
 
-// packs are, by shard, slabs for the small batches of one event. A slab of its own for each
-// would begin at a page: batches of a few hundred bytes would all lie in the same sets of every
-// cache, and reactor and shard would fetch each of them from far away.
+// packs holds one slab per shard for the small batches of an event. With a slab each, batches would
+// all start on a page boundary, map to the same cache sets, and cause cache misses in both the
+// reactor and the shard.
 //
-// A slab has a reference for each batch in it. They are counted here, before the
-// shard is shown any of them, and from then on by the shard alone: so a pack ends
-// with the event that it was taken for.
+// A slab has one reference per batch. The reactor counts references only until it publishes the
+// first of the batches, and after that only the shard does. A pack therefore ends with its event.
 //
-// Only batches that have arrived as a whole come here, and no compressed ones: the
-// shard copies the others and gives them back within the turn in which it receives
-// them. A client that drips its batches, or keeps the workers busy, holds slabs of
-// its own size.
+// Only complete, uncompressed batches are packed, because the shard copies and releases those in
+// the turn that receives them. A client that sends slowly or keeps the workers busy holds only
+// slabs sized for its own batches.
 type packs []pack
 
 type pack struct {
@@ -34,20 +32,20 @@ type pack struct {
 	used int
 }
 
-// packable says whether a batch that lies in b as a whole may share its slab.
+// packable reports whether the complete batch b may share a slab.
 func packable(b []byte) bool {
 	return len(b) >= proto.BatchHeaderBytes && len(b) <= packedBytesMax &&
 		proto.Batch(b).Codec() == proto.CodecNone
 }
 
-// room finds room for a batch of some bytes on its way to a shard, in an event that
-// has as many bytes left. It returns nil when there is no memory.
+// room returns a slab and offset for a batch of size bytes, given that left bytes remain in the
+// event. It returns nil if there is no memory.
 func (l packs) room(arena mail.Arena, shard core.ShardID, size, left int) (*core.Slab, int) {
 	p := &l[shard]
 	if p.slab != nil && p.used+size <= len(p.slab.Bytes) {
 		p.slab.Retain()
 	} else {
-		// Where there are several shards each gets about its part.
+		// Assume that the remaining bytes are spread evenly over the shards.
 		slab := arena.Get(max(size, min(left/len(l), packBytesMax)))
 		if slab == nil {
 			if slab = arena.Get(size); slab == nil {
@@ -61,5 +59,5 @@ func (l packs) room(arena mail.Arena, shard core.ShardID, size, left int) (*core
 	return p.slab, start
 }
 
-// end ends the packs of an event.
+// end forgets the current event's packs.
 func (l packs) end() { clear(l) }

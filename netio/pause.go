@@ -1,8 +1,8 @@
 package netio
 
-// Pause stops reading from the client, or goes on with it, so that TCP holds back one that knows no
-// windows. What has been read already still arrives, and where the system cannot pause everything
-// does: a session keeps its bounds all the same.
+// Pause stops or resumes reading, so that TCP applies backpressure to clients without flow control.
+// Bytes that were already read are still delivered, and some systems cannot pause at all, so a
+// session must still enforce its limits.
 func (c *Conn) Pause(paused bool) {
 	if c.paused == paused {
 		return
@@ -13,5 +13,5 @@ func (c *Conn) Pause(paused bool) {
 	}
 }
 
-// Paused says whether the client's silence is of the session's making.
+// Paused reports whether the session has paused reading.
 func (c *Conn) Paused() bool { return c.paused }

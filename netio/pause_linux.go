@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchReads changes what the loop's epoll reports of the socket. gnet has no call for that and
-// does not export its descriptor (ADR 5); TestPauseStopsReading fails with a version that keeps it
-// elsewhere.
+// watchReads enables or disables the socket's read events in the loop's epoll. gnet has no API for
+// this and does not export its epoll descriptor (ADR 5). TestPauseStopsReading fails if a gnet
+// version moves that descriptor.
 func (s *socket) watchReads(reads bool) {
 	if s.closed {
 		return
@@ -20,6 +20,6 @@ func (s *socket) watchReads(reads bool) {
 	if s.Buffered() > 0 {
 		event.Events |= unix.EPOLLOUT
 	}
-	// It fails for a socket that the loop is closing.
+	// This fails if the loop is closing the socket.
 	_ = unix.EpollCtl(s.loop.wake.Epoll(s.loop.events), unix.EPOLL_CTL_MOD, s.events.Fd(), &event)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Principal is on whose behalf connections act. Those of one reactor with the same name and groups
-// share it.
+// Principal is the identity that connections act as. It is shared by a reactor's connections that
+// have the same name and groups.
 type Principal struct {
 	Name        string
 	permissions *access.Permissions
@@ -17,32 +17,32 @@ type Principal struct {
 	key         string
 	identity    *access.Identity // for its name and groups
 	connections int
-	policy      *access.Policy // that permissions and quota are from
-	narrowed    uint32         // counts the times that a right to read was lost
+	policy      *access.Policy // the source of permissions and quota
+	narrowed    uint32         // number of times a read permission was lost
 	quota       proto.AccessQuota
 	creation    *mail.Quota // nil without a quota on topics, partitions or groups
 	meter       *meter
 	reserved    int // bytes of its Reservations
 
-	// The rights that have been used: they are still allowed, and stand in the audit log.
+	// used holds the permissions that have been used and audited, and are still granted.
 	used       map[object]access.Rights
-	usedTopics map[core.PartitionID]access.Rights // by their first partitions, for speed
+	usedTopics map[core.PartitionID]access.Rights // keyed by first partition, for speed
 }
 
-// object is what a right is on.
+// object is the resource that a permission applies to.
 type object struct {
 	resource proto.Resource
 	name     string
 }
 
 var (
-	// Anonymous is everybody where no login is required.
+	// Anonymous is every connection's principal when authentication is not required.
 	Anonymous = &Principal{Name: "anonymous", permissions: access.Unguarded}
-	// stranger is everybody who has yet to log in.
+	// stranger is the principal of connections that have yet to authenticate.
 	stranger = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
 )
 
-// follow takes what a policy says of the principal.
+// follow updates the principal's permissions and quota from a policy.
 func (p *Principal) follow(policy *access.Policy) {
 	if p.policy == policy {
 		return
@@ -62,5 +62,5 @@ func (p *Principal) follow(policy *access.Policy) {
 	}
 }
 
-// viaSocket is how a client has come that needs no login: by the socket in the data folder.
+// viaSocket marks clients of the socket in the data directory, which need no login.
 const viaSocket = "socket"

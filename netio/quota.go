@@ -6,12 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A quota of bytes delays. Acknowledgements are held back, so that the producer's window fills; a
-// reader's connection counts as Full, so that its session asks for no more records.
+// Byte rate quotas work by delaying. A producer's acknowledgments are held back, so its window
+// fills. A consumer's connection reports Full, so its session stops fetching records.
 
-// throttle is what waits on a connection because of a quota.
+// throttle holds a connection's work that is delayed by a quota.
 type throttle struct {
-	acks    core.Queue[heldAck] // bounded by the requests that the session lets be unanswered
+	acks    core.Queue[heldAck] // bounded by the session's limit on requests in flight
 	reading bool                // the session has been told that the connection is Full
 }
 
@@ -21,11 +21,11 @@ type heldAck struct {
 	due    int64
 }
 
-// ErrQuota refuses who is too far ahead of a quota.
+// ErrQuota rejects a request from a principal that is too far over its quota.
 var ErrQuota = &proto.Error{Code: proto.CodeOverloaded, WaitMs: 1000,
 	Text: "the principal has exceeded its byte rate quota"}
 
-// chargeProduce counts a batch, or refuses it.
+// chargeProduce charges a batch to the quota, or rejects it.
 func (c *Conn) chargeProduce(bytes int) *proto.Error {
 	p, r := c.Principal, c.reactor
 	if p.meter.produce.debt(r.now) > QuotaDelayMax {
@@ -36,7 +36,7 @@ func (c *Conn) chargeProduce(bytes int) *proto.Error {
 	return nil
 }
 
-// holdAck keeps an acknowledgement while its principal is in debt, and says whether it did.
+// holdAck delays an acknowledgment while its principal is in debt, and reports whether it did.
 func (c *Conn) holdAck(shard core.ShardID, a *mail.Answer) bool {
 	p, r, debt := c.Principal, c.reactor, int64(0)
 	if p.quota.ProduceBytes != 0 && r.phase == Serving {
@@ -50,18 +50,17 @@ func (c *Conn) holdAck(shard core.ShardID, a *mail.Answer) bool {
 	return true
 }
 
-// FetchQuota is how many bytes of batches the connection's principal may read in a second; 0 is no
-// bound.
+// FetchQuota returns the batch bytes per second that the principal may read, or 0 for no limit.
 func (c *Conn) FetchQuota() uint64 { return c.Principal.quota.FetchBytes }
 
-// ChargeFetch counts bytes of batches against that. SendRecords does so for those that it is given.
+// ChargeFetch charges batch bytes to the fetch quota. SendRecords calls it for its own batches.
 func (c *Conn) ChargeFetch(bytes int) {
 	if rate := c.FetchQuota(); rate != 0 {
 		c.Principal.meter.fetch.charge(c.reactor.now, bytes, rate)
 	}
 }
 
-// overFetchQuota says whether the session has to wait for its Room.
+// overFetchQuota reports whether the session must stop fetching until its Room is called.
 func (c *Conn) overFetchQuota() bool {
 	if c.FetchQuota() == 0 || c.Principal.meter.fetch.debt(c.reactor.now) <= 0 {
 		return false
@@ -73,7 +72,8 @@ func (c *Conn) overFetchQuota() bool {
 	return true
 }
 
-// unthrottle lets on what has waited long enough; at a shutdown all acknowledgements.
+// unthrottle releases work whose delay has passed. During shutdown, it releases all
+// acknowledgments.
 func (c *Conn) unthrottle() {
 	r, t := c.reactor, &c.throttle
 	for t.acks.Len() > 0 && c.Open() && (t.acks.Front().due <= r.now || r.phase != Serving) {

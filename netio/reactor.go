@@ -10,11 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Reactor is the connections of one network thread and their way to the shards.
-// It is a value that reacts, like the shard: it has no goroutine and no socket of
-// its own, time comes through its Clock, and all calls come from one thread.
+// Reactor manages one network thread's connections and their links to the shards. Like the shard,
+// it is a state machine with no goroutine or socket of its own. It reads time from its Clock, and
+// all calls come from one thread.
 //
-// Each event on a connection ends with Flush, each batch of answers is one Turn.
+// Each connection event ends with Flush, and each batch of shard responses is one Turn.
 type Reactor struct {
 	index    uint8
 	settings Settings
@@ -23,9 +23,9 @@ type Reactor struct {
 	links    []*mail.Link // by shard
 
 	now    int64     // the monotonic clock at the current event
-	asleep int64     // for how long the process has stood still in all
-	awake  int64     // now without that
-	view   core.View // the newest at the current event
+	asleep int64     // total time that the process was suspended
+	awake  int64     // now minus asleep
+	view   core.View // the latest metadata at the current event
 	phase  Phase
 	gate   gate
 
@@ -34,12 +34,12 @@ type Reactor struct {
 	slots []slot
 	free  []uint32 // numbers of slots without a connection
 
-	// Per shard: requests that found the ring full. Order is kept: while a backlog
-	// is not empty, new requests go behind it.
+	// backlogs holds, per shard, the requests that found the ring full. To preserve order, new
+	// requests join the backlog while it is not empty.
 	backlogs []core.Queue[mail.Request]
-	// unpublished marks links with requests that the shard has not been shown.
+	// unpublished marks links with requests that are not yet visible to the shard.
 	unpublished []bool
-	request     mail.Request // being filled in, with a backlog before it; zero otherwise
+	request     mail.Request // scratch request for place; zero when unused
 	packs       packs
 
 	dirty   []*Conn // with output to be written at the end of the event
@@ -49,55 +49,55 @@ type Reactor struct {
 	reserved int // bytes of all Reservations
 	unsent   int // bytes of the blocked connections, as of the last turn or when they blocked
 
-	kickLater bool // a Flush publishes requests and leaves the kick to the next
+	kickLater bool // Flush publishes requests, but leaves the wake-up to the next Flush
 	flushing  bool // inside Flush
-	looks     int  // at the blocked connections since one of them was unblocked
+	looks     int  // checks of blocked connections since one was last unblocked
 
 	slices  [core.AnswerSlicesMax][]byte
 	returns []returning
 	buffers buffers
 	idle    idle
 
-	// Stats are counted by the reactor and its sessions. Other threads see Snapshot.
+	// Stats is updated by the reactor and its sessions. Other threads use Server.Stats.
 	Stats Stats
 	page  published
-	tasks chan func() // of other goroutines
+	tasks chan func() // posted by other goroutines
 }
 
-// Phase is how far a reactor is on its way to the end.
+// Phase is a reactor's stage of shutdown.
 type Phase uint8
 
 const (
-	// Serving takes requests.
+	// Serving accepts requests.
 	Serving Phase = iota
-	// Draining refuses new requests and those that wait for something to happen, which may
-	// never come; the others are still answered.
+	// Draining rejects new requests and those waiting for an event that may never happen. Other
+	// requests in flight still get a response.
 	Draining
 	// Closing is the moment before every connection is closed.
 	Closing
 )
 
-// slot is a place for a connection. The serial rises with each user, so that a late
-// answer to one connection is not taken for its successor's.
+// slot holds a connection. The serial increases on each reuse, so that a late response is not
+// delivered to a later connection.
 type slot struct {
 	conn   *Conn
 	serial uint32
 }
 
-// returning are batches that go back to its shard once they are written.
+// returning holds batches to return to their shard once they are written.
 type returning struct {
 	shard   core.ShardID
 	batches *mail.Batches
 }
 
-// ReactorOptions makes a Reactor.
+// ReactorOptions configures a Reactor.
 type ReactorOptions struct {
 	Index    int
 	Settings Settings
 	Clock    core.Clock
 	Views    *mail.Views
 	Links    []*mail.Link // by shard
-	Security *Security    // nil: no logins
+	Security *Security    // nil disables authentication
 }
 
 // NewReactor returns a reactor without connections.
@@ -126,7 +126,7 @@ func NewReactor(o ReactorOptions) *Reactor {
 	return r
 }
 
-// begin reads what one event sees as constant.
+// begin snapshots the clock and metadata for one event.
 func (r *Reactor) begin() {
 	r.now = r.clock.Monotonic()
 	r.awake = r.now - r.asleep
@@ -137,35 +137,35 @@ func (r *Reactor) begin() {
 // Now is the monotonic clock at the current event.
 func (r *Reactor) Now() int64 { return r.now }
 
-// Awake is the clock that deadlines of connections are counted by. It stands still while the
-// process does: what clients send meanwhile lies in their sockets unread.
+// Awake returns the clock for connection deadlines. It stops while the process is suspended,
+// because data that clients send in that time stays unread in their sockets.
 func (r *Reactor) Awake() int64 { return r.awake }
 
-// View is what the metadata say at the current event.
+// View returns the metadata as of the current event.
 func (r *Reactor) View() core.View { return r.view }
 
-// Refresh looks for a View that was published after the event began.
+// Refresh loads any View that was published after the event began.
 func (r *Reactor) Refresh() { r.view = r.views.Load() }
 
-// Phase is how far the reactor is on its way to the end.
+// Phase returns the reactor's stage of shutdown.
 func (r *Reactor) Phase() Phase { return r.phase }
 
-// Shards is how many there are.
+// Shards returns the number of shards.
 func (r *Reactor) Shards() int { return len(r.links) }
 
-// Shard is the owner of a partition.
+// Shard returns the shard that owns a partition.
 func (r *Reactor) Shard(partition core.PartitionID) core.ShardID {
 	return core.ShardOf(partition, len(r.links))
 }
 
-// LendBuffer returns an empty buffer for what a session gathers.
+// LendBuffer returns an empty pooled buffer for a session to collect data in.
 func (r *Reactor) LendBuffer() []byte { return r.buffers.lend() }
 
-// TakeBuffer takes back what LendBuffer has lent, also when it has grown; nil is none.
+// TakeBuffer returns a buffer from LendBuffer to the pool, even if it has grown. It ignores nil.
 func (r *Reactor) TakeBuffer(b []byte) { r.buffers.take(b) }
 
-// Policy is the users and grants at the current event.
+// Policy returns the users and grants as of the current event.
 func (r *Reactor) Policy() *access.Policy { return r.gate.policy }
 
-// Wall is the time of day, by which credentials end.
+// Wall returns the wall-clock time, which is used for credential expiry.
 func (r *Reactor) Wall() time.Time { return time.Unix(0, r.clock.Now()) }

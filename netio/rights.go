@@ -8,14 +8,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Sessions ask here before they pass a request on; shards check nothing. The methods named Allow
-// are for what a client wants to do: they count and audit, and note that the connection reads. May
-// is for leaving things out of a list.
+// Sessions check permissions here before forwarding a request; shards check nothing. The Allow
+// methods authorize a client's action: they count, audit, and record that the connection reads. May
+// is for filtering lists.
 
-// usedMax bounds what a principal remembers of its uses of rights; then it begins anew.
+// usedMax limits a principal's cache of used permissions. The cache is cleared when full.
 const usedMax = 10_000
 
-// Permissions are those of the connection at this moment. They may go to another thread.
+// Permissions returns the connection's current permissions, which other threads may also use.
 func (c *Conn) Permissions() *access.Permissions {
 	if c.login.ended != "" {
 		return stranger.permissions
@@ -23,13 +23,13 @@ func (c *Conn) Permissions() *access.Permissions {
 	return c.Principal.permissions
 }
 
-// May says whether the connection has a right on a topic or group, or on the cluster, whose name is
-// empty.
+// May reports whether the connection has a permission on a topic, a group, or the cluster, whose
+// name is empty.
 func (c *Conn) May(resource proto.Resource, name string, right proto.Right) bool {
 	return c.Permissions().On(resource, name).Has(right)
 }
 
-// Allow judges a name before it is looked up, so that a denial says nothing of what exists.
+// Allow authorizes a name before it is looked up, so a denial does not reveal whether it exists.
 func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *proto.Error {
 	if !c.May(resource, name, right) {
 		return c.deny(resource, name, right)
@@ -44,7 +44,8 @@ func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *p
 	return nil
 }
 
-// AllowTopic is Allow for each batch and each fetch: it allocates nothing and reads no name.
+// AllowTopic is a fast Allow for every batch and fetch. Repeated calls do not allocate or read the
+// topic's name.
 func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
 	p := c.Principal
 	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(right) {
@@ -58,7 +59,8 @@ func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
 	return e
 }
 
-// AllowTopicID finds a topic by its id. One that the connection may not see does not exist.
+// AllowTopicID finds and authorizes a topic by ID. A topic that the connection may not see is
+// reported as unknown.
 func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *proto.Error) {
 	if t := c.reactor.view.TopicByID(id); t != nil {
 		e := c.AllowTopic(t, right)
@@ -72,7 +74,7 @@ func (c *Conn) AllowTopicID(id core.TopicID, right proto.Right) (*core.Topic, *p
 	return nil, c.reactor.UnlessStale(UnknownTopicID(id))
 }
 
-// AllowPartition is Reactor.Partition for who has a right on the topic.
+// AllowPartition is Reactor.Partition with a permission check on the topic.
 func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right) (*core.Topic,
 	*core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, right)
@@ -82,8 +84,8 @@ func (c *Conn) AllowPartition(id core.TopicID, number uint32, right proto.Right)
 	return c.reactor.partitionOf(topic, number)
 }
 
-// AllowPartitionToRead is AllowPartition for a reader whose leader epoch may let a follower answer.
-// The shard knows whether there is one here.
+// AllowPartitionToRead is AllowPartition for a read whose leader epoch may allow a follower to
+// serve it. The shard checks whether this node has a follower.
 func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.Right,
 	epoch core.LeaderEpoch) (*core.Topic, *core.TopicPartition, *proto.Error) {
 	topic, e := c.AllowTopicID(id, right)
@@ -96,7 +98,7 @@ func (c *Conn) AllowPartitionToRead(id core.TopicID, number uint32, right proto.
 	return c.reactor.partitionOf(topic, number)
 }
 
-// AllowAnyTopic wants a right on at least one topic.
+// AllowAnyTopic requires a permission on at least one topic.
 func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
 	if c.Permissions().OnAnyTopic().Has(right) {
 		return nil
@@ -104,7 +106,7 @@ func (c *Conn) AllowAnyTopic(right proto.Right) *proto.Error {
 	return c.denial("topic:*", right, "any topic")
 }
 
-// AllowPattern wants a right on all topics that a regular expression can match, today or later.
+// AllowPattern requires a permission on all topics that a regular expression can ever match.
 func (c *Conn) AllowPattern(pattern string, right proto.Right) *proto.Error {
 	if c.Principal == Anonymous || c.Permissions().OnPattern(pattern).Has(right) {
 		return nil
@@ -113,8 +115,8 @@ func (c *Conn) AllowPattern(pattern string, right proto.Right) *proto.Error {
 		` can match; start the pattern with a granted prefix, and escape dots as \.`)
 }
 
-// AllowSettings wants produce on the dead-letter topic that settings of a topic name: else dead
-// records would be written where their owner may not write.
+// AllowSettings requires the produce permission on the dead-letter topic named in a topic's
+// settings. Otherwise, dead-lettering could write to a topic that the caller may not.
 func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
 	for _, s := range settings {
 		if target := strings.TrimSpace(s.Value); s.Key == "dead.letter.topic" && target != "" {

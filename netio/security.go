@@ -14,54 +14,54 @@ import (
 )
 
 const (
-	// strangersMax bounds a reactor's connections without a login. The oldest gives way, so that
-	// those who never log in cannot keep others out.
+	// strangersMax limits a reactor's unauthenticated connections. The oldest is closed first, so
+	// clients that never authenticate cannot lock others out.
 	strangersMax = 2048
 	strangersMin = 16
-	// strangerBytesMax bounds what a connection sends before its login, and so what it is answered.
+	// strangerBytesMax limits the input before authentication, and therefore also the output.
 	strangerBytesMax = (loginFailuresMax + 1) * login.DataBytesMax
 )
 
-// strangerShare is how many connections may shake hands, and how many more may wait for a login:
-// together they must not use up network.max-connections.
+// strangerShare returns how many connections may be in the TLS handshake, and how many more may be
+// waiting to authenticate. Together, they must not exhaust network.max-connections.
 func strangerShare(c *core.Config) int { return max(strangersMin, c.Network.MaxConnections/4) }
 
-// Security is what all reactors share to know who a connection is. A reactor without one lets
-// everybody do everything.
+// Security is the authentication state shared by all reactors. Without it, a reactor allows
+// everything.
 type Security struct {
 	Logins *login.Authenticator
-	TLS    *secure.Store // nil: the listeners are plain
+	TLS    *secure.Store // nil for plaintext listeners
 	Audit  core.Auditor
 	// Delegation is nil unless clients log in by certificate.
 	Delegation *secure.Delegation
 	// Timeout is the time from accept to login.
 	Timeout time.Duration
 
-	steps  atomic.Int32 // of logins, under way
+	steps  atomic.Int32 // authentication steps in progress
 	meters meters
 }
 
-// Guarded is a Session that serves nothing before a login and checks the rights of each request.
-// The connections of other sessions are closed while logins are required.
+// Guarded is a Session that serves nothing before authentication and authorizes every request.
+// Connections with other sessions are closed while authentication is required.
 type Guarded interface {
 	// EndLogin tells the client, if its protocol can, why the connection is closed after the call.
 	EndLogin(why *proto.Error)
 }
 
-// gate is what a reactor keeps about logins.
+// gate is a reactor's authentication state.
 type gate struct {
 	*Security
-	view     core.View // that the next two are from
+	view     core.View // the source of policy and required
 	policy   *access.Policy
 	required bool
-	changes  uint64 // counts the views
+	changes  uint64 // number of view changes
 
-	principals map[string]*Principal    // of its connections, by name and groups
+	principals map[string]*Principal    // connected principals, by name and groups
 	strangers  core.Queue[mail.ConnRef] // the newest connections, which may lack a login
 	lobby      core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
 }
 
-// follow takes the policy from the view of an event.
+// follow updates the policy from the current event's view.
 func (g *gate) follow(view core.View) {
 	if g.Security != nil && view != g.view {
 		g.view, g.policy = view, access.Of(view)
@@ -70,21 +70,21 @@ func (g *gate) follow(view core.View) {
 	}
 }
 
-// proof is what a connection has shown before its first frame.
+// proof holds the credentials that a connection presented before its first frame.
 type proof struct {
-	identity *access.Identity // by a certificate, or as the owner of the data folder; may be nil
+	identity *access.Identity // from a certificate or the local socket; may be nil
 	chains   secure.Chains
-	trust    *secure.Set   // that the chains were last held against
-	took     time.Duration // of Security.Timeout
+	trust    *secure.Set   // the set that last verified chains
+	took     time.Duration // time already used of Security.Timeout
 }
 
-// standing is how far a connection is logged in.
+// standing is a connection's authentication state.
 type standing struct {
 	proof    proof
 	identity *access.Identity // nil without a login
 	policy   *access.Policy   // of the last review
 	narrowed uint32           // Principal.narrowed at the last review
-	reads    bool             // it has used consume or join
+	reads    bool             // has used the consume or join permission
 
 	exchange *login.Exchange
 	stepping bool
@@ -98,7 +98,8 @@ type standing struct {
 
 const rightTaken = "a read permission was revoked"
 
-// enter counts a connection of an identity, and says how many it has on all reactors.
+// enter counts a connection for an identity, and returns its principal and its number of
+// connections on all reactors.
 func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
 	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
 	if p = g.principals[key]; p == nil {

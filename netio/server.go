@@ -18,23 +18,23 @@ import (
 )
 
 const (
-	// tickTime is how often deadlines are looked at.
+	// tickTime is how often deadlines are checked.
 	tickTime = 100 * time.Millisecond
 
-	// tickIdleTime is how often while there is no connection: a tick costs the Go runtime
-	// several wake-ups, and a broker that nobody talks to should cost nothing.
+	// tickIdleTime replaces tickTime while there are no connections. A tick costs the Go runtime
+	// several wake-ups, and an idle broker should use no CPU.
 	tickIdleTime = time.Second
 
-	// refusalTime bounds what a refused connection is told, and shutdownNoticeTime what all are
-	// told of the end.
+	// refusalTime limits the time to send an error to a refused connection, and shutdownNoticeTime
+	// the time to send the shutdown notice to all connections.
 	refusalTime        = time.Second
 	shutdownNoticeTime = time.Second
 
-	// drainLookTime is how often a shutdown looks whether the last answer has left.
+	// drainLookTime is how often a shutdown checks whether all responses have been sent.
 	drainLookTime = 5 * time.Millisecond
 )
 
-// Server is the listeners and the reactors behind them.
+// Server owns the listeners and the reactors.
 type Server struct {
 	log       *slog.Logger
 	pin       bool
@@ -56,7 +56,7 @@ type Server struct {
 	ticking sync.WaitGroup
 }
 
-// ServerOptions makes a Server.
+// ServerOptions configures a Server.
 type ServerOptions struct {
 	Config    *core.Config
 	Listeners []Listener
@@ -65,7 +65,7 @@ type ServerOptions struct {
 	Views *mail.Views
 	Clock core.Clock
 	Log   *slog.Logger
-	// CPUs says on which processor each reactor runs; nil leaves it to the kernel.
+	// CPUs holds the CPU for each reactor. If nil, the kernel chooses.
 	CPUs []int
 	// Security is nil for plain listeners without logins.
 	Security *Security
@@ -120,8 +120,8 @@ func NewServer(o ServerOptions) (*Server, error) {
 	return s, nil
 }
 
-// Start opens the listeners and serves. When it fails nothing is left open. A View
-// must have been published before.
+// Start opens the listeners and starts serving. On failure, nothing is left open. A View must
+// already have been published.
 func (s *Server) Start() error {
 	core.Assert(s.views.Load() != nil,
 		"metadata must be loaded before clients are served")
@@ -158,8 +158,8 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// admit holds a new connection to the limits and gives it to the loop with the
-// fewest connections.
+// admit checks a new connection against the limits and hands it to the loop with the fewest
+// connections.
 func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	remote := conn.RemoteAddr().(*net.TCPAddr)
 	key := limitKeyOf(remote)
@@ -181,13 +181,13 @@ func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 		s.secure(conn, c)
 		return
 	}
-	go func() { // gnet answers after the loop has taken it
+	go func() { // enroll blocks until the loop has the connection
 		defer enrolled()
 		s.enroll(conn, c)
 	}()
 }
 
-// newSocket finds the loop for a connection that limits have counted.
+// newSocket assigns a loop to a connection that limits has already counted.
 func (s *Server) newSocket(listener int, remote string, limits *connectionLimits,
 	key limitKey) *socket {
 	at := s.loops[0]
@@ -202,7 +202,7 @@ func (s *Server) newSocket(listener int, remote string, limits *connectionLimits
 	return c
 }
 
-// enroll returns when the loop has the connection, or that is gone.
+// enroll returns when the connection is registered with its loop or closed.
 func (s *Server) enroll(conn net.Conn, c *socket) {
 	if err := s.network.enroll(conn, c); err != nil {
 		conn.Close()
@@ -211,7 +211,7 @@ func (s *Server) enroll(conn net.Conn, c *socket) {
 	}
 }
 
-// forget stops counting a connection that no loop has got.
+// forget stops counting a connection that never reached a loop.
 func (s *Server) forget(c *socket) {
 	c.loop.connections.Add(-1)
 	c.limits.leave(c.address)
@@ -226,7 +226,7 @@ func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
 	}
 }
 
-// sendLast closes a connection behind some bytes, without waiting for it here.
+// sendLast writes last and then closes the connection, in the background.
 func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 	if !s.limits.beginRefusal() {
 		conn.Close()
@@ -246,7 +246,7 @@ func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 	}()
 }
 
-// tick has every reactor look at its deadlines.
+// tick periodically makes every reactor check its deadlines.
 func (s *Server) tick() {
 	defer s.ticking.Done()
 	interval := tickTime
@@ -273,9 +273,9 @@ func (s *Server) tick() {
 	}
 }
 
-// Shutdown ends the service: no new connections, new requests are refused with
-// SHUTTING_DOWN, those under way are answered until the context ends. Then every
-// connection is closed. The shards must run until it returns.
+// Shutdown stops accepting connections and rejects new requests with SHUTTING_DOWN. Requests in
+// flight can finish until the context ends. Then every connection is closed. The shards must keep
+// running until Shutdown returns.
 func (s *Server) Shutdown(ctx context.Context) error {
 	close(s.accept.stopping)
 	s.started.Store(false)
@@ -292,7 +292,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		late = fmt.Errorf("requests were still in flight when the shutdown timeout expired: %w",
 			late)
 	}
-	// The reactors are at hand, so this is quick also when the time is over.
+	// This involves only the reactors, so it is quick enough to run even after the timeout.
 	notice, cancel := context.WithTimeout(context.Background(), shutdownNoticeTime)
 	defer cancel()
 	_ = s.await(notice, func(l *loop) { l.shutdownNoticeDue.Store(true) }, func(l *loop) bool {
@@ -303,7 +303,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(late, err)
 }
 
-// await asks every loop for something until each has done it or the context ends.
+// await calls ask for every loop, and waits until all are done or the context ends.
 func (s *Server) await(ctx context.Context, ask func(*loop), done func(*loop) bool) error {
 	for _, l := range s.loops {
 		ask(l)
@@ -336,10 +336,10 @@ func (s *Server) closeWakes() {
 	}
 }
 
-// Addresses are where the first listener has its sockets.
+// Addresses returns the first listener's bound addresses.
 func (s *Server) Addresses() []net.Addr { return s.AddressesOf(s.listeners[0].Name) }
 
-// AddressesOf are where the listener of a name has its sockets.
+// AddressesOf returns the named listener's bound addresses.
 func (s *Server) AddressesOf(name string) []net.Addr {
 	var list []net.Addr
 	for i, l := range s.sockets {
@@ -350,8 +350,8 @@ func (s *Server) AddressesOf(name string) []net.Addr {
 	return list
 }
 
-// statsWaitMax is how long a reader of counters waits for fresh ones. A reactor
-// that takes no turn in that time is shown as it was.
+// statsWaitMax is how long Stats waits for fresh counters. A reactor that takes no turn in that
+// time is reported with its previous counters.
 const statsWaitMax = 200 * time.Millisecond
 
 // Stats returns copies of the reactors' counters, fresh ones if every reactor
@@ -379,11 +379,11 @@ func (s *Server) Stats() []*Stats {
 	return list
 }
 
-// standstillMax is how long a reactor may go without a turn: it has ten a second,
-// or one while there is no connection.
+// standstillMax is how long a reactor may go without a turn. It normally takes at least ten per
+// second, or one per second without connections.
 const standstillMax = 15 * time.Second
 
-// Alive says whether every reactor takes its turns. It is a check for admin.NewHealth.
+// Alive returns an error if a reactor has stalled. It is a check for admin.NewHealth.
 func (s *Server) Alive() error {
 	if !s.started.Load() {
 		return nil
@@ -398,8 +398,8 @@ func (s *Server) Alive() error {
 	return nil
 }
 
-// ConnectionsRefused counts the connections above a limit.
+// ConnectionsRefused returns the number of connections refused because of a limit.
 func (s *Server) ConnectionsRefused() uint64 { return uint64(s.limits.Refused()) }
 
-// AcceptFailures counts the times that taking a new connection failed.
+// AcceptFailures returns the number of failed accepts.
 func (s *Server) AcceptFailures() uint64 { return uint64(s.accept.failures.Load()) }

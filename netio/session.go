@@ -5,41 +5,40 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Session is one protocol on one connection: a value that reacts. All calls come from its
-// reactor's thread. What it has to send, and to ask of shards, goes through the Conn that it was
-// made with.
+// Session is the protocol state machine of one connection. All calls come from its reactor's
+// thread. It sends output and shard requests through the Conn that it was created with.
 type Session interface {
-	// Receive takes bytes that have arrived. They begin and end anywhere, and are the session's
-	// during the call only.
+	// Receive handles incoming bytes. b need not align with frames, and is valid only during the
+	// call.
 	Receive(b []byte)
 
-	// Answer takes what a shard says to this connection. The session gives its batches back, by
-	// Conn.SendRecords or Reactor.Return.
+	// Answer handles a shard's response. The session must release its batches with Conn.SendRecords
+	// or Reactor.Return.
 	Answer(shard core.ShardID, a *mail.Answer)
 
-	// Tick has the session look at the time (Reactor.Awake), at what the reactor is about to do
-	// (Reactor.Phase), and whether its client reads (Conn.Slow). It is called about ten times a
-	// second, and when one of the last two has changed.
+	// Tick lets the session check the time (Reactor.Awake), the shutdown phase (Reactor.Phase), and
+	// whether its client is reading (Conn.Slow). It is called about ten times a second, and when
+	// either of the last two changes.
 	Tick()
 
-	// Room says that what had to wait may go on: the socket has taken all output, or the turn
-	// has come that Conn.AwaitTurn asked for.
+	// Room signals that blocked work can resume: the socket has accepted all output, or the turn
+	// requested by Conn.AwaitTurn has come.
 	Room()
 
-	// Busy says whether a client waits for the answer to a request. A shutdown waits for it.
+	// Busy reports whether a request is in flight. Shutdown waits for busy sessions.
 	Busy() bool
 
-	// Lost is called once, when the connection is gone. The session gives back what it holds.
-	// Its shards are told of the end without it.
+	// Lost is called once, when the connection is gone. The session must release its resources. It
+	// need not notify the shards, because the Conn does.
 	Lost()
 }
 
-// Kind makes the sessions of one protocol on one reactor, and has what they share.
+// Kind creates one protocol's sessions on one reactor, and holds their shared state.
 type Kind interface {
 	Open(c *Conn) Session
 }
 
-// Address is where clients are told to connect to.
+// Address is an address advertised to clients.
 type Address struct {
 	Host string
 	Port int

@@ -2,11 +2,11 @@ package netio
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Settings is what a reactor needs of the configuration, whatever its sessions speak.
+// Settings is the protocol-independent configuration of a reactor.
 type Settings struct {
 	NodeID core.NodeID
 
-	SendBufferMax     int   // bytes waiting for one connection to take them
+	SendBufferMax     int   // limit on a connection's pending output, in bytes
 	SlowReaderTimeout int64 // nanoseconds
 
 	BatchRecordsMax int
@@ -23,7 +23,7 @@ type Settings struct {
 	RequestMemory, UnsentMemory int
 }
 
-// NewSettings takes a reactor's part out of a configuration.
+// NewSettings extracts a reactor's settings from the configuration.
 func NewSettings(c *core.Config) Settings {
 	memory := int(c.Memory.Limit) / max(1, c.Broker.Reactors)
 	return Settings{

@@ -1,13 +1,12 @@
 package netio
 
-// Drain begins the end: the sessions refuse requests that arrive from now on, and answer those
-// under way.
+// Drain starts the shutdown. Sessions reject new requests and finish those in flight.
 func (r *Reactor) Drain() { r.enter(Draining) }
 
-// SendShutdown has every client told that the broker is gone in a moment.
+// SendShutdown notifies every client that the broker is about to stop.
 func (r *Reactor) SendShutdown() { r.enter(Closing) }
 
-// enter tells the sessions of the next phase.
+// enter moves to a later phase and notifies the sessions.
 func (r *Reactor) enter(phase Phase) {
 	if r.phase >= phase {
 		return
@@ -23,7 +22,7 @@ func (r *Reactor) enter(phase Phase) {
 	r.Flush()
 }
 
-// Drained says whether no request is under way and no answer waits to be sent.
+// Drained reports whether no request is in flight and no response is waiting to be sent.
 func (r *Reactor) Drained() bool {
 	for i := range r.slots {
 		if c := r.slots[i].conn; c != nil && c.state == connOpen &&

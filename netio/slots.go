@@ -5,10 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// How a connection gets its place in a reactor, is found there, and gives it up.
+// This file assigns, looks up and frees a reactor's connection slots.
 
-// Open takes a new connection and has its session made. The caller passes on what arrives and
-// calls Lost when the connection is gone.
+// Open registers a new connection and creates its session. The caller must pass input to Receive,
+// and call Lost when the connection is gone.
 func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 	r.begin()
 	var number uint32
@@ -38,7 +38,7 @@ func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 	return c
 }
 
-// conn finds who an answer is for; nil when the connection is gone.
+// conn returns the connection for ref, or nil if it is gone.
 func (r *Reactor) conn(ref mail.ConnRef) *Conn {
 	if int(ref.Slot) >= len(r.slots) {
 		return nil

@@ -9,31 +9,31 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// directBytesPerEvent bounds what is read straight into slabs for one connection
-// before the others have their turn.
+// directBytesPerEvent limits how much one connection reads straight into slabs before other
+// connections get a turn.
 const directBytesPerEvent = 1 << 20
 
-// stream stands between a socket and its Conn: it has what a Conn writes to, and is told of what
-// has arrived. A plain socket is its own stream. One that encrypts has the socket below it.
+// stream is the layer between a socket and its Conn, in both directions. A plain socket is its own
+// stream, and a TLS stream wraps the socket.
 type stream interface {
 	core.Conn
 	halfCloser
-	// received takes the bytes of one event and passes on to Conn.Receive what they say.
+	// received decodes the bytes of one event and passes them to Conn.Receive.
 	received(b []byte)
 }
 
 // socket is a client's connection in a gnet loop.
 type socket struct {
 	loop       *loop
-	listener   int // number, for the kind of its session
+	listener   int // listener index, which selects the session kind
 	advertised Address
 	stream     stream
 	events     gnet.Conn
 	conn       *Conn
 	remote     string
 	address    limitKey
-	limits     *connectionLimits // that count it
-	awaited    *connectionLimits // that will count it after the lobby; nil if it is not there
+	limits     *connectionLimits // the limits that count this socket
+	awaited    *connectionLimits // the limits that apply after the lobby; nil outside it
 	proof      proof
 	closed     bool
 }
@@ -54,7 +54,7 @@ func (s *socket) received(b []byte) {
 			continue
 		}
 		if err != nil || n <= 0 {
-			return // nothing there now; the end and failures are found by gnet's next read
+			return // no data yet; gnet's next read detects EOF and errors
 		}
 		s.conn.Receive(room[:n])
 		if total += n; n < len(room) {
@@ -85,7 +85,7 @@ func (s *socket) Writev(ps [][]byte) error {
 	return err
 }
 
-// Buffered is what the socket has not taken.
+// Buffered returns the number of bytes that the kernel has not yet accepted.
 func (s *socket) Buffered() int {
 	if s.closed {
 		return 0
@@ -103,7 +103,7 @@ func (s *socket) Close() {
 	}
 }
 
-// CloseWrite tells the client that no more bytes come.
+// CloseWrite shuts down the socket's write side.
 func (s *socket) CloseWrite() {
 	if !s.closed {
 		_ = unix.Shutdown(s.events.Fd(), unix.SHUT_WR)

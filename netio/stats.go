@@ -8,8 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Stats are the counters of one reactor. Its thread alone changes them; others
-// see copies.
+// Stats holds one reactor's counters. Only its thread updates them; other threads see copies.
 type Stats struct {
 	Connections       int64  `metric:"pulsemq_connections Open client connections."`
 	ConnectionsOpened uint64 `metric:"pulsemq_connections_opened_total Client connections accepted."`
@@ -43,14 +42,14 @@ type Stats struct {
 	// MissingTopics are the topics that clients keep asking for although they do not exist.
 	MissingTopics []string
 
-	// Failures are the errors sent, by code; those above the table are counted as INTERNAL.
+	// Failures counts the errors sent, by code. Codes out of range count as INTERNAL.
 	Failures [failureCodes]uint64
 
-	// Latencies are from the arrival of a request's header to its answer.
+	// Latencies are measured from the arrival of a request's header to its response.
 	Produce, Fetch, Other *hdrhistogram.Histogram
 }
 
-// failureCodes is above the highest code there is.
+// failureCodes is greater than the highest error code.
 const failureCodes = 128
 
 // NewLatency returns a histogram of nanoseconds up to a minute, with two significant digits.
@@ -67,7 +66,7 @@ func (s *Stats) init() {
 	s.Produce, s.Fetch, s.Other = NewLatency(), NewLatency(), NewLatency()
 }
 
-// ingested counts a batch that its shard has got.
+// ingested counts a batch that was sent to its shard.
 func (s *Stats) ingested(b proto.Batch) {
 	s.RecordsReceived += uint64(b.Count())
 	s.BatchesReceived++
@@ -82,29 +81,29 @@ func (s *Stats) Fail(code proto.Code) {
 	s.Failures[code]++
 }
 
-// Answered takes the time of one request.
+// Answered records the latency of one request.
 func (s *Stats) Answered(command proto.Command, nanoseconds int64) {
 	h := s.Other
 	switch command {
 	case proto.CommandHeartbeat:
-		return // it waits for another assignment, which says nothing about the broker
+		return // a heartbeat waits for a new assignment, so its latency is meaningless
 	case proto.CommandProduce:
 		h = s.Produce
 	case proto.CommandFetch:
 		h = s.Fetch
 	}
-	// A value out of the histogram's range is counted at its end.
+	// Clamp the value to the histogram's range.
 	_ = h.RecordValue(min(max(nanoseconds, latencyMin), latencyMax))
 }
 
-// published hands copies of Stats to other threads without a lock: who wants one
-// says so, and the owner leaves it at the end of its next turn.
+// published passes copies of Stats to other threads without a lock. A reader requests a copy, and
+// the reactor stores it at the end of its next turn.
 type published struct {
 	wanted atomic.Bool
 	newest atomic.Pointer[Stats]
 }
 
-// publish leaves a copy when somebody wants one.
+// publish stores a copy if one was requested.
 func (p *published) publish(s *Stats) {
 	if !p.wanted.Load() {
 		return
@@ -117,6 +116,6 @@ func (p *published) publish(s *Stats) {
 	p.wanted.Store(false)
 }
 
-// ask wants a copy and fresh says whether it is there. Any thread may call them.
+// ask requests a copy, and fresh reports whether it is ready. Any thread may call them.
 func (p *published) ask()        { p.wanted.Store(true) }
 func (p *published) fresh() bool { return !p.wanted.Load() }

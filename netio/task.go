@@ -3,8 +3,8 @@ package netio
 // tasksMax bounds the functions that wait for a reactor's next turn.
 const tasksMax = 256
 
-// Post has a function run on the reactor's thread at its next turn. Any goroutine may call it. It
-// returns false when too many wait already.
+// Post queues a function to run on the reactor's thread in its next turn. Any goroutine may call
+// it. It returns false if the queue is full.
 func (r *Reactor) Post(task func()) bool {
 	select {
 	case r.tasks <- task:
@@ -15,7 +15,7 @@ func (r *Reactor) Post(task func()) bool {
 	}
 }
 
-// runTasks runs what was posted before this turn. Without a task it costs one load.
+// runTasks runs the tasks posted before this turn. With no tasks, it costs one load.
 func (r *Reactor) runTasks() {
 	for range len(r.tasks) {
 		(<-r.tasks)()

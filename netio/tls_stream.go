@@ -8,7 +8,7 @@ type tlsStream struct {
 	tls *secure.Conn
 }
 
-// received decrypts all that has come, the rest of a large batch straight into its slab.
+// received decrypts incoming bytes. The rest of a large batch goes straight into its slab.
 func (s *tlsStream) received(b []byte) {
 	if s.conn.Open() && s.tls.Decrypt(b, s.conn) != nil {
 		s.conn.End()
@@ -21,7 +21,7 @@ func (s *tlsStream) Write(p []byte) error { return s.tls.Encrypt(p) }
 // Writev encrypts and queues the slices.
 func (s *tlsStream) Writev(ps [][]byte) error { return s.tls.Encrypt(ps...) }
 
-// CloseWrite tells the client that no more bytes come, in TLS and in TCP.
+// CloseWrite shuts down the write side of both TLS and TCP.
 func (s *tlsStream) CloseWrite() {
 	s.tls.CloseWrite()
 	s.socket.CloseWrite()

@@ -6,25 +6,24 @@ import (
 )
 
 const (
-	// answersPerTurn bounds what one turn takes out of each answer ring, so that
-	// sockets are read between turns.
+	// answersPerTurn limits the responses read from each ring per turn, so that sockets are read
+	// between turns.
 	answersPerTurn = 1024
 
-	// answersPerBatch is after how many answers their room goes back to the shard.
+	// answersPerBatch is how many responses are read before their ring slots are freed.
 	answersPerBatch = 64
 
-	// roomWait is after how many nanoseconds the reactor looks again whether there is
-	// room in a ring or a socket has taken its output; a socket is looked at less and
-	// less often, down to roomWait << roomWaitShiftMax.
+	// roomWait is the interval, in nanoseconds, for polling a full ring or a blocked socket. For
+	// sockets, it backs off to roomWait << roomWaitShiftMax.
 	roomWait         = int64(1e6)
 	roomWaitShiftMax = 5
 )
 
-// Flush ends an event: what was sent is shown to the shards, what was answered
-// is written to the sockets. When something waits for room it says after how many
-// nanoseconds the next Turn is wanted although nothing else happens, else 0.
+// Flush ends an event: it publishes requests to the shards and writes responses to the sockets. If
+// anything is blocked, it returns the nanoseconds until the next Turn is needed. Otherwise, it
+// returns 0.
 func (r *Reactor) Flush() (wait int64) {
-	if r.flushing { // a write has failed, and its connection is lost within it
+	if r.flushing { // reentered because a failed write closed its connection
 		return 0
 	}
 	r.flushing = true
@@ -60,8 +59,7 @@ func (r *Reactor) Flush() (wait int64) {
 	return 0
 }
 
-// Turn takes answers out of the rings, looks after what waits for room, and
-// flushes. Its result is Flush's.
+// Turn delivers responses from the rings, retries blocked work, and returns the result of Flush.
 func (r *Reactor) Turn() (wait int64) {
 	r.begin()
 	for shard, link := range r.links {
@@ -79,7 +77,7 @@ func (r *Reactor) Turn() (wait int64) {
 		}
 		link.Answers.Free()
 		if taken == answersPerTurn {
-			link.Reactor.Kick() // the rest has the next turn
+			link.Reactor.Kick() // handle the rest in the next turn
 		}
 	}
 	r.unblock()
@@ -94,7 +92,7 @@ func (r *Reactor) Turn() (wait int64) {
 	return wait
 }
 
-// Tick is called about ten times a second: a Turn that looks after deadlines first.
+// Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
 	r.begin()
 	for i := range r.slots {
@@ -107,12 +105,11 @@ func (r *Reactor) Tick() (wait int64) {
 	return r.Turn()
 }
 
-// Paused tells the reactor that it stood still for some nanoseconds, as in SIGSTOP or
-// while the machine slept. Without it the next tick would end every connection that
-// was in the middle of a request.
+// Paused records that the process was suspended for the given nanoseconds, as by SIGSTOP or system
+// sleep. Otherwise, the next tick would close every connection in the middle of a request.
 func (r *Reactor) Paused(time int64) { r.asleep += time }
 
-// deliver hands one answer to its session.
+// deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 	c := r.conn(a.Conn)
 	if c != nil && a.Batches != nil {
@@ -130,7 +127,7 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 	c.session.Answer(shard, a)
 }
 
-// unblock looks whether sockets have taken what was written to them.
+// unblock resumes the connections whose sockets have accepted all buffered output.
 func (r *Reactor) unblock() {
 	r.looks++
 	r.unsent = 0
@@ -155,7 +152,7 @@ func (r *Reactor) unblock() {
 	r.blocked = kept
 }
 
-// resume lets sessions go on whose requests found no room.
+// resume wakes the sessions that called AwaitTurn.
 func (r *Reactor) resume() {
 	waiting := r.waiting
 	r.waiting = nil
