@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Consoles ask for a client's authorized operations to decide what to offer.
+// Consoles request a client's authorized operations to decide which actions to offer.
 
 const (
 	operationsDescribe = 1<<kmsg.ACLOperationDescribe | 1<<kmsg.ACLOperationDescribeConfigs
@@ -14,7 +14,7 @@ const (
 		1<<kmsg.ACLOperationAlterConfigs
 )
 
-// operationsOfRights has a bit for each of Kafka's operations that a right stands for.
+// operationsOfRights maps each permission to a bit set of Kafka operations.
 var operationsOfRights = map[proto.Resource]map[proto.Right]int32{
 	proto.ResourceTopic: {
 		proto.RightSee:     operationsDescribe,
@@ -33,10 +33,10 @@ var operationsOfRights = map[proto.Resource]map[proto.Right]int32{
 	},
 }
 
-// operationsNotAsked stands for authorized operations that a request does not want.
+// operationsNotAsked is returned when a request does not ask for authorized operations.
 const operationsNotAsked = -1 << 31
 
-// operations are those that the client is authorized for.
+// operations returns the operations that the client is authorized to perform.
 func (s *session) operations(asked bool, resource proto.Resource, name string) (bits int32) {
 	if !asked {
 		return operationsNotAsked

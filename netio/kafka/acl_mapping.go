@@ -20,7 +20,7 @@ type operationSet int32
 
 func (s operationSet) has(o kmsg.ACLOperation) bool { return o >= 0 && o < 31 && s&(1<<o) != 0 }
 
-// aclRight says which operations a permission stands for.
+// aclRight maps a permission to its Kafka operations.
 type aclRight struct {
 	right      proto.Right
 	operations operationSet

@@ -94,7 +94,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 	}
 }
 
-// translateChanges adds Kafka's changes to our request.
+// translateChanges converts Kafka config changes and adds them to alter.
 func (s *session) translateChanges(topic *core.Topic, changes []configChange,
 	alter *proto.AlterTopicRequest) *proto.Error {
 	if len(changes) > settingsPerTopicMax {

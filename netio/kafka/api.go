@@ -1,6 +1,6 @@
 package kafka
 
-// api is one kind of request, by Kafka's number.
+// api is a Kafka API key.
 type api int16
 
 const (
@@ -52,22 +52,22 @@ const (
 	apiDeleteShareOffsets      api = 92
 )
 
-// served is what clients are told that they may send.
+// served describes a supported API and its advertised versions.
 type served struct {
 	api      api
 	min, max int16
-	flexible int16                     // from this version on there are tagged fields
-	serve    func(*session, *exchange) // nil: while it arrives
+	flexible int16                     // first version with tagged fields
+	serve    func(*session, *exchange) // nil if the request is handled as it streams in
 }
 
-// apis are ascending. Versions are offered in whole ranges: some clients send the one that they
-// are configured for and look at no list.
+// apis is sorted by key. Versions are offered in full ranges, because some clients send their
+// configured version without checking.
 //
-// PRODUCE is offered from 0, although the record formats of 0 to 2 are refused: librdkafka takes a
-// higher beginning for a broker without compression.
+// Produce is offered from version 0, although the record formats of versions 0 to 2 are rejected.
+// With a higher minimum, librdkafka assumes that the broker lacks compression.
 var apis []served
 
-// servedOf finds an api; nil is one that is not served.
+// servedOf returns an API's entry, or nil if it is not supported.
 func servedOf(a api) *served {
 	for i := range apis {
 		if apis[i].api == a {

@@ -10,11 +10,12 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// endpointOfBrokers is what DescribeCluster may ask for; there are no separate controllers.
+// endpointOfBrokers is the only valid DescribeCluster endpoint type: there are no separate
+// controllers.
 const endpointOfBrokers = 1
 
-// brokers are the nodes that serve clients of Kafka. One that is down is left out: tools ask every
-// broker that is listed, and wait for it.
+// brokers returns the nodes that serve Kafka clients. It omits nodes that are down, because tools
+// query and wait for every listed broker.
 func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	own := kmsg.MetadataResponseBroker{NodeID: int32(s.reactor.settings.NodeID),
 		Host: s.conn.Address.Host, Port: int32(s.conn.Address.Port)}
@@ -28,7 +29,7 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 			continue
 		}
 		broker := own
-		// Every node has to tell the same addresses: clients reconnect when one changes.
+		// Every node must report the same addresses, because clients reconnect when one changes.
 		if host, port, err := net.SplitHostPort(nodes[i].Address(core.ListenerKafka)); err == nil {
 			number, _ := strconv.ParseUint(port, 10, 16)
 			broker.NodeID, broker.Host, broker.Port = int32(nodes[i].ID), host, int32(number)
@@ -52,7 +53,8 @@ func (s *session) broker(node core.NodeID) (kmsg.MetadataResponseBroker, bool) {
 	return kmsg.MetadataResponseBroker{}, false
 }
 
-// describeCluster names this node as the controller, as Metadata does: every node takes changes.
+// describeCluster reports this node as the controller, like Metadata, because every node accepts
+// changes.
 func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 	response := kmsg.NewPtrDescribeClusterResponse()
 	if m.Version >= 1 && m.EndpointType != endpointOfBrokers {

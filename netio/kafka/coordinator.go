@@ -15,7 +15,7 @@ const (
 	coordinatorOfTransactions = 1
 )
 
-// makeGroupsTopic adds that core.GroupsTopic is made, unless it is there.
+// makeGroupsTopic adds a step that creates core.GroupsTopic if it does not exist.
 func (p *plan) makeGroupsTopic() {
 	if r := p.session.reactor; r.View().TopicByName(core.GroupsTopic) == nil {
 		p.admin(&mail.GroupsTopicWanted{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
@@ -68,7 +68,8 @@ func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorRespo
 		Host: broker.Host, Port: broker.Port}
 }
 
-// groupPartition is the partition that keeps a group; nil before there was any group.
+// groupPartition returns the partition that stores a group. The topic is nil until the first group
+// is created.
 func (s *session) groupPartition(group string) (*core.Topic, int32) {
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if topic == nil {
@@ -103,8 +104,8 @@ func (s *session) groupRequest(command *mail.KafkaCommand) mail.Request {
 		Body: &mail.GroupCommand{Kafka: command, View: s.reactor.View(), Host: s.conn.Remote()}}
 }
 
-// groupCodeOf is what an error is called in requests about groups, where clients retry other codes
-// than in those about records.
+// groupCodeOf maps an error to its Kafka code for group requests, where clients retry different
+// codes than for produce and fetch.
 func groupCodeOf(e *proto.Error) int16 {
 	if e == nil {
 		return int16(codeNone)

@@ -65,7 +65,7 @@ func describedBytes(configs []describedConfig) (bytes int) {
 	return bytes
 }
 
-// askedConfigs are the settings that are named, or all, in the detail that the request wants.
+// askedConfigs returns the named settings, or all if none are named, in the requested detail.
 func askedConfigs(all []describedConfig, names []string,
 	m *kmsg.DescribeConfigsRequest) (configs []describedConfig) {
 	for _, c := range all {
@@ -97,7 +97,7 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 		return nil, proto.CodeInvalidRequest.Errorf("only topics, groups and brokers have settings")
 	case s.allowOperator() != nil:
 		return nil, errClusterNotAllowed
-	case name == "": // what was changed for all brokers while they ran
+	case name == "": // cluster-wide dynamic settings, of which there are none
 		return nil, nil
 	case name != strconv.Itoa(int(s.reactor.settings.NodeID)):
 		return nil, proto.CodeInvalidRequest.Errorf("this is broker %d, not %s",
@@ -106,8 +106,8 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 	return s.reactor.settings.Described, nil
 }
 
-// topicConfigs returns the settings of a topic with so many replicas, as Kafka's tools read them.
-// Those that Kafka does not have are read-only, so that MirrorMaker does not copy them to Kafka.
+// topicConfigs returns a topic's settings in the form that Kafka's tools expect. Settings that
+// Kafka lacks are read-only, so that MirrorMaker does not copy them to Kafka.
 func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 	var configs []describedConfig
 	settings := t.Config.List(t.Overrides)
@@ -181,7 +181,7 @@ func brokerConfigs(c *core.Config) []describedConfig {
 	return fixedConfigs(kmsg.ConfigSourceStaticBrokerConfig, pairs...)
 }
 
-// fixedConfigs describes names and values that no request changes.
+// fixedConfigs describes name-value pairs as read-only settings.
 func fixedConfigs(source kmsg.ConfigSource, pairs ...string) (configs []describedConfig) {
 	for pair := range slices.Chunk(pairs, 2) {
 		configs = append(configs, describedConfig{Name: pair[0], Value: &pair[1], ReadOnly: true,

@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// describedPartitionsMax bounds a page of DescribeTopicPartitions, as Kafka does.
+// describedPartitionsMax limits a page of DescribeTopicPartitions, as in Kafka.
 const describedPartitionsMax = 2000
 
-// describeTopicPartitions tells what Metadata does, page by page.
+// describeTopicPartitions returns the same information as Metadata, in pages.
 func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest) {
 	var names []string
 	for _, t := range m.Topics {

@@ -1,24 +1,25 @@
-// Package kafka speaks Kafka's protocol, so that its clients work unchanged. docs/kafka.md says
-// what they find and what not; handlers.go lists the requests and what serves each.
+// Package kafka implements Kafka's protocol, so that Kafka clients work unchanged. docs/kafka.md
+// describes what is supported, and handlers.go maps requests to their handlers.
 //
 //	size i32 | api i16 | version i16 | correlation i32 | client id | fields
 //
-// PRODUCE is parsed while it arrives (parser.go, produce.go): each batch goes from the socket into
-// a slab as a native one does, and is one request to its shard. Batches are stored and served as
-// they were sent; ours are Kafka's. FETCH is parsed by hand too (fetch*.go), and waits for many
-// partitions at once (watch.go). Everything else is rare; package kmsg reads and writes it, and a
-// plan (plan.go) asks the shards. Groups live in package shard/group.
+// Produce is parsed as it streams in (parser.go, produce.go). Like a native batch, each batch goes
+// from the socket into a slab and becomes one shard request. Batches are stored and served as sent,
+// because PulseMQ uses Kafka's batch format. Fetch is also parsed by hand (fetch*.go), and can wait
+// on many partitions at once (watch.go). Other requests are less frequent: package kmsg decodes and
+// encodes them, and a plan (plan.go) queries the shards. Groups are in package shard/group.
 //
-// Answers go out in the order of the requests (pipeline.go).
+// Responses are sent in request order (pipeline.go).
 //
-// # What is bounded, and what happens at the bound
+// # Limits, and what happens when they are reached
 //
-// Kafka's clients know no windows, so one that is far ahead is not read (flow.go). Beyond that:
+// Kafka's protocol has no flow control, so the broker stops reading from a client that is too far
+// ahead (flow.go). The other limits are:
 //
-//	batches on their way to a shard            arena             "try again", with a time to wait
-//	requests and batches without an answer     of a connection   it is closed
-//	bytes of requests, beside their batches    of a reactor      the connection is closed
-//	items of large requests (memory.go)        of a reactor      the request waits
-//	answers that the client does not read      of a connection   its requests wait, then it is closed
-//	records of an answer                       of a connection   the client asks again for the rest
+//	batches in flight to a shard         arena           retriable error with a throttle time
+//	requests and batches in flight       per connection  the connection is closed
+//	request bytes, excluding batches     per reactor     the connection is closed
+//	items of large requests (memory.go)  per reactor     the request waits
+//	unread responses                     per connection  requests wait, then it is closed
+//	records in a response                per connection  the client fetches the rest later
 package kafka

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// toldEpoch is a leader epoch as clients are told it. They compare all that they hear with that of
-// Metadata, and wait for it to catch up. So where the metadata do not know the epoch, because a
-// broker outside of a cluster raises it by itself, it is -1: a broker without epochs.
+// toldEpoch returns the leader epoch to report to clients. They compare every epoch with the one in
+// Metadata, and wait for that to catch up. A standalone broker raises epochs without updating the
+// metadata, so it reports -1, which means that the broker has no epochs.
 func toldEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
 	if p.LeaderEpoch < 0 {
 		return -1
@@ -18,13 +18,13 @@ func toldEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
 	return int32(epoch)
 }
 
-// believedEpoch is the leader epoch that a request is checked against; -1 is none.
+// believedEpoch returns the leader epoch to check a request against, or -1 for no check.
 func believedEpoch(p *core.TopicPartition, epoch int32) core.LeaderEpoch {
 	return core.LeaderEpoch(max(toldEpoch(p, core.LeaderEpoch(epoch)), -1))
 }
 
-// offsetForLeaderEpoch tells where epochs end. Consumers ask a new leader, to learn whether what
-// they have read is still in the log.
+// offsetForLeaderEpoch returns the end offsets of epochs. Consumers send it to a new leader to
+// detect log truncation.
 func (s *session) offsetForLeaderEpoch(m *kmsg.OffsetForLeaderEpochRequest) {
 	p, response := &plan{session: s}, &kmsg.OffsetForLeaderEpochResponse{}
 	for _, t := range m.Topics {

@@ -2,7 +2,7 @@ package kafka
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// code is the number of an error in Kafka's protocol.
+// code is a Kafka error code.
 type code int16
 
 const (
@@ -65,8 +65,8 @@ const (
 	codeInvalidShareEpoch        code = 123
 )
 
-// codes is what each error of ours is to a client of Kafka. What decides is what the client does
-// with it: try again, ask where the leader is, or tell the application.
+// codes maps PulseMQ errors to Kafka errors. Each is chosen for how clients react to it: by
+// retrying, refreshing the leader, or reporting it to the application.
 var codes = map[proto.Code]code{
 	proto.CodeNone:               codeNone,
 	proto.CodeInternal:           codeUnknownServerError,
@@ -76,11 +76,11 @@ var codes = map[proto.Code]code{
 	proto.CodeFrameTooLarge:      codeMessageTooLarge,
 	proto.CodeHandshakeRequired:  codeInvalidRequest,
 	proto.CodeWindowExceeded:     codeInvalidRequest,
-	// "Not persisted, try again", with the time to wait beside it. Kafka has no word for a broker
-	// without room; this one is retried by every client.
+	// Kafka has no error for an overloaded broker. This one means "not persisted", and every client
+	// retries it. The response also carries a throttle time.
 	proto.CodeOverloaded: codeNotEnoughReplicas,
 	proto.CodeTimedOut:   codeRequestTimedOut,
-	// Clients look for another leader, and find this broker or none.
+	// Clients look for a new leader, and find either this broker or none.
 	proto.CodeShuttingDown:             codeNotLeader,
 	proto.CodeInvalidRequest:           codeInvalidRequest,
 	proto.CodeTooManyConnections:       codeInvalidRequest,
@@ -98,7 +98,7 @@ var codes = map[proto.Code]code{
 	proto.CodeNotLeader:                codeNotLeader,
 	proto.CodeFencedLeaderEpoch:        codeFencedLeaderEpoch,
 	proto.CodeUnknownLeaderEpoch:       codeUnknownLeaderEpoch,
-	// Kafka's consumers find that out by OffsetForLeaderEpoch.
+	// Kafka consumers detect truncation with OffsetForLeaderEpoch.
 	proto.CodeLogTruncated:           codeOffsetOutOfRange,
 	proto.CodeOffsetOutOfRange:       codeOffsetOutOfRange,
 	proto.CodePartitionUnavailable:   codeNotLeader,
@@ -126,7 +126,7 @@ var codes = map[proto.Code]code{
 	proto.CodeNotAllowed:             codeTopicNotAllowed,
 }
 
-// codeOf is what an error is called in Kafka's protocol.
+// codeOf returns the Kafka code for an error.
 func codeOf(e *proto.Error) code {
 	switch {
 	case e == nil:
@@ -154,7 +154,7 @@ func codeOf(e *proto.Error) code {
 	return codeUnknownServerError
 }
 
-// errorOf is an error for a response that has a place for its text.
+// errorOf returns the code and message for a response that has an error message field.
 func errorOf(e *proto.Error) (int16, *string) {
 	if e == nil {
 		return int16(codeNone), nil
@@ -164,7 +164,7 @@ func errorOf(e *proto.Error) (int16, *string) {
 
 var errAcks = &proto.Error{Code: proto.CodeInvalidRequest, Text: "acks must be -1 (all), 0 or 1"}
 
-// errTransactions refuses all that needs them. Clients stop at once at its code, and tell the
-// application; others they would take for something that passes.
+// errTransactions rejects requests that need transactions. Clients treat its code as fatal and
+// report it to the application, whereas they would retry other codes.
 var errTransactions = &proto.Error{Code: proto.CodeInvalidRequest,
 	Text: "PulseMQ does not support transactions: remove transactional.id (idempotent producers work without it)"}

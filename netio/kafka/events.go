@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// What the reactor tells a session.
+// This file handles the reactor's calls to a session.
 
-// Answer takes what a shard says about this connection.
+// Answer handles a shard's response for this connection.
 func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	switch {
 	case s.ended:
@@ -41,7 +41,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	}
 }
 
-// Room lets on what has waited for room: for the client to read, or for a way to a shard.
+// Room resumes work that was waiting for the client to read or for space in a shard's backlog.
 func (s *session) Room() {
 	if s.ended {
 		return
@@ -52,7 +52,7 @@ func (s *session) Room() {
 	s.advance()
 }
 
-// Tick looks after deadlines and a shutdown.
+// Tick checks deadlines and handles shutdown.
 func (s *session) Tick() {
 	if s.ended {
 		return
@@ -75,7 +75,7 @@ func (s *session) Tick() {
 		s.end("the client stopped sending in the middle of a request", nil)
 		return
 	case s.in.midRequest() && s.reactor.Awake()-s.in.begun >= s.in.time(settings):
-		// One that sends a byte now and then is never silent, and holds as much.
+		// A client that trickles bytes is never silent, but holds the same memory.
 		s.end("a request arrived too slowly", nil)
 		return
 	case silence >= idleTime && s.exchanges.Len() == 0:
@@ -86,18 +86,18 @@ func (s *session) Tick() {
 		s.releaseJoin()
 		s.call.resume()
 	}
-	s.advance() // the client may have read what requests waited for
+	s.advance() // the client may have read enough to unblock requests
 	if silence >= restTime {
 		s.exchanges.Rest()
 	}
 }
 
-// idleTime is the silence after which a connection is closed. Clients of Kafka send no pings and
-// expect that their own limit, 9 minutes by default, comes first.
+// idleTime is the idle timeout of a connection. Kafka clients send no pings, and expect their own
+// timeout, 9 minutes by default, to expire first.
 const idleTime = int64(10 * time.Minute)
 
-// Busy says whether the session owes an answer. A rebalance may take minutes, which no shutdown
-// waits for.
+// Busy reports whether a response is outstanding. It ignores a rebalance, which can take minutes
+// and must not delay shutdown.
 func (s *session) Busy() bool {
 	if s.exchanges.Len() == 0 {
 		return false
@@ -106,7 +106,7 @@ func (s *session) Busy() bool {
 	return first != apiJoinGroup && first != apiSyncGroup
 }
 
-// Lost gives back what the session holds.
+// Lost releases the session's resources.
 func (s *session) Lost() {
 	s.drop()
 	if s.producing {

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// header begins every request.
+// header is a request header.
 type header struct {
 	api         api
 	version     int16
@@ -14,36 +14,36 @@ type header struct {
 	bare        bool // a SASL message without a header; see sasl.bare
 }
 
-// exchange is a request and its answer, in the order of the requests. Those of PRODUCE gather what
-// becomes of their batches; the others keep their bytes until their turn has come.
+// exchange is a request and its response. Exchanges are queued in request order. A Produce exchange
+// collects its batches' results, and any other keeps its body until it is served.
 type exchange struct {
 	header
 	number   uint32
 	received int64
 
-	body []byte // lent; nil for PRODUCE
-	held int    // its part of session.held
+	body []byte // pooled; nil for Produce
+	held int    // its share of session.held
 
 	memory netio.Reservation
 
 	topics  []produceTopic
 	parts   []producePart
-	silent  bool   // acks=0: the answer is not sent
-	arrived bool   // no more batches come
-	waiting int    // batches that are with shards
-	delay   uint32 // milliseconds that the client is to be quiet
+	silent  bool   // acks=0: no response is sent
+	arrived bool   // all batches have arrived
+	waiting int    // batches in flight to shards
+	delay   uint32 // throttle time in milliseconds
 }
 
-// numberMask bounds numbers of exchanges: the highest bits of a request's id mean other things.
+// numberMask limits exchange numbers, because the top bits of a request ID are flags.
 const numberMask = 1<<30 - 1
 
-// numberAfter is how many places an exchange is behind the first.
+// numberAfter returns an exchange's position in the queue that starts at first.
 func numberAfter(first, number uint32) int { return int((number - first) & numberMask) }
 
-// requestID is what a part of an exchange is called by on the way to shards.
+// requestID returns the shard request ID for one part of an exchange.
 func requestID(number uint32, part int) uint64 { return uint64(number)<<32 | uint64(uint32(part)) }
 
-// commandOf is the native command that an api is counted with.
+// commandOf returns the native command under which an API is counted in metrics.
 func commandOf(a api) proto.Command {
 	switch a {
 	case apiProduce:

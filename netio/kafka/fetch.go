@@ -8,25 +8,25 @@ import (
 )
 
 const (
-	// readsMax bounds the partitions that one FETCH reads at a time.
+	// readsMax limits the partitions that one Fetch reads concurrently.
 	readsMax = 64
 
-	// readBytesMin is the least that a partition is asked for among many.
+	// readBytesMin is the minimum read size per partition in a Fetch of many partitions.
 	readBytesMin = 64 << 10
 
-	// fetchPartsKeep is how many partitions the next FETCH finds memory for.
+	// fetchPartsKeep is the largest partition capacity that is kept for the next Fetch.
 	fetchPartsKeep = 1024
 )
 
-// fetch is the FETCH that is being answered. Clients ask for many partitions at once and want to
-// wait until one of them has records:
+// fetch is the Fetch request being served. Clients request many partitions at once, and wait until
+// any of them has records:
 //
-//	one partition    the shard waits, for as many bytes as the client wants
-//	several          each is read without waiting; those without records are watched from then
-//	                 on, and the first that has some ends the wait
+//	one partition    the shard waits until it has the requested minimum bytes
+//	several          each is read without waiting; empty partitions are then watched,
+//	                 and the first to get records ends the wait
 //
-// What is found is held until the whole answer is known, because its size comes first. So one
-// answer has at most as many bytes as the shards lend to one connection.
+// Records are held until the response is complete, because it starts with its size. A response is
+// therefore limited to the bytes that the shards lend to one connection.
 type fetch struct {
 	session *session
 	header  header
@@ -34,27 +34,27 @@ type fetch struct {
 
 	topics []fetchTopic
 	parts  []fetchPart
-	next   int // part to be read
+	next   int // next part to read
 
-	inFlight int // parts that are being read
-	reserved int // bytes that these may find
-	found    int // bytes
+	inFlight int // parts being read
+	reserved int // maximum bytes that those reads can return
+	found    int // bytes read so far
 	bytesMax int
-	share    int // what one partition is asked for at most
+	share    int // read limit per partition
 	bytesMin int
-	full     bool // nothing more fits the answer
-	largest  int  // batch at the beginning of what was read; the next FETCH leaves room for such
+	full     bool // the response is full
+	largest  int  // largest first batch of a read; the next Fetch allows for that size
 
-	described  int // parts before it have their high watermark, or were asked for it
-	describing int // parts that were asked and have not answered
+	described  int // earlier parts have their high watermark or have requested it
+	describing int // high watermark requests in flight
 
 	waiting  bool
-	deadline int64 // Awake, of the wait
+	deadline int64 // end of the wait, in Awake time
 	wait     int64
-	polled   bool // there are partitions without a watch: they are read again now and then
+	polled   bool // some partitions have no watch and must be polled
 	delay    uint32
 
-	heads []byte // the answer without its records
+	heads []byte // the encoded response without its records
 	cuts  []cut
 }
 
@@ -71,14 +71,14 @@ const (
 	partReading
 	partEmpty
 	partWatched
-	// partOver has records or an error: the answer need not wait any longer.
+	// partOver means that the part has records or an error, so the response need not wait.
 	partOver
 )
 
 type fetchPart struct {
 	partition *core.TopicPartition
 	number    int32
-	epoch     int32 // of the leader, as the client believes
+	epoch     int32 // leader epoch according to the client
 	offset    core.Offset
 	bytesMax  int
 	state     partState
@@ -96,7 +96,7 @@ type fetchPart struct {
 
 var _ call = (*fetch)(nil)
 
-// begin takes a FETCH.
+// begin starts serving a Fetch request.
 func (f *fetch) begin(x *exchange) {
 	s := f.session
 	if !f.parse(x) {
@@ -114,8 +114,8 @@ func (f *fetch) begin(x *exchange) {
 	f.resume()
 }
 
-// fail ends a part with an error. What passes by itself is answered as if there were no records:
-// clients know no such error here.
+// fail ends a part with an error. Overload and timeouts are reported as an empty result, because
+// clients do not expect those errors in a Fetch response.
 func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	f.session.reactor.Stats.Fail(e.Code)
 	p.state = partOver
@@ -126,11 +126,11 @@ func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	p.code, p.hint = codeOf(e), fetchHint(p, e)
 }
 
-// resume reads the next partitions, answers, or begins to wait.
+// resume reads the next partitions, responds, or starts waiting.
 func (f *fetch) resume() {
 	s := f.session
 	if s.reactor.Phase() != netio.Serving {
-		f.finish() // what it waits for may never come
+		f.finish() // the awaited records may never arrive
 		return
 	}
 	if f.full {
@@ -170,7 +170,8 @@ func (f *fetch) resume() {
 	for i := range f.parts {
 		over = over || f.parts[i].state == partOver
 	}
-	// Also beside a partition with records: else the idle ones would be read for each answer.
+	// Watch empty partitions even if another has records. Otherwise, idle partitions would be read
+	// again for every response.
 	for i := 0; i < len(f.parts) && len(f.parts) > 1 && f.wait > 0; i++ {
 		if p := &f.parts[i]; p.state == partEmpty && !s.watches.watch(p) {
 			f.polled = true
@@ -181,8 +182,8 @@ func (f *fetch) resume() {
 	}
 }
 
-// describeRest answers when the partitions that found no room have told their high watermarks:
-// clients compute their lag from them, and take a partition without one for read to its end.
+// describeRest gets the high watermarks of the partitions that did not fit, and then responds.
+// Clients use them to compute lag, and treat a partition without one as fully read.
 func (f *fetch) describeRest() {
 	s := f.session
 	for ; f.described < len(f.parts) && f.describing < readsMax; f.described++ {
@@ -196,7 +197,7 @@ func (f *fetch) describeRest() {
 			q.LeaderEpoch, q.Offset, q.LastEpoch = p.leaderEpoch(), p.offset, -1
 		}
 		if !s.conn.Ask(s.reactor.Shard(q.Partition), &q) {
-			break // the records matter more
+			break // don't delay the records for this
 		}
 		f.describing++
 	}
@@ -205,7 +206,7 @@ func (f *fetch) describeRest() {
 	}
 }
 
-// lookAgain has the partitions read that could not be watched.
+// lookAgain schedules another read of the partitions that could not be watched.
 func (f *fetch) lookAgain() {
 	f.waiting, f.polled, f.next = false, false, 0
 	for i := range f.parts {
@@ -215,7 +216,7 @@ func (f *fetch) lookAgain() {
 	}
 }
 
-// read asks for the records of a part. It returns false when there is no room for the request.
+// read requests a part's records. It returns false if the shard's backlog is full.
 func (f *fetch) read(part, most int) bool {
 	s, p := f.session, &f.parts[part]
 	q := fetchRequest(s, p)
@@ -244,7 +245,7 @@ func fetchRequest(s *session, p *fetchPart) mail.Request {
 	}
 }
 
-// answer takes what was read of a part.
+// answer handles a shard's response for a part.
 func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 	if part >= len(f.parts) {
 		f.describing--
@@ -263,7 +264,7 @@ func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 	f.resume()
 }
 
-// take stores what a shard says about a part.
+// take stores a shard's result in a part.
 func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	if a.Err != nil {
 		f.session.reactor.Return(shard, a.Batches)
@@ -282,7 +283,8 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	}
 	first, _, _ := proto.NextBatch(a.Batches.Slices[0])
 	p.state, f.largest = partOver, max(f.largest, len(first))
-	// A shard sends one batch however large it is. An answer may do that only with its first.
+	// A shard always returns at least one batch, however large. Only the first batch of a response
+	// may exceed the limit.
 	if f.full || f.found > 0 && f.found+a.Batches.Bytes > f.bytesMax {
 		f.session.reactor.Return(shard, a.Batches)
 		f.full = true
@@ -293,7 +295,7 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	f.full = f.found >= f.bytesMax || f.found+min(f.reserved, f.share) > f.bytesMax
 }
 
-// woken takes what the watch of a partition says. It returns false when the batches are not wanted.
+// woken handles the result of a partition's watch. It returns false if the batches are not needed.
 func (f *fetch) woken(shard core.ShardID, a *mail.Answer) bool {
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -312,7 +314,7 @@ func (f *fetch) woken(shard core.ShardID, a *mail.Answer) bool {
 	return false
 }
 
-// drop gives back what was found.
+// drop returns the batches that were read to their shards.
 func (f *fetch) drop() {
 	for i := range f.parts {
 		p := &f.parts[i]

@@ -6,10 +6,10 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// cut is where the records of a part stand in an answer.
+// cut is the position in a response at which a part's records are inserted.
 type cut struct{ at, part int }
 
-// finish sends the answer. What is still being read goes back to its shard when it comes.
+// finish sends the response. Batches of reads still in flight are returned when they arrive.
 func (f *fetch) finish() {
 	s := f.session
 	w := writer{b: f.heads[:0], flexible: f.header.flexible}
@@ -17,7 +17,7 @@ func (f *fetch) finish() {
 	w.i32(int32(f.delay))
 	if f.header.version >= 7 {
 		w.i16(int16(codeNone))
-		w.i32(0) // no session: the client names all partitions each time
+		w.i32(0) // no fetch session: the client lists all partitions each time
 	}
 	w.length(len(f.topics))
 	parts, hints := 0, hintWriter{session: s, enabled: f.header.version >= fetchHintVersion}
@@ -69,7 +69,7 @@ func (f *fetch) writePart(w *writer, part int) {
 	if p.redirected {
 		w.i32(int32(p.preferred))
 	} else if version >= 11 {
-		w.i32(-1) // no better replica
+		w.i32(-1) // no preferred read replica
 	}
 	if p.batches == nil {
 		w.length(0)

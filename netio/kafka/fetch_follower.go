@@ -110,7 +110,7 @@ func (r *reactor) followerIn(rack []byte, p *core.TopicPartition) (found core.No
 	return found
 }
 
-// leaderEpoch is the epoch with which a part's shard is asked.
+// leaderEpoch returns the leader epoch for a part's shard request.
 func (p *fetchPart) leaderEpoch() core.LeaderEpoch {
 	if p.follower {
 		return proto.LeaderEpochAnyReplica

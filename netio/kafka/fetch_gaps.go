@@ -2,9 +2,9 @@ package kafka
 
 import "github.com/pulsemq/pulsemq/ring/mail"
 
-// gapsFor allows for clients that mistake batches without records. After an answer of only such,
-// kafkajs asks for the same offset again, and kafka-go, whose readers send version 10 at most,
-// returns to the log's start.
+// gapsFor works around clients that mishandle empty batches. After a response with only empty
+// batches, kafkajs requests the same offset again, and kafka-go, whose readers use at most version
+// 10, goes back to the start of the log.
 func gapsFor(version int16) mail.Gaps {
 	if version <= 10 {
 		return mail.GapsHidden

@@ -15,7 +15,7 @@ func (f *fetch) parse(x *exchange) bool {
 		r.i32() // replica
 	}
 	wait, bytesMin, bytesMax := int64(r.i32())*1e6, r.i32(), r.i32()
-	r.i8() // isolation: without transactions there is one
+	r.i8() // isolation level, irrelevant without transactions
 	if version >= 7 {
 		r.i64() // session and its epoch
 	}
@@ -31,9 +31,9 @@ func (f *fetch) parse(x *exchange) bool {
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		f.parseTopic(&r, version, flexible)
 	}
-	rest := r // a request that ends early has always been served
+	rest := r // accept a truncated tail, for backward compatibility
 	rack := f.parseRack(&rest)
-	// Partitions that are known to have nothing leave their share to the others.
+	// Partitions known to be empty leave their share of the response to the others.
 	unread := 0
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -49,7 +49,7 @@ func (f *fetch) parse(x *exchange) bool {
 	return !r.short && !r.bad
 }
 
-// answerBytes is how many bytes of records an answer may have.
+// answerBytes returns the maximum size of the records in a response.
 func (s *session) answerBytes(asked int32) int {
 	most := min(max(int(asked), 1), s.reactor.settings.FetchBytesMax)
 	if rate := s.conn.FetchQuota(); rate != 0 {

@@ -1,24 +1,24 @@
 package kafka
 
 const (
-	// exchangesWindow is from how many unanswered requests on a connection is not read, and
-	// heldBytesWindow from how many bytes in them, beside batches.
+	// Reading pauses when a connection exceeds exchangesWindow requests in flight, or
+	// heldBytesWindow bytes in those requests, not counting batches.
 	exchangesWindow = 1024
 	heldBytesWindow = 256 << 10
 
-	// heldBytesMax bounds those bytes for a reactor. Each connection may have heldBytesFree beyond
-	// it, so that clients with large requests stop nobody's heartbeats.
+	// heldBytesMax limits those bytes per reactor. Each connection can always use heldBytesFree, so
+	// that large requests do not block other clients' heartbeats.
 	heldBytesMax  = 32 << 20
 	heldBytesFree = 4 << 10
 
-	// entryBytes is about what a topic or a partition of a request takes in memory.
+	// entryBytes estimates the memory for one topic or partition in a request.
 	entryBytes = 64
 )
 
-// regulate stands in for the windows that Kafka's protocol lacks. librdkafka sends all that it has,
-// and without idempotence a batch that is refused for lack of room is overtaken by the next.
+// regulate provides the flow control that Kafka's protocol lacks. librdkafka sends everything it
+// has, and without idempotence, a batch rejected for overload would be overtaken by the next.
 //
-// Only a connection with a whole request under way is paused, whose end lets it go on.
+// A connection is paused only while it has a complete request in flight, whose response resumes it.
 func (s *session) regulate() {
 	settings := &s.reactor.settings
 	ahead := s.exchanges.Len() > exchangesWindow || s.unacked > settings.WindowBytes ||
@@ -30,14 +30,14 @@ func (s *session) regulate() {
 	s.conn.Pause(ahead)
 }
 
-// count notes bytes of batches that have gone to shards or, if negative, were answered.
+// count adds to the batch bytes in flight to shards. bytes is negative for a response.
 func (s *session) count(bytes int) {
 	s.unacked += bytes
 	s.reactor.unacked += bytes
 }
 
-// hold counts memory that a request takes until it is answered. Without room for it the connection
-// is closed, and hold returns false.
+// hold accounts for memory that a request uses until its response. If the budget is exhausted, hold
+// closes the connection and returns false.
 func (s *session) hold(bytes int) bool {
 	if s.held+bytes > heldBytesFree && s.reactor.held+bytes > heldBytesMax {
 		s.end("the broker has too many pending requests", nil)
@@ -50,7 +50,7 @@ func (s *session) hold(bytes int) bool {
 	return true
 }
 
-// holdFor does so for what grows with an exchange.
+// holdFor is hold for memory that is released with the exchange x.
 func (s *session) holdFor(x *exchange, bytes int) {
 	if s.hold(bytes) {
 		x.held += bytes

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listGroups answers with the groups that this node coordinates; clients ask every node.
+// listGroups returns the groups that this node coordinates. Clients query every node.
 func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)

@@ -1,6 +1,6 @@
 package kafka
 
-// The table is filled here because ApiVersions, which is in it, reads it.
+// The table is filled in init to avoid an initialization cycle: the ApiVersions handler reads it.
 func init() {
 	apis = []served{
 		{apiProduce, 0, 12, 9, nil},

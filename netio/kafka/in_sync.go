@@ -10,10 +10,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// laggingAgeMax is for how long a reactor answers with the lagging replicas that it knows.
+// laggingAgeMax is how long a reactor caches the list of lagging replicas.
 const laggingAgeMax = int64(time.Second)
 
-// withLagging serves a request whose answer lists the replicas that are in sync.
+// withLagging wraps a handler whose response lists in-sync replicas, refreshing the cache first.
 func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
 	return func(s *session, m M) {
 		r := s.reactor

@@ -8,16 +8,16 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Moments that ListOffsets knows beside times.
+// Special timestamps in ListOffsets.
 const (
 	offsetLatest       = -1
 	offsetEarliest     = -2
 	offsetMaxTimestamp = -3
-	offsetEarliestHere = -4 // on this broker's disk, where everything is
-	offsetLatestTiered = -5 // in another storage, which there is not
+	offsetEarliestHere = -4 // earliest on local disk, which holds all data
+	offsetLatestTiered = -5 // latest in tiered storage, which does not exist
 )
 
-// listOffsets answers ListOffsets: a partition is a part.
+// listOffsets handles ListOffsets, with one part per partition.
 func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 	l := &offsetsWanted{session: s, response: kmsg.NewPtrListOffsetsResponse()}
 	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))
@@ -46,7 +46,7 @@ type offsetsWanted struct {
 type offsetWanted struct {
 	topic     judged
 	timestamp int64
-	epoch     int32 // of the leader, as the client believes
+	epoch     int32 // leader epoch according to the client
 	result    *kmsg.ListOffsetsResponseTopicPartition
 }
 

@@ -7,10 +7,10 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// Name is that of the listener.
+// Name is the listener's name.
 const Name = "kafka"
 
-// NewListener is where clients of Kafka connect. silent is Settings.Silent.
+// NewListener returns the listener for Kafka clients. silent becomes Settings.Silent.
 func NewListener(c *core.Config, silent func(core.NodeID) bool, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c)
 	settings.Silent = silent
@@ -23,8 +23,8 @@ func NewListener(c *core.Config, silent func(core.NodeID) bool, log *slog.Logger
 	}
 }
 
-// NewKind makes a reactor's sessions of Kafka's protocol. The log is told of what clients change;
-// nil is none.
+// NewKind returns a reactor's factory for Kafka sessions. Changes made by clients are logged to
+// log, which may be nil.
 func NewKind(r *netio.Reactor, settings Settings, log *slog.Logger) netio.Kind {
 	return newReactor(r, settings, log)
 }

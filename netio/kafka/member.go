@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// What members of groups send goes to their coordinator as it is; package shard/group answers it.
+// Requests from group members are forwarded unchanged to the coordinator, in package shard/group.
 
-// forward has the coordinator answer a request. refused makes the response when it does not.
+// forward sends a request to the coordinator. refused builds the response if that fails.
 func (s *session) forward(command *mail.KafkaCommand, refused func(*proto.Error) kmsg.Response) {
 	var response kmsg.Response
 	p := &plan{session: s}
@@ -29,14 +29,14 @@ func (s *session) forward(command *mail.KafkaCommand, refused func(*proto.Error)
 func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	command := &mail.KafkaCommand{Group: m.Group, Request: m,
 		InitialDelay: s.reactor.settings.InitialRebalanceDelay}
-	// Assignors sort by id, so a static member's begins with what stays the same.
+	// Assignors sort by member ID, so a static member's ID starts with its stable instance ID.
 	if m.InstanceID != nil {
 		command.NewMemberID = *m.InstanceID + "-" + rand.Text()
 	} else {
 		command.NewMemberID = s.conn.Client.Name + "-" + rand.Text()
 	}
 	s.forward(command, func(e *proto.Error) kmsg.Response {
-		if !e.Code.Retriable() { // the response has no place for the reason
+		if !e.Code.Retriable() { // the response has no error message field
 			s.reactor.logSometimes(slog.LevelWarn, "a Kafka client could not join its group",
 				[]any{"remote", s.conn.Remote(), "error", e.Error()})
 		}
@@ -45,7 +45,7 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	})
 }
 
-// memberCodeOf is groupCodeOf for requests at which clients stop when a coordinator is "loading".
+// memberCodeOf is groupCodeOf for requests in which clients treat a loading coordinator as fatal.
 func memberCodeOf(e *proto.Error) int16 {
 	if c := groupCodeOf(e); c != int16(codeCoordinatorLoading) {
 		return c

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// metadata answers from the View, unless topics are to be created because they were asked for:
-// then both the client and topics.auto-create allow it.
+// metadata responds from the View. It first creates missing topics if both the client and
+// topics.auto-create allow that.
 func (s *session) metadata(m *kmsg.MetadataRequest) {
 	m.Topics = distinct(m.Topics, func(t kmsg.MetadataRequestTopic) string {
 		if byID(&t) {
@@ -39,7 +39,7 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 	s.answer(s.metadataAnswer(m))
 }
 
-// topicsWanted has topics created before it answers with them.
+// topicsWanted creates the missing topics of a Metadata request and then responds.
 type topicsWanted struct {
 	session *session
 	request *kmsg.MetadataRequest
@@ -51,14 +51,14 @@ func (t *topicsWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.Error
 		Names: t.missing})
 }
 
-func (t *topicsWanted) done(int, *mail.Answer, *proto.Error) {} // the View says what is there
+func (t *topicsWanted) done(int, *mail.Answer, *proto.Error) {} // the View shows the outcome
 
 func (t *topicsWanted) finish() kmsg.Response {
 	t.session.reactor.Refresh()
 	return t.session.metadataAnswer(t.request)
 }
 
-// metadataAnswer describes what was asked for.
+// metadataAnswer builds the response to a Metadata request.
 func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	response := kmsg.NewPtrMetadataResponse()
 	response.ClusterID = new(s.reactor.View().ClusterID())
@@ -82,7 +82,7 @@ func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse
 	return response
 }
 
-// eachTopic visits the topics that are listed, in the order of names.
+// eachTopic visits the non-reserved topics that the client may see, in name order.
 func (s *session) eachTopic(visit func(*core.Topic)) {
 	s.reactor.View().TopicsAfter("", func(t *core.Topic) bool {
 		if !core.TopicReserved(t.Name) && s.sees(t.Name) {
@@ -92,12 +92,12 @@ func (s *session) eachTopic(visit func(*core.Topic)) {
 	})
 }
 
-// byID says how a topic is asked for. Java's client sends an empty name beside an id.
+// byID reports whether a topic is requested by ID. The Java client sends an empty name with an ID.
 func byID(asked *kmsg.MetadataRequestTopic) bool {
 	return asked.Topic == nil || *asked.Topic == "" && asked.TopicID != core.TopicID{}
 }
 
-// describeAsked tells of a topic, or why not.
+// describeAsked returns a requested topic's metadata, or its error.
 func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
 	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
 	var topic judged
@@ -118,7 +118,7 @@ func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
 	return unknown
 }
 
-// describe tells of a topic. Replicas on nodes that are not among the brokers are offline.
+// describe returns a topic's metadata. Replicas on nodes that are not in brokers are offline.
 func (s *session) describe(t *core.Topic,
 	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
 	topic := kmsg.NewMetadataResponseTopic()
@@ -128,7 +128,7 @@ func (s *session) describe(t *core.Topic,
 		p, ours := &topic.Partitions[i], &t.Partitions[i]
 		p.Partition, p.Leader, p.LeaderEpoch = int32(i), int32(ours.Leader),
 			int32(ours.LeaderEpoch)
-		// Kafka's tools take the first replica for the one that should lead.
+		// Kafka's tools treat the first replica as the preferred leader.
 		if ours.Leader != 0 {
 			p.Replicas = []int32{p.Leader}
 		}

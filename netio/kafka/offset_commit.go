@@ -8,11 +8,11 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// offsetWrites are the offsets of a request, with the places of their error codes in its response.
+// offsetWrites holds a request's offsets, with pointers to their error codes in the response.
 type offsetWrites struct {
 	mail.GroupOffsets
 	results []offsetResult
-	places  map[core.PartitionID]int // in Offsets
+	places  map[core.PartitionID]int // indexes into Offsets
 }
 
 type offsetResult struct {
@@ -20,7 +20,7 @@ type offsetResult struct {
 	code  *int16
 }
 
-// add takes an offset. Of a partition that is named twice the last one counts.
+// add adds an offset. If a partition is listed twice, the last offset wins.
 func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
 	if w.places == nil {
 		w.places = make(map[core.PartitionID]int)
@@ -34,7 +34,7 @@ func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
 	w.results = append(w.results, offsetResult{place, result})
 }
 
-// offsetCodeOf says what became of an offset at its partition.
+// offsetCodeOf returns the Kafka code for the result of writing an offset.
 func offsetCodeOf(o *mail.GroupOffset) int16 {
 	switch o.Code {
 	case proto.CodeNone:
@@ -48,10 +48,10 @@ func offsetCodeOf(o *mail.GroupOffset) int16 {
 	case proto.CodeGroupKindMismatch:
 		return int16(codeInconsistentGroup)
 	}
-	return int16(codeCoordinatorLoading) // the client asks again
+	return int16(codeCoordinatorLoading) // the client retries
 }
 
-// hasOffsets says whether there is a partition in which groups can have offsets.
+// hasOffsets reports whether the partition exists and groups can have offsets in it.
 func hasOffsets(topic judged, number int32) bool {
 	return topic.err == nil && !core.TopicReserved(topic.Name) && number >= 0 &&
 		int(number) < len(topic.Partitions)
@@ -67,7 +67,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 		results := make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			results[i].Partition = p.Partition
-			// Bytes that are not UTF-8 are replaced, as by Kafka: native clients take only text.
+			// Replace invalid UTF-8, as Kafka does, because native clients accept only valid text.
 			switch metadata := string([]rune(textOf(p.Metadata))); {
 			case topic.err != nil:
 				results[i].ErrorCode = int16(codeOf(topic.err))
@@ -144,7 +144,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 	p.answer(response)
 }
 
-// textOf is a nullable string; null is empty.
+// textOf returns the value of a nullable string, or "" for null.
 func textOf(s *string) string {
 	if s == nil {
 		return ""

@@ -13,7 +13,8 @@ import (
 
 type fetchedOffset = kmsg.OffsetFetchResponseGroupTopicPartition
 
-// offsetFetch answers OffsetFetch, which is about one group before version 8 and several since.
+// offsetFetch handles OffsetFetch, which covers one group before version 8 and several from then
+// on.
 func (s *session) offsetFetch(m *kmsg.OffsetFetchRequest) {
 	groups := distinct(m.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	if m.Version < 8 {
@@ -125,8 +126,8 @@ func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
 		})
 }
 
-// fetchedCodeOf fails the whole group when a partition could not tell: clients retry only that, and
-// "no offset" would have them begin anew.
+// fetchedCodeOf fails the whole group if any partition failed. Clients retry only group errors, and
+// reporting "no offset" would make them reset their position.
 func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 	for i := range offsets.Offsets {
 		if c := offsets.Offsets[i].Code; c != proto.CodeNone && c != proto.CodeUnknownTopic {
@@ -136,8 +137,8 @@ func fetchedCodeOf(offsets *mail.GroupOffsets, e *proto.Error) int16 {
 	return groupCodeOf(e)
 }
 
-// fetched tells epoch 0 as unknown. Ours begin at 1, and a consumer would take it for a log that
-// has been cut.
+// fetched converts an offset, reporting epoch 0 as unknown. PulseMQ's epochs start at 1, so a
+// consumer would interpret 0 as log truncation.
 func fetched(o *mail.GroupOffset) fetchedOffset {
 	return fetchedOffset{Partition: int32(o.Number), Offset: o.Offset, Metadata: &o.Metadata,
 		LeaderEpoch: cmp.Or(o.LastEpoch, -1)}

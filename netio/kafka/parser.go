@@ -10,39 +10,42 @@ import (
 )
 
 const (
-	// fieldsBytesMax bounds the fields of a request that are read in one piece: its header, or
-	// what stands before a batch.
+	// fieldsBytesMax limits the fields that are parsed in one piece: a request header, or the
+	// fields before a batch.
 	fieldsBytesMax = 4 << 10
 
-	// requestBytesMax bounds a request that is gathered. Package kmsg makes room for every item
-	// that a request announces before it reads them, up to a hundred bytes for one.
+	// requestBytesMax limits a buffered request. Package kmsg allocates up to 100 bytes for every
+	// item that a request announces, before reading them.
 	requestBytesMax = 256 << 10
-	// fetchBytesMax bounds FETCH, which is read by hand: tens of thousands of partitions.
+	// fetchBytesMax limits a Fetch request, which is parsed by hand. It allows tens of thousands of
+	// partitions.
 	fetchBytesMax = 1 << 20
-	// produceBytesMax bounds a request with batches, which are not gathered. It is Kafka's own.
+	// produceBytesMax limits a Produce request, whose batches are streamed. It matches Kafka's
+	// limit.
 	produceBytesMax = 100 << 20
 
-	// requestBytesPerSecondMin is how fast a request has to come at the least, on average.
+	// requestBytesPerSecondMin is the minimum average rate at which a request must arrive.
 	requestBytesPerSecondMin = 4 << 10
 )
 
-// phase is what the next byte of a connection belongs to.
+// phase is the parser's state: the part of a request that the next byte belongs to.
 type phase uint8
 
 const (
 	// phaseHeader is the size of a request and its header.
 	phaseHeader phase = iota
-	// phaseBody is a request that is gathered.
+	// phaseBody is the body of a buffered request.
 	phaseBody
-	// phaseProduce is PRODUCE up to its topics, phaseFields what stands between its batches.
+	// phaseProduce is a Produce request up to its topics, and phaseFields is the fields between its
+	// batches.
 	phaseProduce
 	phaseFields
 	// phaseBatch is a batch.
 	phaseBatch
 )
 
-// parser finds requests in the bytes of a connection. PRODUCE is read while it arrives; its batches
-// go into slabs, and everything around them is a few bytes:
+// parser splits a connection's input into requests. Produce is parsed as it streams in. Its batches
+// go into slabs, and the fields around them are only a few bytes:
 //
 //	transactional id | acks | timeout | topics
 //	    name | partitions
@@ -54,35 +57,35 @@ type parser struct {
 	header header
 	begun  int64  // Awake when the request began
 	size   int    // of the request
-	left   int    // bytes of the request behind those that were read
-	held   []byte // the beginning of fields that came in pieces; lent
-	body   []byte // lent
+	left   int    // unread bytes of the request
+	held   []byte // start of fields that span reads; pooled
+	body   []byte // pooled
 
 	exchange   *exchange
-	refusal    *proto.Error // of all batches of the request
+	refusal    *proto.Error // rejects all batches of the request
 	topicsLeft int
 	topic      produceTopic
 	partsLeft  int
-	tags       int // sections of tags that come first
+	tags       int // tag sections before the next field
 
 	batch     netio.Ingest
 	to        netio.Destination
 	batchLeft int
 	head      [proto.BatchHeaderBytes]byte // of the batch
 	headBytes int
-	taken     bool // the batch has begun
-	skipping  bool // it was refused, and its bytes still come
+	taken     bool // Ingest.Begin has been called for the batch
+	skipping  bool // the batch was rejected; discard its rest
 }
 
-// midRequest says whether a request has begun and is not there as a whole.
+// midRequest reports whether a request has only partly arrived.
 func (in *parser) midRequest() bool { return in.phase != phaseHeader || len(in.held) > 0 }
 
-// time is how long the request that has begun may take to come whole.
+// time returns how long the current request may take to arrive completely.
 func (in *parser) time(settings *Settings) int64 {
 	return settings.HandshakeTimeout + int64(in.size)*int64(time.Second)/requestBytesPerSecondMin
 }
 
-// drop gives back what is held of an unfinished request.
+// drop releases the buffers of an unfinished request.
 func (in *parser) drop(r *reactor) {
 	in.batch.Drop()
 	r.TakeBuffer(in.held)
@@ -90,10 +93,10 @@ func (in *parser) drop(r *reactor) {
 	in.held, in.body, in.exchange = nil, nil, nil
 }
 
-// Receive takes bytes that have arrived.
+// Receive handles incoming bytes.
 func (s *session) Receive(b []byte) {
 	in := &s.in
-	// The end of a request may need no bytes of its own.
+	// Continue with empty input if the request can be completed without more bytes.
 	for !s.ended && (len(b) > 0 || in.phase != phaseHeader && in.left == 0) {
 		switch in.phase {
 		case phaseBody:
@@ -109,7 +112,7 @@ func (s *session) Receive(b []byte) {
 	}
 }
 
-// parse reads the next fields, which are in b nearly always.
+// parse reads the next fields, which are almost always complete in b.
 func (s *session) parse(b []byte) []byte {
 	in := &s.in
 	if !in.midRequest() {
@@ -198,7 +201,7 @@ func (s *session) parseHeader(r *reader) {
 			"api %d: the request is %d bytes, but must be 10 to %d", h.api, size, most))
 		return
 	}
-	// ApiVersions of any version is answered, so that the client finds one that both know.
+	// ApiVersions gets a response at any version, so that the client can negotiate one.
 	foreign := h.version < known.min || h.version > known.max
 	if foreign && h.api != apiVersions {
 		s.refuseAPI(h, "unsupported request version")
@@ -231,7 +234,7 @@ func (s *session) parseHeader(r *reader) {
 	in.phase = phaseBody
 }
 
-// gather takes the next piece of a request that is served as a whole.
+// gather buffers the next piece of a request that is served only when complete.
 func (s *session) gather(b []byte) []byte {
 	in := &s.in
 	if in.body == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// What tools ask about partitions: more of them, fewer records, their sizes.
+// This file handles the admin requests that add partitions, delete records and report sizes.
 
 func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	p := &plan{session: s}
@@ -46,7 +46,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	p.answer(&kmsg.CreatePartitionsResponse{Topics: results})
 }
 
-// everyNode says whether replicas are assigned to all nodes, which leaves nothing to choose.
+// everyNode reports whether replicas lists all nodes, which is the only possible assignment then.
 func (s *session) everyNode(replicas []int32) bool {
 	return slices.EqualFunc(slices.Sorted(slices.Values(replicas)), s.reactor.View().Brokers(),
 		func(id int32, b core.Broker) bool { return id == int32(b.ID) })
@@ -87,7 +87,7 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 	p.answer(response)
 }
 
-// describeLogDirs tells the sizes of the partitions that this node leads.
+// describeLogDirs returns the sizes of the partitions that this node leads.
 func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 	wanted := make(map[string][]int32)
 	for _, t := range m.Topics {

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Requests are answered in the order in which they came.
+// Responses are sent in request order.
 
-// begin takes a request among those that are answered. It returns nil when there are too many.
+// begin queues an exchange for a new request. It returns nil if too many are in flight.
 func (s *session) begin(h header) *exchange {
 	if s.exchanges.Len() >= exchangesMax {
 		s.end("the client has too many requests in flight", nil)
@@ -23,14 +23,14 @@ func (s *session) begin(h header) *exchange {
 	return x
 }
 
-// more counts one more topic or batch of a request, of which there may be too many.
+// more counts another topic or batch, and closes the connection if there are too many.
 func (s *session) more() {
 	if s.parts++; s.parts > partsMax {
 		s.end("the client has too many batches in flight", nil)
 	}
 }
 
-// advance answers what can be answered, and begins the next request when its turn has come.
+// advance sends the responses that are ready, and serves the next request in order.
 func (s *session) advance() {
 	defer s.regulate()
 	for !s.ended && s.call == nil && s.exchanges.Len() > 0 {
@@ -45,7 +45,7 @@ func (s *session) advance() {
 			s.answered()
 			continue
 		}
-		// A quota of bytes holds up no heartbeat.
+		// A byte quota must not delay heartbeats.
 		if s.conn.Congested() || commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
 			return // until the client has read
 		}
@@ -53,7 +53,7 @@ func (s *session) advance() {
 	}
 }
 
-// answered takes the oldest exchange off, whose answer has been sent.
+// answered removes the oldest exchange after its response has been sent.
 func (s *session) answered() {
 	if s.ended {
 		return
@@ -66,8 +66,8 @@ func (s *session) answered() {
 	s.reactor.takeExchange(x)
 }
 
-// answer answers the oldest exchange. Answers without records go the same way as those with them,
-// and not before those as Conn.Send would have it.
+// answer responds to the oldest exchange. It uses SendRecords even without records, because
+// Conn.Send would overtake earlier responses.
 func (s *session) answer(m kmsg.Response) {
 	x := *s.exchanges.Front()
 	if x.api != apiVersions {

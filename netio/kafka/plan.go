@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// plan is the parts of a request as a list: what to ask which partition, and where its answer goes.
+// plan lists the shard requests needed for one Kafka request, with a callback for each result.
 type plan struct {
 	session  *session
 	steps    []step
@@ -21,10 +21,10 @@ type step struct {
 	done    outcome
 }
 
-// outcome takes the answer of a shard, or why there is none.
+// outcome receives a shard's response or an error.
 type outcome func(a *mail.Answer, e *proto.Error)
 
-// ask adds a request for a partition. One that another node leads is refused at once.
+// ask adds a request for a partition. It fails immediately if another node leads the partition.
 func (p *plan) ask(topic judged, number int32, q mail.Request, done outcome) {
 	partition, e := p.session.partition(topic, number)
 	if e != nil {
@@ -35,22 +35,23 @@ func (p *plan) ask(topic judged, number int32, q mail.Request, done outcome) {
 	p.steps = append(p.steps, step{q, done})
 }
 
-// admin adds a request for the shard of the metadata.
+// admin adds a request for the metadata shard.
 func (p *plan) admin(body any, done outcome) {
 	p.steps = append(p.steps, step{mail.Request{Kind: mail.RequestAdmin,
 		Partition: core.MetadataPartition, LeaderEpoch: -1, Body: body}, done})
 }
 
-// answer sends the requests, and the response when their outcomes have filled it in.
+// answer sends the requests, and sends response once their callbacks have filled it in.
 func (p *plan) answer(response kmsg.Response) { p.then(func() kmsg.Response { return response }) }
 
-// then sends the requests, and makes the response after the last outcome.
+// then sends the requests, and builds the response after the last result.
 func (p *plan) then(response func() kmsg.Response) {
 	p.response = response
 	p.session.scatter(len(p.steps), p)
 }
 
-// next sends the requests, and has another step answer after the last outcome.
+// next sends the requests, and calls step after the last result. step is responsible for
+// responding.
 func (p *plan) next(step func()) {
 	p.then(func() kmsg.Response {
 		step()

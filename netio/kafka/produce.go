@@ -6,14 +6,14 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// produceTopic is a topic of a PRODUCE, with how many of its partitions have come.
+// produceTopic is a topic in a Produce request, with the number of partitions received so far.
 type produceTopic struct {
 	name  string
 	topic judged
 	parts int
 }
 
-// producePart is what has become of one batch.
+// producePart is the result for one batch.
 type producePart struct {
 	number         int32
 	code           code
@@ -59,7 +59,7 @@ func (s *session) parseProduce(r *reader) {
 	if in.exchange = s.begin(*h); in.exchange == nil {
 		return
 	}
-	// Shards acknowledge also what the producer does not wait for: that is what holds it back.
+	// Shards acknowledge even with acks=0, which provides the backpressure on the producer.
 	in.exchange.silent = acks == acksNone
 	in.to.Acks, in.to.Wait = proto.AcksDurable, int64(timeout)*1e6
 	if timeout <= 0 {
@@ -73,8 +73,8 @@ func (s *session) parseProduce(r *reader) {
 	in.phase = phaseFields
 }
 
-// parseFields reads what stands between two batches: what is left of the one before, then the next
-// topic, the next partition, or the end of the request.
+// parseFields reads the fields between batches: any trailing tags, and then the next topic, the
+// next partition, or the end of the request.
 func (s *session) parseFields(r *reader) {
 	in := &s.in
 	flexible := in.header.flexible
@@ -102,7 +102,7 @@ func (s *session) parseFields(r *reader) {
 			s.conn.Client.Produced(in.topic.name)
 		}
 		in.exchange.topics = append(in.exchange.topics, in.topic)
-		if s.more(); in.topic.topic.err != nil || parts <= 0 { // no window of batches bounds it
+		if s.more(); in.topic.topic.err != nil || parts <= 0 { // not covered by the batch window
 			s.holdFor(in.exchange, entryBytes+len(name))
 		}
 	default:
@@ -119,18 +119,18 @@ func (s *session) parseFields(r *reader) {
 		return
 	}
 	in.tags = 0
-	if in.partsLeft == 0 { // tags of the topic, and behind the last one those of the request
+	if in.partsLeft == 0 { // the topic's tags, and after the last topic, the request's
 		in.tags++
 		if in.topicsLeft == 0 {
 			in.tags++
 		}
 	}
 	if in.phase == phaseBatch {
-		in.tags++ // those of the partition
+		in.tags++ // the partition's tags
 	}
 }
 
-// beginPart finds out where a batch of some bytes goes.
+// beginPart resolves the destination of a batch of size bytes.
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
 	in.phase, in.batchLeft, in.taken, in.skipping = phaseBatch, max(size, 0), false, false
@@ -145,7 +145,7 @@ func (s *session) beginPart(number int32, size int) {
 	}
 	e := in.refusal
 	if e == nil {
-		// Each batch anew: a request may take longer than a right lasts.
+		// Authorize each batch, because a permission can be revoked in the middle of a request.
 		if in.topic.topic.err == nil {
 			in.topic.topic = s.judge(in.topic.name, in.topic.topic.Topic, proto.RightProduce)
 		}
@@ -160,7 +160,7 @@ func (s *session) beginPart(number int32, size int) {
 	}
 }
 
-// takeBatch passes on the next piece of a batch. One without bytes is over at once.
+// takeBatch passes the next piece of a batch to Ingest. An empty batch ends immediately.
 func (s *session) takeBatch(b []byte) []byte {
 	in := &s.in
 	if in.batchLeft > in.left {
@@ -182,7 +182,7 @@ func (s *session) takeBatch(b []byte) []byte {
 		if e != nil {
 			s.refuseBatch(e)
 			if in.batch.Damaged && !s.ended {
-				// Clients send it again, and not what breaks the layout.
+				// Clients retry this code, unlike the one for a malformed batch.
 				in.exchange.parts[len(in.exchange.parts)-1].code = codeCorruptMessage
 			}
 		}
@@ -197,7 +197,7 @@ func (s *session) takeBatch(b []byte) []byte {
 	return b[n:]
 }
 
-// refuseBatch answers a batch that no shard gets, and has its bytes skipped.
+// refuseBatch fails a batch before it reaches a shard, and skips its remaining bytes.
 func (s *session) refuseBatch(e *proto.Error) {
 	in := &s.in
 	in.skipping = true
@@ -207,7 +207,7 @@ func (s *session) refuseBatch(e *proto.Error) {
 func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.reactor.Stats.Fail(e.Code)
 	s.conn.Client.Failed(e.Code)
-	if x.silent { // Kafka's way to tell it
+	if x.silent { // with acks=0, Kafka signals errors by disconnecting
 		s.end("a batch sent with acks=0 was rejected", e)
 		return
 	}
@@ -220,7 +220,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.holdFor(x, entryBytes*(1+len(p.keyless))+len(e.Text))
 }
 
-// produced takes what a shard has done with a batch.
+// produced records a shard's result for a batch.
 func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch must get only one response")
 	x.waiting--

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// answerProduce sends the answer to a PRODUCE, of which every batch has one.
+// answerProduce responds to a Produce request once every batch has a result.
 func (s *session) answerProduce(x *exchange) {
 	b := s.conn.Head()
 	start := len(b)

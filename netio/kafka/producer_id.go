@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// initProducerID gives an idempotent producer its id: always a new one, also to who has one
-// already and asks for its next epoch.
+// initProducerID assigns an ID to an idempotent producer. The ID is always new, even if the
+// producer has one and requests an epoch bump.
 func (s *session) initProducerID(m *kmsg.InitProducerIDRequest) {
 	w := &producerIDWanted{session: s, transaction: m.TransactionalID != nil,
 		response: kmsg.NewPtrInitProducerIDResponse()}
@@ -35,7 +35,7 @@ func (w *producerIDWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.E
 func (w *producerIDWanted) done(_ int, a *mail.Answer, e *proto.Error) {
 	w.response.ProducerID, w.response.ProducerEpoch = -1, -1
 	if e != nil {
-		w.response.ErrorCode = groupCodeOf(e) // what clients retry of any coordinator
+		w.response.ErrorCode = groupCodeOf(e) // clients retry coordinator errors
 		return
 	}
 	given, ok := a.Body.(*proto.InitProducerResponse)

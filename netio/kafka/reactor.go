@@ -11,28 +11,28 @@ import (
 )
 
 const (
-	// exchangesSpareMax and partsSpareMax bound what is kept for the next request.
+	// exchangesSpareMax and partsSpareMax limit the number and size of pooled exchanges.
 	exchangesSpareMax = 256
 	partsSpareMax     = 1024
 
-	// namesMax bounds the names of topics that a reactor remembers.
+	// namesMax limits a reactor's cache of topic names.
 	namesMax = 10_000
 
-	// logPause is the least time between two lines about clients that were closed.
+	// logPause is the minimum time between the lines of logSometimes.
 	logPause = int64(time.Second)
 )
 
-// reactor is a netio.Reactor with what its sessions of Kafka's protocol share.
+// reactor is a netio.Reactor with the state shared by its Kafka sessions.
 type reactor struct {
 	*netio.Reactor
 	settings Settings
 	log      *slog.Logger
 
-	exchanges []*exchange       // spare
-	names     map[string]string // of topics, so that a request for one allocates no string
-	held      int               // of all sessions
-	unacked   int               // of all sessions
-	logged    int64             // Awake at the last line
+	exchanges []*exchange       // pool
+	names     map[string]string // interned topic names, to avoid allocations
+	held      int               // sum over all sessions
+	unacked   int               // sum over all sessions
+	logged    int64             // Awake time of the last log line
 
 	missing missingTopics
 
@@ -69,7 +69,7 @@ func (r *reactor) takeExchange(x *exchange) {
 	r.exchanges = append(r.exchanges, x)
 }
 
-// topic finds a topic by the bytes of its name; nil is none.
+// topic returns a name as a string, and its topic or nil.
 func (r *reactor) topic(name []byte) (string, *core.Topic) {
 	known, ok := r.names[string(name)]
 	if !ok {
@@ -85,7 +85,7 @@ func (r *reactor) topic(name []byte) (string, *core.Topic) {
 	return known, topic
 }
 
-// logSometimes logs what clients can cause as often as they like.
+// logSometimes logs with a rate limit, for events that clients can trigger at will.
 func (r *reactor) logSometimes(level slog.Level, message string, fields []any) {
 	if r.Awake()-r.logged < logPause {
 		return

@@ -2,13 +2,13 @@ package kafka
 
 import "encoding/binary"
 
-// reader reads the fields of Kafka's requests that are parsed by hand. Behind the first field that
-// is not there as a whole, short is set and all that follows is zero.
+// reader reads the fields of hand-parsed requests. At the first incomplete field, it sets short,
+// and all later reads return zero.
 type reader struct {
 	b     []byte
 	at    int
-	short bool // more bytes may make it whole
-	bad   bool // no bytes will
+	short bool // incomplete; more input may fix it
+	bad   bool // malformed
 }
 
 func (r *reader) take(n int) []byte {
@@ -65,8 +65,8 @@ func (r *reader) uvarint() int {
 	return int(v)
 }
 
-// length reads that of a string, of bytes or of an array; -1 is null. In flexible versions it is
-// an unsigned varint and one more, else a number of some bytes.
+// length reads the length of a string, bytes or array, where -1 is null. Flexible versions encode
+// length+1 as an unsigned varint. Others use an integer of the given width in bytes.
 func (r *reader) length(flexible bool, bytes int) int {
 	n := 0
 	switch {
@@ -87,7 +87,7 @@ func (r *reader) length(flexible bool, bytes int) int {
 	return n
 }
 
-// text reads a string, which must not be longer than most; nil is null.
+// text reads a string of at most most bytes. It returns nil for null.
 func (r *reader) text(flexible bool, most int) []byte {
 	n := r.length(flexible, 2)
 	if n > most {
@@ -99,7 +99,7 @@ func (r *reader) text(flexible bool, most int) []byte {
 	return r.take(n)
 }
 
-// tags passes over the tagged fields of flexible versions.
+// tags skips the tagged fields of flexible versions.
 func (r *reader) tags(flexible bool) {
 	if !flexible {
 		return

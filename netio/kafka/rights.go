@@ -11,21 +11,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A request needs the rights of the native command that does the same (docs/protocol/rights.md).
-// Shards check nothing, so every topic and group that a request names passes through this file.
+// A request needs the same permissions as the equivalent native command (docs/protocol/rights.md).
+// Shards check nothing, so every topic and group in a request is authorized in this file.
 
-// judged is a topic that a request names and may use, or why there is none.
+// judged is a requested topic that passed authorization, or the error.
 type judged struct {
 	*core.Topic
 	err *proto.Error
 }
 
-// topic finds a topic by its name. A denial does not tell whether it exists.
+// topic finds and authorizes a topic by name. A denial does not reveal whether it exists.
 func (s *session) topic(name string, right proto.Right) judged {
 	return s.judge(name, s.reactor.View().TopicByName(name), right)
 }
 
-// judge does so for a topic that has been looked up; nil is none.
+// judge authorizes a topic that was already looked up. topic is nil if it does not exist.
 func (s *session) judge(name string, topic *core.Topic, right proto.Right) judged {
 	if topic == nil {
 		if e := s.conn.Allow(proto.ResourceTopic, name, right); e != nil {
@@ -39,7 +39,7 @@ func (s *session) judge(name string, topic *core.Topic, right proto.Right) judge
 	return judged{Topic: topic}
 }
 
-// topicByID finds a topic by its id. One that the client may not see does not exist.
+// topicByID finds and authorizes a topic by ID. A topic that the client may not see is unknown.
 func (s *session) topicByID(id core.TopicID, right proto.Right) judged {
 	topic, e := s.conn.AllowTopicID(id, right)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
@@ -52,7 +52,7 @@ func (s *session) sees(topic string) bool {
 	return s.conn.May(proto.ResourceTopic, topic, proto.RightSee)
 }
 
-// Kafka has a code for each kind of thing on which a right is lacking.
+// Kafka has a separate authorization error for each resource type.
 var (
 	errGroupNotAllowed = &proto.Error{Code: proto.CodeNotAllowed,
 		Text: "permission denied on the group; the broker's audit log names the missing permission"}
@@ -74,7 +74,7 @@ func (s *session) allowOperator() *proto.Error {
 	return nil
 }
 
-// memberRights are those for what both members and managers of a group may do.
+// memberRights returns the permissions to check for operations open to both members and managers.
 func (s *session) memberRights(group string) (onGroup, onTopics proto.Right) {
 	if s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
 		return proto.RightManage, proto.RightSee
@@ -82,8 +82,8 @@ func (s *session) memberRights(group string) (onGroup, onTopics proto.Right) {
 	return proto.RightJoin, proto.RightConsume
 }
 
-// allowCommand judges a request for a coordinator. What a classic member subscribes to is opaque,
-// and judged when it fetches.
+// allowCommand authorizes a coordinator request. A classic member's subscription is opaque, so its
+// topics are authorized when it fetches.
 func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 	right := proto.RightManage
 	var topics []string
@@ -124,7 +124,7 @@ func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 	return e
 }
 
-// hideInClassic leaves of members' opaque bytes only the topics that the client may see.
+// hideInClassic reduces the members' opaque metadata to the topics that the client may see.
 func (s *session) hideInClassic(g *kmsg.DescribeGroupsResponseGroup) {
 	if s.sees("") { // all topics
 		return
@@ -164,8 +164,8 @@ func seen[T any](s *session, items []T, topic func(T) string) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !s.sees(topic(item)) })
 }
 
-// logChange tells log and audit log who has changed something for everybody. The first two fields
-// say what.
+// logChange records a change and its author in the log and the audit log. The first two fields
+// identify the changed object.
 func (s *session) logChange(message string, fields ...any) {
 	detail := message
 	for pair := range slices.Chunk(fields[2:], 2) {

@@ -14,7 +14,7 @@ import (
 
 var _ netio.Guarded = (*session)(nil)
 
-// sasl is a login that is under way. A client with a token begins another before that expires.
+// sasl is an authentication in progress. A client with a token reauthenticates before it expires.
 type sasl struct {
 	begun     bool
 	mechanism string // until its first message
@@ -22,7 +22,7 @@ type sasl struct {
 	bare bool
 }
 
-// admitted says whether a request may be read at all. If not, the connection is closed.
+// admitted reports whether a request may be read. If not, it closes the connection.
 func (s *session) admitted(a api) bool {
 	if s.conn.LoggedIn() || a == apiVersions || a == apiSASLHandshake || a == apiSASLAuthenticate {
 		return true
@@ -31,7 +31,7 @@ func (s *session) admitted(a api) bool {
 	return false
 }
 
-// EndLogin logs the reason: Kafka's protocol cannot tell it.
+// EndLogin closes the connection and logs the reason, which Kafka's protocol cannot carry.
 func (s *session) EndLogin(why *proto.Error) {
 	s.end("the client's authentication is missing or no longer valid", why)
 }
@@ -101,7 +101,8 @@ func (s *session) saslBare(x *exchange) {
 func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 	s.call = &s.sasl
 	s.conn.Login(s.sasl.mechanism, message, func(step netio.LoginStep) {
-		if step.Err != nil && step.Err.Code.Retriable() { // clients would take an answer for final
+		// clients treat any error response as final
+		if step.Err != nil && step.Err.Code.Retriable() {
 			s.end("the broker cannot authenticate the client right now", step.Err)
 			return
 		}
@@ -112,7 +113,7 @@ func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 	})
 }
 
-// A login holds up the requests behind it, and needs nothing of shards.
+// A login blocks later requests, and sends nothing to shards.
 func (*sasl) answer(core.ShardID, int, *mail.Answer) {}
 func (*sasl) resume()                                {}
 func (*sasl) drop()                                  {}

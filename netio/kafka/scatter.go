@@ -9,25 +9,25 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// scatterInFlightMax bounds the parts of one request that are with shards at a time.
+// scatterInFlightMax limits the parts of one request that are in flight to shards.
 const scatterInFlightMax = 64
 
-// changesInFlightMax does so for changes of the metadata, whose queue all clients share.
+// changesInFlightMax is that limit for metadata changes, whose queue all clients share.
 const changesInFlightMax = 2
 
-// parts is a request that shards answer part by part.
+// parts is a request that is split into several shard requests.
 type parts interface {
-	// build makes the request of a part, or says why there is none. It is called again when the
-	// request found no room.
+	// build fills in a part's shard request, or returns an error. It may be called again for the
+	// same part if the request could not be sent.
 	build(part int, q *mail.Request) (core.ShardID, *proto.Error)
-	// done stores what became of a part: the answer, or why there is none.
+	// done stores a part's response or error.
 	done(part int, a *mail.Answer, e *proto.Error)
-	// finish makes the answer; nil when it has begun something else that will.
+	// finish builds the response. It returns nil if it has started another step that will respond.
 	finish() kmsg.Response
 }
 
-// scatter spreads a request over the shards, a bounded number of parts at a time, and answers when
-// all parts are there.
+// scatter sends a request's parts to the shards with bounded concurrency, and responds when all of
+// them have finished.
 type scatter struct {
 	session  *session
 	number   uint32 // of the exchange
@@ -39,14 +39,14 @@ type scatter struct {
 
 var _ call = (*scatter)(nil)
 
-// scatter begins the oldest exchange.
+// scatter starts serving the oldest exchange as count parts.
 func (s *session) scatter(count int, p parts) {
 	c := &scatter{session: s, number: s.first, parts: p, count: count}
 	s.call = c
 	c.resume()
 }
 
-// resume sends parts until enough are under way, and ends the request with the last.
+// resume sends parts up to the in-flight limit, and finishes the request after the last one.
 func (c *scatter) resume() {
 	s := c.session
 	for c.next < c.count && c.inFlight < scatterInFlightMax {
@@ -101,7 +101,7 @@ func (c *scatter) answer(shard core.ShardID, part int, a *mail.Answer) {
 
 func (c *scatter) drop() {}
 
-// admin makes a request for the shard of the metadata.
+// admin fills in a request for the metadata shard.
 func (s *session) admin(q *mail.Request, m proto.Message) (core.ShardID, *proto.Error) {
 	if s.reactor.Phase() != netio.Serving {
 		return 0, errShuttingDown

@@ -63,7 +63,7 @@ func (s *session) describeSCRAMUsers(m *kmsg.DescribeUserSCRAMCredentialsRequest
 	s.answer(response)
 }
 
-// userChange is what a request does to one user: all of it, or nothing.
+// userChange holds a request's changes to one user, which are applied atomically.
 type userChange struct {
 	result    kmsg.AlterUserSCRAMCredentialsResponseResult
 	verifiers []proto.AccessVerifier // one without a salt is a deletion

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// serve begins the oldest exchange. It is answered at once, or s.call waits for shards.
+// serve starts the oldest exchange. It either responds immediately or sets s.call to wait.
 func (s *session) serve(x *exchange) {
 	if x.bare {
 		s.saslBare(x)
@@ -16,12 +16,13 @@ func (s *session) serve(x *exchange) {
 	servedOf(x.api).serve(s, x)
 }
 
-// decoded serves a request that package kmsg reads.
+// decoded wraps a handler for a request that package kmsg decodes.
 func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) {
 	return func(s *session, x *exchange) {
 		m := kmsg.RequestForKey(int16(x.api))
 		m.SetVersion(x.version)
-		// The request points into its bytes, and a shard may have it for longer than they are lent.
+		// The decoded request aliases its input, and a shard may keep it after the buffer is
+		// reused.
 		if err := m.ReadFrom(bytes.Clone(x.body)); err != nil {
 			s.end("malformed request", nil)
 			return
@@ -32,7 +33,7 @@ func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) 
 	}
 }
 
-// distinct drops what a request names again, so that a small one cannot ask for a huge answer.
+// distinct removes duplicate items, so that a small request cannot cause a huge response.
 func distinct[T any](items []T, name func(T) string) []T {
 	seen := make(map[string]bool)
 	return slices.DeleteFunc(items, func(item T) bool {

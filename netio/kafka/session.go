@@ -11,26 +11,26 @@ import (
 )
 
 const (
-	// exchangesMax and partsMax bound what one connection may have unanswered: requests, and
-	// batches in them. Kafka's clients know no window that would tell them so.
+	// exchangesMax and partsMax limit a connection's requests and batches in flight. Kafka's
+	// protocol cannot announce these limits to clients.
 	exchangesMax = 10_000
 	partsMax     = 100_000
 
-	// restTime is the silence after which a session gives up what a burst needed.
+	// restTime is the idle time after which a session frees the memory that a burst needed.
 	restTime = int64(time.Second)
 )
 
-// session is Kafka's protocol on one connection. Answers go out in the order of the requests.
-// Batches go to their shards as they arrive; every other request is begun when all before it are
-// answered, as Kafka does, because clients may rely on it.
+// session implements Kafka's protocol on one connection. Responses are sent in request order.
+// Batches go to their shards as they arrive. Any other request starts only after all earlier ones
+// have been answered, as in Kafka, because clients may rely on that.
 //
-// Invariant: call is the request that the oldest exchange waits for, if it has begun.
+// Invariant: call is the oldest exchange's request in progress, if it has started.
 type session struct {
 	reactor *reactor
 	conn    *netio.Conn
 	opened  int64 // Awake
 	ended   bool
-	greeted bool // a request has been understood
+	greeted bool // a valid request header has been read
 
 	producing, consuming bool // for the metrics
 
@@ -38,8 +38,8 @@ type session struct {
 	exchanges core.Queue[*exchange]
 	first     uint32 // number of the oldest exchange
 	parts     int    // topics and batches of all exchanges
-	unacked   int    // bytes of their batches that are with shards
-	held      int    // bytes of requests beside those
+	unacked   int    // batch bytes in flight to shards
+	held      int    // request bytes other than batches
 
 	firstBatches map[topicPartition]int64 // when sequence 0 was sent; see noteHeader
 	exactTimes   bool                     // the client library is known to write exact batch headers
@@ -50,17 +50,17 @@ type session struct {
 	fetch     fetch
 	watches   watches
 	redirects redirects
-	share     *shareSession // nil: none is open
-	shares    uint64        // that were opened
+	share     *shareSession // nil if none is open
+	shares    uint64        // number of share sessions opened
 }
 
-// call is a request that has begun and waits for shards.
+// call is a request in progress that is waiting for shards.
 type call interface {
-	// answer takes what a shard says about a part of the request, with its batches.
+	// answer handles a shard's response for one part, and takes ownership of its batches.
 	answer(shard core.ShardID, part int, a *mail.Answer)
-	// resume goes on when there is room on the way to shards, or time has passed.
+	// resume continues after a backlog has drained or time has passed.
 	resume()
-	// drop gives back what the request holds.
+	// drop releases the request's resources.
 	drop()
 }
 
@@ -90,8 +90,7 @@ func (s *session) drop() {
 	}
 }
 
-// end closes the connection: Kafka's protocol has no word for what is wrong with it, so the log
-// has.
+// end closes the connection and logs the reason, which Kafka's protocol cannot carry.
 func (s *session) end(why string, e *proto.Error) {
 	if s.ended {
 		return

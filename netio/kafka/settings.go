@@ -6,23 +6,23 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Settings is what the sessions of a reactor need of the configuration. Durations are nanoseconds.
+// Settings is the configuration of a reactor's Kafka sessions. Durations are in nanoseconds.
 type Settings struct {
 	NodeID core.NodeID
-	// Silent says whether another node of the cluster seems to be down.
+	// Silent reports whether another node of the cluster seems to be down.
 	Silent func(core.NodeID) bool
 
-	// HandshakeTimeout is how long a new connection may take to its first request, and the longest
-	// that a begun request may stand still.
+	// HandshakeTimeout limits the time until a new connection's first request, and how long a
+	// partly received request may stall.
 	HandshakeTimeout int64
-	// RequestTimeout is for requests that leave it to the broker.
+	// RequestTimeout applies to requests that specify no timeout.
 	RequestTimeout int64
 
-	// Reading pauses beyond so many bytes of unanswered batches: of a connection, and of all. They
-	// fit one partition even when each takes a slab of twice its size.
+	// Reading pauses above these limits on batch bytes in flight, per connection and per reactor.
+	// They fit one partition's limit even if each batch uses a slab of twice its size.
 	WindowBytes, ReactorWindowBytes int
 
-	// AutoCreate has Metadata create the topics that it names and that do not exist.
+	// AutoCreate lets Metadata requests create missing topics.
 	AutoCreate bool
 
 	// ReplicasDefault is replication.factor; 0 is auto.
@@ -39,15 +39,15 @@ type Settings struct {
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
 
-	// What tools are told of the broker.
+	// DataDir and Described are reported to admin tools.
 	DataDir   string
 	Described []describedConfig
 
 	// FollowerFetching sends consumers to a replica in their rack.
 	FollowerFetching bool
 
-	FetchBytesMax   int // of one answer
-	FetchRecordsMax int // of one partition
+	FetchBytesMax   int // per response
+	FetchRecordsMax int // per partition
 	FetchWaitMax    int64
 }
 
@@ -59,16 +59,16 @@ const (
 	adminShare    = 512
 	adminBytesMax = 8 << 20
 
-	// answerBytesMax bounds the records of one answer.
+	// answerBytesMax limits the size of the records in one response.
 	answerBytesMax = 8 << 20
 
-	// connectionShare is the part of a shard's memory that it lends to one connection, at least
-	// connectionBytesMin. An answer is held until all of it is there, so it must not need more.
+	// connectionShare is the fraction of a shard's memory that it lends to one connection, with a
+	// minimum of connectionBytesMin. A response is held until complete, so it must fit in that.
 	connectionShare    = 32
 	connectionBytesMin = 2 << 20
 )
 
-// NewSettings takes the sessions' part out of a configuration.
+// NewSettings extracts the Kafka sessions' settings from the configuration.
 func NewSettings(c *core.Config) Settings {
 	lent := int(c.Memory.Limit) / connectionShare / c.Broker.Shards
 	return Settings{

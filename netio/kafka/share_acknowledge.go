@@ -12,7 +12,7 @@ import (
 
 type acknowledgement = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
 
-// settlements are ours for Kafka's gap, accept, release, reject and renew.
+// settlements maps Kafka's acknowledgment types: gap, accept, release, reject and renew.
 var settlements = [...]proto.Settlement{proto.SettlementAck, proto.SettlementAck,
 	proto.SettlementNack, proto.SettlementReject, proto.SettlementExtend}
 
@@ -91,7 +91,7 @@ func (h *shareSession) acknowledge(p *plan, topic core.TopicID, number int32,
 	}
 }
 
-// outcomes are the acknowledgements of one request as ranges with one outcome and attempt each.
+// outcomes converts one request's acknowledgments to ranges, each with one outcome and attempt.
 func (p *sharePart) outcomes(batches []acknowledgement, request uint64) ([]proto.SettledRange,
 	*proto.Error) {
 	if p.acknowledged == request {

@@ -12,12 +12,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// shareFetchRecordsMax bounds the records of one answer.
+// shareFetchRecordsMax limits the records in one response.
 const shareFetchRecordsMax = 10_000
 
-// shareFetch is the ShareFetch that is being answered. It settles, adds partitions, and then lends
-// its credit to one shard after the other until one has records. It answers when all credit is
-// spent or back, so that nothing is leased to a client that is not asking.
+// shareFetch is the ShareFetch request being served. It applies acknowledgments, adds partitions,
+// and then lends its credit to each shard in turn until one has records. It responds only when all
+// credit is spent or returned, so nothing is leased to a client that is not fetching.
 type shareFetch struct {
 	*shareSession
 	request  *kmsg.ShareFetchRequest
@@ -33,7 +33,7 @@ type sharePlace struct {
 
 type shareResult struct {
 	kmsg.ShareFetchResponseTopicPartition
-	next int64 // the offset behind its batches
+	next int64 // the offset after its batches
 }
 
 var _ call = (*shareFetch)(nil)
@@ -83,14 +83,14 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	})
 }
 
-// fetches says whether the request wants records, beside acknowledging some.
+// fetches reports whether the request asks for records, rather than only acknowledging.
 func (f *shareFetch) fetches() bool {
 	return f.request.ShareSessionEpoch != shareCloses && !f.request.IsRenewAck &&
 		f.request.MaxRecords > 0 && f.request.MaxBytes > 0
 }
 
-// admitted adds partitions for who is a member. Anybody else waits in vain, until a heartbeat has
-// made it one.
+// admitted leases the partitions if the client is a group member. Other clients get no records
+// until a heartbeat has made them members.
 func (f *shareFetch) admitted(a *mail.Answer, e *proto.Error) {
 	if e != nil {
 		return
@@ -137,7 +137,7 @@ func (f *shareFetch) resume() {
 	case over && f.lent == 0:
 		s.call = nil
 		s.answer(f.finish())
-	case late > s.reactor.settings.RequestTimeout: // the disk, or a majority, does not answer
+	case late > s.reactor.settings.RequestTimeout: // the disk or the quorum is not responding
 		f.close()
 		s.call = nil
 		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
@@ -157,7 +157,7 @@ func (f *shareFetch) finish() kmsg.Response {
 	most, bytes := f.session.answerBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
 		fits := bytes == 0 || bytes+d.batches.Bytes <= most
-		// What was leased of a forgotten partition goes to others when its time is over.
+		// Records leased from a forgotten partition are redelivered when their lease expires.
 		if d.part.wanted && (!f.fetches() || !fits || !f.add(d)) {
 			return false
 		}
@@ -183,8 +183,8 @@ func (f *shareFetch) finish() kmsg.Response {
 	return response
 }
 
-// add puts a delivery into the answer, unless it has to wait for the next: the batches of a
-// partition have to ascend.
+// add adds a delivery to the response. It returns false if the delivery must wait for the next
+// response, because a partition's batches must be in ascending order.
 func (f *shareFetch) add(d delivery) bool {
 	r := f.result(d.part.topic.ID, d.part.number)
 	if r.ErrorCode != 0 || d.ranges[0].BaseOffset < r.next {
@@ -214,6 +214,6 @@ func (f *shareFetch) add(d delivery) bool {
 	return true
 }
 
-// Shards answer the session, which also holds all that there is to give back.
+// The share session receives the shards' responses and owns all resources, so these do nothing.
 func (f *shareFetch) answer(core.ShardID, int, *mail.Answer) {}
 func (f *shareFetch) drop()                                  {}

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Members and settings of share groups. Coordinators answer in the terms of the consumer protocol,
-// of which these requests are a subset.
+// This file handles the members and settings of share groups. Coordinators respond with the types
+// of the consumer protocol, of which these requests are a subset.
 
 func (s *session) shareHeartbeat(m *kmsg.ShareGroupHeartbeatRequest) {
 	p, response := &plan{session: s}, &kmsg.ShareGroupHeartbeatResponse{}
@@ -93,7 +93,7 @@ func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done outcome
 	}
 }
 
-// shareChanges reads what is to be changed of a group's settings.
+// shareChanges parses changes to a group's settings.
 func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 	settings := shareUnchanged
 	least, most := core.QueueAckTimeoutMin.Milliseconds(), core.QueueAckTimeoutMax.Milliseconds()

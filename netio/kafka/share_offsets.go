@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeShareOffsets tells where the oldest record is that a group has not settled.
+// describeShareOffsets returns the offset of a group's oldest unsettled record in each partition.
 func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
 	p := &plan{session: s}
 	asked := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
@@ -50,7 +50,7 @@ func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest)
 	})
 }
 
-// alterShareOffsets has a group without members begin anew at some offsets.
+// alterShareOffsets resets the offsets of a group that has no members.
 func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsSeekQueue}}
 	response := &kmsg.AlterShareGroupOffsetsResponse{}
@@ -79,7 +79,7 @@ func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 	}).answer(response)
 }
 
-// deleteShareOffsets has a group without members forget topics.
+// deleteShareOffsets deletes topics' offsets from a group that has no members.
 func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 	w := &offsetWrites{GroupOffsets: mail.GroupOffsets{Op: mail.OffsetsDeleteQueue}}
 	topics := distinct(m.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string {
@@ -104,8 +104,8 @@ func (s *session) deleteShareOffsets(m *kmsg.DeleteShareGroupOffsetsRequest) {
 	}).answer(response)
 }
 
-// writeShareOffsets is the plan of both. Of partitions with one place for their result, the first
-// error counts.
+// writeShareOffsets returns the plan for altering or deleting offsets. If several partitions share
+// one result field, the first error wins.
 func (s *session) writeShareOffsets(group string, w *offsetWrites,
 	refused func(*proto.Error)) *plan {
 	p := &plan{session: s}

@@ -16,15 +16,15 @@ const (
 	shareOpens  = 0
 	shareCloses = -1
 
-	// shareRecordsMax bounds the records that a session has been sent and has not acknowledged.
-	// Beyond it the session ends, and the client opens another.
+	// shareRecordsMax limits a session's unacknowledged records. Above it, the session is closed
+	// and the client opens a new one.
 	shareRecordsMax = 100_000
 )
 
-// shareSession is a share consumer's session: one lease subscription (mail.Lease), which ends with
-// its connection as in Kafka. What it has not acknowledged then goes to other members.
+// shareSession is a share consumer's session. It is one lease subscription (mail.Lease), and ends
+// with its connection, as in Kafka. Its unacknowledged records then go to other members.
 //
-// Invariant: shards have credit only while a ShareFetch waits.
+// Invariant: shards have credit only while a ShareFetch is waiting.
 type shareSession struct {
 	session       *session
 	id            uint64 // of the subscription
@@ -34,16 +34,16 @@ type shareSession struct {
 
 	parts      []*sharePart
 	byID       map[core.PartitionID]*sharePart
-	asked      mail.ShareGroup // what the coordinator has said last
+	asked      mail.ShareGroup // the coordinator's last response
 	deliveries []delivery      // leased, and not sent yet
-	records    int             // in the attempts of all parts
+	records    int             // total entries in the parts' attempts
 	lockMillis int32           // of the last delivery
-	bytesMax   int             // of an answer, when partitions were last added
+	bytesMax   int             // response limit when partitions were last added
 
-	shards uint64       // a bit for each that was asked to lease
-	ready  uint64       // and has begun to: any other would forget its credit
-	wants  uint64       // and that may have records
-	lender core.ShardID // who has the credit, or had it last
+	shards uint64       // one bit per shard that was asked to lease
+	ready  uint64       // shards that are leasing; others would drop credit
+	wants  uint64       // ready shards that may have records
+	lender core.ShardID // the current or last holder of the credit
 	lent   uint32
 }
 
@@ -53,14 +53,14 @@ type sharePart struct {
 	number       int32
 	wanted       bool             // the client has not forgotten it
 	leasing      bool             // it is in the subscription, or about to be
-	err          *proto.Error     // to be told
-	attempts     map[int64]uint32 // by offset, of what was sent: outcomes have to name them
-	acknowledged uint64           // by which request of the session last
+	err          *proto.Error     // not yet reported to the client
+	attempts     map[int64]uint32 // by offset, for sent records; needed to settle them
+	acknowledged uint64           // the last request that acknowledged records here
 }
 
 func (p *sharePart) id() core.PartitionID { return p.topic.Partitions[p.number].ID }
 
-// delivery is what a shard has leased. Its ranges are valid until the batches are given back.
+// delivery holds records leased by a shard. Its ranges are valid until the batches are returned.
 type delivery struct {
 	shard   core.ShardID
 	part    *sharePart
@@ -110,7 +110,7 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 	return p, nil
 }
 
-// forget takes a partition off. What was sent of it can still be acknowledged.
+// forget removes a partition. Its records that were already sent can still be acknowledged.
 func (h *shareSession) forget(p *sharePart) {
 	if p.leasing {
 		h.tell(h.session.reactor.Shard(p.id()),
@@ -119,7 +119,7 @@ func (h *shareSession) forget(p *sharePart) {
 	p.wanted, p.leasing, p.err = false, false, nil
 }
 
-// lease adds a partition to the subscription. A group that has not begun there does so at start.
+// lease adds a partition to the subscription. A group with no offset there begins at start.
 func (h *shareSession) lease(p *sharePart, start int64) {
 	shard := h.session.reactor.Shard(p.id())
 	p.leasing = true
@@ -136,7 +136,7 @@ func (h *shareSession) tell(shard core.ShardID, q mail.Request) {
 	h.session.conn.Tell(shard, &q)
 }
 
-// shareAnswer takes what a shard says to a lease subscription.
+// shareAnswer handles a shard's response to a lease subscription.
 func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
 	h := s.share
 	if h == nil || h.id != a.ID {
@@ -170,7 +170,7 @@ func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
 	s.Room()
 }
 
-// unleased says whether there are partitions to add to the subscription.
+// unleased reports whether any partitions still need to be added to the subscription.
 func (h *shareSession) unleased() bool {
 	return slices.ContainsFunc(h.parts, func(p *sharePart) bool { return p.wanted && !p.leasing })
 }
@@ -191,7 +191,7 @@ func (h *shareSession) close() {
 	h.session.share = nil
 }
 
-// shareCodeOf is what an error about a partition is to a share consumer, which retries few.
+// shareCodeOf maps a partition's error for a share consumer, which retries only a few codes.
 func shareCodeOf(e *proto.Error) (int16, *string) {
 	switch {
 	case e == nil:

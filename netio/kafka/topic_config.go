@@ -84,7 +84,7 @@ func invalidSetting(name, value, problem string) *proto.Error {
 	return proto.CodeInvalidConfig.Errorf("%s=%s: %s", name, core.Quote(value), problem)
 }
 
-// storedSettings returns the entries that store one setting of a topic with so many replicas.
+// storedSettings returns the entries that store one setting, given the topic's replica count.
 func storedSettings(name, value string, replicas int, level core.Level) ([]proto.TopicConfig,
 	*proto.Error) {
 	if strings.HasPrefix(name, core.KafkaSettingPrefix) {

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// createTopics answers CreateTopics: a topic is a part.
+// createTopics handles CreateTopics, with one part per topic.
 func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
 	c := &topicsCreated{session: s, request: m, response: kmsg.NewPtrCreateTopicsResponse()}
 	c.response.Topics = make([]kmsg.CreateTopicsResponseTopic, len(m.Topics))
@@ -110,7 +110,7 @@ func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
 
 func (c *topicsCreated) finish() kmsg.Response { return c.response }
 
-// deleteTopics answers DeleteTopics: a topic is a part.
+// deleteTopics handles DeleteTopics, with one part per topic.
 func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	d := &topicsDeleted{session: s, timeout: m.TimeoutMillis,
 		response: kmsg.NewPtrDeleteTopicsResponse()}

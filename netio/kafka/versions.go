@@ -6,9 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// versions answers ApiVersions, the first request of every client: what it may send. A version that
-// is not known here is answered in the layout of the first, with an error, and the client asks
-// again.
+// versions handles ApiVersions, every client's first request. An unsupported version gets an error
+// in the version 0 format, and the client then retries.
 func (s *session) versions(x *exchange) {
 	m := kmsg.NewPtrApiVersionsResponse()
 	m.Version = x.version

@@ -6,20 +6,20 @@ import (
 )
 
 const (
-	// watchesMax bounds the watches of one connection that are with shards. Partitions beyond it
-	// are read again at every tick while a FETCH waits.
+	// watchesMax limits a connection's outstanding watches. Further partitions are polled on every
+	// tick while a Fetch is waiting.
 	watchesMax = 2000
 
 	// watchIDBit marks the requests of watches.
 	watchIDBit = uint64(1) << 62
 )
 
-// watches are partitions in which a client has read everything: their shards answer when there is
-// more. They outlive the FETCH that began them. A client with a hundred partitions of which one is
-// busy asks for all of them a thousand times a second, and only the busy one is read each time.
+// watches tracks long polls on partitions that the client has read to the end. The shard responds
+// when more records arrive. Watches outlive the Fetch that started them, so if a client keeps
+// fetching 100 partitions of which one is busy, only the busy one is read each time.
 //
-// Invariant: out counts the requests that shards have not answered; those of byPartition are the
-// newest of their partitions.
+// Invariant: out counts the outstanding shard requests, and byPartition holds the newest request
+// for each partition.
 type watches struct {
 	session     *session
 	byPartition map[core.PartitionID]watch
@@ -33,7 +33,7 @@ type watch struct {
 	highWatermark, logStartOffset core.Offset
 }
 
-// covers says whether the partition is known to have nothing for the part.
+// covers reports whether a watch shows that the part has no records, and if so marks it watched.
 func (w *watches) covers(p *fetchPart) bool {
 	known, ok := w.byPartition[p.partition.ID]
 	if !ok || known.offset != p.offset {
@@ -44,8 +44,7 @@ func (w *watches) covers(p *fetchPart) bool {
 	return true
 }
 
-// watch begins to watch the partition of a part that has nothing. It returns false when there is
-// no room for that.
+// watch starts watching an empty part's partition. It returns false if a limit prevents that.
 func (w *watches) watch(p *fetchPart) bool {
 	s := w.session
 	if w.out >= watchesMax {
@@ -67,7 +66,7 @@ func (w *watches) watch(p *fetchPart) bool {
 	return true
 }
 
-// answer takes what a shard says to a watch: there are records, an error, or the time is over.
+// answer handles the result of a watch: records, an error or a timeout.
 func (w *watches) answer(shard core.ShardID, a *mail.Answer) {
 	s := w.session
 	w.out--
