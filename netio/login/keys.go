@@ -258,7 +258,7 @@ func (k *keys) load(set any) (err error) {
 	return k.get(where, set)
 }
 
-// discover asks the issuer where its keys are. It must not send the broker to another host.
+// discover gets the key set's URL from the issuer. The URL must be on the issuer's own host.
 func (k *keys) discover() (string, error) {
 	var document struct {
 		Issuer string `json:"issuer"`

@@ -1,9 +1,9 @@
-// Package login finds out who somebody is, by the mechanisms of SASL. It knows no wire protocol:
-// the native one, Kafka's and HTTP bring it the same bytes.
+// Package login authenticates clients with SASL mechanisms. It is independent of the wire protocol:
+// the native protocol, Kafka's and HTTP all pass it the same bytes.
 //
-// A step may compute for a millisecond or wait for an issuer's keys, so reactors run it in a
-// goroutine. Its errors are for the audit log and repeat nothing that the client has sent. Clients
-// are all told the same, after FailureDelay.
+// A step may use a millisecond of CPU or wait for an issuer's keys, so reactors run it in a
+// goroutine. Its errors are for the audit log and never quote client input. Clients all get the
+// same error, after FailureDelay.
 package login
 
 import (
@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// DataBytesMax bounds one message of a client.
+	// DataBytesMax limits the size of one client message.
 	DataBytesMax = 16 << 10
-	// FailureDelay is how long after its message a client hears that its login has failed. It hides
-	// how far the check has come, and slows guessing down.
+	// FailureDelay is the time from a client's message to the response that its login failed. It
+	// hides how far the check got, and slows down guessing.
 	FailureDelay = 200 * time.Millisecond
 )
 
@@ -37,7 +37,7 @@ type Authenticator struct {
 	mode       core.LoginMode
 	mechanisms []string
 	issuers    []*tokens // oidc.issuer comes first
-	// deriving is held while a key is derived from a secret, so that guesses get one processor.
+	// deriving is held while a key is derived from a password, which limits guessing to one CPU.
 	deriving chan struct{}
 
 	// Tests replace these.
@@ -61,18 +61,18 @@ func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authentica
 	return a
 }
 
-// Required says whether clients have to log in. A nil policy is one that is not known yet.
+// Required reports whether clients must authenticate. p is nil if the policy is not known yet.
 func (a *Authenticator) Required(p *access.Policy) bool {
 	return a.mode == core.LoginRequired || a.mode == core.LoginAuto && (p == nil || p.HadUser())
 }
 
-// Mechanisms are those that are served. The slice is read-only.
+// Mechanisms returns the supported SASL mechanisms. The slice must not be modified.
 func (a *Authenticator) Mechanisms() []string { return a.mechanisms }
 
 // Exchange is one attempt to log in. One goroutine uses it at a time.
 type Exchange struct {
-	// Claimed is the user that the client wants to be, if there is such a user. Other names are not
-	// kept: people type their secret where the name belongs.
+	// Claimed is the user that the client claims to be, if that user exists. Unknown names are not
+	// kept, because people sometimes type their password as the name.
 	Claimed string
 
 	authenticator *Authenticator
@@ -82,7 +82,7 @@ type Exchange struct {
 	scram         *scramExchange // after its first step
 }
 
-// Begin starts an attempt. A mechanism that is not served fails at the first step.
+// Begin starts an exchange. An unsupported mechanism fails at the first step.
 func (a *Authenticator) Begin(mechanism string) *Exchange {
 	return &Exchange{authenticator: a, mechanism: mechanism,
 		served: slices.Contains(a.mechanisms, mechanism)}
@@ -96,8 +96,7 @@ func (a *Authenticator) BeginBasic() *Exchange {
 
 var errMalformed = errors.New("malformed SASL message")
 
-// Step takes a message of the client and returns the answer. With an identity or an error the
-// exchange is over.
+// Step handles a client message and returns the reply. An identity or an error ends the exchange.
 func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access.Identity,
 	err error) {
 	a := x.authenticator

@@ -14,15 +14,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// deriveWaitMax is how long a secret waits for its turn.
+// deriveWaitMax is how long a password check waits for its turn.
 const deriveWaitMax = 2 * time.Second
 
-// verifiers are what a proof is held against. There are always as many, and every one is tried, so
-// that the work is the same for a user with two secrets, with one, and for a name that is nobody's.
+// verifiers holds the credentials that a proof is checked against. Their number is fixed and all
+// are tried, so the work is the same for a user with two passwords, one password, or no account.
 type verifiers [access.SecretsMax]scram.StoredCredentials
 
-// lookUp finds a user's verifiers for a mechanism, and makes up those that are missing. The salt of
-// an unknown name is the same at each attempt and on each node, as a user's is.
+// lookUp returns a user's verifiers for a mechanism, with fakes for any that are missing. Like a
+// real user's salt, an unknown name's salt is the same on every attempt and every node.
 func (x *Exchange) lookUp(p *access.Policy, name, mechanism string) *verifiers {
 	key := p.Key()
 	mac := hmac.New(x.authenticator.hash(proto.MechanismSCRAM), key[:])
@@ -72,8 +72,8 @@ func plainMechanism(p *access.Policy, name string) string {
 	return proto.MechanismSCRAM
 }
 
-// scramExchange is one conversation for each verifier. They share salt and nonce, so the client
-// sees one.
+// scramExchange runs one conversation per verifier. They share a salt and nonce, so the client sees
+// a single conversation.
 type scramExchange struct {
 	verifiers     *verifiers
 	nonce         string // the client's, followed by the server's
@@ -130,7 +130,7 @@ func (x *Exchange) scramFinal(message string) (reply []byte, id *access.Identity
 	return reply, id, nil
 }
 
-// plain checks a secret that is sent as it is (RFC 4616).
+// plain checks a cleartext password (RFC 4616).
 func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity, err error) {
 	a := x.authenticator
 	parts := strings.SplitN(message, "\x00", 3)

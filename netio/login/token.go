@@ -23,11 +23,11 @@ const (
 	groupsMax = 256
 )
 
-// algorithms are asymmetric only: with another, the public key could sign.
+// algorithms lists only asymmetric algorithms. With a symmetric one, the public key could sign.
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256,
 	jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
-// tokens checks the JSON Web Tokens of one issuer. Nothing in a token says where keys come from.
+// tokens verifies one issuer's JSON Web Tokens. A token never determines where keys come from.
 type tokens struct {
 	oidc core.OIDCConfig
 	keys *keys
