@@ -1,4 +1,4 @@
-// Package logintest is an issuer of OpenID Connect on loopback, for tests.
+// Package logintest provides an OpenID Connect issuer on loopback, for tests.
 package logintest
 
 import (
@@ -17,17 +17,17 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Audience is that of the issuer's tokens.
+// Audience is the audience of the issuer's tokens.
 const Audience = "pulsemq"
 
 // Issuer serves its key until it is closed.
 type Issuer struct {
 	*httptest.Server
 	Key     atomic.Pointer[jose.JSONWebKey]
-	Fetches atomic.Int32 // of the key
+	Fetches atomic.Int32 // number of key set requests
 }
 
-// NewIssuer starts one.
+// NewIssuer starts an issuer.
 func NewIssuer() *Issuer {
 	i := new(Issuer)
 	i.Rotate()
@@ -50,18 +50,18 @@ func (i *Issuer) Rotate() {
 	i.Key.Store(&jose.JSONWebKey{Key: key, KeyID: rand.Text(), Algorithm: string(jose.ES256)})
 }
 
-// Arguments have a broker trust the issuer.
+// Arguments returns the flags that make a broker trust the issuer.
 func (i *Issuer) Arguments() []string {
 	return []string{"--set", "oidc.issuer=" + i.URL, "--set", "oidc.audience=" + Audience}
 }
 
-// Token logs in as token:SUBJECT.
+// Token returns a token for the principal token:SUBJECT.
 func (i *Issuer) Token(subject string, life time.Duration, groups ...string) string {
 	return Sign(i.Key.Load(), map[string]any{"iss": i.URL, "aud": Audience, "sub": subject,
 		"exp": time.Now().Add(life).Unix(), "groups": groups})
 }
 
-// Sign makes a token of any claims, with the key's algorithm.
+// Sign returns a token with the given claims, signed with the key's algorithm.
 func Sign(key *jose.JSONWebKey, claims map[string]any) string {
 	signer, err := jose.NewSigner(
 		jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil)
