@@ -14,7 +14,7 @@ import (
 // alterAccess passes changes of users and grants to the shard of the metadata partition.
 func (s *session) alterAccess(id uint64, p []byte) {
 	var m proto.AlterAccessRequest
-	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers lie in the frame
+	if err := m.Decode(bytes.Clone(p)); err != nil { // verifiers alias the input
 		s.refuse(id, proto.AsError(err))
 		return
 	}
@@ -51,7 +51,7 @@ func (s *session) locksOut(a *access.Alteration) bool {
 	return err == nil && !next.Manageable()
 }
 
-// describeAccess answers from the policy.
+// describeAccess responds from the current policy.
 func (s *session) describeAccess(id uint64, p []byte) {
 	var m proto.DescribeAccessRequest
 	if err := m.Decode(p); err != nil {

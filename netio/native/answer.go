@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Answer takes what a shard says about this connection.
+// Answer handles a shard's response for this connection.
 func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	if s.state != stateOpen {
 		s.reactor.Return(shard, a.Batches)
@@ -37,11 +37,12 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		delete(s.listing, a.ID)
 	}
 	if a.Err != nil || a.Kind == mail.AnswerError {
-		if _, refused := s.refused[a.ID]; refused { // by the shutdown
+		if _, refused := s.refused[a.ID]; refused { // already rejected by the shutdown
 			delete(s.refused, a.ID)
 			return
 		}
-		// Also when nobody waits: a PRODUCE without acks is told of its failure.
+		// Send the error even if no response is expected: a PRODUCE without acks still gets
+		// failures.
 		s.failAnswer(a.ID, errorOf(a))
 		return
 	}
@@ -87,7 +88,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	}
 }
 
-// errorOf is the error of a failed answer.
+// errorOf returns the error of a failed shard response.
 func errorOf(a *mail.Answer) *proto.Error {
 	core.Assert(a.Err != nil, "a failure reply must contain an error")
 	return a.Err

@@ -9,13 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// accessChanges is the attribute of a change of users and grants.
+// accessChanges is the log attribute for a change of users and grants.
 type accessChanges []proto.AccessChange
 
 // LogValue keeps verifiers out of the broker's log, which gets the number of changes.
 func (c accessChanges) LogValue() slog.Value { return slog.IntValue(len(c)) }
 
-// audit writes a change to the audit log. Its first attribute is what was changed.
+// audit writes a change to the audit log. Its first attribute identifies the changed object.
 func (s *session) audit(c *change, outcome string) {
 	object, detail := "", c.message
 	for i := 0; i+1 < len(c.attrs); i += 2 {

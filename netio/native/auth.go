@@ -8,7 +8,7 @@ import (
 
 var _ netio.Guarded = (*session)(nil)
 
-// auth takes one step of a login.
+// auth handles one authentication step.
 func (s *session) auth(id uint64, p []byte) {
 	var m proto.AuthRequest
 	if err := m.Decode(p); err != nil {
@@ -29,7 +29,8 @@ func (s *session) auth(id uint64, p []byte) {
 	})
 }
 
-// withLogin says in the answer to HELLO how to log in. A stranger is not told the release.
+// withLogin adds the authentication mechanisms to a HELLO response, and hides the broker's version
+// from unauthenticated clients.
 func (s *session) withLogin(m *proto.HelloResponse) *proto.HelloResponse {
 	m.Mechanisms = s.conn.Mechanisms()
 	if !s.conn.LoggedIn() {

@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// widen enlarges a window of which more than half is needed. A client that has to wait for
-// its window needs as much, with what it has sent or with the next request alone.
+// widen enlarges the window if more than half of it is needed. That is true of any client that is
+// blocked on its window, because of either its requests in flight or its next request alone.
 func (s *session) widen(needed int64) {
 	w := &s.window
 	if needed <= w.granted/2 || w.barrier != 0 {
@@ -22,9 +22,9 @@ func (s *session) widen(needed int64) {
 	s.pushWindow()
 }
 
-// widenBesidePoll makes room for a largest batch beside a request that stays unanswered for
-// seconds. A batch above the window would wait that long to be alone, and all that the client sends
-// behind it. Members may never send one, so they get half of the budget at most.
+// widenBesidePoll makes room for a maximum-size batch alongside a long poll. A batch larger than
+// the window must be sent alone, so it and all later requests would wait seconds for the poll.
+// Group members may never send such a batch, so this uses at most half of the budget.
 func (s *session) widenBesidePoll() {
 	r := s.reactor
 	if want := int64(r.settings.BatchBytesMax) + windowBytesMin; s.window.granted < want &&
@@ -33,13 +33,13 @@ func (s *session) widenBesidePoll() {
 	}
 }
 
-// balanceWindow takes a window back while they are scarce: from a quiet connection all but the
-// smallest, from a busy one what is above the fair one.
+// balanceWindow shrinks the window while the budget is scarce: to the minimum for an idle
+// connection, and to the fair share for a busy one.
 func (s *session) balanceWindow() {
 	r, w := s.reactor, &s.window
 	if w.barrier != 0 {
-		// One that never says that it has read of its smaller window must not keep the
-		// larger one, or a few of its kind leave the others small ones.
+		// Enforce the smaller window even if the client never confirms it. Otherwise, a few such
+		// clients would leave only small windows for the others.
 		if r.Awake()-w.shrunk >= r.settings.HandshakeTimeout {
 			s.enforceWindow()
 		}
@@ -57,8 +57,8 @@ func (s *session) balanceWindow() {
 	}
 }
 
-// narrow makes a window smaller. The client may have sent under the larger one what has
-// not arrived yet; a PING behind the CREDIT says when it has read it.
+// narrow shrinks the window. Requests sent under the larger window may still be in transit, so a
+// PING follows the CREDIT, and its response confirms that the client has seen the new size.
 func (s *session) narrow(bytes int64) {
 	s.window.granted = bytes
 	s.pushWindow()
@@ -77,7 +77,7 @@ func (s *session) pushWindow() {
 	s.push(s.nextServerID(), &r.encode.creditPush)
 }
 
-// enforceWindow makes a smaller window binding once the client has read of it.
+// enforceWindow starts enforcing a smaller window once the client has seen it.
 func (s *session) enforceWindow() {
 	s.window.barrier = 0
 	s.reactor.windows.change(s.window.enforced, s.window.granted)

@@ -8,23 +8,21 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// lendBytesMax is the largest piece of credit that is with one shard at a time.
-// It bounds what a shard may read ahead of what the client has asked for.
+// lendBytesMax is the most credit lent to one shard at a time. It limits how far a shard can read
+// ahead of the client's credit.
 const lendBytesMax = core.AnswerChunkBytesMax
 
 // byteCredit is the credit of SUBSCRIBE, in bytes.
 //
-// The same credit is lent to each shard: split up, an idle shard would sit on a part that a busy
-// one needs, and with little credit nothing would move. What the shards have pushed
-// beyond the credit is held, so that the client never gets more than the
-// protocol allows: the last push may overdraw by one batch.
+// The same credit is lent to every shard. If it were split, an idle shard would hold credit that a
+// busy one needs, and a small credit would stall delivery. Pushes beyond the credit are held back,
+// so the client never gets more than the protocol allows: the last push may overdraw by one batch.
 //
-// Invariants: held is empty or bytes <= 0;
-// its records are at most one piece and one batch per shard.
+// Invariants: held is empty or bytes <= 0; held has at most one loan plus one batch per shard.
 type byteCredit struct {
 	sub   *subscription
 	bytes int64
-	lent  []int64 // by shard: what it has not used; negative when it overdrew
+	lent  []int64 // unused credit by shard; negative if overdrawn
 	held  core.Queue[heldPush]
 }
 
@@ -39,7 +37,7 @@ func newByteCredit(sub *subscription) credit {
 	return &byteCredit{sub: sub, lent: make([]int64, len(sub.perShard))}
 }
 
-// add adds what the client allows; the sum saturates.
+// add adds credit from the client. The sum saturates.
 func (c *byteCredit) add(bytes uint64) {
 	more := int64(min(bytes, math.MaxInt64))
 	if c.bytes > 0 && more > math.MaxInt64-c.bytes {
@@ -64,7 +62,7 @@ func (c *byteCredit) lend() {
 	}
 }
 
-// lendTo tops up what a shard may push, once it has used half of its piece.
+// lendTo tops up a shard's credit once it has used half of its loan.
 func (c *byteCredit) lendTo(shard core.ShardID) {
 	if c.bytes <= 0 || c.sub.perShard[shard] == 0 || !c.sub.session.canPush() {
 		return
@@ -78,7 +76,7 @@ func (c *byteCredit) lendTo(shard core.ShardID) {
 	c.sub.tell(shard, mail.Request{Kind: mail.RequestCredit, Bytes: uint32(more)})
 }
 
-// answer takes a push.
+// answer handles a push from a shard.
 func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed) {
 	bytes := int64(0)
 	if a.Batches != nil {
@@ -119,7 +117,7 @@ func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribed)
 	c.sub.send(m, shard, a.Batches)
 }
 
-// removed drops what is held of a partition.
+// removed drops a partition's held pushes.
 func (c *byteCredit) removed(id core.PartitionID) {
 	for range c.held.Len() {
 		if push := c.held.Pop(); push.answer.Partition == id {
@@ -130,8 +128,7 @@ func (c *byteCredit) removed(id core.PartitionID) {
 	}
 }
 
-// idle has a shard forget the subscription, so that credit which it has left is not lent to it
-// again.
+// idle ends the subscription on a shard, so that its unused credit is not lent a second time.
 func (c *byteCredit) idle(shard core.ShardID) {
 	c.lent[shard] = 0
 	c.sub.tellEnd(shard, 0)

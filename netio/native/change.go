@@ -10,16 +10,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// change is a request that makes, alters or deletes something for everybody, until it is
-// answered: the log says who it was. Its attributes are the client's words, so they stand
-// in fields, never in the message.
+// change is a pending request that creates, alters or deletes shared state. It is kept until the
+// response so that its author can be logged. The attributes are client input, so they go in log
+// fields and never in the message.
 type change struct {
 	message string
 	attrs   []any
 }
 
-// topicChange describes a command about a topic, which is found by its name or its id; nil
-// for one that changes nothing.
+// topicChange describes an admin command for the log, or returns nil if it changes nothing.
 func (s *session) topicChange(m proto.Message) *change {
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
@@ -49,7 +48,7 @@ func (s *session) topicChange(m proto.Message) *change {
 	return nil
 }
 
-// topicText is the name that people know a topic by.
+// topicText returns a topic's name for the log, or its ID if the name is unknown.
 func (s *session) topicText(name string, id core.TopicID) string {
 	if name != "" {
 		return name
@@ -60,9 +59,9 @@ func (s *session) topicText(name string, id core.TopicID) string {
 	return hex.EncodeToString(id[:])
 }
 
-// shapeOf is what a client has said of a topic: the number of partitions, unless it left that
-// as it is or to the broker, and settings as on a command line, retention.ms=1d. A key that goes
-// back to its default has no value.
+// shapeOf returns the log attributes for a topic request: the number of partitions, if specified,
+// and the settings in command-line form, such as retention.ms=1d. A key that is reset to its
+// default has no value.
 func shapeOf(topic string, partitions uint32, set []proto.TopicConfig, unset []string) []any {
 	attrs := []any{"topic", topic}
 	if partitions > 0 {
@@ -93,8 +92,8 @@ func (s *session) remember(id uint64, c *change) {
 	s.changes[id] = c
 }
 
-// logChange tells of a change that is answered, if the request was one. What its client
-// does not wait for any longer goes on.
+// logChange logs the outcome of a request, if it was a change. A change that timed out may still
+// take effect.
 func (s *session) logChange(id uint64, err *proto.Error) {
 	c := s.changes[id]
 	if c == nil {
@@ -124,7 +123,7 @@ func (s *session) logUnanswered(c *change) {
 		append([]any{"change", c.message}, c.attrs...))
 }
 
-// log logs something about the client, and who it is.
+// log logs a message with the client's identity and address.
 func (s *session) log(level slog.Level, message string, attrs []any) {
 	if id := s.conn.Identity(); id.Via != "" {
 		attrs = append(attrs, "user", id.Name)
@@ -136,8 +135,8 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 // missingTopicsMax is how many topics a warning names.
 const missingTopicsMax = 5
 
-// warnOfMissing tells of a member that waits for topics which do not exist: mostly their names
-// are misspelt, and the member would wait for ever without a word.
+// warnOfMissing logs a member that subscribes to topics that do not exist. The usual cause is a
+// typo, and the member would otherwise wait silently forever.
 func (s *session) warnOfMissing(m *proto.JoinGroupRequest) {
 	var missing []string
 	for _, name := range m.Topics {

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// handle serves a request whose payload is whole. p is valid during the call only.
+// handle serves a complete request. p is valid only during the call.
 func (s *session) handle(p []byte) {
 	h := s.in.header
 	switch h.Command {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeTopic answers DESCRIBE_TOPIC: a partition is a part.
+// describeTopic handles DESCRIBE_TOPIC, with one part per partition.
 func (s *session) describeTopic(id uint64, p []byte) {
 	var m proto.DescribeTopicRequest
 	if err := m.Decode(p); err != nil {
@@ -36,8 +36,8 @@ func (s *session) describeTopic(id uint64, p []byte) {
 	sc.advance()
 }
 
-// describedDamagesMax bounds the damaged ranges that one answer lists, over all
-// partitions: each partition says how many there are.
+// describedDamagesMax limits the corrupt ranges listed in one response, across all partitions. Each
+// partition still reports its total count.
 const describedDamagesMax = 1_000
 
 type describeParts struct {
@@ -91,7 +91,7 @@ func (d *describeParts) answered(i int, a *mail.Answer) {
 	}
 }
 
-// storage is what a partition's leader knows of its records, within the answer's bound.
+// storage returns the leader's storage details for a partition, trimmed to the response's limit.
 func (d *describeParts) storage(a *mail.Answer) *proto.PartitionStorage {
 	s, _ := a.Body.(*proto.PartitionStorage)
 	if s == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeQueue answers DESCRIBE_QUEUE: an item is a part, or a shard when all are asked for.
+// describeQueue handles DESCRIBE_QUEUE, with one part per item, or per shard if All is set.
 func (s *session) describeQueue(id uint64, p []byte) {
 	var m proto.DescribeQueueRequest
 	if err := m.Decode(p); err != nil {
@@ -75,8 +75,8 @@ func (d *queueParts) answered(i int, a *mail.Answer) {
 
 func (d *queueParts) finish() proto.Message { return &d.response }
 
-// blockersBytesMax bounds what an answer tells of the oldest records of all partitions together, so
-// that one about as many as a topic may have is still a frame.
+// blockersBytesMax limits the details on oldest records across all partitions of a response, so
+// that it fits in a frame even for a topic with the maximum number of partitions.
 const blockersBytesMax = 512 << 10
 
 // boundBlockers cuts a partition's lists to its share of a response with the given number of
@@ -102,10 +102,10 @@ func fitting(list []proto.QueueBlocker, room int) []proto.QueueBlocker {
 	return list
 }
 
-// blockerBytes is what a blocker takes in a frame beside its texts, and a little more.
+// blockerBytes is slightly more than a blocker's encoded size without its strings.
 const blockerBytes = 64
 
-// allQueueParts asks every shard how a group stands.
+// allQueueParts collects a queue group's state from every shard.
 type allQueueParts struct {
 	reactor scope
 	request proto.DescribeQueueRequest

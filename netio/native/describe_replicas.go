@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// describeReplicas answers DESCRIBE_REPLICAS: a partition that this node leads is a part.
+// describeReplicas handles DESCRIBE_REPLICAS, with one part per partition that this node leads.
 func (s *session) describeReplicas(id uint64, p []byte) {
 	var m proto.DescribeReplicasRequest
 	if err := m.Decode(p); err != nil {
@@ -60,7 +60,7 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 
 func (d *replicaParts) sent(int, *mail.Request, core.ShardID) {}
 
-// failed leaves the partition as one that is not served here.
+// failed leaves the entry as it would be for a partition that this node does not lead.
 func (d *replicaParts) failed(int, *proto.Error) {}
 
 func (d *replicaParts) answered(i int, a *mail.Answer) {

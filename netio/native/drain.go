@@ -10,11 +10,10 @@ import (
 var errShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 	Text: "the broker is shutting down; connect to another broker, or try again later"}
 
-// waits says whether a command is answered when something has happened, and not when its
-// work is done.
+// waits reports whether a command is a long poll, which waits for an event.
 func waits(c proto.Command) bool { return c == proto.CommandFetch || c == proto.CommandHeartbeat }
 
-// drain refuses the requests that wait: what they wait for may never come.
+// drain rejects long polls, because the events that they wait for may never happen.
 func (s *session) drain() {
 	s.drained = true
 	var ids []uint64
@@ -27,12 +26,12 @@ func (s *session) drain() {
 	s.refused = make(map[uint64]struct{}, len(ids))
 	for _, id := range ids {
 		s.refused[id] = struct{}{}
-		delete(s.creating, id) // or it would go on, and be answered again
+		delete(s.creating, id) // or it would resume and get a second response
 		s.conn.Withdraw(id)
 		s.refuse(id, errShuttingDown)
 	}
 	s.delayed = core.Queue[delayedFetch]{}
 }
 
-// Busy says whether the session owes an answer.
+// Busy reports whether a response is outstanding.
 func (s *session) Busy() bool { return s.pendings.count > 0 }

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// delayedFetch is a FETCH that waits until its client has read what it asked for before.
+// delayedFetch is a FETCH that waits until the client has read its earlier responses.
 type delayedFetch struct {
 	shard   core.ShardID
 	request mail.Request
@@ -43,7 +43,7 @@ func (s *session) fetch(id uint64, p []byte) {
 		LeaderEpoch: core.LeaderEpoch(m.LeaderEpoch),
 		LastEpoch:   core.LeaderEpoch(m.LastEpoch),
 		Offset:      core.Offset(m.Offset),
-		BytesMin:    min(m.MinBytes, bytesMax), // what cannot be answered must not be waited for
+		BytesMin:    min(m.MinBytes, bytesMax), // don't wait for more than a response can hold
 		BytesMax:    bytesMax,
 		RecordsMax:  bounded(m.MaxRecords, settings.FetchRecordsMax),
 		Wait:        min(int64(m.MaxWaitMs)*1e6, settings.FetchWaitMax),
@@ -59,7 +59,7 @@ func (s *session) fetch(id uint64, p []byte) {
 	}
 }
 
-// bounded is a limit that the client may leave to the broker with 0.
+// bounded caps a requested limit at the broker's. A request of 0 selects the broker's limit.
 func bounded(asked uint32, limit int) uint32 {
 	if asked == 0 || int64(asked) > int64(limit) {
 		return uint32(limit)
@@ -67,7 +67,7 @@ func bounded(asked uint32, limit int) uint32 {
 	return asked
 }
 
-// sendDelayed lets fetches on that have waited until the client has read.
+// sendDelayed sends the delayed fetches while the connection has room for output.
 func (s *session) sendDelayed() {
 	for s.delayed.Len() > 0 && s.state == stateOpen && !s.conn.Full() {
 		f := s.delayed.Pop()
@@ -77,7 +77,7 @@ func (s *session) sendDelayed() {
 	}
 }
 
-// expireDelayed refuses fetches that a quota has held for long, before their client gives up.
+// expireDelayed rejects fetches that a quota has delayed too long, before the client times out.
 func (s *session) expireDelayed() {
 	for s.delayed.Len() > 0 && s.conn.FetchQuota() != 0 &&
 		s.reactor.Now()-s.delayed.Front().request.Received > netio.QuotaDelayMax {
@@ -90,7 +90,7 @@ func negativeOffset(offset int64) *proto.Error {
 		offset)
 }
 
-// answerFetch sends one chunk of the answer to a FETCH.
+// answerFetch sends one chunk of a FETCH response.
 func (s *session) answerFetch(shard core.ShardID, a *mail.Answer) {
 	if a.Err != nil {
 		s.reactor.Return(shard, a.Batches)

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Receive takes the bytes that have arrived. They may begin and end anywhere.
+// Receive handles incoming bytes, which need not align with frames.
 func (s *session) Receive(b []byte) {
 	s.pinged = false
 	for len(b) > 0 && s.state != stateEnded {
@@ -33,7 +33,7 @@ func (s *session) Receive(b []byte) {
 	}
 }
 
-// parseHeader reads a frame's header, which is in b as a whole nearly always.
+// parseHeader reads a frame header, which is almost always complete in b.
 func (s *session) parseHeader(b []byte) []byte {
 	in := &s.in
 	at := b
@@ -85,15 +85,14 @@ func (s *session) parseHeader(b []byte) []byte {
 	return b
 }
 
-// rule is what the broker holds requests of a command to.
+// rule holds the constraints on a command's requests.
 type rule struct {
 	known    bool
 	versions proto.VersionRange
 	window   bool // counts against the window
 }
 
-// rules by command number. They are derived from proto, so that a command cannot
-// be known there and not here.
+// rules is indexed by command number. It is derived from proto, so the two cannot disagree.
 var rules = func() (t [128]rule) {
 	for _, info := range proto.Commands() {
 		if !info.Request {
@@ -113,7 +112,7 @@ var rules = func() (t [128]rule) {
 	return t
 }()
 
-// beginFrame decides from the header what becomes of a frame.
+// beginFrame checks a frame's header and decides how to handle its payload.
 func (s *session) beginFrame() {
 	h := &s.in.header
 	r := s.reactor
@@ -148,7 +147,7 @@ func (s *session) beginFrame() {
 		return
 	case h.Command == proto.CommandHello:
 		s.reservePayload(h)
-		return // answered whatever version it has
+		return // HELLO gets a response at any version
 	case h.Version < rule.versions.VersionMin || h.Version > rule.versions.VersionMax:
 		s.fail(h.RequestID, &proto.Error{
 			Code: proto.CodeUnsupportedVersion,
@@ -191,7 +190,7 @@ func (s *session) beginFrame() {
 	}
 }
 
-// requestTooLarge refuses what would be gathered on the heap as a whole.
+// requestTooLarge returns the error for a payload that is too large to buffer on the heap.
 func requestTooLarge(h *proto.FrameHeader) *proto.Error {
 	e := proto.CodeFrameTooLarge.Errorf("a payload of %d bytes is too large for %v: only PRODUCE may exceed %d bytes",
 		h.PayloadBytes(), h.Command, core.RequestBytesMax)
@@ -199,7 +198,7 @@ func requestTooLarge(h *proto.FrameHeader) *proto.Error {
 	return e
 }
 
-// charge takes a request out of the window and remembers that it is unanswered.
+// charge counts a request against the window and records it as pending.
 func (s *session) charge(h *proto.FrameHeader) bool {
 	bytes := int64(h.PayloadBytes())
 	s.widen(s.window.bytes + bytes)
@@ -236,7 +235,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 	return true
 }
 
-// beginAnswer takes an answer to a request of the broker: only PING has one.
+// beginAnswer handles a client's response to a broker request. Only PING has one.
 func (s *session) beginAnswer(h *proto.FrameHeader) {
 	if h.Command != proto.CommandPing || h.RequestID&proto.ServerIDBit == 0 {
 		s.fail(h.RequestID,
@@ -251,11 +250,11 @@ func (s *session) beginAnswer(h *proto.FrameHeader) {
 	s.in.skip()
 }
 
-// parseBody gathers a payload and handles it once it is whole.
+// parseBody buffers a payload and handles it once it is complete.
 func (s *session) parseBody(b []byte) []byte {
 	in := &s.in
 	n := min(len(b), in.left)
-	if len(in.body) == 0 && n == in.left { // the whole payload lies in b
+	if len(in.body) == 0 && n == in.left { // the whole payload is in b
 		in.left = 0
 		in.phase = phaseHeader
 		s.serve(b[:n])
@@ -264,7 +263,7 @@ func (s *session) parseBody(b []byte) []byte {
 	if in.body == nil {
 		in.body = s.reactor.LendBuffer()
 	}
-	in.body = append(in.body, b[:n]...) // grows with what has arrived, not with what was announced
+	in.body = append(in.body, b[:n]...) // grows with the received size, not the announced one
 	in.left -= n
 	if in.left == 0 {
 		body := in.body

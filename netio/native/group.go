@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// groupCommand passes a command about a group to the group's coordinator: the owner of the
-// partition of core.GroupsTopic that the group's name belongs to. The message is a fresh one:
-// the shard keeps it beyond this event.
+// groupCommand sends a group command to the group's coordinator, which owns the partition of
+// core.GroupsTopic that the group's name hashes to. The message is newly allocated, because the
+// shard keeps it beyond this event.
 func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	m := proto.NewRequest(command)
 	if err := m.Decode(p); err != nil {
@@ -17,7 +17,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		return
 	}
 	if list, ok := m.(*proto.ListGroupsRequest); ok {
-		// it lies in the frame, which is gone after this event
+		// The cursor aliases the frame, which is invalid after this event.
 		list.Cursor = append([]byte(nil), list.Cursor...)
 		s.listGroups(id, list)
 		return
@@ -32,7 +32,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		return
 	}
 	if join, ok := m.(*proto.JoinGroupRequest); ok {
-		if join.ClientName == "" { // what people are shown of a member
+		if join.ClientName == "" { // shown to operators
 			join.ClientName = s.clientName
 		}
 		s.warnOfMissing(join)
@@ -42,7 +42,8 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	case topic != nil:
 		s.sendGroup(id, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
 			uint32(len(topic.Partitions)))])
-	// A member's group exists, so this node may be behind the others: making the topic finds out.
+	// A heartbeat implies that the group exists, so this node's metadata may be lagging. Trying to
+	// create the topic settles that.
 	case makes, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
 		s.createGroups(id, m)
 	default:
@@ -50,7 +51,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 	}
 }
 
-// groupOf is which group a command speaks of, and whether the command makes it.
+// groupOf returns a command's group, and whether the command can create it.
 func groupOf(m proto.Message) (name string, makes bool) {
 	switch m := m.(type) {
 	case *proto.JoinGroupRequest:
@@ -98,8 +99,7 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 	}
 }
 
-// createGroups has the groups' topic made, with the first group. The command goes on when it is
-// there.
+// createGroups creates core.GroupsTopic for the first group. The command resumes afterward.
 func (s *session) createGroups(id uint64, m proto.Message) {
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
@@ -113,8 +113,8 @@ func (s *session) createGroups(id uint64, m proto.Message) {
 	s.awaitCreation(id, m)
 }
 
-// listGroups answers a page of the groups of one partition of the groups' topic after the
-// other. Cursors are the partition's number in two bytes and the name of the last group.
+// listGroups returns a page of groups, going through the partitions of core.GroupsTopic in order. A
+// cursor is the partition number in two bytes, followed by the last group's name.
 func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	number := 0
@@ -145,10 +145,10 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 	s.sendGroup(id, m, &topic.Partitions[number])
 }
 
-// groupPage is which partition a LIST_GROUPS asks, of how many.
+// groupPage is the partition that a LIST_GROUPS is reading, and the number of partitions.
 type groupPage struct{ number, partitions int }
 
-// listed turns a coordinator's page into the client's.
+// listed converts the cursor in a coordinator's page to the client's format.
 func (s *session) listed(id uint64, m *proto.ListGroupsResponse) {
 	page := s.listing[id]
 	delete(s.listing, id)

@@ -9,7 +9,7 @@ import (
 // clientTextBytesMax bounds the client's name and version.
 const clientTextBytesMax = 255
 
-// hello introduces the broker and grants a window.
+// hello handles HELLO: it describes the broker and grants a window.
 func (s *session) hello(id uint64, p []byte) {
 	var m proto.HelloRequest
 	if err := m.Decode(p); err != nil {
@@ -66,8 +66,8 @@ func (s *session) hello(id uint64, p []byte) {
 	}))
 }
 
-// endHello refuses a HELLO. Nothing can follow a bad first one; a later one is an
-// ordinary request.
+// endHello rejects a HELLO. A bad first HELLO or a malformed one closes the connection. Otherwise,
+// it fails like any other request.
 func (s *session) endHello(id uint64, e *proto.Error) {
 	if s.state == stateHandshake || e.Code == proto.CodeMalformedRequest {
 		s.end(id, e)

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// lease makes, changes or closes a subscription that pushes what is leased to a member.
+// lease creates, changes or closes a subscription that pushes leased records to a member.
 func (s *session) lease(id uint64, p []byte) {
 	add := &leaseAdditions{timeout: s.reactor.settings.RequestTimeout}
 	m := &add.request
@@ -15,7 +15,7 @@ func (s *session) lease(id uint64, p []byte) {
 		return
 	}
 	e := leaseAllowed(m)
-	if e == nil && m.Group != "" { // later changes are of the same group
+	if e == nil && m.Group != "" { // later changes apply to the same group
 		_, e = s.groupScope(proto.CommandLease, m.Group)
 	}
 	if e != nil {
@@ -68,7 +68,7 @@ func (a *leaseAdditions) response(subscription uint64,
 	return &proto.LeaseResponse{Subscription: subscription, Errors: errors}
 }
 
-// leaseAllowed checks what only LEASE has.
+// leaseAllowed validates the fields that are specific to LEASE.
 func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
 	invalid := proto.CodeInvalidRequest.Errorf
 	switch {
@@ -90,8 +90,7 @@ func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
 	return nil
 }
 
-// The bounds of how long a lease may last, and of how long a record waits that was given back;
-// milliseconds.
+// Limits on a lease's duration and on the redelivery delay after a nack, in milliseconds.
 const (
 	leaseMillisMin = uint32(proto.LeaseTimeoutMsMin)
 	leaseMillisMax = uint32(proto.LeaseTimeoutMsMax)

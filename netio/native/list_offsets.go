@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listOffsets answers LIST_OFFSETS: an item of the request is a part.
+// listOffsets handles LIST_OFFSETS, with one part per item.
 func (s *session) listOffsets(id uint64, p []byte) {
 	parts := &offsetParts{reactor: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// NewListener is where native clients connect. The budget bounds the windows of all connections of
-// one reactor together; its arenas have to hold that.
+// NewListener returns the listener for native clients. windowBudgetBytes limits the sum of one
+// reactor's connection windows, and the reactor's arenas must be able to hold that much.
 func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c, windowBudgetBytes)
 	return netio.Listener{
@@ -21,8 +21,8 @@ func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) neti
 	}
 }
 
-// NewKind makes the native sessions of a reactor. The log is told of what clients change; nil is
-// none.
+// NewKind returns a reactor's factory for native sessions. Changes made by clients are logged to
+// log, which may be nil.
 func NewKind(r *netio.Reactor, settings Settings, log *slog.Logger) netio.Kind {
 	return newReactor(r, settings, log)
 }

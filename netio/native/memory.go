@@ -13,7 +13,7 @@ const (
 	// fetches always pass. Flow-control windows bound those requests.
 	smallPayloadBytesMax = 4 << 10
 
-	// payloadCopies covers the buffer in which a payload is gathered, and the decoded strings.
+	// payloadCopies covers the buffer that collects a payload, and the decoded strings.
 	payloadCopies = 3
 	// itemBytes covers a list element, its request to a shard, and its part of the response.
 	itemBytes = 512
@@ -22,7 +22,7 @@ const (
 // reservePayload returns false if it has refused the request.
 func (s *session) reservePayload(h *proto.FrameHeader) bool {
 	size := h.PayloadBytes()
-	// Strangers have a small limit of their own, and must not use up the budget.
+	// Unauthenticated clients have their own small limit, and must not use up the budget.
 	if size <= smallPayloadBytesMax || h.Command == proto.CommandProduce || !s.conn.LoggedIn() ||
 		h.Command == proto.CommandAuth && size <= netio.LoginBytesMax {
 		return true

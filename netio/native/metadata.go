@@ -13,13 +13,12 @@ import (
 )
 
 const (
-	// metadataPageTopicsMax and metadataPagePartitionsMax bound one page, whatever is asked for.
+	// metadataPageTopicsMax and metadataPagePartitionsMax limit a page, regardless of the request.
 	metadataPageTopicsMax     = 1_000
 	metadataPagePartitionsMax = 20_000
 )
 
-// metadata answers from the View, without asking a shard, unless topics are to be
-// created because they were asked for.
+// metadata responds from the View. It involves a shard only to auto-create topics.
 func (s *session) metadata(id uint64, p []byte) {
 	m := &proto.MetadataRequest{}
 	if err := m.Decode(p); err != nil {
@@ -38,14 +37,13 @@ func (s *session) metadata(id uint64, p []byte) {
 	s.metadataPage(id, m)
 }
 
-// autoCreate has the topics created that a request names and that do not exist.
-// It returns false when there are none. Only names that the page will show are
-// looked at: a request may hold a million of them.
+// autoCreate creates the missing topics in a request, and returns false if there are none. It
+// checks only the names on the current page, because a request may contain a million.
 func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 	missing := &proto.MetadataRequest{Selection: proto.TopicSelectionNames}
 	first, ok := parseListCursor(m.Cursor)
 	if !ok || first > len(m.Names) {
-		return false // the page says so
+		return false // metadataPage reports the error
 	}
 	names := m.Names[first:]
 	for _, name := range names[:min(len(names), pageTopicsMax(m))] {
@@ -63,7 +61,7 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 	if len(missing.Names) == 0 {
 		return false
 	}
-	m.Cursor = bytes.Clone(m.Cursor) // it lies in the frame, which is gone after this event
+	m.Cursor = bytes.Clone(m.Cursor) // it aliases the frame, which is about to be reused
 	request := mail.Request{
 		Kind:      mail.RequestAdmin,
 		Version:   s.in.header.Version,
@@ -81,7 +79,7 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 	return true
 }
 
-// awaitCreation keeps a request until its topics are there.
+// awaitCreation parks a request until its topics have been created.
 func (s *session) awaitCreation(id uint64, m proto.Message) {
 	if s.creating == nil {
 		s.creating = make(map[uint64]proto.Message)
@@ -89,8 +87,8 @@ func (s *session) awaitCreation(id uint64, m proto.Message) {
 	s.creating[id] = m
 }
 
-// autoCreated goes on with a request that had topics created, with the View that
-// has them. It returns false when the answer belongs to another request.
+// autoCreated resumes a parked request with a View that includes its new topics. It returns false
+// if the response is for some other request.
 func (s *session) autoCreated(a *mail.Answer) bool {
 	m := s.creating[a.ID]
 	if m == nil {
@@ -109,7 +107,7 @@ func (s *session) autoCreated(a *mail.Answer) bool {
 	name, _ := groupOf(m)
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	if topic == nil {
-		s.refuse(a.ID, netio.ErrOverloaded) // it is on its way with another request
+		s.refuse(a.ID, netio.ErrOverloaded) // another request is creating it
 		return true
 	}
 	s.sendGroup(a.ID, m, &topic.Partitions[proto.PartitionForKey([]byte(name),
@@ -117,12 +115,12 @@ func (s *session) autoCreated(a *mail.Answer) bool {
 	return true
 }
 
-// pageTopicsMax is how many topics a page may hold.
+// pageTopicsMax returns the maximum number of topics in a page.
 func pageTopicsMax(m *proto.MetadataRequest) int {
 	return int(bounded(m.PageTopicsMax, metadataPageTopicsMax))
 }
 
-// metadataPage answers one page.
+// metadataPage responds with one page.
 func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 	view := s.reactor.View()
 	right := proto.CommandMetadata.Need().Topic
@@ -132,7 +130,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 		last := string(m.Cursor)
 		view.TopicsAfter(last, func(t *core.Topic) bool {
 			if core.TopicReserved(t.Name) || !s.conn.May(proto.ResourceTopic, t.Name, right) {
-				return true // the broker's own are shown to who asks by name
+				return true // reserved topics are shown only when requested by name
 			}
 			if page.full(t) {
 				page.cursor = []byte(last)
@@ -149,7 +147,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 			} else if t := view.TopicByName(m.Names[i]); t != nil {
 				page.add(t)
 			} else if target, ok := proto.ScheduledFor(m.Names[i]); ok {
-				// Without a reason against it, it is on its way with another request.
+				// If nothing prevents its creation, another request is creating it.
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
 					Error: *cmp.Or(s.noScheduleTopic(target), netio.ErrOverloaded)})
 			} else {
@@ -190,13 +188,13 @@ type metadataPage struct {
 	refused    *proto.Error
 }
 
-// full says whether another topic does not fit. The first one always does.
+// full reports whether t does not fit in the page. The first topic always fits.
 func (p *metadataPage) full(t *core.Topic) bool {
 	return len(p.topics) > 0 &&
 		(len(p.topics) >= p.topicsMax || p.partitions+len(t.Partitions) > metadataPagePartitionsMax)
 }
 
-// list answers a request that names its topics. The cursor is the place in the list.
+// list fills the page for a request that lists its topics. The cursor is an index in that list.
 func (p *metadataPage) list(m *proto.MetadataRequest, count int, add func(i int)) {
 	first, ok := parseListCursor(m.Cursor)
 	if !ok || first > count {
@@ -236,8 +234,8 @@ func (p *metadataPage) add(t *core.Topic) {
 	p.partitions += len(t.Partitions)
 }
 
-// brokers lists the brokers as clients of this listener reach them. This node's own address is that
-// of the connection; the others have told theirs.
+// brokers returns the brokers' addresses for this listener. This node's address comes from the
+// connection, and the others come from the metadata.
 func (s *session) brokers() []proto.MetadataBroker {
 	var list []proto.MetadataBroker
 	for _, b := range s.reactor.View().Brokers() {
@@ -260,7 +258,7 @@ func (s *session) brokers() []proto.MetadataBroker {
 	return list
 }
 
-// listCursor and parseListCursor write a place in a list as a cursor.
+// listCursor and parseListCursor convert between a list index and a cursor.
 func listCursor(i int) []byte {
 	return []byte{byte(i >> 24), byte(i >> 16), byte(i >> 8), byte(i)}
 }

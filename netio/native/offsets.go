@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// commitOffset answers COMMIT_OFFSET: an item of the request is a part.
+// commitOffset handles COMMIT_OFFSET, with one part per item.
 func (s *session) commitOffset(id uint64, p []byte) {
 	parts := new(commitParts)
 	if err := parts.request.Decode(p); err != nil {
@@ -28,7 +28,7 @@ func (s *session) commitOffset(id uint64, p []byte) {
 	}
 }
 
-// cursorScope checks what the commands about a group's offsets have in common.
+// cursorScope makes the checks that are common to all commands on a group's offsets.
 func (s *session) cursorScope(as proto.Command, group string, items int) (scope, *proto.Error) {
 	if problem := core.GroupNameProblem(group); problem != "" {
 		return scope{}, proto.CodeInvalidName.Errorf("%s", problem)
@@ -95,7 +95,7 @@ func (c *commitParts) answered(i int, a *mail.Answer) {
 
 func (c *commitParts) finish() proto.Message { return &c.response }
 
-// fetchOffsets answers FETCH_OFFSETS: an item is a part, or a shard when all are asked for.
+// fetchOffsets handles FETCH_OFFSETS, with one part per item, or per shard if All is set.
 func (s *session) fetchOffsets(id uint64, p []byte) {
 	var m proto.FetchOffsetsRequest
 	if err := m.Decode(p); err != nil {
@@ -104,7 +104,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 	}
 	as := proto.CommandFetchOffsets
 	for _, item := range m.Items {
-		if item.OwnerEpoch >= 0 { // it takes the partition from its owner
+		if item.OwnerEpoch >= 0 { // this takes over ownership of the partition
 			as = proto.CommandCommitOffset
 		}
 	}
@@ -186,7 +186,7 @@ func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
 	return r
 }
 
-// allOffsetParts asks every shard for what a group has committed.
+// allOffsetParts collects a group's committed offsets from every shard.
 type allOffsetParts struct {
 	reactor scope
 	group   string

@@ -9,18 +9,18 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Operator serves the commands that are about the broker as a whole. It may wait for other
-// threads, so it is called beside the reactors.
+// Operator serves broker-wide commands. It may block on other threads, so it is never called on a
+// reactor's thread.
 type Operator interface {
 	DescribeBroker(*proto.DescribeBrokerRequest) (proto.Message, error)
-	// CloseConnection says whose the connection was; nil when it was not open.
+	// CloseConnection returns the closed connection's details, or nil if it was not open.
 	CloseConnection(id string) (*netio.ConnInfo, error)
 }
 
-// operationsMax bounds the requests of one reactor that an Operator has.
+// operationsMax limits a reactor's concurrent calls to the Operator.
 const operationsMax = 64
 
-// WithOperator has a listener of this package serve DESCRIBE_BROKER and CLOSE_CONNECTION.
+// WithOperator makes a native listener serve DESCRIBE_BROKER and CLOSE_CONNECTION.
 func WithOperator(l netio.Listener, o Operator) netio.Listener {
 	plain := l.Kind
 	l.Kind = func(r *netio.Reactor) netio.Kind {
@@ -56,7 +56,7 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 	}()
 }
 
-// ask returns the Operator's answer, and what it has changed, if anything.
+// ask returns the Operator's response, and the change that it made, if any.
 func ask(o Operator, m proto.Message) (proto.Message, *change, error) {
 	r, closing := m.(*proto.CloseConnectionRequest)
 	if !closing {
@@ -67,14 +67,14 @@ func ask(o Operator, m proto.Message) (proto.Message, *change, error) {
 	if closed == nil {
 		return &proto.CloseConnectionResponse{}, nil, err
 	}
-	// A client chooses its name: a long one must leave the event room for who closed it.
+	// Truncate the client's name, so that a long one cannot crowd out who closed the connection.
 	return &proto.CloseConnectionResponse{Closed: true}, &change{"a connection was closed",
 		[]any{"connection", r.Connection, "closed_remote", closed.Remote,
 			"closed_user", closed.Principal, "closed_client",
 			fmt.Sprintf("%.64s", closed.Name)}}, nil
 }
 
-// operated sends the Operator's answer.
+// operated sends the Operator's response.
 func (s *session) operated(id uint64, answer proto.Message, done *change, err error) {
 	s.reactor.operations--
 	if done != nil {

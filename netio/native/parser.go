@@ -6,34 +6,34 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// phase is which part of a frame the parser stands in.
+// phase is the part of a frame that the parser is in.
 type phase uint8
 
 const (
 	phaseHeader phase = iota
-	// phaseBody gathers a payload that is decoded as a whole.
+	// phaseBody buffers a payload that is decoded when complete.
 	phaseBody
-	// phaseProduce gathers the fields of PRODUCE before the batch.
+	// phaseProduce reads the fields of PRODUCE before the batch.
 	phaseProduce
-	// phaseBatch passes a batch on.
+	// phaseBatch streams a batch to netio.Ingest.
 	phaseBatch
-	// phaseSkip throws the rest of a payload away.
+	// phaseSkip discards the rest of a payload.
 	phaseSkip
 )
 
 // lengthMax bounds the length field of a frame: the header's 10 counted bytes and the payload.
 const lengthMax = core.FrameBytesMax
 
-// parser takes frames out of bytes that come in pieces of any size. What it does
-// depends on the bytes alone, never on where the pieces begin.
+// parser extracts frames from input that arrives in pieces of any size. Its behavior depends only
+// on the bytes, never on how they are split.
 //
-// Invariant: in phaseHeader left is 0 and partial holds a part of a header; in
-// the others left is how many payload bytes have not been seen.
+// Invariant: in phaseHeader, left is 0 and partial holds an incomplete header. In other phases,
+// left is the number of payload bytes still to come.
 type parser struct {
 	phase   phase
 	header  proto.FrameHeader
 	left    int
-	begun   int64 // Awake when the first byte of the frame came
+	begun   int64 // Awake time of the frame's first byte
 	partial [proto.FrameHeaderBytes]byte
 	held    int    // bytes in partial
 	body    []byte // lent by the reactor
@@ -42,7 +42,7 @@ type parser struct {
 	acks    proto.Acks // of the batch
 }
 
-// skip throws the rest of the frame away, without losing the place of the next.
+// skip discards the rest of the frame, and continues with the next one.
 func (p *parser) skip() {
 	p.phase = phaseSkip
 	if p.left == 0 {
@@ -50,10 +50,10 @@ func (p *parser) skip() {
 	}
 }
 
-// midFrame says whether a frame has begun and is not whole.
+// midFrame reports whether a frame has only partly arrived.
 func (p *parser) midFrame() bool { return p.phase != phaseHeader || p.held > 0 }
 
-// frameBytes is how long the frame is that has begun, as far as its header has come.
+// frameBytes returns the current frame's size, or the header size until the header is complete.
 func (p *parser) frameBytes() int64 {
 	if p.phase == phaseHeader {
 		return proto.FrameHeaderBytes
@@ -61,7 +61,7 @@ func (p *parser) frameBytes() int64 {
 	return proto.FrameHeaderBytes + int64(p.header.PayloadBytes())
 }
 
-// drop gives back what an unfinished frame holds.
+// drop releases the resources of an unfinished frame.
 func (p *parser) drop(r *reactor) {
 	r.TakeBuffer(p.body)
 	p.body = nil

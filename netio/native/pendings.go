@@ -9,15 +9,15 @@ import (
 // pending is a request that has not been answered.
 type pending struct {
 	id       uint64
-	bytes    uint32 // of its payload, taken from the window
+	bytes    uint32 // payload size, counted against the window
 	command  proto.Command
 	used     bool
-	received int64 // monotonic, when its header had arrived
+	received int64 // monotonic time when the header arrived
 }
 
-// pendings holds the unanswered requests of one connection by their ids: a hash
-// table with linear probing. A Go map would do, but it allocates now and then
-// under steady insertion and removal, and costs more for an idle connection.
+// pendings is a hash table with linear probing that holds a connection's requests in flight, by ID.
+// A Go map would occasionally allocate under steady insertion and removal, and would use more
+// memory for an idle connection.
 //
 // Invariant: count <= len(slots)/2; len(slots) is 0 or a power of two.
 type pendings struct {
@@ -28,8 +28,8 @@ type pendings struct {
 // pendingSlotsMin is the size of the first table.
 const pendingSlotsMin = 8
 
-// home is where an id wants to lie. Ids are usually consecutive, so the multiply
-// only has to keep runs of one stride from meeting.
+// home returns an ID's preferred slot. IDs are usually consecutive, so the multiplication only
+// needs to keep sequences with a fixed stride from colliding.
 func (p *pendings) home(id uint64) int {
 	return int(id * 0x9e3779b97f4a7c15 >> (64 - bits.TrailingZeros(uint(len(p.slots)))))
 }
@@ -48,7 +48,7 @@ func (p *pendings) find(id uint64) *pending {
 	return nil
 }
 
-// add stores a request whose id is not there yet.
+// add stores a request. Its ID must not be in the table.
 func (p *pendings) add(entry pending) {
 	if 2*(p.count+1) > len(p.slots) {
 		p.grow()
@@ -77,17 +77,17 @@ func (p *pendings) grow() {
 	}
 }
 
-// pendingSlotsKeep is the size of a table that is kept without a request in it.
+// pendingSlotsKeep is the largest table that is kept while empty.
 const pendingSlotsKeep = 64
 
-// rest gives up the memory of a burst.
+// rest frees a table that a burst has enlarged.
 func (p *pendings) rest() {
 	if p.count == 0 && len(p.slots) > pendingSlotsKeep {
 		p.slots = nil
 	}
 }
 
-// remove takes an entry out and closes the gap, so that no tombstones gather.
+// remove deletes an entry and closes the gap, so no tombstones are needed.
 func (p *pendings) remove(id uint64) (pending, bool) {
 	found := p.find(id)
 	if found == nil {
@@ -100,7 +100,7 @@ func (p *pendings) remove(id uint64) (pending, bool) {
 		gap = (gap + 1) & mask
 	}
 	for i := (gap + 1) & mask; p.slots[i].used; i = (i + 1) & mask {
-		// The entry at i may fill the gap unless its home lies behind the gap.
+		// The entry at i may fill the gap unless its home is after the gap.
 		if (i-p.home(p.slots[i].id))&mask >= (i-gap)&mask {
 			p.slots[gap] = p.slots[i]
 			gap = i

@@ -14,8 +14,8 @@ const produceHeadBytesMax = 1 << 10
 // produceHeadBytesMin is the size of those fields without any tag.
 var produceHeadBytesMin = (&proto.ProduceRequest{}).HeadSize()
 
-// parseProduce reads the fields before the batch, which are in b nearly always,
-// and decides where the batch goes before it has arrived.
+// parseProduce reads the fields before the batch, which are almost always complete in b, and
+// resolves the batch's destination before the batch has arrived.
 func (s *session) parseProduce(b []byte) []byte {
 	in := &s.in
 	head := &s.reactor.encode.produceRequest
@@ -31,7 +31,7 @@ func (s *session) parseProduce(b []byte) []byte {
 			return b
 		}
 	}
-	// The fields come in pieces.
+	// The fields are split across reads.
 	if in.body == nil {
 		in.body = s.reactor.LendBuffer()
 	}
@@ -52,7 +52,7 @@ func (s *session) parseProduce(b []byte) []byte {
 		s.refuse(in.header.RequestID, proto.AsError(err))
 		in.skip()
 	} else {
-		// What was gathered beyond the fields belongs to the batch.
+		// Buffered bytes after the fields belong to the batch.
 		in.left += len(body) - used
 		s.beginBatch(head, body[used:])
 	}
@@ -65,7 +65,7 @@ func headShort(err error) bool {
 	return errors.As(err, &e) && e.Short
 }
 
-// beginBatch passes on a batch, of which b has the first bytes, and returns what follows it.
+// beginBatch starts ingesting the batch at the start of b, and returns the bytes after it.
 func (s *session) beginBatch(head *proto.ProduceRequest, b []byte) []byte {
 	in := &s.in
 	in.acks = head.Acks
@@ -81,8 +81,8 @@ func (s *session) beginBatch(head *proto.ProduceRequest, b []byte) []byte {
 	return b[n:]
 }
 
-// destination fills in where a batch goes, if it may go there. To return it would cost a copy of
-// what has just been written, which processors are slow at.
+// destination authorizes a batch and fills in its destination. Returning the struct instead would
+// copy memory that was just written, which is slow on CPUs.
 func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest) *proto.Error {
 	if !head.Acks.Valid() {
 		return proto.CodeInvalidRequest.Errorf("invalid acks %d: must be 0 (none) or 1 (durable)",
@@ -100,7 +100,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 	return nil
 }
 
-// parseBatch passes on the next piece of a batch.
+// parseBatch passes the next piece of a batch to netio.Ingest.
 func (s *session) parseBatch(b []byte) []byte {
 	n := min(len(b), s.in.left)
 	s.in.left -= n
@@ -108,7 +108,7 @@ func (s *session) parseBatch(b []byte) []byte {
 	return b[n:]
 }
 
-// ingested looks at what has become of the batch with its last piece.
+// ingested updates the parser after a piece of a batch has been ingested or rejected.
 func (s *session) ingested(e *proto.Error) {
 	in := &s.in
 	switch {
@@ -120,7 +120,7 @@ func (s *session) ingested(e *proto.Error) {
 	default:
 		in.phase = phaseHeader
 		if in.acks == proto.AcksNone {
-			// Nobody waits for it any more; a refusal by the shard still finds the connection.
+			// No response is expected, but an error from the shard still reaches the client.
 			s.endPending(in.header.RequestID)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// describeQueueConfig answers from the view.
+// describeQueueConfig responds from the View.
 func (s *session) describeQueueConfig(id uint64, p []byte) {
 	var m proto.DescribeQueueConfigRequest
 	if err := m.Decode(p); err != nil {

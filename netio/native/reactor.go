@@ -7,21 +7,20 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// reactor is a netio.Reactor with what its native sessions share.
+// reactor is a netio.Reactor with the state shared by its native sessions.
 type reactor struct {
 	*netio.Reactor
 	settings Settings
-	log      *slog.Logger // of what clients change
+	log      *slog.Logger // logs changes made by clients
 	windows  windowBudget
-	results  int // of all requests that are being gathered
+	results  int // results reserved by all calls to gather
 	encode   encodeScratch
 
-	operator   Operator // nil: none
-	operations int      // that it has
+	operator   Operator // may be nil
+	operations int      // calls to operator in progress
 }
 
-// encodeScratch holds the messages that are encoded or decoded again and again,
-// so that passing them as interfaces allocates nothing.
+// encodeScratch holds reusable messages, so that passing them as interfaces does not allocate.
 type encodeScratch struct {
 	produceRequest  proto.ProduceRequest
 	fetchRequest    proto.FetchRequest
@@ -44,5 +43,5 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		windows: windowBudget{total: settings.WindowBudgetBytes}}
 }
 
-// countWindows follows a change of the windows.
+// countWindows updates the window metric. Call it after a window changes.
 func (r *reactor) countWindows() { r.Stats.WindowBytesGranted = r.windows.bytes() }

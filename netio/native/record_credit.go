@@ -10,37 +10,38 @@ import (
 
 // recordCredit is the credit of LEASE, in records.
 //
-// It is lent to shards in parts (mail.Lease), never twice as that of SUBSCRIBE is: a lease that
-// waits in a buffer for credit would run out, and count as a delivery. A shard that has records
-// says so and gets an even part of what is not lent; when nothing is left, the others are asked
-// for what they have not used.
+// It is divided among the shards (mail.Lease). Unlike SUBSCRIBE credit, it is never lent twice,
+// because a lease waiting in a buffer for credit could expire and count as a delivery. A shard
+// signals when it has records, and gets an equal share of the unlent credit. When none is left,
+// unused credit is recalled from the other shards.
 //
-// Invariant: what is lent to shards together is at most records.
+// Invariant: the total lent to shards is at most records.
 type recordCredit struct {
 	sub     *subscription
 	records int64
 	shards  []recordLoan
-	turn    int // the shard that is lent to first
+	turn    int // the next shard in round-robin order
 }
 
-// recordLoan is what a shard has of the credit.
+// recordLoan is one shard's share of the credit.
 type recordLoan struct {
 	lent int64 // credit that the shard has not used
-	// it has said that it has records and no credit; so it does not again until it gets some
+	// wants is set when the shard has reported records but no credit. It does not report that again
+	// until it gets credit.
 	wants    bool
-	recalled bool // it has been asked for what it has not used
+	recalled bool // a recall of unused credit is in flight
 }
 
 func newRecordCredit(sub *subscription) credit {
 	return &recordCredit{sub: sub, shards: make([]recordLoan, len(sub.perShard))}
 }
 
-// add adds what the member allows; the sum saturates.
+// add adds credit from the member. The sum saturates.
 func (c *recordCredit) add(records uint64) {
 	c.records = min(c.records+int64(records), math.MaxInt32)
 }
 
-// answer takes leased records, credit that comes back, or the wish for some.
+// answer handles leased records, returned credit, or a request for credit.
 func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed) {
 	loan := &c.shards[shard]
 	loan.wants = loan.wants || a.More
@@ -54,12 +55,11 @@ func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed
 	c.lend()
 }
 
-// deliver sends a push. Records that are leased are the member's, also when it has
-// taken the partition off meanwhile.
+// deliver sends a push. Leased records go to the member even if it has since removed the partition.
 func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribed) {
 	m := &c.sub.session.reactor.encode.leasedPush
 	if a.Err != nil {
-		if at == nil { // of an earlier time
+		if at == nil { // stale error from before the partition was removed
 			return
 		}
 		c.sub.drop(a.Partition, at, a.Err)
@@ -75,10 +75,10 @@ func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribe
 	}
 	m.LeaderEpoch = int32(a.LeaderEpoch)
 	c.sub.send(m, shard, a.Batches)
-	*m = proto.LeasedPush{} // the ranges go back with the batches
+	*m = proto.LeasedPush{} // the ranges are released with the batches
 }
 
-// unlent is the credit that no shard has.
+// unlent returns the credit that is not lent to any shard.
 func (c *recordCredit) unlent() int64 {
 	free := c.records
 	for i := range c.shards {
@@ -114,25 +114,25 @@ func (c *recordCredit) lend() {
 		loan.wants, loan.lent = false, part
 		free -= part
 		without--
-		c.turn = (i + 1) % len(c.shards) // else a backlog here would take every single credit
+		c.turn = (i + 1) % len(c.shards) // or one busy shard would take all the credit
 		c.sub.tell(core.ShardID(i),
 			mail.Request{Kind: mail.RequestLeaseCredit, Records: uint32(part)})
 	}
 	for i := range c.shards {
-		if c.waits(i) { // so nothing is left
+		if c.waits(i) { // no credit is left
 			c.recallOthers(i)
 			return
 		}
 	}
 }
 
-// waits says whether a shard has records to lease and no credit.
+// waits reports whether a shard has records to lease but no credit.
 func (c *recordCredit) waits(shard int) bool {
 	loan := &c.shards[shard]
 	return loan.wants && c.sub.perShard[shard] > 0 && loan.lent == 0
 }
 
-// recallOthers asks the shards that do not need it for their credit.
+// recallOthers recalls unused credit from all shards except wanting.
 func (c *recordCredit) recallOthers(wanting int) {
 	for i := range c.shards {
 		if i != wanting {
@@ -141,7 +141,7 @@ func (c *recordCredit) recallOthers(wanting int) {
 	}
 }
 
-// idle asks a shard for the credit that it has not used.
+// idle recalls a shard's unused credit.
 func (c *recordCredit) idle(shard core.ShardID) {
 	loan := &c.shards[shard]
 	if loan.lent > 0 && !loan.recalled {
@@ -150,8 +150,8 @@ func (c *recordCredit) idle(shard core.ShardID) {
 	}
 }
 
-// removed leaves the member what it has leased of a partition.
+// removed does nothing, because the member keeps its leases in a removed partition.
 func (c *recordCredit) removed(core.PartitionID) {}
 
-// drop has nothing to give back: what is leased is sent at once.
+// drop has nothing to release, because leased records are sent immediately.
 func (c *recordCredit) drop() {}

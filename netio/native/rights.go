@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Which rights a command needs stands in proto/schema/access.yaml. Those on the cluster are checked
-// from the frame's header; a handler gets at its topics and its group through a scope.
+// proto/schema/access.yaml lists each command's permissions. Cluster permissions are checked from
+// the frame header. A handler accesses its topics and group through a scope.
 
-// allowCommand judges a request by its command alone.
+// allowCommand makes the permission checks that depend only on the command.
 func (s *session) allowCommand(command proto.Command) *proto.Error {
 	switch need := command.Need(); {
 	case need.Open:
@@ -26,20 +26,20 @@ func (s *session) allowCommand(command proto.Command) *proto.Error {
 	return nil
 }
 
-// scope is the reactor as one request may use it: it finds only topics on which the connection has
-// the request's right.
+// scope is one request's view of the reactor. It finds only the topics on which the connection has
+// the permission that the request needs.
 type scope struct {
 	*reactor
 	conn  *netio.Conn
 	right proto.Right
 }
 
-// scope is that of the request which is being handled.
+// scope returns the scope of the current request.
 func (s *session) scope() scope {
 	return scope{s.reactor, s.conn, s.in.header.Command.Need().Topic}
 }
 
-// groupScope judges a group as a command needs it, and returns the scope for its topics.
+// groupScope authorizes a command on a group, and returns the scope for its topics.
 func (s *session) groupScope(command proto.Command, group string) (scope, *proto.Error) {
 	need := command.Need()
 	if need.Managers && s.conn.May(proto.ResourceGroup, group, proto.RightManage) {
@@ -55,14 +55,14 @@ func (s scope) Partition(id [16]byte, number uint32) (*core.Topic, *core.TopicPa
 	return s.conn.AllowPartition(id, number, s.right)
 }
 
-// PartitionToRead also finds one that a follower may answer for.
+// PartitionToRead is like Partition, but also finds a partition that a follower may serve.
 func (s scope) PartitionToRead(id [16]byte, number uint32, epoch core.LeaderEpoch) (*core.Topic,
 	*core.TopicPartition,
 	*proto.Error) {
 	return s.conn.AllowPartitionToRead(id, number, s.right, epoch)
 }
 
-// Topic finds a topic by its name or its id.
+// Topic finds a topic by name or ID.
 func (s scope) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	if e := s.allow(name, id); e != nil {
 		return nil, e
@@ -70,7 +70,7 @@ func (s scope) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	return s.reactor.Topic(name, id)
 }
 
-// allow judges a topic that need not exist. Who gives both name and id is refused further on.
+// allow authorizes a topic that need not exist. A request with both name and ID is rejected later.
 func (s scope) allow(name string, id core.TopicID) *proto.Error {
 	if name != "" || id == (core.TopicID{}) || s.conn.Principal == netio.Anonymous {
 		return s.conn.Allow(proto.ResourceTopic, name, s.right)
@@ -79,16 +79,16 @@ func (s scope) allow(name string, id core.TopicID) *proto.Error {
 	return e
 }
 
-// hides says whether a topic is to be left out of an answer.
+// hides reports whether a topic must be omitted from a response.
 func (s scope) hides(id core.TopicID) bool {
-	name := "" // of a deleted topic: only who sees all has a right on it
+	name := "" // a deleted topic needs the permission on all topics
 	if t := s.View().TopicByID(id); t != nil {
 		name = t.Name
 	}
 	return !s.conn.May(proto.ResourceTopic, name, s.right)
 }
 
-// allowChange judges CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
+// allowChange authorizes CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC and ALTER_QUEUE.
 func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 	var settings []proto.TopicConfig
 	switch m := m.(type) {
@@ -107,7 +107,7 @@ func (s *session) allowChange(m proto.Message) (e *proto.Error) {
 	return s.conn.AllowSettings(settings)
 }
 
-// allowGroupCommand judges a command for a group's coordinator.
+// allowGroupCommand authorizes a command for a group's coordinator.
 func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error {
 	topics, e := s.groupScope(m.Command(), group)
 	join, ok := m.(*proto.JoinGroupRequest)
@@ -125,7 +125,7 @@ func (s *session) allowGroupCommand(m proto.Message, group string) *proto.Error 
 	return nil
 }
 
-// hideTopics takes what the connection may not see out of a group's description.
+// hideTopics removes topics that the connection may not see from a group's description.
 func (s *session) hideTopics(m *proto.DescribeGroupResponse) {
 	hidden := func(t proto.AssignedTopic) bool {
 		return !s.conn.May(proto.ResourceTopic, t.Name, proto.RightSee)

@@ -1,6 +1,6 @@
 package native
 
-// Room lets on what has waited for room.
+// Room resumes blocked scatters, delayed fetches and subscriptions.
 func (s *session) Room() {
 	blocked := s.blocked
 	s.blocked = nil

@@ -8,41 +8,39 @@ import (
 )
 
 const (
-	// scatterInFlightMax bounds the parts of one request that are with shards at a time.
+	// scatterInFlightMax limits the parts of one request that are in flight to shards.
 	scatterInFlightMax = 64
 
-	// scatterPartsMax bounds the parts of one request: as many as a topic has partitions.
+	// scatterPartsMax limits the parts of one request to the maximum partitions of a topic.
 	scatterPartsMax = core.PartitionsPerTopicMax
 
-	// scatterResultsMax bounds the results that one reactor gathers at a time: a few
-	// bytes ask for the description of ten thousand partitions.
+	// scatterResultsMax limits the results that one reactor collects at a time, because a request
+	// of a few bytes can ask to describe 10,000 partitions.
 	scatterResultsMax = 16 * scatterPartsMax
 )
 
-// scatterIDBit marks the ids of the parts of a request that is scattered to many
-// partitions. Ids of the wire have it clear.
+// scatterIDBit marks the request IDs of scattered parts. Client request IDs never have it set.
 const scatterIDBit = proto.ServerIDBit
 
-// parts is a request that is answered partition by partition.
+// parts is a request that is split into several shard requests, usually one per partition.
 type parts interface {
-	// build makes the request of a part, or says why there is none. It is called
-	// again when the request found no room; sent follows when it did.
+	// build fills in a part's shard request, or returns an error. It is called again if the backlog
+	// was full. sent is called once the request has been sent.
 	build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	sent(i int, q *mail.Request, shard core.ShardID)
-	// failed and answered store what became of a part.
+	// failed and answered store a part's result.
 	failed(i int, e *proto.Error)
 	answered(i int, a *mail.Answer)
-	// finish is the answer when all parts are there.
+	// finish returns the response once all parts have finished.
 	finish() proto.Message
 }
 
-// scatter spreads a request over the shards, a bounded number of parts at a
-// time, and gathers what they answer.
+// scatter sends a request's parts to the shards with bounded concurrency, and collects the results.
 //
 // Invariant: answered parts + inFlight == next <= count.
 type scatter struct {
 	session  *session
-	id       uint64 // of the wire
+	id       uint64 // the client's request ID
 	token    uint32
 	parts    parts
 	count    int
@@ -52,7 +50,7 @@ type scatter struct {
 	blocked  bool // in session.blocked
 }
 
-// scatter begins one.
+// scatter registers a scattered request. Call advance to start it.
 func (s *session) scatter(id uint64, count int, p parts) *scatter {
 	s.scatterID = (s.scatterID + 1) & (1<<31 - 1)
 	sc := &scatter{session: s, id: id, token: s.scatterID, parts: p, count: count}
@@ -63,8 +61,8 @@ func (s *session) scatter(id uint64, count int, p parts) *scatter {
 	return sc
 }
 
-// gather is scatter for a request whose results are kept until all are there. It
-// refuses the request and returns nil when the reactor gathers too many already.
+// gather is scatter for a request that keeps its results until all have arrived. It rejects the
+// request and returns nil if the reactor is already collecting too many.
 func (s *session) gather(id uint64, count int, p parts) *scatter {
 	r := s.reactor
 	if r.results > 0 && r.results+count > scatterResultsMax {
@@ -85,12 +83,12 @@ func (s *session) dropScatters() {
 	s.scatters = nil
 }
 
-// partID is what a part is called in rings: the bit, the token, the part.
+// partID returns a part's shard request ID, made of scatterIDBit, the token and the part number.
 func (sc *scatter) partID(i int) uint64 {
 	return scatterIDBit | uint64(sc.token)<<32 | uint64(uint32(i))
 }
 
-// advance sends parts until enough are under way, and ends the request with the last.
+// advance sends parts up to the in-flight limit, and finishes the request after the last one.
 func (sc *scatter) advance() {
 	s := sc.session
 	if s.state != stateOpen || s.scatters[sc.token] != sc {
@@ -105,7 +103,7 @@ func (sc *scatter) advance() {
 			continue
 		}
 		if !s.send(shard, &q) {
-			// With parts under way the next answer tries again, else the next turn does.
+			// Retry on the next response if parts are in flight, and otherwise on the next turn.
 			if sc.inFlight == 0 && !sc.blocked {
 				sc.blocked = true
 				s.blocked = append(s.blocked, sc)
@@ -127,7 +125,7 @@ func (sc *scatter) advance() {
 	}
 }
 
-// answered takes the answer to a part.
+// answered handles a shard's response for one part.
 func (sc *scatter) answered(i int, a *mail.Answer) {
 	core.Assert(sc.inFlight > 0 && i < sc.next, "each part of a request must get one response, after it was sent")
 	sc.inFlight--
@@ -139,7 +137,7 @@ func (sc *scatter) answered(i int, a *mail.Answer) {
 	sc.advance()
 }
 
-// answerScatter finds the scattered request that an answer belongs to.
+// answerScatter routes a shard's response to its scattered request.
 func (s *session) answerScatter(a *mail.Answer) {
 	if sc := s.scatters[uint32(a.ID>>32)&(1<<31-1)]; sc != nil {
 		sc.answered(int(uint32(a.ID)), a)

@@ -11,7 +11,7 @@ import (
 
 // schedule passes a command about scheduled messages to the partition of their schedule topic.
 func (s *session) schedule(id uint64, m proto.Message, p []byte) {
-	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is gone after this event
+	if err := m.Decode(bytes.Clone(p)); err != nil { // the frame is about to be reused
 		s.refuse(id, proto.AsError(err))
 		return
 	}
@@ -62,7 +62,7 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 	s.remember(id, done)
 }
 
-// noScheduleTopic says why a topic's schedule topic is not made for this connection, if so.
+// noScheduleTopic returns why this connection cannot create target's schedule topic, or nil.
 func (s *session) noScheduleTopic(target string) *proto.Error {
 	view := s.reactor.View()
 	switch over := len(proto.ScheduleTopic(target)) - core.TopicNameBytesMax; {

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// state is how far a session has come.
+// state is a session's lifecycle state.
 type state uint8
 
 const (
@@ -19,52 +19,52 @@ const (
 	stateHandshake state = iota
 	// stateOpen serves requests.
 	stateOpen
-	// stateEnded has sent its last frame, or has no connection any more.
+	// stateEnded means that the last frame has been sent or the connection is gone.
 	stateEnded
 )
 
-// restTime is the silence after which a session gives up what a burst needed.
+// restTime is the idle time after which a session frees the memory that a burst needed.
 const restTime = int64(time.Second)
 
-// session is the protocol on one connection: what its client waits for, and how it is answered.
+// session implements the native protocol on one connection, and tracks its requests in flight.
 type session struct {
 	reactor *reactor
 	conn    *netio.Conn
 
 	state     state
-	pinged    bool // a keepalive PING is out
-	drained   bool // the client knows that the broker shuts down
+	pinged    bool // a keepalive PING is outstanding
+	drained   bool // drain has rejected the long polls
 	producing bool // has produced, for the metrics
 	consuming bool // has fetched or subscribed
 
-	clientName string // as it calls itself in HELLO
+	clientName string // as reported in HELLO
 	opened     int64  // Awake
 
 	in       parser
 	pendings pendings
 	window   sessionWindow
 
-	// reserved is the memory of the large requests among them; nil mostly.
+	// reserved holds the memory reservations of large pending requests. It is usually nil.
 	reserved map[uint64]*netio.Reservation
 
-	scatters  map[uint32]*scatter // under way, by their token
+	scatters  map[uint32]*scatter // in progress, by token
 	scatterID uint32
-	blocked   []*scatter // that found every way full
+	blocked   []*scatter // waiting for backlog space
 
-	// creating are requests whose topics are being created first; nil mostly.
+	// creating holds requests that wait for their topics to be created. It is usually nil.
 	creating map[uint64]proto.Message
-	// changes are requests that the log tells of once they are answered; nil mostly.
+	// changes holds requests to be logged when they finish. It is usually nil.
 	changes map[uint64]*change
-	// listing are LIST_GROUPS that a coordinator has; nil mostly.
+	// listing holds LIST_GROUPS requests in flight to a coordinator. It is usually nil.
 	listing map[uint64]groupPage
 
-	subscriptions []*subscription // in the order in which they were made
-	lastKey       uint64          // of a subscription
+	subscriptions []*subscription // in creation order
+	lastKey       uint64          // last subscription.key assigned
 	delayed       core.Queue[delayedFetch]
-	// waiting requests that a shutdown has refused and their shard has not answered
+	// refused holds long polls that a shutdown rejected before their shard responded.
 	refused map[uint64]struct{}
 
-	serverID uint64 // last request id that the broker made on this connection
+	serverID uint64 // last request ID that the broker used on this connection
 }
 
 func newSession(r *reactor, c *netio.Conn) *session {
@@ -79,7 +79,7 @@ func (s *session) push(id uint64, m proto.Message) {
 	}
 }
 
-// headed is a message with record batches behind its other fields.
+// headed is a message whose other fields are followed by record batches.
 type headed interface {
 	proto.Message
 	AppendHead(b []byte) []byte
@@ -100,8 +100,7 @@ func (s *session) sendRecords(id uint64, m headed, records netio.Records) {
 	s.conn.SendRecords(b, records)
 }
 
-// end says a last word about the whole connection, after the answers that are
-// ready, and closes it.
+// end sends a connection-level error after the responses that are ready, and closes the connection.
 func (s *session) end(id uint64, e *proto.Error) {
 	if s.state == stateEnded {
 		return
@@ -117,7 +116,7 @@ func (s *session) end(id uint64, e *proto.Error) {
 	}
 }
 
-// Lost gives back what the session holds.
+// Lost releases the session's resources.
 func (s *session) Lost() {
 	r := s.reactor
 	s.state = stateEnded
@@ -143,28 +142,28 @@ func (s *session) Lost() {
 	}
 }
 
-// refuse answers a request that is not passed on.
+// refuse ends a pending request with an error.
 func (s *session) refuse(id uint64, e *proto.Error) {
 	s.endPending(id)
 	s.fail(id, e)
 }
 
-// fail sends an error for a request that is not among the unanswered ones any more.
+// fail sends an error for a request that is not pending.
 func (s *session) fail(id uint64, e *proto.Error) {
 	s.conn.Client.Failed(e.Code)
 	s.reactor.Stats.Fail(e.Code)
 	s.push(id, e)
 }
 
-// failAnswer ends a request with an error. Errors go before records: what is behind it of the
-// answer would be one to a request that the client believes answered.
+// failAnswer sends an error and withdraws the request's unsent chunks. Errors overtake records, so
+// those chunks would arrive for a request that the client considers finished.
 func (s *session) failAnswer(id uint64, e *proto.Error) {
 	s.conn.Withdraw(id)
 	s.fail(id, e)
 }
 
-// endPending takes a request off the unanswered ones. It returns false when it was
-// not among them: nobody waits for it any more.
+// endPending removes a pending request. It returns false if the request was not pending, which
+// means that no response is expected.
 func (s *session) endPending(id uint64) bool {
 	entry, ok := s.pendings.remove(id)
 	if ok {
@@ -182,7 +181,7 @@ func (s *session) send(shard core.ShardID, request *mail.Request) bool {
 	return s.conn.Ask(shard, request)
 }
 
-// wait is how long a request may take, in nanoseconds.
+// wait returns a request's timeout in nanoseconds.
 func (s *session) wait(timeoutMs uint32) int64 {
 	if timeoutMs == 0 {
 		return s.reactor.settings.RequestTimeout
@@ -190,7 +189,7 @@ func (s *session) wait(timeoutMs uint32) int64 {
 	return int64(timeoutMs) * 1e6
 }
 
-// nextServerID names a request of the broker.
+// nextServerID returns a new ID for a request from the broker.
 func (s *session) nextServerID() uint64 {
 	s.serverID++
 	return proto.ServerIDBit | s.serverID

@@ -6,26 +6,25 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Settings is what the sessions of a reactor need of the configuration.
-// Durations are nanoseconds, as the clock counts.
+// Settings is the configuration of a reactor's native sessions. Durations are in nanoseconds.
 type Settings struct {
 	NodeID core.NodeID
 
-	HandshakeTimeout int64 // HELLO must have come; also the longest a begun frame may stand still
+	HandshakeTimeout int64 // for HELLO, and for a stalled partial frame
 	Keepalive        int64 // silence after which the broker sends a PING
 	IdleTimeout      int64 // silence after which the connection is closed
-	RequestTimeout   int64 // for requests that leave their timeout to the broker
+	RequestTimeout   int64 // for requests that specify no timeout
 
 	WindowBytes    int64 // the largest window of one connection
 	WindowRequests int
 	// WindowBudgetBytes bounds the sum of the windows that one reactor has granted.
 	WindowBudgetBytes int64
 
-	// SendBufferMax and SlowReaderTimeout are the reactor's bounds, for clients to be told.
+	// SendBufferMax and SlowReaderTimeout copy the reactor's limits, for error messages.
 	SendBufferMax     int
 	SlowReaderTimeout int64
 
-	// AutoCreate has METADATA create the topics that it names and that do not exist.
+	// AutoCreate lets METADATA requests create missing topics.
 	AutoCreate bool
 
 	BatchBytesMax   int
@@ -35,20 +34,20 @@ type Settings struct {
 	FetchWaitMax    int64
 }
 
-// requestTimeoutDefault is what a request waits that leaves it to the broker.
+// requestTimeoutDefault applies to requests that specify no timeout.
 const requestTimeoutDefault = 30 * time.Second
 
-// keepalivesPerIdle is how many keepalive times a connection may be silent.
+// keepalivesPerIdle is how many keepalive intervals a connection may be silent.
 const keepalivesPerIdle = 3
 
-// NewSettings takes the sessions' part out of a configuration. The window budget
-// is that of one reactor.
+// NewSettings extracts the native sessions' settings from the configuration. The window budget is
+// per reactor.
 func NewSettings(c *core.Config, windowBudgetBytes int64) Settings {
 	return Settings{
 		NodeID:           c.Broker.NodeID,
 		HandshakeTimeout: int64(c.Network.HandshakeTimeout),
-		// HELLO promises that a connection may be silent for three of these, and a PING
-		// must come before the idle timeout to be of use.
+		// HELLO promises that a connection may be silent for three intervals, and a PING is useful
+		// only before the idle timeout.
 		Keepalive:         int64(min(c.Network.Keepalive, c.Network.IdleTimeout/keepalivesPerIdle)),
 		IdleTimeout:       int64(c.Network.IdleTimeout),
 		RequestTimeout:    int64(requestTimeoutDefault),

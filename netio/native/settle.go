@@ -38,7 +38,7 @@ func (s *session) settleLeases(id uint64, p []byte) {
 	}
 }
 
-// settleAllowed checks what a member says of leases.
+// settleAllowed validates a SETTLE request.
 func settleAllowed(m *proto.SettleRequest) *proto.Error {
 	invalid := proto.CodeInvalidRequest.Errorf
 	if problem := core.GroupNameProblem(m.Group); problem != "" {

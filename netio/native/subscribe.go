@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// subscribe makes, changes or closes a subscription that pushes all records.
+// subscribe creates, changes or closes a subscription that pushes all records.
 func (s *session) subscribe(id uint64, p []byte) {
 	add := &subscribeAdditions{version: s.in.header.Version}
 	m := &add.request
@@ -50,7 +50,7 @@ func (a *subscribeAdditions) response(subscription uint64,
 	return &proto.SubscribeResponse{Subscription: subscription, Errors: errors}
 }
 
-// credit lets a subscription push more. It has no answer.
+// credit adds credit to a subscription. It has no response unless it fails.
 func (s *session) credit(id uint64, p []byte) {
 	m := &s.reactor.encode.creditRequest
 	if err := m.Decode(p); err != nil {

@@ -15,41 +15,41 @@ const (
 	subscriptionPartitionsMax = core.PartitionsPerTopicMax
 )
 
-// subscription is a list of partitions whose records are pushed to the client, as far as it has
-// given credit. SUBSCRIBE makes one that pushes all records, LEASE one that pushes those that are
-// leased to a member of a queue group. What differs between the two is their credit, and how a
-// partition is added (additions).
+// subscription is a set of partitions whose records are pushed to the client, up to its credit.
+// SUBSCRIBE creates one that pushes all records, and LEASE one that pushes the records leased to a
+// queue group member. The two differ in their credit and in how they add partitions (additions).
 type subscription struct {
 	session *session
 	leases  bool
-	id      uint64 // of the wire, among those of its kind
-	// what shards know it by: no late answer can be for another one that has the same id
+	id      uint64 // client-visible ID, unique per kind
+	// key identifies the subscription to shards. Unlike id, it is never reused, so a late response
+	// cannot reach a different subscription.
 	key        uint64
 	partitions map[core.PartitionID]*subscribed
-	perShard   []int // partitions
+	perShard   []int // number of partitions, by shard
 	credit     credit
 
-	group, member string // of LEASE: on whose behalf records are leased
-	release       bool   // of LEASE: the member shuts down gracefully
+	group, member string // LEASE only: the holder of the leases
+	release       bool   // LEASE only: the member is shutting down gracefully
 
-	change  *subscriptionChange // under way
+	change  *subscriptionChange // in progress
 	changes core.Queue[*subscriptionChange]
 }
 
-// credit is how much the client allows to be pushed, of which shards are lent what they may push.
+// credit tracks how much the client allows to be pushed, and lends that to the shards.
 type credit interface {
-	// add takes what the client allows beside the rest.
+	// add adds credit from the client.
 	add(n uint64)
-	// lend gives shards what they need, unless the client does not read.
+	// lend gives credit to the shards that need it, unless the client is not reading.
 	lend()
-	// answer takes a push, or what else a shard says of the credit. at is nil when the partition is
-	// no part of the subscription, or not yet.
+	// answer handles a push or a credit message from a shard. at is nil if the partition is not in
+	// the subscription, or is still being added.
 	answer(shard core.ShardID, a *mail.Answer, at *subscribed)
-	// removed tells of a partition that the client has taken off.
+	// removed is called when the client removes a partition.
 	removed(id core.PartitionID)
-	// idle tells that a shard has no partition any more.
+	// idle is called when a shard has no partitions left in the subscription.
 	idle(shard core.ShardID)
-	// drop gives back what has been pushed and not sent.
+	// drop releases pushes that have not been sent.
 	drop()
 }
 
@@ -57,13 +57,13 @@ type credit interface {
 type subscribed struct {
 	topic   core.TopicID
 	number  uint32
-	cookie  uint32 // of SUBSCRIBE
+	cookie  uint32 // SUBSCRIBE only
 	shard   core.ShardID
-	part    int  // of the change that adds it, while it waits
-	waiting bool // for the shard's answer; what is pushed before it belongs to an earlier time
+	part    int  // index in the adding change, while waiting
+	waiting bool // not yet confirmed by the shard; pushes until then are stale
 }
 
-// subscription finds one by the id that the client knows.
+// subscription finds a subscription by its client-visible ID.
 func (s *session) subscription(leases bool, id uint64) *subscription {
 	for _, sub := range s.subscriptions {
 		if sub.id == id && sub.leases == leases {
@@ -94,14 +94,14 @@ func (sub *subscription) find(topic core.TopicID, number uint32) (core.Partition
 	return 0, nil
 }
 
-// remove ends the pushing of a partition.
+// remove stops pushing a partition.
 func (sub *subscription) remove(id core.PartitionID, at *subscribed) {
 	sub.tellEnd(at.shard, id)
 	sub.forget(id, at)
 	sub.credit.removed(id)
 }
 
-// forget drops a partition that the shard does not push any more.
+// forget drops a partition that the shard no longer pushes.
 func (sub *subscription) forget(id core.PartitionID, at *subscribed) {
 	delete(sub.partitions, id)
 	sub.perShard[at.shard]--
@@ -110,13 +110,13 @@ func (sub *subscription) forget(id core.PartitionID, at *subscribed) {
 	}
 }
 
-// tell sends a shard something about the subscription that it cannot refuse.
+// tell sends a shard a request for the subscription that cannot be rejected.
 func (sub *subscription) tell(shard core.ShardID, request mail.Request) {
 	request.ID = sub.key
 	sub.session.conn.Tell(shard, &request)
 }
 
-// tellEnd has a shard push no more of a partition; 0 is the whole subscription.
+// tellEnd makes a shard stop pushing a partition, or the whole subscription if id is 0.
 func (sub *subscription) tellEnd(shard core.ShardID, id core.PartitionID) {
 	request := mail.Request{Kind: mail.RequestUnsubscribe, Partition: id}
 	if sub.leases {
@@ -131,7 +131,7 @@ func (sub *subscription) tellEnd(shard core.ShardID, id core.PartitionID) {
 // close ends the subscription.
 func (sub *subscription) close() {
 	for shard := range sub.perShard {
-		sub.tellEnd(core.ShardID(shard), 0) // one without partitions may have leases that are out
+		sub.tellEnd(core.ShardID(shard), 0) // even a shard without partitions may have leases
 	}
 	sub.credit.drop()
 	s := sub.session
@@ -144,12 +144,12 @@ func (sub *subscription) close() {
 	s.reactor.Stats.Subscriptions--
 }
 
-// canPush says whether the client reads, and the broker goes on.
+// canPush reports whether the client is reading and the broker is not shutting down.
 func (s *session) canPush() bool {
 	return s.state == stateOpen && s.reactor.Phase() == netio.Serving && !s.conn.Full()
 }
 
-// answerSubscription takes what a shard says of a subscription.
+// answerSubscription handles a shard's response for a subscription.
 func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 	var sub *subscription
 	for _, other := range s.subscriptions {
@@ -173,7 +173,7 @@ func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 	sub.credit.answer(shard, a, at)
 }
 
-// added ends a part of the change that is under way.
+// added completes one part of the change in progress.
 func (sub *subscription) added(at *subscribed, a *mail.Answer) {
 	if at == nil || !at.waiting || sub.change == nil {
 		return
@@ -186,7 +186,7 @@ func (sub *subscription) added(at *subscribed, a *mail.Answer) {
 	sub.change.scatter.answered(part, a)
 }
 
-// drop drops a partition whose shard pushes no more, and has said why.
+// drop removes a partition that its shard has stopped pushing because of an error.
 func (sub *subscription) drop(id core.PartitionID, at *subscribed, e *proto.Error) {
 	sub.forget(id, at)
 	sub.session.reactor.Stats.Fail(e.Code)

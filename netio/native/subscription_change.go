@@ -6,14 +6,14 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// subscriptionChange is one SUBSCRIBE or LEASE: it makes, changes or closes a subscription. Changes
-// of one subscription take effect one after the other. A partition to add is a part.
+// subscriptionChange is one SUBSCRIBE or LEASE request, which creates, changes or closes a
+// subscription. A subscription's changes are applied one at a time. Each added partition is a part.
 type subscriptionChange struct {
 	sub    *subscription
 	id     uint64
 	topics scope
 
-	subscription uint64 // 0 makes one
+	subscription uint64 // 0 creates a subscription
 	close        bool
 	release      bool // closing releases the remaining leases
 	remove       []proto.TopicPartition
@@ -27,16 +27,16 @@ type subscriptionChange struct {
 // additions are the partitions that a change adds.
 type additions interface {
 	count() int
-	// partition says which one it is, and its cookie.
+	// partition returns the i-th partition and its cookie.
 	partition(i int) (topic [16]byte, number, cookie uint32)
-	// build fills in what a shard has to know, or says what is wrong with it.
+	// build fills in the shard request, or returns a validation error.
 	build(sub *subscription, i int, q *mail.Request) *proto.Error
-	// response answers the change.
+	// response builds the response to the change.
 	response(subscription uint64, errors []proto.PartitionError) proto.Message
 }
 
-// begin lets a change take effect, once those before it have. newCredit is for a subscription
-// that it makes.
+// begin applies a change, or queues it after earlier ones. newCredit is used if the change creates
+// a subscription.
 func (c *subscriptionChange) begin(s *session, leases bool,
 	newCredit func(*subscription) credit) {
 	c.topics = s.scope()
@@ -51,7 +51,7 @@ func (c *subscriptionChange) begin(s *session, leases bool,
 	c.apply()
 }
 
-// find finds or makes the subscription that a change is about.
+// find finds or creates the change's subscription.
 func (c *subscriptionChange) find(s *session, leases bool,
 	newCredit func(*subscription) credit) *proto.Error {
 	invalid := proto.CodeInvalidRequest.Errorf
@@ -93,7 +93,7 @@ func tooManySubscriptions(text string, limit uint64) *proto.Error {
 	return &proto.Error{Code: proto.CodeTooManySubscriptions, Text: text, Limit: limit}
 }
 
-// apply carries the change out: removals first.
+// apply performs the change, removals first.
 func (c *subscriptionChange) apply() {
 	sub, s := c.sub, c.sub.session
 	if c.close {
@@ -164,5 +164,5 @@ func (c *subscriptionChange) finish() proto.Message {
 	if sub.changes.Len() > 0 {
 		sub.changes.Pop().apply()
 	}
-	return nil // already pushed: the next change may answer at once
+	return nil // already sent, because the next change may respond immediately
 }

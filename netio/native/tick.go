@@ -7,13 +7,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Tick looks after deadlines, a shutdown, and a client that does not read.
+// Tick handles deadlines, shutdown and slow readers.
 func (s *session) Tick() {
 	switch s.reactor.Phase() {
 	case netio.Closing:
 		s.end(0, errShuttingDown)
 	case netio.Draining:
-		if !s.drained { // no tick of the clock has brought this one: deadlines are not looked at
+		if !s.drained { // a phase change rather than a timer tick, so skip deadlines
 			s.drain()
 			return
 		}
@@ -55,7 +55,7 @@ func (s *session) tickOpen() {
 			proto.CodeConnectionIdle.Errorf("the client sent part of a request and then nothing for %v",
 				time.Duration(silence)))
 	case s.in.midFrame() && r.Awake()-s.in.begun >= s.frameTime():
-		// One that sends a byte now and then is never silent, and holds as much.
+		// A client that trickles bytes is never silent, but holds the same memory.
 		s.end(0,
 			proto.CodeConnectionIdle.Errorf("a request of %d bytes did not arrive completely within %v: send at least %d bytes per second",
 				s.in.frameBytes(), time.Duration(s.frameTime()), frameBytesPerSecondMin))
@@ -69,10 +69,10 @@ func (s *session) tickOpen() {
 	}
 }
 
-// frameBytesPerSecondMin is how fast a request has to come at the least, on average.
+// frameBytesPerSecondMin is the minimum average rate at which a request must arrive.
 const frameBytesPerSecondMin = 4 << 10
 
-// frameTime is how long the request that has begun may take to come whole.
+// frameTime returns how long the current request may take to arrive completely.
 func (s *session) frameTime() int64 {
 	return s.reactor.settings.HandshakeTimeout +
 		s.in.frameBytes()*int64(time.Second)/frameBytesPerSecondMin
@@ -85,7 +85,7 @@ func slowConsumer(waiting int, settings *Settings) *proto.Error {
 	return e
 }
 
-// rest makes a quiet session small: most connections are quiet most of the time.
+// rest frees an idle session's spare memory. Most connections are idle most of the time.
 func (s *session) rest() {
 	s.pendings.rest()
 	s.delayed.Rest()

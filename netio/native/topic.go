@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// admin passes a command about metadata to the shard of the metadata partition.
-// The message is a fresh one: the shard keeps it beyond this event.
+// admin sends a metadata command to the shard of the metadata partition. The message is newly
+// allocated, because the shard keeps it beyond this event.
 func (s *session) admin(id uint64, command proto.Command, p []byte) {
 	var m proto.Message
 	var timeout *uint32

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// verifyTopic answers VERIFY_TOPIC: a partition is a part.
+// verifyTopic handles VERIFY_TOPIC, with one part per partition.
 func (s *session) verifyTopic(id uint64, p []byte) {
 	var m proto.VerifyTopicRequest
 	if err := m.Decode(p); err != nil {

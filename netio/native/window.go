@@ -1,66 +1,66 @@
 package native
 
 const (
-	// windowBytesMin is the window that every connection has from HELLO on, and keeps: it
-	// is no part of the budget, so that as many find room as network.max-connections
-	// allows, however much the others use. A single request may be larger than its window
-	// when nothing else is unanswered; the arena then decides whether there is room.
+	// windowBytesMin is the window that every connection is guaranteed from HELLO on. It is outside
+	// the budget, so network.max-connections connections fit however much the others use. A request
+	// may exceed the window if nothing else is in flight. The arena then decides whether it fits.
 	windowBytesMin = 16 << 10
 
-	// windowGrowth is how many times larger a window becomes that is more than half used:
-	// a connection has its largest after five answers, sooner than TCP has its own.
+	// windowGrowth is the factor by which a window grows when it is more than half used. A
+	// connection reaches its maximum after five responses, sooner than TCP's window does.
 	windowGrowth = 4
 
-	// windowShare is the part of the budget that one connection may hold at most: an eighth.
+	// windowShare limits one connection to an eighth of the budget.
 	windowShare = 8
 
-	// windowScarceShare: with less than this part free, windows are taken back so
-	// that connections which begin to be busy find room.
+	// When less than 1/windowScarceShare of the budget is free, windows shrink to make room for
+	// connections that are becoming busy.
 	windowScarceShare = 8
 
-	// A window changes only by more than a quarter: each change costs a frame or two. What
-	// is fair leaves a quarter free, so that windows a quarter above it still leave some.
+	// A window is resized only by more than a quarter, because each change costs a frame or two.
+	// Fair shares leave a quarter of the budget free, so that windows a quarter too large still
+	// fit.
 	windowFairShare  = 4
 	windowSlackShare = 4
 )
 
-// sessionWindow is what the client may have unanswered. It begins small and grows with
-// use: most connections never need much, and whoever comes must find room.
+// sessionWindow limits the client's bytes in flight. It starts small and grows with use, because
+// most connections need little and new ones must find room.
 //
-// A window that shrinks is enforced only once the client is known to have read
-// the CREDIT that says so: a PING follows it, and enforced falls with its answer.
+// A smaller window is enforced only once the client has read the CREDIT that announces it. A PING
+// follows the CREDIT, and its response lowers enforced.
 type sessionWindow struct {
-	bytes    int64 // unanswered payload bytes
-	granted  int64 // as the client was last told
-	enforced int64 // >= granted; what exceeding closes, and what the budget counts
+	bytes    int64 // payload bytes in flight
+	granted  int64 // as last announced to the client
+	enforced int64 // >= granted; counted in the budget, and exceeding it disconnects
 	barrier  uint64
-	shrunk   int64 // when that PING was sent
+	shrunk   int64 // when the barrier PING was sent
 }
 
-// windowBudget is what the windows of a reactor's connections may add up to beyond
-// the smallest, which each of them has.
+// windowBudget limits the sum of a reactor's connection windows, counting only the part of each
+// above the minimum.
 //
 // Invariant: granted <= total.
 type windowBudget struct {
 	total   int64
 	granted int64
 	open    int64 // connections with a window
-	holders int64 // those with more than the smallest
+	holders int64 // those with more than the minimum
 }
 
-// beyond is what a window takes of the budget.
+// beyond returns how much of the budget a window uses.
 func beyond(window int64) int64 { return max(0, window-windowBytesMin) }
 
 // bytes is the sum of all windows.
 func (b *windowBudget) bytes() int64 { return b.granted + b.open*windowBytesMin }
 
-// enter gives a new connection the smallest window.
+// enter gives a new connection the minimum window.
 func (b *windowBudget) enter() int64 {
 	b.open++
 	return windowBytesMin
 }
 
-// leave returns the window of a connection that is gone; 0 is one that had none.
+// leave releases a closed connection's window, which is 0 if it never had one.
 func (b *windowBudget) leave(window int64) {
 	if window > 0 {
 		b.change(window, windowBytesMin)
@@ -68,7 +68,7 @@ func (b *windowBudget) leave(window int64) {
 	}
 }
 
-// change replaces a held window by another.
+// change accounts for a resized window.
 func (b *windowBudget) change(from, to int64) {
 	b.granted += beyond(to) - beyond(from)
 	if beyond(from) > 0 {
@@ -79,8 +79,8 @@ func (b *windowBudget) change(from, to int64) {
 	}
 }
 
-// larger is the window for a connection that needs so much of the one it has, at most
-// want. It is the same one when there is no room for a larger.
+// larger returns the new window, at most want, for a connection that needs needed bytes. It returns
+// the current window if there is no room to grow.
 func (b *windowBudget) larger(window, needed, want int64) int64 {
 	most := min(want, b.total/windowShare, window+(b.total-b.granted)/2)
 	if b.scarce() {
@@ -93,15 +93,15 @@ func (b *windowBudget) larger(window, needed, want int64) int64 {
 	return larger
 }
 
-// fair is the window that every connection which holds more than the smallest could
-// have at the same time, leaving a part free, at most want.
+// fair returns the window, at most want, that all connections above the minimum could have at once
+// while leaving part of the budget free.
 func (b *windowBudget) fair(want int64) int64 {
 	usable := b.total - b.total/windowFairShare
 	return max(windowBytesMin, min(want, b.total/windowShare, usable/max(1, b.holders)))
 }
 
-// scarce says whether windows have to be taken back.
+// scarce reports whether windows must shrink.
 func (b *windowBudget) scarce() bool { return b.total-b.granted < b.total/windowScarceShare }
 
-// unfair says whether a window is so much above another that the change is worth its frames.
+// unfair reports whether window exceeds fair by enough to be worth resizing.
 func unfair(window, fair int64) bool { return window > fair+fair/windowSlackShare }
