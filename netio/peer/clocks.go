@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// clocks compares this node's wall clock with those of its peers, and tells the shards' clock which
-// time the cluster agrees on. All times are kept as of the moment when the local monotonic clock
-// was 0, so a reading stays valid while its node is down.
+// clocks compares this node's wall clock with its peers', and gives the shards' clock the time that
+// the cluster agrees on. All times are stored as of the moment when the local monotonic clock was
+// 0, so a reading stays valid while its node is down.
 type clocks struct {
 	clock *core.ClusterClock
 	log   *slog.Logger

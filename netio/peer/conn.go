@@ -10,16 +10,16 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// directBytesPerEvent bounds what is read straight into an owner's memory for one connection
-// before the others have their turn.
+// directBytesPerEvent limits how much one connection reads straight into frame buffers before other
+// connections get a turn.
 const directBytesPerEvent = 4 << 20
 
-// conn is a connection as its session sees it.
+// conn adapts a socket to the core.Conn that a link.Session uses.
 type conn struct {
 	loop    *Loop
-	link    *link.Link // that has dialed it; nil if it was accepted
+	link    *link.Link // the link that dialed; nil if accepted
 	socket  gnet.Conn
-	tls     *connTLS // nil: plain
+	tls     *connTLS // nil without TLS
 	session *link.Session
 	remote  string
 	closed  bool
@@ -27,7 +27,7 @@ type conn struct {
 
 var _ core.Conn = (*conn)(nil)
 
-// opened begins the session. It is false when there are too many, or its link was removed.
+// opened starts the session. It returns false if there are too many or the link was removed.
 func (c *conn) opened(socket gnet.Conn) bool {
 	c.socket = socket
 	if c.link != nil {
@@ -41,9 +41,9 @@ func (c *conn) opened(socket gnet.Conn) bool {
 	return c.session != nil
 }
 
-// traffic takes what has arrived.
+// traffic handles incoming data.
 func (c *conn) traffic() {
-	b, _ := c.socket.Next(-1) // without an error: all that there is
+	b, _ := c.socket.Next(-1) // returns all buffered bytes and cannot fail
 	if c.tls != nil {
 		c.decrypt(b)
 	} else {
@@ -65,7 +65,7 @@ func (c *conn) readDirect() {
 			continue
 		}
 		if err != nil || n <= 0 {
-			return // nothing there now; the end and failures are found by gnet's next read
+			return // no data yet; gnet's next read detects EOF and errors
 		}
 		c.session.Receive(room[:n])
 		if total += n; n < len(room) {
@@ -102,7 +102,7 @@ func (c *conn) Writev(ps [][]byte) error {
 	return err
 }
 
-// Buffered is what the socket has not taken.
+// Buffered returns the number of bytes that the kernel has not yet accepted.
 func (c *conn) Buffered() int {
 	if c.closed {
 		return 0
@@ -113,8 +113,8 @@ func (c *conn) Buffered() int {
 // Remote is the other node's address.
 func (c *conn) Remote() string { return c.remote }
 
-// Close ends the connection. gnet must not be told during the connection's own event, which then
-// ends with it.
+// Close closes the connection. gnet's Close must not be called during the connection's own event,
+// so in that case the event handler closes it on return.
 func (c *conn) Close() {
 	if c.closed {
 		return

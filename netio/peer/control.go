@@ -9,21 +9,22 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// taken is a message in a shard's ring. Its credit goes back when the shard has taken it.
+// taken tracks a message in a shard's ring. Its credit is released once the shard has consumed it.
 type taken struct {
-	session *link.Session // nil: this node has made it
+	session *link.Session // nil for a local message
 	from    core.ShardID
 	cost    int
 }
 
-// ofGroup says whether messages of a kind are for the metadata group. They go to its shard, and are
-// taken from nodes that the metadata do not know: these join, or are further than this one.
+// ofGroup reports whether messages of a kind are for the metadata group. They go to its shard, and
+// are accepted even from nodes that are not in the metadata, which may be joining or have newer
+// metadata than this node.
 func ofGroup(kind mail.MessageKind) bool {
 	return kind == mail.MessageConsensus || kind == mail.MessageNodeStart
 }
 
-// sendMessages takes messages out of a shard's ring. One that cannot be sent is dropped: whoever
-// needs an answer asks again.
+// sendMessages sends the messages in a shard's ring. A message that cannot be sent is dropped, and
+// senders that need a response retry.
 func (r *Router) sendMessages(from core.ShardID) {
 	out := r.shards[from].Out
 	for range out.Len() {
@@ -32,7 +33,7 @@ func (r *Router) sendMessages(from core.ShardID) {
 			sendMessage(r.control(m.To.Node), from, &m)
 			continue
 		}
-		for _, c := range slices.Clone(r.open) { // to whoever is there
+		for _, c := range slices.Clone(r.open) { // broadcast to all connected nodes
 			if c == r.control(c.Peer().Node) {
 				sendMessage(c, from, &m)
 			}
@@ -40,7 +41,8 @@ func (r *Router) sendMessages(from core.ShardID) {
 	}
 }
 
-// control is this node's control link to another one, else that one's, else nil.
+// control returns the control connection to a node, preferring the one that this node dialed. It
+// returns nil if there is none.
 func (r *Router) control(node core.NodeID) (found *connection) {
 	for _, c := range r.open {
 		if c.Shard() == link.Control && c.Peer().Node == node && (found == nil || c.Dialed()) {
@@ -80,7 +82,7 @@ func (r *Router) receiveMessage(s *link.Session, m *link.Message) {
 	}
 }
 
-// tell gives news of the connections to the shard of the metadata.
+// tell sends a connection event to the metadata shard.
 func (r *Router) tell(m *mail.Message) {
 	m.To = mail.Address{Node: r.options.Node, Shard: r.home}
 	r.deliver(m, taken{})
@@ -97,7 +99,7 @@ func (r *Router) deliver(m *mail.Message, t taken) bool {
 	return true
 }
 
-// release gives the credit of what shards have taken back.
+// release returns the credit of the messages that shards have consumed.
 func (r *Router) release() {
 	for i := range r.intake {
 		for in := &r.intake[i]; in.Len() > r.shards[i].In.Len(); {
@@ -108,7 +110,7 @@ func (r *Router) release() {
 	}
 }
 
-// Pinged tells the shards who lives.
+// Pinged reports a peer's liveness to the shards.
 func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 	if r.cluster == (link.ClusterID{}) && s.Peer().Cluster != r.cluster {
 		// A cluster keeps a connection to this empty node, so it expects a member at this address.

@@ -18,24 +18,24 @@ import (
 	"github.com/pulsemq/pulsemq/netio/wake"
 )
 
-// readBufferBytes is what one read of a socket takes at most.
+// readBufferBytes is the maximum size of one socket read.
 const readBufferBytes = 64 << 10
 
-// Options are what a loop is made with.
+// Options configures a Loop.
 type Options struct {
 	Peers *link.Peers // used by the loop's thread alone
 	Clock core.Clock
 	Log   *slog.Logger
 	// Listen is the HOST:PORT at which other nodes connect.
 	Listen string
-	// TLS has this node's certificate and the authority of all nodes; nil is plain.
+	// TLS holds this node's certificate and the cluster's CA. nil disables TLS.
 	TLS *secure.Store
 	// The loop's thread calls these with each tick, after a Kick, and at the end of every event.
 	// They may be nil.
 	Ticked, Kicked, Flush func()
 }
 
-// Loop is one thread with this node's connections to others.
+// Loop is the thread that runs this node's connections to other nodes.
 type Loop struct {
 	peers    *link.Peers
 	options  Options
@@ -47,10 +47,10 @@ type Loop struct {
 
 	wake    *wake.Wake
 	tickDue atomic.Bool
-	tasks   atomic.Int32 // that gnet has been given and has not run
-	recent  int          // events, halved at each tick; of the loop's thread
+	tasks   atomic.Int32 // submitted to gnet and not yet run
+	recent  int          // recent events, halved on each tick; loop thread only
 
-	current *conn // whose event it is; of the loop's thread
+	current *conn // whose event is being handled; loop thread only
 
 	stopping context.Context
 	stop     context.CancelFunc
@@ -76,8 +76,8 @@ func Start(o Options) (*Loop, error) {
 	return l, nil
 }
 
-// begin starts gnet's loop. It is known by its connections only, so the first one is the socket
-// pair that wakes it.
+// begin starts gnet's loop. gnet exposes a loop only through its connections, so the wake-up socket
+// is enrolled first.
 func (l *Loop) begin() error {
 	client, err := gnet.NewClient(&events{loop: l}, gnet.WithNumEventLoop(1),
 		gnet.WithReadBufferCap(readBufferBytes), gnet.WithLogger(quiet{}))
@@ -102,8 +102,8 @@ func (l *Loop) begin() error {
 // Address is where the loop listens.
 func (l *Loop) Address() net.Addr { return l.listener.Addr() }
 
-// Do runs f on the loop's thread, where the owner is called and sessions may be used. After Stop it
-// is dropped.
+// Do runs f on the loop's thread, which is where callbacks run and sessions may be used. After
+// Stop, f is dropped.
 func (l *Loop) Do(f func()) { _ = l.run(f) }
 
 func (l *Loop) run(f func()) error {
@@ -116,7 +116,7 @@ func (l *Loop) run(f func()) error {
 	}))
 }
 
-// Kick has the loop call Kicked. Any thread may call it; unlike Do it allocates nothing.
+// Kick makes the loop call Kicked. Any thread may call it. Unlike Do, it does not allocate.
 func (l *Loop) Kick() { l.wake.Kick() }
 
 // flush ends an event.
@@ -131,7 +131,7 @@ func call(f func()) {
 	}
 }
 
-// Stop answers the last kick and ends every connection.
+// Stop calls Kicked one last time and closes every connection.
 func (l *Loop) Stop() error {
 	done := make(chan struct{})
 	if l.run(func() {
@@ -163,7 +163,7 @@ func (l *Loop) tick() {
 	}
 }
 
-// kicked is the event that Kick brings.
+// kicked handles the event that Kick triggers.
 func (l *Loop) kicked() {
 	call(l.options.Kicked)
 	if l.tickDue.Swap(false) {
@@ -174,10 +174,10 @@ func (l *Loop) kicked() {
 	l.flush()
 }
 
-// idleEventsMax is more than pings and heartbeats bring in two ticks.
+// idleEventsMax is more events than pings and heartbeats cause in two ticks.
 const idleEventsMax = 32
 
-// wait ends an event. The next tick ends a sleep at the latest.
+// wait blocks until the next event. A sleep lasts at most until the next tick.
 func (l *Loop) wait() {
 	if l.recent++; l.recent <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
 		l.wake.Sleep(l.events)
@@ -186,10 +186,10 @@ func (l *Loop) wait() {
 	}
 }
 
-// dialTimeMax bounds one attempt to connect. A node that needs longer would not be heard either.
+// dialTimeMax limits one connection attempt. A slower node would be considered down anyway.
 const dialTimeMax = link.SilenceMax
 
-// dial connects a link beside the loop. A name in its address is looked up each time.
+// dial connects a link in a separate goroutine. The host name is resolved on every attempt.
 func (l *Loop) dial(k *link.Link) {
 	if l.stopping.Err() != nil {
 		return
@@ -213,10 +213,10 @@ func (l *Loop) dial(k *link.Link) {
 	}()
 }
 
-// acceptPause is the wait after a failed accept: usually the process has no file descriptors left.
+// acceptPause is the wait after a failed accept, usually caused by a lack of file descriptors.
 const acceptPause = 100 * time.Millisecond
 
-// accept takes connections until the listener is closed.
+// accept accepts connections until the listener is closed.
 func (l *Loop) accept() {
 	defer l.helpers.Done()
 	for {
@@ -244,20 +244,20 @@ func (l *Loop) accept() {
 
 // enroll gives a socket to the loop.
 func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
-	// gnet puts the zone of an address into a pool of byte slices when it closes a
-	// connection, as if it had allocated it; these strings are not its to reuse.
+	// On close, gnet puts an address's zone string into its byte slice pool as if it had allocated
+	// it. Clear the zones so that it cannot reuse that memory.
 	socket.LocalAddr().(*net.TCPAddr).Zone = ""
 	socket.RemoteAddr().(*net.TCPAddr).Zone = ""
 	l.tasks.Add(1)
 	defer l.tasks.Add(-1)
 	_, err := l.client.EnrollContext(socket, c)
-	if err == nil && c.socket == nil { // the loop could not watch it, which gnet does not report
+	if err == nil && c.socket == nil { // registration failed, which gnet does not report
 		err = errors.New("the event loop could not accept the connection")
 	}
 	return err
 }
 
-// events is what gnet calls, always from the loop's thread.
+// events implements gnet's callbacks, which always run on the loop's thread.
 type events struct {
 	gnet.BuiltinEventEngine
 	loop *Loop
@@ -291,7 +291,7 @@ func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 	return action
 }
 
-// during runs a connection's own event, and closes it when the event has.
+// during runs a connection's event, and tells gnet to close the connection if the event closed it.
 func (e *events) during(c *conn, do func()) gnet.Action {
 	e.loop.current = c
 	do()
@@ -314,7 +314,7 @@ func (e *events) OnClose(socket gnet.Conn, _ error) gnet.Action {
 	return gnet.None
 }
 
-// quiet drops what gnet says: its errors are about connections that have just been closed.
+// quiet discards gnet's log messages, whose errors concern connections that were just closed.
 type quiet struct{}
 
 func (quiet) Debugf(string, ...any) {}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// follow makes the links what the newest metadata ask for.
+// follow updates the links to match the latest metadata.
 func (r *Router) follow() {
 	view := r.options.Mail.Members.Load()
 	if view == r.view {
@@ -27,7 +27,8 @@ func (r *Router) follow() {
 	joined := id != r.cluster
 	r.cluster, self.Hello.Cluster = id, id
 	for _, c := range slices.Clone(r.open) {
-		// Who looks for a cluster here has heard that this node belongs to none.
+		// A peer that is looking for a cluster was told that this node has none, so it must
+		// reconnect.
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})
@@ -52,20 +53,20 @@ func (r *Router) follow() {
 		}
 	}
 	if len(r.links) > 0 && !r.searching() {
-		for _, s := range r.seeds { // one may lead to the same node as a link
+		for _, s := range r.seeds { // a seed may lead to the same node as a link
 			r.hangUp(s)
 		}
 	}
 }
 
-// connect makes a link, unless it is there.
+// connect creates a link if it does not exist.
 func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	if slices.ContainsFunc(r.links, func(l *link.Link) bool {
 		return l.Shard == shard && l.Node == node
 	}) {
 		return
 	}
-	// A seed's connection goes on: the node is about to serve, and what it sends must not be lost.
+	// Reuse a seed's connection: the node is about to serve, and its messages must not be lost.
 	var l *link.Link
 	if i := slices.IndexFunc(r.seeds, func(s *seed) bool {
 		return s.session() != nil && s.session().Peer().Node == node
@@ -79,7 +80,7 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	r.Peers.Hurry(node)
 }
 
-// broker is what the metadata hold of a node, or nil.
+// broker returns a node's metadata entry, or nil.
 func (r *Router) broker(id core.NodeID) *core.Broker {
 	brokers := r.view.Brokers()
 	for i := range brokers {
@@ -90,7 +91,7 @@ func (r *Router) broker(id core.NodeID) *core.Broker {
 	return nil
 }
 
-// address is where the metadata say that a node is.
+// address returns a node's cluster address from the metadata, or "".
 func (r *Router) address(id core.NodeID) string {
 	if b := r.broker(id); b != nil {
 		return b.Address(core.ListenerNodes)
@@ -107,15 +108,16 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 		Epoch: r.view.Epoch()}, true
 }
 
-// bound says whether the metadata know a node with its data folder.
+// bound reports whether the metadata lists the node with this data directory.
 func (r *Router) bound(node *link.Hello) bool {
 	b := r.broker(node.Node)
 	return b != nil && b.Incarnation == node.Incarnation
 }
 
-// refuse allows replication only between data folders that this node's own metadata know. Another
-// folder under the same number is another replica: it has promised nothing of what the former did.
-// A folder that was given up while its node was down hears of it here, as Raft tells it nothing.
+// refuse allows replication only between data directories that are in this node's metadata. A
+// different directory with the same node ID is a different replica, and is not bound by the
+// previous one's promises. A node whose directory was retired while it was down finds out here,
+// because Raft no longer sends it anything.
 func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
 		reason := link.ReasonRetired

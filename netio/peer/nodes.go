@@ -8,16 +8,16 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// NodesOptions are what a node's connections with the others of its cluster are made with.
+// NodesOptions configures a node's connections to the rest of its cluster.
 type NodesOptions struct {
 	Node        core.NodeID
 	Incarnation [16]byte
-	Start       uint64 // counts the starts of the data folder
+	Start       uint64 // the data directory's start number
 	History     *core.History
 	ClusterName string
 	Listen      string // HOST:PORT
 	Seeds       []string
-	TLS         *secure.Store // nil: plain
+	TLS         *secure.Store // nil disables TLS
 	Mail        *mail.Nodes
 	Clock       core.Clock
 	Log         *slog.Logger
@@ -27,7 +27,7 @@ type NodesOptions struct {
 // it knows no node, or cannot reach one.
 type Nodes struct{ loop *Loop }
 
-// ConnectNodes begins to listen and to connect.
+// ConnectNodes starts listening and dialing.
 func ConnectNodes(o NodesOptions) (*Nodes, error) {
 	r := NewRouter(o)
 	loop, err := Start(Options{Peers: r.Peers, Clock: o.Clock, Log: o.Log, Listen: o.Listen,
@@ -42,5 +42,5 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 // Address is where other nodes connect.
 func (n *Nodes) Address() string { return n.loop.Address().String() }
 
-// Stop sends what the shards have staged, and ends every connection.
+// Stop sends the shards' staged messages and closes every connection.
 func (n *Nodes) Stop() error { return n.loop.Stop() }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// admissionTicks is how long after a first refusal every node that admits this one has said so.
+	// admissionTicks is how long to wait after the first refusal for other nodes to admit this one.
 	admissionTicks = 30
 
 	// warnTicks is how often the same refusal is logged. The peers redial every second.
@@ -17,7 +17,7 @@ const (
 )
 
 // refused handles the refusal that ended a control connection. Only a node of the same cluster can
-// stop a member: whoever else answers at an address says nothing about this node's data.
+// stop a member, because any other process at that address knows nothing about this node's data.
 func (r *Router) refused(why *link.Refusal) {
 	var verdict mail.MessageKind
 	switch why.Reason {
@@ -49,8 +49,8 @@ func (r *Router) refused(why *link.Refusal) {
 	}
 }
 
-// mayBeReplacement reports whether the node that refuses this data directory may just not know yet
-// that the previous one was given up: another member admits it, or may still do so.
+// mayBeReplacement reports whether the node that refuses this data directory may not know yet that
+// the previous one was retired. That is possible if another member admits it, or still might.
 func (r *Router) mayBeReplacement() bool {
 	r.admittedBy = cmp.Or(r.admittedBy, r.ticks+admissionTicks)
 	return r.ticks < r.admittedBy || slices.ContainsFunc(r.open, func(c *connection) bool {

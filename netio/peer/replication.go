@@ -8,17 +8,18 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// backlogMax bounds the packets that wait for a shard that takes none. Credit counts bytes, and
-// would allow far more small ones.
+// backlogMax limits the packets queued for a stalled shard. Credit counts bytes, so it alone would
+// allow far more small packets.
 const backlogMax = 1 << 15
 
-// packet begins a packet about a connection.
+// packet returns a new packet for the connection.
 func (c *connection) packet(kind mail.PacketKind) mail.Packet {
 	return mail.Packet{Kind: kind, Dialed: c.Dialed(), Connection: c.id,
 		Peer: link.Address{Node: c.Peer().Node, Shard: c.Shard()}}
 }
 
-// announce tells of a connection those who may send on it: the shard that has dialed it, or all.
+// announce reports a connection event to the shards that can send on it: the shard that dialed it,
+// or all shards if it was accepted.
 func (r *Router) announce(c *connection, kind mail.PacketKind) {
 	p := c.packet(kind)
 	p.Shards, p.Credit = c.Peer().Shards, c.Granted()
@@ -29,7 +30,8 @@ func (r *Router) announce(c *connection, kind mail.PacketKind) {
 	}
 }
 
-// sendPackets sends what a shard has staged, a ring's worth at most: it kicks for what follows.
+// sendPackets sends a shard's staged packets, at most one ring's worth. The shard kicks again when
+// it stages more.
 func (r *Router) sendPackets(from core.ShardID) {
 	shard := &r.shards[from]
 	for range shard.Sent.Len() {
@@ -62,8 +64,8 @@ func (r *Router) sendPacket(c *connection, from core.ShardID, p *mail.Packet) {
 	}
 }
 
-// Memory gives memory for what is arriving. Messages of the control link are kept by their shards
-// for as long as they like, and so lie on the heap.
+// Memory returns a buffer for an incoming frame. Control link messages are allocated on the heap,
+// because shards may keep them indefinitely.
 func (r *Router) Memory(s *link.Session, to core.ShardID, headBytes, bodyBytes int) (b []byte) {
 	if s.Shard() == link.Control {
 		return make([]byte, headBytes+bodyBytes)
@@ -77,8 +79,9 @@ func (r *Router) Memory(s *link.Session, to core.ShardID, headBytes, bodyBytes i
 	return b
 }
 
-// allocate falls back on the heap. A shard gives the memory back in its next turn, long before the
-// credit, so its arena is smaller than what all links together may send.
+// allocate gets memory from the arena, or from the heap if that is full. A shard frees the memory
+// in its next turn, long before it releases the credit, so its arena is smaller than the total
+// credit of all links.
 func allocate(arena mail.Arena, bytes int) ([]byte, *core.Slab) {
 	if slab := arena.Get(bytes); slab != nil {
 		return slab.Bytes[:bytes], slab
@@ -95,7 +98,7 @@ func (r *Router) Batch(s *link.Session, b *link.Batch) {
 	r.shards[b.To].Received.Put(p)
 }
 
-// Acked passes acks and credit on to the shard that has sent.
+// Acked forwards acks and credit to the sending shard.
 func (r *Router) Acked(s *link.Session, a *link.Ack) {
 	if s.Shard() == link.Control {
 		return
@@ -109,7 +112,7 @@ func (r *Router) Acked(s *link.Session, a *link.Ack) {
 	shard.Received.Put(p)
 }
 
-// heard tells every shard that a node lives and hears this one.
+// heard tells every shard that a node is alive and can hear this one.
 func (r *Router) heard(node core.NodeID) {
 	for i := range r.shards {
 		if in := r.shards[i].Received; in.Backlog() == 0 {

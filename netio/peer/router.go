@@ -10,23 +10,23 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Router stands between the shards of this node and its sessions with other nodes. It has no
-// socket, goroutine or clock: Nodes drives it in a broker, and the simulator over its own network.
-// All calls come from one thread.
+// Router connects this node's shards to its sessions with other nodes. It has no socket, goroutine
+// or clock. Nodes drives it in a broker, and the simulator drives it over a simulated network. All
+// calls come from one thread.
 type Router struct {
-	// Peers are given the connections, and say when to dial.
+	// Peers receives the connections and decides when to dial.
 	Peers *link.Peers
 
 	options NodesOptions
 	shards  []mail.NodesLink
-	home    core.ShardID // that has the metadata
+	home    core.ShardID // the metadata shard
 	log     *slog.Logger
 
 	view    core.View
 	cluster link.ClusterID
 	ticks   int
 	seeds   []*seed
-	links   []*link.Link // to the nodes of the metadata
+	links   []*link.Link // to the nodes in the metadata
 
 	clocks    clocks
 	witnessed map[core.NodeID]witnessed
@@ -34,7 +34,7 @@ type Router struct {
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // refusals that were logged lately
 
-	admittedBy int // the tick from which on a refusal of this data folder is final; 0: none came
+	admittedBy int // tick at which a refusal of this data directory becomes final; 0 if none
 
 	open      []*connection // oldest first
 	bySession map[*link.Session]*connection
@@ -49,12 +49,12 @@ type Router struct {
 type connection struct {
 	*link.Session
 	id uint64
-	// slab is where a frame is arriving, from the arena of a shard.
+	// slab holds the incoming frame. It comes from a shard's arena.
 	slab  *core.Slab
 	arena mail.Arena
 }
 
-// NewRouter begins without connections.
+// NewRouter returns a router with no connections.
 func NewRouter(o NodesOptions) *Router {
 	shards := len(o.Mail.Shards)
 	r := &Router{options: o, shards: o.Mail.Shards, log: o.Log,
@@ -79,7 +79,7 @@ func NewRouter(o NodesOptions) *Router {
 	return r
 }
 
-// Tick is due before each tick of Peers.
+// Tick must be called before each tick of Peers.
 func (r *Router) Tick() {
 	r.ticks++
 	r.Send()
@@ -100,7 +100,7 @@ func (r *Router) Tick() {
 	r.release()
 }
 
-// Send sends what shards have staged. It is due when they kick.
+// Send sends the shards' staged messages and packets. Call it when a shard kicks.
 func (r *Router) Send() {
 	r.follow()
 	for i := range r.shards {
@@ -114,7 +114,7 @@ func (r *Router) Send() {
 	r.acked = r.acked[:0]
 }
 
-// Flush shows the shards what has come for them, with one kick each. It is due after every event.
+// Flush publishes received packets to the shards, with one kick each. Call it after every event.
 func (r *Router) Flush() {
 	for i := range r.shards {
 		if s := &r.shards[i]; s.Received.Flush() {
@@ -123,7 +123,7 @@ func (r *Router) Flush() {
 	}
 }
 
-// Opened notes a connection.
+// Opened registers a connection.
 func (r *Router) Opened(s *link.Session) {
 	r.lastID++
 	c := &connection{Session: s, id: r.lastID}
@@ -135,7 +135,7 @@ func (r *Router) Opened(s *link.Session) {
 	r.announce(c, mail.PacketOpened)
 }
 
-// Message passes on what a shard of another node says.
+// Message forwards a message from a shard on another node.
 func (r *Router) Message(s *link.Session, m *link.Message) {
 	if s.Shard() == link.Control {
 		r.receiveMessage(s, m)
@@ -148,7 +148,7 @@ func (r *Router) Message(s *link.Session, m *link.Message) {
 	r.shards[m.To.Shard].Received.Put(p)
 }
 
-// Closed notes the end of a connection. Another node may have said that this one cannot take part.
+// Closed handles the end of a connection, including another node's refusal to admit this one.
 func (r *Router) Closed(s *link.Session, err error) {
 	if c := r.bySession[s]; c != nil {
 		r.forget(c, err)

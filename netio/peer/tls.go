@@ -18,28 +18,28 @@ import (
 	"github.com/pulsemq/pulsemq/netio/secure"
 )
 
-// With TLS both ends show a certificate of the cluster's own authority. It names a node and no
-// host: addresses change, and what a peer may claim to be is its id.
+// With TLS, both ends present a certificate from the cluster's own CA. It names a node rather than
+// a host, because addresses change and it is the node ID that must be authenticated.
 
 const (
-	// handshakesMax bounds those of accepted connections; the oldest gives way.
+	// handshakesMax limits handshakes on accepted connections. The oldest is canceled first.
 	handshakesMax    = 512
 	handshakeTimeMax = 5 * time.Second
 )
 
-// loopTLS is what the connections of a loop share.
+// loopTLS is the TLS state shared by a loop's connections.
 type loopTLS struct {
-	buffers    secure.Buffers                 // of the loop's thread
-	handshakes core.Queue[context.CancelFunc] // of the goroutine that accepts
+	buffers    secure.Buffers                 // loop thread only
+	handshakes core.Queue[context.CancelFunc] // accept goroutine only
 	logged     atomic.Int64                   // the minute of the last warning
 }
 
-// connTLS is the TLS of one connection.
+// connTLS is the TLS state of one connection.
 type connTLS struct {
 	*secure.Conn
 	node   core.NodeID
 	chains secure.Chains
-	trust  *secure.Set // that the chains were last held against
+	trust  *secure.Set // the set that last verified chains
 }
 
 // AnyNode is the node of a certificate that all nodes share, as the pods of a StatefulSet must.
@@ -60,7 +60,7 @@ func NodeOf(c *x509.Certificate) (core.NodeID, error) {
 	return core.NodeID(id), nil
 }
 
-// acceptTLS shakes hands beside the goroutine that accepts, which a silent socket must not hold up.
+// acceptTLS runs the handshake in its own goroutine, so that a silent socket cannot block accepts.
 func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
 	ctx, cancel := context.WithCancel(l.stopping)
 	if l.tls.handshakes.Push(cancel); l.tls.handshakes.Len() > handshakesMax {
@@ -74,7 +74,7 @@ func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
 	})
 }
 
-// handshake puts TLS in front of a socket, or closes it.
+// handshake wraps a socket in TLS. On failure, it closes the socket.
 func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeMax)
 	defer cancel()
@@ -82,7 +82,7 @@ func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err err
 	config, side := t.trust.Server.Clone(), secure.Accept
 	config.VerifyConnection = t.verify
 	if c.link != nil {
-		config.InsecureSkipVerify, side = true, secure.Connect // verify does it, without a host
+		config.InsecureSkipVerify, side = true, secure.Connect // t.verify checks all but the host
 	}
 	if t.Conn, err = side(ctx, socket, config); err == nil {
 		t.Attach(&l.tls.buffers, c.writePlain)
@@ -112,7 +112,7 @@ func (t *connTLS) verify(state tls.ConnectionState) (err error) {
 	return err
 }
 
-// decrypt is traffic with TLS.
+// decrypt handles incoming data on a TLS connection.
 func (c *conn) decrypt(b []byte) {
 	t := c.tls
 	if newest := c.loop.options.TLS.Current(); newest != t.trust {
