@@ -25,8 +25,8 @@ const (
 	backdating = time.Hour
 )
 
-// Authority issues certificates, for those who have no authority yet. It lies in a folder as ca.pem
-// and ca.key.
+// Authority is a certificate authority (CA) for users who do not have one. It is stored in a
+// directory as ca.pem and ca.key.
 type Authority struct {
 	Files
 	Pair tls.Certificate
@@ -35,12 +35,12 @@ type Authority struct {
 // Files are the paths of a certificate and its key.
 type Files struct{ Cert, Key string }
 
-// FilesOf are NAME.pem and NAME.key in a folder.
+// FilesOf returns the paths of NAME.pem and NAME.key in a directory.
 func FilesOf(folder, name string) Files {
 	return Files{filepath.Join(folder, name+".pem"), filepath.Join(folder, name+".key")}
 }
 
-// OpenAuthority reads the authority of a folder, and makes one where there is none.
+// OpenAuthority loads the CA in a directory, creating it if there is none.
 func OpenAuthority(folder string) (*Authority, error) {
 	a := &Authority{Files: FilesOf(folder, "ca")}
 	_, noCert := os.Stat(a.Cert)
@@ -81,7 +81,7 @@ func (a *Authority) Issue(to Files, names []string, life time.Duration,
 	return a.sign(to, c)
 }
 
-// sign gives a certificate a new key, and writes both.
+// sign generates a key for a certificate, signs the certificate, and writes both.
 func (a *Authority) sign(to Files, c *x509.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -110,8 +110,8 @@ func writePEM(path, kind string, der []byte, mode fs.FileMode) error {
 	return os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 }
 
-// ReadPool reads a PEM file of authorities. Without a name it returns nil, which crypto/tls takes
-// for those of the system.
+// ReadPool reads a PEM file of CA certificates. If file is empty, it returns nil, which makes
+// crypto/tls use the system's CAs.
 func ReadPool(file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil

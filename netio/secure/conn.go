@@ -1,9 +1,9 @@
-// Package secure is TLS for event loops, and the certificates that it needs.
+// Package secure provides TLS for event loops, and manages its certificates.
 //
-// A handshake runs in a goroutine on the blocking socket. After it the same connection of
-// crypto/tls is driven over memory: Decrypt takes what an event has brought, and Encrypt fills
-// a buffer. Nothing blocks, because the wire below crypto/tls answers with a time-out when its
-// bytes are used up, and crypto/tls lets such a read be repeated.
+// A handshake runs in a goroutine on the blocking socket. Afterward, the same crypto/tls connection
+// is driven from memory: Decrypt consumes an event's bytes, and Encrypt fills a buffer. Nothing
+// blocks, because the underlying wire returns a timeout when it runs out of bytes, and crypto/tls
+// allows such a read to be retried.
 package secure
 
 import (
@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Conn is a connection of TLS behind its handshake. One thread uses it at a time.
+// Conn is a TLS connection that has completed its handshake. It is not safe for concurrent use.
 type Conn struct {
 	tls     *tls.Conn
 	wire    wire
@@ -23,13 +23,13 @@ type Conn struct {
 	write   func([]byte) error
 }
 
-// Accept shakes hands as the server. It reads no byte beyond the handshake from the socket, which
-// stays the caller's.
+// Accept performs the server handshake. It reads nothing beyond the handshake from the socket,
+// which the caller still owns.
 func Accept(ctx context.Context, socket net.Conn, config *tls.Config) (*Conn, error) {
 	return handshake(ctx, socket, config, tls.Server)
 }
 
-// Connect is Accept for the side that has dialled.
+// Connect is like Accept, but performs the client handshake.
 func Connect(ctx context.Context, socket net.Conn, config *tls.Config) (*Conn, error) {
 	return handshake(ctx, socket, config, tls.Client)
 }
@@ -45,20 +45,20 @@ func handshake(ctx context.Context, socket net.Conn, config *tls.Config,
 	return c, nil
 }
 
-// State is what the handshake has found.
+// State returns the result of the handshake.
 func (c *Conn) State() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// wire is what crypto/tls reads and writes: the socket during the handshake, memory after it.
+// wire is the transport under crypto/tls: the socket during the handshake, and memory afterward.
 //
-// A read never passes the end of a record. Else crypto/tls would hold bytes of the application when
-// the handshake ends, for which no event comes, and would grow its buffer beyond one record.
+// A read never goes past the end of a TLS record. Otherwise, crypto/tls could finish the handshake
+// holding application data for which no event fires, and would grow its buffer beyond one record.
 type wire struct {
 	net.Conn // nil after the handshake
 	in, out  []byte
 
 	header [5]byte // of the next record: type, version, length
-	held   int     // bytes of header
-	left   int     // of the record's body
+	held   int     // header bytes read so far
+	left   int     // unread bytes of the record's body
 }
 
 func (w *wire) Read(p []byte) (n int, err error) {

@@ -13,21 +13,21 @@ import (
 // DelegationProtocol is the ALPN name with which a broker connects on behalf of a client.
 const DelegationProtocol = "pulsemq-delegation/1"
 
-// Delegation lets the admin API act for a caller who has logged in by certificate, whose key it
-// does not have. It shakes hands with a key that only brokers have, and sends
+// Delegation lets the admin API act for a caller that authenticated with a certificate, without
+// having the caller's key. It performs the handshake with a key that only brokers have, and sends:
 //
 //	its own certificate, the caller's, the intermediates of both
 //
-// From there on the connection is the caller's, and ends when that certificate expires or is
+// The connection then acts as the caller, and ends when the caller's certificate expires or is
 // revoked.
 type Delegation struct {
 	clients *Store
 	nodes   *Store // nil without TLS between nodes
 	member  func(node *x509.Certificate) bool
-	local   tls.Certificate // of this process, the only one that knows it
+	local   tls.Certificate // known only to this process
 }
 
-// NewDelegation trusts this process, and the nodes that member knows.
+// NewDelegation returns a Delegation that trusts this process and the nodes that member accepts.
 func NewDelegation(clients, nodes *Store, member func(*x509.Certificate) bool) (*Delegation,
 	error) {
 	public, key, err := ed25519.GenerateKey(nil)
@@ -40,7 +40,7 @@ func NewDelegation(clients, nodes *Store, member func(*x509.Certificate) bool) (
 	return &Delegation{clients, nodes, member, local}, err
 }
 
-// OnBehalfOf has a client's configuration connect as the owner of a chain of certificates.
+// OnBehalfOf configures a TLS client to connect as the owner of the certificate chain caller.
 func (d *Delegation) OnBehalfOf(caller []*x509.Certificate, config *tls.Config) {
 	own := d.local
 	if d.nodes != nil {
@@ -54,8 +54,8 @@ func (d *Delegation) OnBehalfOf(caller []*x509.Certificate, config *tls.Config) 
 	config.NextProtos, config.Certificates = []string{DelegationProtocol}, []tls.Certificate{own}
 }
 
-// Server is the configuration for a client that asks for DelegationProtocol. The handshake proves
-// only that it has the key of its first certificate: Verify has to follow.
+// Server returns the configuration for a client that requests DelegationProtocol. The handshake
+// proves only that the client has the key of its first certificate, so Verify must follow.
 func (d *Delegation) Server() *tls.Config {
 	c := d.clients.Current().Server.Clone()
 	c.NextProtos, c.MinVersion = []string{DelegationProtocol}, tls.VersionTLS13
@@ -83,7 +83,7 @@ func (d *Delegation) isBroker(sent []*x509.Certificate) bool {
 }
 
 func (s *Set) verifyClient(sent []*x509.Certificate) (Chains, error) {
-	if s.Server.ClientCAs == nil { // which would stand for the system's
+	if s.Server.ClientCAs == nil { // nil would select the system's CAs
 		return nil, errors.New("no client CA is configured (tls.client-ca-file)")
 	}
 	return verifyChain(sent, x509.VerifyOptions{Roots: s.Server.ClientCAs,

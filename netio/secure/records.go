@@ -3,35 +3,36 @@ package secure
 import "os"
 
 const (
-	// recordBytesMax is the most plain text in one record of TLS.
+	// recordBytesMax is the maximum plaintext size of a TLS record.
 	recordBytesMax = 16 << 10
-	// plainBytesMax is how many decrypted bytes gather before they are passed on, and
-	// sealedBytesMax how many encrypted ones.
+	// plainBytesMax is how many decrypted bytes are buffered before they are passed on.
+	// sealedBytesMax is the same for encrypted bytes.
 	plainBytesMax  = 128 << 10
 	sealedBytesMax = 256 << 10
 )
 
-// Buffers are shared by the connections of a loop: nothing stays in them after a call.
+// Buffers is scratch space shared by a loop's connections. No data stays in it between calls.
 type Buffers struct {
 	plain  []byte
-	record []byte // small slices on their way into one record
+	record []byte // combines small slices into one record
 	sealed []byte
 }
 
-// Receiver takes what is decrypted.
+// Receiver receives decrypted data.
 type Receiver interface {
-	// Room is where the next bytes are best put; nil when any place is as good.
+	// Room returns the preferred buffer for the next bytes, or nil if any will do.
 	Room() []byte
 	Receive(b []byte)
 }
 
-// Attach gives the connection to a loop. write queues bytes for the socket, and keeps none of them.
+// Attach binds the connection to a loop's buffers. write must queue bytes for the socket without
+// retaining its argument.
 func (c *Conn) Attach(buffers *Buffers, write func([]byte) error) {
 	c.buffers, c.write = buffers, write
 }
 
-// Decrypt uses up bytes from the socket. An error ends the connection; io.EOF is the other side's
-// orderly end.
+// Decrypt consumes bytes from the socket. Any error ends the connection. io.EOF means that the peer
+// closed it cleanly.
 func (c *Conn) Decrypt(b []byte, to Receiver) (err error) {
 	if c.buffers.plain == nil {
 		c.buffers.plain = make([]byte, plainBytesMax)
@@ -44,7 +45,7 @@ func (c *Conn) Decrypt(b []byte, to Receiver) (err error) {
 		for n := 0; filled < len(into) && err == nil; filled += n {
 			n, err = c.tls.Read(into[filled:])
 		}
-		to.Receive(into[:filled]) // also nothing: a part of a record is a sign of life
+		to.Receive(into[:filled]) // even if empty: a partial record counts as activity
 	}
 	c.wire.in = nil
 	c.writeOwn()
@@ -54,15 +55,15 @@ func (c *Conn) Decrypt(b []byte, to Receiver) (err error) {
 	return err
 }
 
-// writeOwn sends what TLS says by itself: an alert, or the answer to a key update.
+// writeOwn sends the messages that TLS generates itself: alerts and replies to key updates.
 func (c *Conn) writeOwn() {
 	if own := c.wire.out; len(own) > 0 {
 		c.wire.out = nil
-		_ = c.write(own) // the loop finds a broken socket by itself
+		_ = c.write(own) // the loop detects a broken socket
 	}
 }
 
-// Encrypt sends the slices in records that are full but for the last.
+// Encrypt sends the slices as TLS records. All records but the last are full.
 func (c *Conn) Encrypt(ps ...[]byte) error {
 	c.writeOwn()
 	record := c.buffers.record[:0]
@@ -85,12 +86,12 @@ func (c *Conn) Encrypt(ps ...[]byte) error {
 	return c.seal(record, 1)
 }
 
-// seal encrypts one record, and writes what has gathered once that has some bytes.
+// seal encrypts one record, and writes the buffered output once it reaches writeFrom bytes.
 func (c *Conn) seal(p []byte, writeFrom int) error {
 	c.wire.out = c.buffers.sealed
 	_, err := c.tls.Write(p)
 	sealed := c.wire.out
-	// The buffer is empty before the write: one that fails has other connections flushed.
+	// Empty the shared buffer before writing, because a failed write flushes other connections.
 	c.wire.out, c.buffers.sealed = nil, sealed[:0]
 	switch {
 	case err != nil:
@@ -102,7 +103,7 @@ func (c *Conn) seal(p []byte, writeFrom int) error {
 	return nil
 }
 
-// CloseWrite sends the alert which says that no more bytes come.
+// CloseWrite sends the close_notify alert.
 func (c *Conn) CloseWrite() {
 	_ = c.tls.CloseWrite() // into memory
 	c.writeOwn()

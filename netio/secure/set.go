@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Set is the contents of a Store's files at one time. It never changes.
+// Set is an immutable snapshot of a Store's files.
 type Set struct {
 	Own    tls.Certificate
 	Server *tls.Config
@@ -23,13 +23,13 @@ type Set struct {
 	revoked     map[serial]bool
 }
 
-// serial names a certificate among all.
+// serial uniquely identifies a certificate.
 type serial struct{ issuer, number string }
 
-// Chains lead from the other side's certificate to trusted authorities.
+// Chains lead from the peer's certificate to trusted CAs.
 type Chains = [][]*x509.Certificate
 
-// parseAll parses the PEM blocks of a type, of which there has to be one.
+// parseAll parses the PEM blocks of a type. There must be at least one.
 func parseAll[T any](text []byte, kind string, parse func([]byte) (T, error)) ([]T, error) {
 	var all []T
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -80,7 +80,7 @@ func (s *Set) configure(o *Options) {
 		Certificates:                []tls.Certificate{s.Own},
 		MinVersion:                  tls.VersionTLS12,
 		DynamicRecordSizingDisabled: true,
-		SessionTicketsDisabled:      true, // a resumed session would not meet changed authorities
+		SessionTicketsDisabled:      true, // resumption would bypass changes to the CAs
 	}
 	if o.MinVersion == core.TLS13 {
 		s.Server.MinVersion = tls.VersionTLS13
@@ -104,8 +104,8 @@ func (s *Set) configure(o *Options) {
 	}
 }
 
-// Trusts says whether chains that were verified once still lead to an authority, with nothing on
-// them revoked. It checks no signature, so a reactor can ask it for all its connections.
+// Trusts reports whether previously verified chains still lead to a trusted CA and contain no
+// revoked certificate. It checks no signatures, so a reactor can afford it for every connection.
 func (s *Set) Trusts(chains Chains) bool {
 	rooted := false
 	for _, chain := range chains {
@@ -119,7 +119,7 @@ func (s *Set) Trusts(chains Chains) bool {
 	return rooted
 }
 
-// SharesAuthority says whether two sets trust the same key.
+// SharesAuthority reports whether two sets trust a CA with the same key.
 func (s *Set) SharesAuthority(other *Set) bool {
 	for _, ours := range s.authorities {
 		for _, theirs := range other.authorities {
@@ -131,7 +131,7 @@ func (s *Set) SharesAuthority(other *Set) bool {
 	return false
 }
 
-// Identity is who a verified certificate names; nil without one.
+// Identity returns the identity in a verified certificate, or nil if there is no certificate.
 func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 	if len(chains) == 0 {
 		return nil, nil
@@ -171,7 +171,7 @@ func (s *Set) Identity(chains Chains) (*access.Identity, error) {
 	return id, nil
 }
 
-// Verify checks a server's certificates as crypto/tls does; with an empty host not its name.
+// Verify checks a server's certificates as crypto/tls does. An empty host skips the name check.
 func Verify(sent []*x509.Certificate, roots *x509.CertPool, host string) (Chains, error) {
 	return verifyChain(sent, x509.VerifyOptions{Roots: roots, DNSName: host})
 }

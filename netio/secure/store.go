@@ -13,22 +13,23 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Options names the PEM files of a Store, and says how they are used.
+// Options names the PEM files of a Store and configures their use.
 type Options struct {
 	CertFile, KeyFile string
-	CAFile, CRLFile   string // for the other side's certificates; empty is none
+	CAFile, CRLFile   string // verify the peer's certificates; optional
 	// Mutual refuses a client without a certificate.
 	Mutual     bool
 	MinVersion core.TLSVersion
 	Name       core.CertificateName
-	// Check may refuse a set before it is used.
+	// Check can reject a set before it is used.
 	Check func(*Set) error
 }
 
-// Store holds the newest usable contents of the files. One goroutine reloads it, any may read it.
+// Store holds the latest valid contents of the files. One goroutine reloads it, and any may read
+// it.
 type Store struct {
 	options  Options
-	contents [][]byte // that current was made of
+	contents [][]byte // the file contents of current
 	current  atomic.Pointer[Set]
 }
 
@@ -41,14 +42,15 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// Mutual says whether every client needs a certificate. The store may be nil.
+// Mutual reports whether every client needs a certificate. The store may be nil.
 func (s *Store) Mutual() bool { return s != nil && s.options.Mutual }
 
-// Current is another pointer after each change.
+// Current returns the latest set. The pointer changes whenever the files do.
 func (s *Store) Current() *Set { return s.current.Load() }
 
-// Reload takes the files if their bytes have changed; times and notifications would miss the links
-// that Kubernetes swaps. After an error, as for a half-written pair, the set before stays.
+// Reload loads the files if their contents have changed. Timestamps and notifications would miss
+// the symlinks that Kubernetes swaps. After an error, such as a half-written key pair, the previous
+// set stays in use.
 func (s *Store) Reload() (changed bool, err error) {
 	o := &s.options
 	names := []string{o.CertFile, o.KeyFile, o.CAFile, o.CRLFile}
