@@ -11,5 +11,5 @@ import (
 // poll leaves the waiting to gnet.
 func (w *Wake) poll(gnet.EventLoop, time.Duration) bool { return true }
 
-// Sleep does so too.
+// Sleep leaves the waiting to gnet.
 func (w *Wake) Sleep(gnet.EventLoop) {}

@@ -1,4 +1,4 @@
-// Package wake is how an event loop of gnet waits, and how other threads end that.
+// Package wake lets a gnet event loop wait, and lets other threads wake it.
 package wake
 
 import (
@@ -15,28 +15,28 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// waitMax bounds Wait. Tasks that gnet has found beside the wake-up, such as a new connection, run
-// only behind it.
+// waitMax limits Wait. Tasks that gnet noticed along with the wake-up, such as a new connection,
+// run only after Wait returns.
 const waitMax = 5 * time.Millisecond
 
 // Wake is one end of a socket pair whose other end is a connection of the loop: gnet's own ways of
 // waking a loop (Execute, Wake, AsyncWrite) allocate each time.
 type Wake struct {
 	pending atomic.Bool
-	// Its Write is safe against a concurrent Close. It is in blocking mode, or Go's poller would
-	// watch it, and wake a thread for every byte that is taken.
+	// file's Write is safe against a concurrent Close. It is in blocking mode, because Go's poller
+	// would otherwise watch it and wake a thread for every byte that is read.
 	file *os.File
 	peer net.Conn // until it is given to the loop
 
-	// Of the loop's thread.
+	// These fields are used only by the loop's thread.
 	epoll  int
-	polled unix.PollFd // by Sleep
+	polled unix.PollFd // used by Sleep
 	yield  ring.Yielder
 	waited time.Time
 	spin   ring.Spinner
 }
 
-// New makes the socket pair.
+// New creates the socket pair.
 func New() (*Wake, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
@@ -53,7 +53,7 @@ func New() (*Wake, error) {
 	return &Wake{file: file, peer: peer}, nil
 }
 
-// Enroll gives the other end to the client's next loop, as a connection with a context.
+// Enroll registers the other end with the client's next loop, as a connection with that context.
 func (w *Wake) Enroll(client *gnet.Client, context any) error {
 	_, err := client.EnrollContext(w.peer, context)
 	return err
@@ -61,27 +61,27 @@ func (w *Wake) Enroll(client *gnet.Client, context any) error {
 
 var wakeByte = []byte{1}
 
-// Kick brings the loop an event of that connection. Any thread may call it. While one is under way
-// it costs a load.
+// Kick triggers an event on the loop's end of the pair. Any thread may call it. While a kick is
+// pending, it costs only an atomic load.
 func (w *Wake) Kick() {
 	if w.pending.Load() || !w.pending.CompareAndSwap(false, true) {
 		return
 	}
-	// It cannot be full: at most one byte is under way. When it is closed there is
-	// nobody to wake.
+	// The socket cannot be full, because at most one byte is in flight. If it is closed, there is
+	// no loop to wake.
 	_, _ = w.file.Write(wakeByte)
 }
 
-// Taken begins that event. The loop looks for its work afterwards, so that what is published behind
-// its look kicks again.
+// Taken starts handling a kick. The loop must check for work afterward, so that work published
+// after that check triggers another kick.
 func (w *Wake) Taken(c gnet.Conn) {
 	_, _ = c.Discard(-1)
 	w.pending.Store(false)
 }
 
-// Wait ends that event, in a busy loop not before there is another. gnet calls runtime.Gosched
-// whenever it finds none, which wakes a second thread, and has a pinned one wait for that.
-// A loop that has its processor to itself may spin first, for up to some time.
+// Wait finishes an event, and in a busy loop blocks until the next one. Otherwise, gnet would find
+// no event and call runtime.Gosched, which wakes a second thread and makes a pinned one wait for
+// it. A loop with a dedicated CPU may first spin for up to spin.
 func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
 	before := w.waited
 	if w.waited = time.Now(); w.waited.Sub(before) > waitMax || w.Pending() {
@@ -99,11 +99,11 @@ func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
 	w.spin.Parked(time.Since(w.waited))
 }
 
-// Pending says that a kick is under way.
+// Pending reports whether a kick is pending.
 func (w *Wake) Pending() bool { return w.pending.Load() }
 
-// Close ends both sockets.
+// Close closes both sockets.
 func (w *Wake) Close() {
 	w.file.Close()
-	w.peer.Close() // gnet has done so if it has got it
+	w.peer.Close() // gnet has already closed it if it was enrolled
 }
