@@ -57,7 +57,7 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 		source := c.reactor.view.TopicByName(string(value))
 		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.worksOn(source.Name) {
 			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
-				", which the header "+proto.HeaderTopic+" of a message for its dead-letter topic names")
+				", which is named in the "+proto.HeaderTopic+" header of a message sent to its dead-letter topic")
 		}
 	}
 	return nil

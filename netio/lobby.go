@@ -94,7 +94,7 @@ func (l *meters) displace(newcomer *meter, administrator bool) bool {
 }
 
 var errDisplaced = &proto.Error{Code: proto.CodeTooManyConnections,
-	Text: "the broker has reached network.max-connections, and closed this connection to make room for a principal that has fewer"}
+	Text: "the broker has reached network.max-connections, and closed this connection to make room for a principal with fewer connections"}
 
 // giveWay closes the connection if its principal has to make room for others.
 func (c *Conn) giveWay() {

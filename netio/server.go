@@ -207,7 +207,7 @@ func (s *Server) enroll(conn net.Conn, c *socket) {
 	if err := s.network.enroll(conn, c); err != nil {
 		conn.Close()
 		s.forget(c)
-		s.log.Warn("a connection was lost before it was served", "remote", c.remote, "error", err)
+		s.log.Warn("a connection was lost before the broker could serve it", "remote", c.remote, "error", err)
 	}
 }
 

@@ -236,7 +236,7 @@ func (s *Store) hold(id *LogIdentity) error {
 		return err
 	}
 	if *id != (LogIdentity{Partition: id.Partition}) { // RefuseUnopened's caller logs the reason
-		s.log.Error("set aside the journal data of a partition that cannot be opened; it will be restored when a startup can open the partition",
+		s.log.Error("set aside the journal data of a partition that cannot be opened; the data will be restored at a later startup, once the partition can be opened",
 			"partition", id.String(), "file", name, "frames", len(p.Frames))
 	}
 	return s.releaseHeld(id.Partition)

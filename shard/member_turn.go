@@ -63,7 +63,7 @@ func (m *member) Expire() {
 func (m *member) waitsFor() string {
 	switch {
 	case m.recovers():
-		return "this node's metadata is corrupt; to fetch it, the other nodes must have a controller without this node"
+		return "this node's metadata is corrupt; the node can fetch a copy once the other nodes have elected a controller"
 	case m.group == nil:
 		return "this node has not joined a cluster yet, and some of cluster.seeds are unreachable"
 	case m.group.Status().Leader == 0:

@@ -166,7 +166,7 @@ func (d *messageIDs) appendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
 	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))
 	if p := d.partition; missing > 0 {
-		p.Shard.Ports.Log.Warn("a partition's group state leaves no room to save its oldest deduplication IDs; a restart or leader change will lose those IDs",
+		p.Shard.Ports.Log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
 			"topic", p.Topic.Name, "partition", p.Number, "ids", missing)
 	}
 	return b

@@ -43,7 +43,7 @@ const leaseSecondsMax = proto.LeaseTimeoutMsMax / 1000
 func (o *Outcome) fault() error {
 	switch {
 	case o.Outcome == "reject" && o.Seconds > 0:
-		return operate.Inputf("a rejected job is never retried, so it cannot have seconds: use nack to retry it later")
+		return operate.Inputf("a rejected job is never retried, so \"seconds\" cannot be set: use nack to retry the job later")
 	case o.Outcome == "extend" && o.Seconds > leaseSecondsMax:
 		return operate.Inputf("cannot extend a lease by %d seconds: the limit is %d", o.Seconds,
 			leaseSecondsMax)

@@ -45,7 +45,7 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 		t.Fatal(err)
 	}
 	client.Close()
-	for _, text := range []string{"callback panicked", "header is not sent", "without a callback"} {
+	for _, text := range []string{"callback panicked", "header was left out", "without a callback"} {
 		if n := log.count(text); n != 1 {
 			t.Errorf("%q was logged %d times; want once", text, n)
 		}

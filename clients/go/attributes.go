@@ -124,7 +124,7 @@ func (m *Message) ignoredAttribute() string {
 // warnIgnored logs the first attribute that the application passes as a header.
 func (p *Producer) warnIgnored(m *Message) {
 	if name := m.ignoredAttribute(); name != "" && !p.warnedIgnored.Swap(true) {
-		p.client.config.warn("pulsemq: a reserved header is not sent; set the message's ID, TTL or Priority instead",
+		p.client.config.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
 			"topic", m.Topic, "header", name)
 	}
 }

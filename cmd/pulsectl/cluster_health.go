@@ -66,7 +66,7 @@ func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) boo
 			h = c.Health()
 		case passing(err):
 			h = operate.ClusterHealth{Problems: []string{"no node is reachable at " + s.brokers +
-				"; a node that is waiting for its peers opens only its admin port, where /readyz says what it is waiting for"}}
+				"; a node that is waiting for its peers opens only its admin port, so check /readyz there for the reason"}}
 		default:
 			return err
 		}

@@ -162,7 +162,7 @@ not affect cron schedules, and it needs the manage permission and feature level 
   pulsectl scheduled cancel emails --all --execute`,
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
 		if all == (len(keys)+len(ids) > 0) {
-			return usagef("specify --key or --id, or else --all")
+			return usagef("specify either --all, or at least one --key or --id")
 		}
 		if all {
 			return s.cancelAllScheduled(ctx, a, topic, c.execute)

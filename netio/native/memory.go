@@ -65,7 +65,7 @@ func (s *session) serve(p []byte) {
 	items := proto.CountItems(h.Command, p, limit)
 	if items > limit {
 		e := proto.CodeInvalidRequest.Errorf(
-			"the request has more than %d items, which is all that this broker has memory for: split it into several requests, or raise memory.limit",
+			"the request has more than %d items, which is the limit for this broker's memory: split it into several requests, or raise memory.limit",
 			limit)
 		e.Limit = uint64(limit)
 		s.refuseUnread(e)

@@ -41,7 +41,7 @@ func cancel(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.E
 
 func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *proto.Error {
 	if len(matches) > 0 {
-		return proto.CodeInvalidRequest.Errorf("cannot cancel all messages and also %d keys and IDs: give only one of the two",
+		return proto.CodeInvalidRequest.Errorf("a request to cancel all messages cannot also list keys or IDs (%d given)",
 			len(matches))
 	}
 	if err := needsSafeguards(w, "canceling all scheduled messages"); err != nil {
