@@ -51,6 +51,20 @@ def test_a_job_that_outlasts_the_grace_is_released(jobs: Client) -> None:
     finish.set()
 
 
+def test_an_unlimited_grace_waits_for_the_running_job(jobs: Client) -> None:
+    started = threading.Event()
+
+    def handler(_: QueueMessage) -> None:
+        started.set()
+        worker._wake.get(timeout=60)  # stop has been called
+
+    jobs.producer("jobs").send("long")
+    worker = Worker(jobs, "jobs", "jobs", handler=handler, grace=float("inf"))
+    with worker:
+        assert started.wait(60)
+    assert jobs.admin.describe_queue("jobs")["jobs", 0].low_offset == 1
+
+
 def test_run_raises_a_permanent_failure(jobs: Client) -> None:
     jobs.producer("jobs").send(1)
     assert jobs.group_consumer("readers", "jobs").poll()

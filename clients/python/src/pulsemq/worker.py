@@ -103,7 +103,7 @@ class Worker:
             return
         atexit.unregister(self.stop)
         for thread in filter(threading.Thread.is_alive, self._threads):
-            thread.join(max(deadline - monotonic(), 0))
+            thread.join(min(max(deadline - monotonic(), 0), threading.TIMEOUT_MAX))
         loop.post(consumer._release_running)
         self._jobs.close()
 
