@@ -41,7 +41,10 @@ impl Admin {
             let text = format!("group {group:?} is a consumer group; choose another name");
             return Err(ErrorKind::Refused(Code::GROUP_KIND_MISMATCH).because(text));
         }
-        unless(self.create_queue_topics(name, options).await, &[Code::TOPIC_EXISTS])?;
+        // An existing queue needs no permission to create topics.
+        if unless(self.describe_topic(name).await, &[Code::UNKNOWN_TOPIC])?.is_none() {
+            unless(self.create_queue_topics(name, options).await, &[Code::TOPIC_EXISTS])?;
+        }
         self.start_group(group, name).await
     }
 
