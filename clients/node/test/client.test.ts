@@ -129,6 +129,13 @@ void test('typed payloads are serialized, validated and decoded', async () => {
   assert.throws(() => job.snooze(0), /more than 0/);
 });
 
+void test('an existing queue needs no permission to create topics', async (t) => {
+  await fill('existing', 0);
+  const create = t.mock.method(client.admin as unknown as { create(): void }, 'create');
+  await client.admin.createQueue('existing');
+  assert.equal(create.mock.callCount(), 0);
+});
+
 void test('an onError that throws does not stop the worker', async () => {
   await fill('onerror', 1);
   await using own = await connect(broker.address, { onError: () => assert.fail('broken') });

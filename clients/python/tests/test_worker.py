@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from queue import SimpleQueue
-from unittest.mock import create_autospec
+from unittest.mock import create_autospec, patch
 
 import pytest
 
@@ -72,6 +72,12 @@ def test_run_raises_a_permanent_failure(jobs: Client) -> None:
         Worker(jobs, "readers", "jobs", handler=print).run()
     with pytest.raises(pulsemq.Refused, match="is a consumer group"):
         jobs.admin.create_queue("other", group="readers")
+
+
+def test_an_existing_queue_needs_no_permission_to_create_topics(jobs: Client) -> None:
+    with patch.object(pulsemq.Admin, "_change_topic") as change:
+        jobs.admin.create_queue("jobs")
+    change.assert_not_called()
 
 
 def test_request_and_reply(jobs: Client) -> None:

@@ -40,8 +40,10 @@ export async function createQueue(
   const create = (config: Config, validateOnly: boolean): Promise<void> =>
     admin.create(name, { partitions, replicas, config }, validateOnly);
 
+  // An existing queue needs no permission to create topics.
+  const exists = await unless(admin.describeTopic(name), 'UNKNOWN_TOPIC');
   // Validate first, so that a wrong setting leaves no dead-letter topic behind.
-  if (await unless(create(wanted, true), 'TOPIC_EXISTS')) {
+  if (!exists && (await unless(create(wanted, true), 'TOPIC_EXISTS'))) {
     const spread = { ...jitter, ...wanted }; // jitter needs feature level 5
     const accepted = await unless(create(spread, true), 'INVALID_CONFIG', 'TOPIC_EXISTS');
     const config: Config = accepted ? spread : wanted;

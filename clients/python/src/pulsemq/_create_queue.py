@@ -41,6 +41,17 @@ async def require_queue_group(admin: Admin, group: str) -> None:
         raise Refused.of(Code.GROUP_KIND_MISMATCH, text)
 
 
+async def topic_exists(admin: Admin, name: str) -> bool:
+    """Check without the permission to create topics, which a worker usually lacks."""
+    try:
+        await admin.describe_topic(name)
+    except Refused as e:
+        if e.code != Code.UNKNOWN_TOPIC:
+            raise
+        return False
+    return True
+
+
 async def create_topics(
     admin: Admin, name: str, partitions: int, replicas: int, given: Mapping[str, str]
 ) -> None:

@@ -113,7 +113,8 @@ class Admin:
         topics are left unchanged, so it is safe to call this at every startup.
         """
         await _create_queue.require_queue_group(self, group or name)
-        await _create_queue.create_topics(self, name, partitions, replicas, config or {})
+        if not await _create_queue.topic_exists(self, name):
+            await _create_queue.create_topics(self, name, partitions, replicas, config or {})
         await _create_queue.start_group(self, group or name, name)
 
     async def alter_topic(
