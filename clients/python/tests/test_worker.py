@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from queue import SimpleQueue
-from unittest.mock import create_autospec
+from unittest.mock import create_autospec, patch
 
 import pytest
 
@@ -51,6 +51,20 @@ def test_a_job_that_outlasts_the_grace_is_released(jobs: Client) -> None:
     finish.set()
 
 
+def test_an_unlimited_grace_waits_for_the_running_job(jobs: Client) -> None:
+    started = threading.Event()
+
+    def handler(_: QueueMessage) -> None:
+        started.set()
+        worker._wake.get(timeout=60)  # stop has been called
+
+    jobs.producer("jobs").send("long")
+    worker = Worker(jobs, "jobs", "jobs", handler=handler, grace=float("inf"))
+    with worker:
+        assert started.wait(60)
+    assert jobs.admin.describe_queue("jobs")["jobs", 0].low_offset == 1
+
+
 def test_run_raises_a_permanent_failure(jobs: Client) -> None:
     jobs.producer("jobs").send(1)
     assert jobs.group_consumer("readers", "jobs").poll()
@@ -58,6 +72,12 @@ def test_run_raises_a_permanent_failure(jobs: Client) -> None:
         Worker(jobs, "readers", "jobs", handler=print).run()
     with pytest.raises(pulsemq.Refused, match="is a consumer group"):
         jobs.admin.create_queue("other", group="readers")
+
+
+def test_an_existing_queue_needs_no_permission_to_create_topics(jobs: Client) -> None:
+    with patch.object(pulsemq.Admin, "_change_topic") as change:
+        jobs.admin.create_queue("jobs")
+    change.assert_not_called()
 
 
 def test_request_and_reply(jobs: Client) -> None:
