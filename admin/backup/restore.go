@@ -216,17 +216,12 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 func (j *Job) restoreGroup(ctx context.Context, topic string, g Group) error {
 	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
-	if g.Queue { // a group has the kind of its first member; this one leases nothing
-		member, err := j.Client.NewQueueConsumer(g.Name, pulsemq.QueueTopics(topic),
-			pulsemq.QueueOnDemand())
+	if g.Queue {
+		// The topic exists, so this only adds the group. It waits until every partition knows the
+		// queue group: an offset alone would not make retention wait for the group's jobs.
+		_, err := j.Client.Admin().CreateQueue(ctx, pulsemq.QueueSpec{Name: topic, Group: g.Name})
 		if err != nil {
 			return err
-		}
-		for member.MemberID() == "" && ctx.Err() == nil {
-			time.Sleep(pollTime)
-		}
-		if err := cmp.Or(member.Close(ctx), ctx.Err()); err != nil {
-			return fmt.Errorf("join queue group %q: %w", g.Name, err)
 		}
 	}
 	return j.Client.Admin().SeekGroup(ctx, g.Name, topic, g.Committed, false)

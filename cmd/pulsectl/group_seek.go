@@ -115,6 +115,9 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 			"pulsectl: --to %d was read as an offset, and it is past the end of every partition; for a Unix time, use --to @%[1]d\n",
 			offset)
 	}
+	if group.Kind == pulsemq.GroupQueue {
+		s.warnOfUnconsumedTopic(ctx, a, f.group, f.topic)
+	}
 	var effects map[uint32]operate.ResetEffect
 	if group.Kind == pulsemq.GroupQueue && !f.execute {
 		if effects, err = operate.SeekEffects(ctx, a, f.group, f.topic, moves); err != nil {
@@ -122,6 +125,18 @@ func (s *session) seekGroup(ctx context.Context, a *pulsemq.Admin, f *groupSeekF
 		}
 	}
 	return s.printSought(f, moves, effects)
+}
+
+// warnOfUnconsumedTopic warns if a queue group has never consumed a topic, because resetting its
+// offsets does not attach it to the topic.
+func (s *session) warnOfUnconsumedTopic(ctx context.Context, a *pulsemq.Admin, group, topic string) {
+	partitions, err := a.DescribeQueue(ctx, group)
+	if err == nil &&
+		!slices.ContainsFunc(partitions, func(p pulsemq.QueuePartition) bool { return p.Topic == topic }) {
+		fmt.Fprintf(s.err,
+			"pulsectl: queue group %q does not consume %s yet, so retention does not wait for its jobs; start a worker, or run: pulsectl queue create %[2]s --group %[1]q\n",
+			group, topic)
+	}
 }
 
 // printSought prints the moves. effects is nil unless this is the dry run for a queue group.
