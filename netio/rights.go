@@ -144,6 +144,10 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 	if resource == proto.ResourceCluster {
 		on = "the cluster"
 	}
+	// Clients look a topic up before they use it, so see is denied first, whatever they came to do.
+	if resource == proto.ResourceTopic && right == proto.RightSee {
+		on += "; sending messages needs produce and reading them needs consume, and both include see"
+	}
 	if c.Principal == Anonymous {
 		on += "; without authentication, use the socket in the data directory: pulsectl --brokers unix:DATA/" +
 			SocketName

@@ -37,8 +37,11 @@ func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []Plan
 			at := slices.IndexFunc(p.Followers, func(f pulsemq.Follower) bool {
 				return f.Node == node
 			})
-			switch {
+			switch n := c.Node(node); {
 			case slices.Contains(m.Replicas, node):
+			case n.ID != 0 && !n.Up:
+				// Its last known lag may describe a disk that is being replaced.
+				bytes += p.SizeBytes
 			case at >= 0:
 				bytes += min(p.Followers[at].LagBytes, p.SizeBytes)
 			default:

@@ -106,6 +106,7 @@ func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
 			delete(config, jitter) // the cluster's feature level is too low
 		}
 	}
+	createdDead := false
 	if dead != "" {
 		_, err := a.CreateTopic(ctx, TopicSpec{Name: dead, Partitions: 1,
 			Replicas: spec.Replicas,
@@ -113,10 +114,17 @@ func (a *Admin) createQueueTopics(ctx context.Context, spec TopicSpec) error {
 		if err != nil && !errors.Is(err, ErrTopicExists) {
 			return fmt.Errorf("create the dead-letter topic: %w", err)
 		}
-		config[proto.TopicConfigDeadLetterTopic] = dead
+		config[proto.TopicConfigDeadLetterTopic], createdDead = dead, err == nil
 	}
 	spec.ValidateOnly = false
 	_, err := a.CreateTopic(ctx, spec)
+	if err != nil && createdDead && !errors.Is(err, ErrTopicExists) {
+		// The broker refuses this if another topic has started to use the dead-letter topic.
+		if _, deleteErr := a.DeleteTopic(ctx, dead); deleteErr != nil {
+			return fmt.Errorf("%w; the new dead-letter topic %s could not be deleted: %v", err, dead,
+				deleteErr)
+		}
+	}
 	return err
 }
 

@@ -167,7 +167,11 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 
 // movesLeft tells progress. The time is what the rest takes at the rate so far.
 func movesLeft(moves int, bytes, copied uint64, took time.Duration) string {
-	text := fmt.Sprintf("%s, %.1f MB to copy", counted(moves, "move"), float64(bytes)/1e6)
+	size := fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
+	if bytes > 0 && bytes < 1e5 {
+		size = "less than 0.1 MB"
+	}
+	text := fmt.Sprintf("%s, %s to copy", counted(moves, "move"), size)
 	if copied == 0 || bytes == 0 {
 		return text
 	}

@@ -83,8 +83,14 @@ It can also be @hourly, @daily, @weekly, @monthly or @yearly, or an interval suc
 
 Each occurrence produces one message, regardless of the number of nodes. The command prints
 the next three run times.`,
-		Example:           "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
-		Args:              cobra.ExactArgs(3),
+		Example: "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 3 {
+				return usagef("%s takes 3 arguments, but got %d; put the expression in quotes, as in '0 18 * * *'",
+					cmd.CommandPath(), len(args))
+			}
+			return cobra.ExactArgs(3)(cmd, args)
+		},
 		ValidArgsFunction: s.topicNames,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var known bool

@@ -109,6 +109,9 @@ func (s *session) replay(ctx context.Context, f *replayFlags) (err error) {
 	})
 	done, err := r.Run(ctx)
 	stop()
+	if err == nil && done.Records == 0 {
+		defer s.hintAtDeadLetterTopic(ctx, client.Admin(), f.topic)
+	}
 	if err = cmp.Or(err, s.printReplayed(done)); err != nil && f.execute {
 		err = fmt.Errorf("%w; %s replayed so far, run the same command to resume", err,
 			counted(done.Records, "message"))

@@ -92,6 +92,9 @@ func (s *session) printChanges(changes []proto.AccessChange) (err error) {
 		if s.output == outputJSON {
 			err = printJSON(s, map[string]string{"principal": name, "change": text})
 		} else {
+			if c := &changes[i]; c.Op == proto.AccessOpSetQuota && c.Quota != nil {
+				text = fmt.Sprintf("%v %s", c.Op, quotaTextOf(*c.Quota).summary())
+			}
 			_, err = fmt.Fprintf(s.out, "%s: %s\n", name, text)
 		}
 	}

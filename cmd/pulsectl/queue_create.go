@@ -34,7 +34,12 @@ overrides:
   queue.backoff.ms               ` + pulsemq.QueueDefaultBackoff + `
   queue.backoff.jitter.percent   ` + pulsemq.QueueDefaultJitterPercent + ` (from feature level 5)
 
-If the topic already exists, the command leaves it unchanged and adds only the group.`,
+If the topic already exists, the command leaves it unchanged and adds only the group.
+
+The command needs these permissions:
+  on the topic               consume, and manage to create it
+  on the dead-letter topic   manage and produce, if the command creates the queue's topic
+  on the group               join`,
 		Example: `  pulsectl queue create emails
   pulsectl queue create renders --group renderers --config queue.ack.timeout.ms=10m`,
 		Args: oneArgument("NAME"),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -52,6 +53,17 @@ var quotaNames = []string{"produce", "fetch", "connections", "topics", "partitio
 
 func (t quotaText) values() []string {
 	return []string{t.Produce, t.Fetch, t.Connections, t.Topics, t.Partitions, t.Groups}
+}
+
+// summary lists only the limits that are set.
+func (t quotaText) summary() string {
+	var limits []string
+	for i, limit := range t.values() {
+		if limit != "" {
+			limits = append(limits, quotaNames[i]+"="+limit)
+		}
+	}
+	return cmp.Or(strings.Join(limits, " "), "(no limits of its own)")
 }
 
 // defaultsFor returns the part of the default quota that can apply to a principal.
@@ -139,8 +151,12 @@ to administrators.`,
 			if err := cmp.Or(text.applyTo(&quota), text.checkUnlimited(defaultsFor(p, name))); err != nil {
 				return usageError{err}
 			}
-			return s.alterAccess(cmd.Context(),
+			err = s.alterAccess(cmd.Context(),
 				proto.AccessChange{Op: proto.AccessOpSetQuota, Principal: name, Quota: &quota})
+			if err != nil && name == access.User+access.Default && p.Entry(name) == nil {
+				return fmt.Errorf("%w; to set the default quota, use pulsectl quota set --default", err)
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringVar(&text.Produce, "produce", "", "maximum `bytes` produced per second")
