@@ -2,38 +2,40 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Appointment is the metadata's word on who leads a partition. Epochs only rise, and any set of
-// voters may follow any other.
+// Appointment is the metadata's record of a partition's leader. Epochs only increase, and any set
+// of voters may follow any other.
 type Appointment struct {
 	Epoch  core.Term
 	Leader core.NodeID
 	Voters Voters
-	// Base are the voters of the last active epoch: a majority of them holds everything that was
-	// committed. Of a new partition they are its first voters.
+	// Base is the voters of the last active epoch, a majority of which has every committed entry.
+	// For a new partition it is the initial voters.
 	Base Voters
-	// Active says that a majority of Voters holds the epoch's first entry. From then on they are
+	// Active is set once a majority of Voters has the epoch's first entry. From then on they are
 	// the next epoch's Base.
 	Active bool
-	// Target are the voters that are planned. Those that do not vote yet are learners: they are
-	// sent the log, and count for nothing.
+	// Target is the planned set of voters. Those that do not vote yet are learners: they receive
+	// the log but do not count toward a quorum.
 	Target Voters
 }
 
-// Includes says whether a node is to keep a replica.
+// Includes reports whether a node should keep a replica.
 func (a *Appointment) Includes(node core.NodeID) bool {
 	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
-// Sole says that a node has the only replica: no other counts, has to be asked or is planned. A
-// node's own durable metadata are new enough for this, since it fills no other before they plan it.
+// Sole reports whether a node has the only replica: no other votes, must promise or is planned. The
+// node's own durable metadata is recent enough to decide this, because the node fills no other
+// replica before that metadata plans it.
 func (a *Appointment) Sole(node core.NodeID) bool {
 	only := Voters{node}
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
 
-// Appoint takes the metadata's word that this node is to lead. False: it is too old, or this node
-// has promised that epoch or a later one, or has entries of it: a crash may have lost the promise
-// that came with them. Else the new promise has to be durable before others are asked for theirs.
+// Appoint accepts an appointment of this node as leader. It returns false if the appointment is
+// stale, or if this node has promised that epoch or a later one, or has entries from one (a crash
+// may have lost the promise that came with them). Otherwise the new promise must be durable before
+// other replicas are asked for theirs.
 func (s *State) Appoint(a Appointment, log Marks) bool {
 	if a.Leader != s.Node || a.Epoch <= s.Promise.Epoch || a.Epoch <= log.Last().Term ||
 		a.Epoch < s.known {
@@ -51,7 +53,7 @@ func (s *State) Appoint(a Appointment, log Marks) bool {
 	return true
 }
 
-// count makes the nodes of a set peers, the first set's first.
+// count adds the nodes of a set to peers, after those of earlier sets.
 func (s *State) count(set *Voters, is standing) {
 	for _, node := range set {
 		if node == 0 {
@@ -59,14 +61,14 @@ func (s *State) count(set *Voters, is standing) {
 		}
 		p := s.peer(node)
 		if p == nil {
-			p = s.peer(0) // the first that is unused
+			p = s.peer(0) // the first unused slot
 			p.node = node
 		}
 		p.is |= is
 	}
 }
 
-// Activate takes the metadata's word that an epoch is active.
+// Activate records that the metadata has marked an epoch active.
 func (s *State) Activate(a Appointment) {
 	s.known = max(s.known, a.Epoch)
 	if s.role == leads && s.Promise.Epoch == a.Epoch {
@@ -74,14 +76,14 @@ func (s *State) Activate(a Appointment) {
 	}
 }
 
-// HasResigned says that this replica does not lead an epoch to which it was appointed, and never
-// will.
+// HasResigned reports whether this replica was appointed to an epoch that it will never lead again.
 func (s *State) HasResigned(a Appointment) bool {
 	return a.Leader == s.Node && (s.role == follows || s.Promise.Epoch != a.Epoch)
 }
 
-// Leave says whether the folder of a replica may go: an epoch without it is active, and it has
-// promised nothing later. That epoch and all below stay refused, so the promise is kept.
+// Leave reports whether the replica's directory may be deleted: an epoch without the replica is
+// active, and it has promised no later one. That epoch and all earlier ones are still rejected, so
+// the promise is honored.
 func (s *State) Leave(a Appointment) bool {
 	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.known || a.Epoch < s.Promise.Epoch ||
 		s.role != follows || a.Target.Has(s.Node) {

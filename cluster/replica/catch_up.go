@@ -8,31 +8,31 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// copiedBytesMax bounds what is under way to one node for followers that are behind: a quarter of a
-// link's credit, so that those that keep up do not wait for them.
+// copiedBytesMax limits the catch-up bytes in flight to one node. It is a quarter of a link's
+// credit, so that lagging followers do not delay those in sync.
 const copiedBytesMax = 8 << 20
 
-// ReadID says for whom entries are read.
+// ReadID identifies the recipient of a log read.
 type ReadID struct {
 	slot Slot
 	from core.Index
-	// A follower that is behind.
+	// Set for a lagging follower.
 	other   uint32
 	stream  uint32
 	session uint32
 	node    *peerNode
-	charged int // to the copy rate
-	// Or a replica that opens an epoch.
+	charged int // bytes charged to the copy rate limit
+	// Set for a new leader that is opening its epoch.
 	epoch core.Term
 	to    *contact
 }
 
-// stream begins to send a follower what lies behind an entry.
+// stream starts sending a follower the entries after an index.
 func (r *Replicator) stream(s Slot, p *partition, other int, behindOf core.Index) {
 	f := &p.others[other]
 	r.quiet(f)
 	if f.to == nil {
-		return // its link is gone, and the next one asks again
+		return // the link is down; the follower is asked again on reconnect
 	}
 	if r.holdsBack(p, f, behindOf) {
 		r.later = append(r.later, followerID{s, uint32(other), f.stream})
@@ -47,7 +47,7 @@ func (r *Replicator) stream(s Slot, p *partition, other int, behindOf core.Index
 	}
 }
 
-// fallBehind has a follower wait until its entries are read for it.
+// fallBehind queues a follower for a catch-up read.
 func (r *Replicator) fallBehind(s Slot, other int, f *follower) {
 	if f.mode != behind {
 		f.mode = behind
@@ -59,7 +59,7 @@ func (r *Replicator) fallBehind(s Slot, other int, f *follower) {
 	}
 }
 
-// readBehind reads for followers that are behind, each in its turn.
+// readBehind starts reads for lagging followers, round-robin.
 func (r *Replicator) readBehind() {
 	for _, n := range r.nodes {
 		for n.behind.count > 0 && n.takesCopies() {
@@ -78,7 +78,7 @@ func (n *peerNode) takesCopies() bool {
 	return !n.paused && n.copied+copyBytesMax <= copiedBytesMax
 }
 
-// readFor reads what a follower lacks next: for a learner, as much as was charged.
+// readFor reads a follower's next missing entries. For a learner it reads the charged amount.
 func (r *Replicator) readFor(id followerID, n *peerNode, charged int) {
 	p := &r.partitions[id.slot]
 	f := &p.others[id.other]
@@ -88,8 +88,8 @@ func (r *Replicator) readFor(id followerID, n *peerNode, charged int) {
 		other: id.other, stream: id.stream, session: n.session, node: n, charged: charged})
 }
 
-// Found takes frames that a log has read, from the index on that was asked for; none when the log
-// has it no more. They lie in the slab, of which the replicator takes over one reference.
+// Found delivers the frames of a log read, starting at the requested index. frames is empty if the
+// log no longer has that index. The replicator takes over one reference to slab, which holds them.
 func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
 	r.refund(id.charged, len(frames))
 	p := &r.partitions[id.slot]
@@ -105,10 +105,10 @@ func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
 	case id.session != id.node.session:
 	case int(id.other) >= len(p.others) || p.others[id.other].stream != id.stream:
 		id.node.copied -= copyBytesMax
-	case p.others[id.other].next != id.from: // what was to go before has found no credit since
+	case p.others[id.other].next != id.from: // an earlier send has since failed for lack of credit
 		id.node.copied -= copyBytesMax
 		r.fallBehind(id.slot, int(id.other), &p.others[id.other])
-	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // nothing to go on behind
+	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // the entries are gone
 		id.node.copied -= copyBytesMax
 		p.others[id.other].mode = lacks
 		r.offer(id.slot, p, int(id.other))
@@ -122,10 +122,10 @@ func (r *Replicator) Found(id ReadID, frames []byte, slab *core.Slab) {
 	}
 }
 
-// ReadFailed tells that a log could not read at the moment. It is asked again after a tick.
+// ReadFailed reports that a log read failed temporarily. It is retried after a tick.
 func (r *Replicator) ReadFailed(id ReadID) {
 	if id.to != nil || id.session != id.node.session {
-		return // who opens an epoch asks again by itself
+		return // a leader that is opening its epoch retries by itself
 	}
 	id.node.copied -= copyBytesMax
 	if p := &r.partitions[id.slot]; int(id.other) < len(p.others) &&
@@ -135,9 +135,8 @@ func (r *Replicator) ReadFailed(id ReadID) {
 	}
 }
 
-// catchUp sends a follower that is behind what was read for it, and has it join its stream when
-// that was all. A little travels with what this turn sends, so that many partitions catch up
-// together.
+// catchUp sends a lagging follower the entries read for it, and resumes streaming if that was all.
+// Small reads join this turn's batch, so that many partitions catch up together.
 func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.Slab) {
 	f, k := &p.others[id.other], &r.copied
 	together := len(frames) < core.DirectWriteBytesMin
@@ -154,7 +153,7 @@ func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.
 			if at > 0 || id.node.paused {
 				break
 			}
-			// there is credit and no slab to gather in: they go from where they lie
+			// There is credit but no slab to batch in, so send directly from the read buffer.
 			together = false
 			continue
 		}

@@ -2,21 +2,21 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Acked takes a follower's word that it holds the log up to an index, durably.
+// Acked records that a follower has durably stored the log up to an index.
 func (s *State) Acked(from core.NodeID, epoch core.Term, index core.Index) {
 	if p := s.peer(from); s.role == leads && epoch == s.Promise.Epoch && p != nil {
 		p.held = max(p.held, index)
 	}
 }
 
-// Advance counts anew what is committed; true when it moved. Entries of earlier epochs are
-// committed with the first one of this epoch, never by themselves.
+// Advance recomputes the commit index and reports whether it moved. Entries of earlier epochs are
+// committed only together with this epoch's first entry.
 func (s *State) Advance(log Marks) bool {
 	if s.role != leads {
 		return false
 	}
 	if s.Suspect && s.first > 0 && log.DurableIndex() >= s.first {
-		s.Suspect = false // it has taken over what the others had, and holds it
+		s.Suspect = false // it has copied and stored the other replicas' entries
 	}
 	reached := s.reached(isVoter, log)
 	if !s.active {
@@ -29,7 +29,7 @@ func (s *State) Advance(log Marks) bool {
 	return true
 }
 
-// reached is the highest index that a majority of the voters, or of the base, holds.
+// reached returns the highest index stored by a majority of the voters, or of the base.
 func (s *State) reached(set standing, log Marks) core.Index {
 	if self := s.peer(s.Node); self != nil {
 		self.held = log.DurableIndex()
@@ -59,8 +59,8 @@ func (s *State) reached(set standing, log Marks) core.Index {
 	return best
 }
 
-// Report says that a majority of the voters holds the first entry, which the metadata want to
-// know: it makes the epoch active.
+// Report returns the epoch, and whether to tell the metadata that a majority of the voters has its
+// first entry. That report makes the epoch active.
 func (s *State) Report(log Marks) (core.Term, bool) {
 	due := s.role == leads && !s.active && s.first > 0 &&
 		s.reached(isVoter, log) >= s.first

@@ -2,11 +2,11 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Whoever leads may have been followed by somebody else without hearing of it. Before it says what
-// is newest, or leases a record, it asks its replicas whether they have promised a later epoch.
+// A leader may have been replaced without knowing it. Before it reports the latest state or leases
+// a record, it asks its replicas whether they have promised a later epoch.
 
-// Ask begins to count confirmations. False: the replica does not lead, or does not know yet what
-// was committed before it.
+// Ask starts counting confirmations. It returns false if the replica is not the leader, or does not
+// yet know what earlier leaders committed.
 func (s *State) Ask() bool {
 	if s.role != leads || s.commit < s.first {
 		return false
@@ -20,19 +20,19 @@ func (s *State) Ask() bool {
 	return true
 }
 
-// Confirm says that no later epoch was promised here, so that its leader may answer what is
-// newest. It is asked anew on each connection.
+// Confirm reports whether this replica has promised no later epoch, so that the epoch's leader may
+// report the latest state. The request is repeated on each new connection.
 func (s *State) Confirm(epoch core.Term) bool { return s.Promise.Epoch <= epoch }
 
-// Confirmed counts what another replica has confirmed since Ask.
+// Confirmed counts a confirmation that another replica gave after Ask.
 func (s *State) Confirmed(from core.NodeID, epoch core.Term) {
 	if p := s.peer(from); s.role == leads && epoch == s.Promise.Epoch && p != nil {
 		p.is |= hasConfirmed
 	}
 }
 
-// KnowsNewest says that enough replicas have confirmed: when Ask was called, nobody had committed
-// anything that this leader does not know.
+// KnowsNewest reports whether a quorum has confirmed. If so, this leader knew of every committed
+// entry when Ask was called.
 func (s *State) KnowsNewest() bool {
 	return s.role == leads && s.majority(isVoter, hasConfirmed) &&
 		(s.active || s.majority(isBase, hasConfirmed))

@@ -5,44 +5,44 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// peerNode is another node, as this shard's link reaches it.
+// peerNode is the state of this shard's link to another node.
 type peerNode struct {
 	id       core.NodeID
-	shards   int    // 0: there is no link
-	session  uint32 // counts its links
+	shards   int    // 0 while there is no link
+	session  uint32 // distinguishes successive links
 	heard    int64  // monotonic
-	silent   bool   // for silenceMax
+	silent   bool   // not heard from for silenceMax
 	flight   flight
-	behind   ring[followerID] // that are to be read for
-	copied   int              // bytes that are read for them, or were and are not acked
-	paused   bool             // there is no credit for them at the moment
+	behind   ring[followerID] // followers waiting for a catch-up read
+	copied   int              // catch-up bytes being read or not yet acked
+	paused   bool             // no credit for catch-up right now
 	contacts []*contact       // by shard
 }
 
-// followerID names a follower as of one stream.
+// followerID identifies a follower during one stream.
 type followerID struct {
 	slot   Slot
 	other  uint32
 	stream uint32
 }
 
-// contact is a shard of another node: what this one gathers for it in a turn.
+// contact is a shard of another node, with the output buffered for it in this turn.
 type contact struct {
 	link.Address
 	node   *peerNode
 	due    bool    // in Replicator.due
-	packs  [2]pack // of topics that ask for syncs, and of others
+	packs  [2]pack // one for sync topics, one for all others
 	mail   mail    // on this shard's own link
-	pieces int     // of copies, that are being read for it
+	pieces int     // pieces of log copies being read for it
 
 	fullUntil int64 // monotonic; it has reported a full disk
 
-	// On the link which that shard has dialed. A refusal arrives before the ack of its batch.
+	// These go on the link that the other shard dialed. A rejection arrives before its batch's ack.
 	answers mail
 	acks    []Delivery
 }
 
-// pack is a batch that gathers.
+// pack is a batch under construction.
 type pack struct {
 	slab    *core.Slab
 	used    int
@@ -52,7 +52,7 @@ type pack struct {
 
 func (k *pack) reset() { k.slab, k.used, k.entries, k.notes = nil, 0, k.entries[:0], k.notes[:0] }
 
-// node finds what is known of another node.
+// node returns the state for another node, creating it if needed.
 func (r *Replicator) node(id core.NodeID) *peerNode {
 	for _, n := range r.nodes {
 		if n.id == id {
@@ -73,7 +73,7 @@ func (r *Replicator) contact(a link.Address) *contact {
 	return n.contacts[a.Shard]
 }
 
-// gather has a contact looked at by the next Flush.
+// gather schedules a contact for the next Flush.
 func (r *Replicator) gather(c *contact) {
 	if !c.due {
 		c.due = true
@@ -81,7 +81,7 @@ func (r *Replicator) gather(c *contact) {
 	}
 }
 
-// flush sends what has gathered, and says whether that was all.
+// flush sends a contact's buffered output and reports whether all of it was sent.
 func (r *Replicator) flush(c *contact) bool {
 	for i := range c.packs {
 		r.sendPack(c, &c.packs[i])
@@ -97,8 +97,7 @@ func (r *Replicator) flush(c *contact) bool {
 	return all
 }
 
-// Connected tells that this shard's link to a node is open. Nothing is known to have arrived of
-// what was sent before.
+// Connected reports that this shard's link to a node is open. Anything sent earlier may be lost.
 func (r *Replicator) Connected(node core.NodeID, shards int) {
 	core.Assert(shards > 0, "a node must have at least one shard")
 	r.Disconnected(node)
@@ -115,7 +114,7 @@ func (r *Replicator) Connected(node core.NodeID, shards int) {
 	}
 }
 
-// Disconnected tells that this shard's link to a node is gone.
+// Disconnected reports that this shard's link to a node has closed.
 func (r *Replicator) Disconnected(node core.NodeID) {
 	n := r.node(node)
 	if n.shards == 0 {
@@ -144,14 +143,14 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	}
 }
 
-// LinksLost counts the times that a link of this shard has ended.
+// LinksLost returns how many times a link of this shard has closed.
 func (r *Replicator) LinksLost() int { return r.linksLost }
 
-// Heard tells that a node lives and hears this one. It is due with each ping: a leader that does
-// not hear of a majority for a second resigns, also when nothing is written.
+// Heard records that a node is alive and can hear this one. Call it on every ping: a leader that
+// has not heard from a majority for a second resigns, even when idle.
 func (r *Replicator) Heard(node core.NodeID) { r.node(node).heard = r.now }
 
-// quiet ends what a follower is sent, until it says where its log ends.
+// quiet stops sending to a follower until it reports where its log ends.
 func (r *Replicator) quiet(f *follower) {
 	r.streams++
 	f.mode, f.stream, f.uninformed, f.wants = silent, r.streams, false, want{}

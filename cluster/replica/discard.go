@@ -6,14 +6,14 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A leader may be unable to read an entry that is not committed and that its followers lack. A
-// copy does not get them past it, as it holds committed entries only, and nothing behind it can be
-// committed without them. The leader discards it, and all behind it, once it knows that no earlier
-// leader has committed it either. The same goes for an entry that its followers have no room for.
+// A leader may be unable to read an uncommitted entry that its followers lack. A log copy does not
+// help, because it contains only committed entries, and no later entry can be committed without
+// those followers. The leader discards the entry and all after it, once it knows that no earlier
+// leader committed it either. The same applies to an entry that its followers have no room for.
 
-// MayDiscard says whether a leader that has committed nothing yet may cut an entry off and resign:
-// those of the base that may hold it are no majority. lacks says that a node has promised this
-// epoch without the entry, and cannot have lost it.
+// MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
+// resign: only if no majority of the base can have it. lacks reports whether a node promised this
+// epoch without the entry and cannot have lost it.
 func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool {
 	if s.role != leads || s.commit >= min(index, s.first) {
 		return false
@@ -41,13 +41,13 @@ func (f *follower) stop(now int64) core.Index {
 	return 0
 }
 
-// stopsAt says that a node cannot get an entry.
+// stopsAt reports whether a node is stuck at or before an entry.
 func (p *partition) stopsAt(node core.NodeID, index core.Index, now int64) bool {
 	at := p.other(node)
 	return at >= 0 && p.others[at].stop(now) != 0 && p.others[at].stop(now) <= index
 }
 
-// blocked is the first entry that too many followers stop at for it to be committed; 0: none.
+// blocked returns the first entry that cannot commit because too many followers are stuck, or 0.
 func (p *partition) blocked(now int64) (first core.Index) {
 	for i := range p.others {
 		stop := p.others[i].stop(now)
@@ -59,10 +59,10 @@ func (p *partition) blocked(now int64) (first core.Index) {
 	return first
 }
 
-// neverHeld says that a node has not acknowledged an entry in an earlier epoch. That its log
-// differs there is no proof, since damage may have taken a whole term from this one. A suspect may
-// have acknowledged the entry and lost it. Its word counts only on a topic without syncs, and only if
-// this leader cannot read the entry either.
+// neverHeld reports whether a node is known not to have acknowledged an entry in an earlier epoch.
+// A different entry at that index is no proof, because corruption may have removed a whole term
+// from this log. A suspect may have acknowledged the entry and lost it, so its response counts only
+// on a topic without fsync, and only if this leader cannot read the entry either.
 func (p *partition) neverHeld(node core.NodeID, index core.Index, now int64) bool {
 	if !p.stopsAt(node, index, now) {
 		return false
@@ -77,13 +77,13 @@ func (p *partition) unreadable(index core.Index) bool {
 	return slices.ContainsFunc(p.others, func(f follower) bool { return f.mode == lacks && f.next == index })
 }
 
-// discardBlocked is due with each look at a leader.
+// discardBlocked runs in each periodic check of a leader.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	index := p.blocked(r.now)
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.first:
-		r.resign(s, p) // a log that takes appends cannot be cut: the next epoch does that
+		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
 	case p.MayDiscard(index, func(node core.NodeID) bool { return p.neverHeld(node, index, r.now) }) &&
 		p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)

@@ -1,70 +1,82 @@
-// Package replica is a node's copies of partitions. It is the only writer of their logs, and the
-// only one who says what is appended, committed and visible:
+// Package replica manages a node's copies of partitions. It is the only writer of their logs, and
+// it alone decides which state an entry is in:
 //
-//	appended   in the log of this node, with an offset; nobody has been told
-//	committed  it stays, at the durability that is asked for: the client may be answered
-//	visible    committed, and written at least: consumers may read it
+//	appended   in this node's log, with an offset, but not yet acknowledged to anyone
+//	committed  guaranteed to stay, at the requested durability: the client may get its response
+//	visible    committed and at least written to the file: consumers may read it
 //
-// Replica is what the shard appends to and asks. On a single broker what its own log has reached
-// is committed. The rest of this package makes the replicas of a cluster agree; Replicated joins
-// it to a log of the storage engine.
+// The shard appends to and queries a Replica. On a single broker, an entry is committed once the
+// local log has stored it. The rest of this package replicates partitions across a cluster, and
+// Replicated connects that protocol to a log of the storage engine.
 //
-// # How replicas agree
+// # The replication protocol
 //
-// It is Raft without elections. The cluster's metadata, which are one Raft group, appoint for each
-// partition {epoch, leader, voters, base}: what Kafka calls a leader epoch and its replicas. The
-// epoch is the term of the entries that its leader writes. The base are the voters of the last
-// epoch that became active, so a majority of them holds everything that was committed. Any set
-// of voters may follow any other.
+// The protocol is Raft without elections. The cluster metadata, itself one Raft group, appoints
+// each partition's leader. An appointment has four parts:
 //
-//		metadata ──appoint──> leader ──ask──> base and voters      who promises takes nothing older
-//		                      leader <─answer─ {promise, end of log, where its terms begin}
-//		                      leader: copies the newest log among a majority of the base, opens the epoch
-//		                      leader ──entries──> followers        before they are on disk here
-//		                      leader <─ack─ durable up to there    a majority commits
-//		metadata <──holds──── leader                               the epoch becomes active
+//   - The epoch is Kafka's leader epoch. It is the Raft term of the entries that the leader writes.
+//   - The leader is the node that accepts writes in that epoch.
+//   - The voters are the replicas that count toward a quorum. Any set may follow any other.
+//   - The base is the voters of the last active epoch, so a majority of the base has every
+//     committed entry. An epoch becomes active once a majority of its voters has its first entry.
 //
-//	 1. A promise is durable before anybody is told of it. After it nothing of a lower epoch is taken,
-//	    and nothing of another leader of the same one.
-//	 2. Logs are compared by the term and index of their ends. A leader opens its epoch when a
-//	    majority of the base has promised, and no log among them is newer than its own.
-//	 3. It commits by entries of its own epoch, held by a majority of the voters and, until the epoch
-//	    is active, of the base too.
-//	 4. An entry is taken only behind the one that its leader has before it. A log is cut where terms
-//	    differ, never because a late message is short, and never below what is committed.
-//	 5. A node leads only epochs above all that it has promised: one epoch and index never have two
-//	    contents. A restart or a lost tail ends its leadership.
-//	 6. A replica that may have lost what it acknowledged is suspect: it promises and stores, and does
-//	    not count until it holds what the leader had when they met.
-//	 7. A leader asks for confirmations before it says what is newest: others may have followed it.
-//	 8. A leader discards an entry that it cannot read, or that its followers have no room for, only
-//	    if no majority of the base can hold it.
-//	 9. A follower deletes its log to make room only if an entry after its end is committed.
+// A new leader first collects promises. A promise is a replica's durable commitment to reject
+// earlier leaders. The leader then opens its epoch by appending the epoch's first entry.
+//
+//	metadata ──appoint──> leader ──request──> base and voters   they fence earlier leaders
+//	                      leader <─response── {promise, log end, start of each term}
+//	                      leader copies the newest log in a majority of the base, opens the epoch
+//	                      leader ──entries──> followers         in parallel with its own write
+//	                      leader <─ack─────── durable index     a majority commits
+//	metadata <──report─── leader                                the epoch becomes active
+//
+// The rules:
+//
+//  1. A replica makes a promise durable before it reports it. From then on it rejects lower epochs,
+//     and any other leader of the same epoch.
+//  2. Logs are compared by the term and index of their last entries. A leader opens its epoch once
+//     a majority of the base has promised and none of their logs is newer than its own.
+//  3. A leader commits only through entries of its own epoch. They must be stored by a majority of
+//     the voters and, until the epoch is active, by a majority of the base too.
+//  4. A follower accepts an entry only if its log has the leader's preceding entry. It truncates
+//     only where terms differ, never because a late message is short, and never committed entries.
+//  5. A node leads only epochs higher than any it has promised, so an epoch and index always
+//     identify the same entry. A restart or the loss of its log's tail ends its leadership.
+//  6. A replica that may have lost acknowledged entries is suspect. It promises and stores entries,
+//     but does not count toward the majority in rule 2 until it has caught up to where the
+//     leader's log ended at their first contact.
+//  7. A leader confirms its leadership with a quorum before it reports the latest state, because
+//     it may have been replaced.
+//  8. A leader discards an entry that it cannot read, or that its followers have no room for, only
+//     if no majority of the base can have that entry.
+//  9. A follower deletes its log to free space only if an entry after its log's end is committed.
 //
 // # Where to look
 //
-// State holds these rules and does nothing else: appointment.go, promise.go, open.go, follow.go,
+// State implements these rules and nothing else: appointment.go, promise.go, open.go, follow.go,
 // commit.go, confirm.go, suspect.go, install.go, discard.go. explorer_test.go visits every state
-// that small clusters can reach, and tools/mutants takes the rules out one by one.
+// that small clusters can reach, and tools/mutants removes the rules one by one.
 //
-// Replicator drives the States of a shard through its Ports, for all partitions of a turn at once:
+// Replicator drives all States of a shard through its Ports, once per turn (one iteration of the
+// shard's loop). About once a second it also runs a periodic check, which the code calls a look.
 //
-//	replicator.go  the turn: what is settled when, and what the owner hears
-//	ship.go        a leader's frames into one batch for each shard of another node; their acks
-//	intake.go      a follower's batches into its logs, and when they are acked
-//	fence.go       promises, where two logs part, the tail that a new leader lacks
-//	catch_up.go    followers that are behind are read for, within a quarter of a link's credit
-//	fill.go        a follower copies the log when entries are gone, or its own is damaged;
-//	               fill_source.go is the leader's side, repair.go finds out whether it would help
+//	replicator.go  the order of work in a turn, and the callbacks to the shard
+//	ship.go        batches a leader's entries per remote shard, and handles the acks
+//	intake.go      appends batches to a follower's logs, and acks them
+//	fence.go       promises, finding where logs diverge, fetching a new leader's missing tail
+//	catch_up.go    reads for lagging followers, within a quarter of a link's flow-control credit
+//	fill.go        a follower copies the whole log if entries are gone or its own log is corrupt;
+//	               fill_source.go is the leader's side, repair.go decides whether a copy would help
 //	full.go        followers whose disks are full
-//	throttle.go    the rate at which learners are filled
-//	unclean.go     the end of the wait for suspects, and replicas that return after it
-//	followers.go   who follows a leader, learners among them, and how far each is behind
-//	newest.go      confirmations
-//	tick.go        commit indexes of idle partitions, silent majorities, second attempts
-//	idle.go        partitions that ticks pass over
-//	message.go     what replicas say beside entries, byte by byte
+//	throttle.go    the copy rate limit for learners (new replicas that do not vote yet)
+//	unclean.go     unclean elections, and replicas that return after one
+//	followers.go   a leader's followers and learners, and their lag
+//	newest.go      leadership confirmations
+//	tick.go        commit indexes of idle partitions, loss of quorum, retries
+//	idle.go        skips idle partitions in the periodic check
+//	message.go     the wire format of all messages other than entries
 //
-// Nothing is known to have arrived when a link breaks. The leader asks again on the next one, and
-// sends what lies behind the point where the logs part. What is sent twice is taken once.
+// When a link to another node breaks, the leader assumes that nothing in flight has arrived. After
+// reconnecting it asks for the follower's position again and resends from where the logs diverge.
+// Followers ignore duplicates.
 package replica

@@ -5,17 +5,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// copyBytesMax is how much of a newer log is copied at a time, and read at a time for a follower
-// that is behind.
+// copyBytesMax limits one read, for a new leader's missing tail or for a lagging follower.
 const copyBytesMax = 1 << 20
 
-// ask asks a replica for its promise and for where its log ends. A leader asks again on each new
-// link.
+// ask requests a replica's promise and log end. The leader repeats it on each new link.
 func (r *Replicator) ask(p *partition, f *follower) {
 	r.quiet(f)
 	f.answered = false
 	if p.kept != p.Promise || p.role == follows {
-		return // it is asked when the leader's own promise is durable
+		return // Kept asks once the leader's own promise is durable
 	}
 	n := r.node(f.node)
 	if f.to = nil; n.shards == 0 {
@@ -27,7 +25,7 @@ func (r *Replicator) ask(p *partition, f *follower) {
 	r.gather(f.to)
 }
 
-// answer tells a leader what this replica has promised, and where its log ends.
+// answer sends a leader this replica's promise and log end.
 func (r *Replicator) answer(c *contact, p *partition, flags uint8) {
 	a := answer{partition: p.id, epoch: p.Promise.Epoch, flags: flags}
 	if p.Suspect {
@@ -42,7 +40,7 @@ func (r *Replicator) tell(c *contact, a *answer) {
 	r.gather(c)
 }
 
-// asked promises an epoch to its leader, unless another promise stands against it.
+// asked promises an epoch to its leader, unless that conflicts with an existing promise.
 func (r *Replicator) asked(c *contact, a ask) {
 	s, known := r.slots[a.partition]
 	if !known {
@@ -60,7 +58,7 @@ func (r *Replicator) asked(c *contact, a ask) {
 	r.touch(s, p)
 }
 
-// answered takes what a replica says of its promise and its log.
+// answered handles a replica's response with its promise and log end.
 func (r *Replicator) answered(from core.NodeID, a *answer) {
 	s, known := r.slots[a.partition]
 	if !known {
@@ -77,13 +75,14 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 	r.wake(s)
 	switch {
 	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerRefused != 0:
-		r.resign(s, p) // somebody was appointed after this node, or in its place
+		r.resign(s, p) // another leader has replaced this node
 	case a.flags&answerLater != 0:
 		r.quiet(f)
 		r.later = append(r.later, followerID{s, uint32(at), f.stream})
 	case p.leading():
-		// What was under way when the link broke is sent again until it is committed: its acks may
-		// be lost. The first entry of the epoch is always sent, and proves all before it.
+		// Uncommitted entries that were in flight when the link broke are resent, because their
+		// acks may be lost. The epoch's first entry is always sent, and its ack covers all earlier
+		// entries.
 		f.answer, f.part = said, part(p.log, a)
 		r.stream(s, p, at, min(f.part, max(p.commit, p.first-1)))
 		f.uninformed = true
@@ -95,8 +94,8 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 	}
 }
 
-// resign ends what a replica leads or opens. The metadata have to appoint somebody, who may be this
-// node again.
+// resign stops leading or opening an epoch. The metadata must then appoint a leader, which may be
+// this node again.
 func (r *Replicator) resign(s Slot, p *partition) {
 	p.Resign()
 	r.forget(s, p)
@@ -104,8 +103,8 @@ func (r *Replicator) resign(s Slot, p *partition) {
 	r.ports.Owner.Resigned(s, p.Promise.Epoch)
 }
 
-// open opens an epoch as soon as enough have promised. A log that is newer than this one is copied
-// first.
+// open opens an epoch once enough replicas have promised. If one has a newer log, its entries are
+// copied first.
 func (r *Replicator) open(s Slot, p *partition) {
 	var newer *follower
 	for i := range p.others {
@@ -122,7 +121,7 @@ func (r *Replicator) open(s Slot, p *partition) {
 	voters, last := p.Voters(), p.log.Last()
 	first, ok := p.log.Open(p.Promise.Epoch, &voters)
 	if !ok {
-		return // the next second tries again
+		return // retried in the next periodic check
 	}
 	p.Open(first)
 	p.opened, p.closed, p.openedAt = true, last, r.now
@@ -136,7 +135,7 @@ func (r *Replicator) open(s Slot, p *partition) {
 	}
 }
 
-// copyFrom asks for the entries that a newer log has behind the last one that both have.
+// copyFrom requests a newer log's entries after the last entry that both logs share.
 func (r *Replicator) copyFrom(p *partition, f *follower) {
 	if f.to == nil || !f.parted {
 		r.ask(p, f)
@@ -158,13 +157,13 @@ func (r *Replicator) copyAsked(c *contact, want stretch) {
 	p := &r.partitions[s]
 	if p.Promise != (Promise{Epoch: want.epoch, Leader: c.Node}) ||
 		!has(p.log, want.before) {
-		return // its leader asks for another answer
+		return // the leader will ask for this replica's position again
 	}
 	p.log.Read(want.before.Index+1, copyBytesMax,
 		ReadID{slot: s, from: want.before.Index + 1, epoch: want.epoch, to: c})
 }
 
-// tail puts entries of a newer log into that of a replica that opens an epoch.
+// tail appends entries from a newer log to a replica that is opening an epoch.
 func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 	s, known := r.slots[t.partition]
 	if !known {
@@ -178,7 +177,7 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 	f := &p.others[at]
 	p.copying = false
 	if len(frames) == 0 {
-		r.resign(s, p) // only a follower can be filled by a copy: the newer log has to lead
+		r.resign(s, p) // only followers can take a full copy, so the newer replica must lead
 		return
 	}
 	r.touch(s, p)
@@ -186,7 +185,7 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 		h := &r.header
 		payload, rest, err := parseEntry(h, frames, p.id, before, t.epoch)
 		if err != nil {
-			return // asked for again
+			return // requested again later
 		}
 		e := Entry{Epoch: t.epoch, Leader: r.id, Before: before, At: Position{h.Term, h.Index}}
 		if p.diverges(&e) {
@@ -200,7 +199,7 @@ func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
 		before, frames = e.At, rest
 		f.part = h.Index
 		for i := range p.others {
-			// where the others part from this log may have changed: they are asked again
+			// The point where the other logs diverge may have moved, so they are asked again.
 			p.others[i].parted = i == at
 		}
 	}

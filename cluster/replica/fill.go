@@ -11,40 +11,40 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// A follower is filled by a copy of its leader's log when it needs entries that the leader has no
-// more, or has found damage in its own. It asks for one piece at a time, and again when none comes.
-// Pieces hold committed entries only, so they are good in any epoch and on any link.
+// A follower copies its leader's whole log when it needs entries that the leader no longer has, or
+// finds its own log corrupt. It requests one piece at a time and retries on timeout. Pieces contain
+// only committed entries, so they are valid in any epoch and on any link.
 
 const (
-	// fillsMax bounds the copies that a shard receives at a time; the others wait for their turn.
+	// fillsMax limits the copies that a shard receives concurrently. Others are queued.
 	fillsMax = copiedBytesMax / pieceBytes
 
-	// pieceWaitMax is after how long a piece is asked for again.
+	// pieceWaitMax is the timeout after which a piece is requested again.
 	pieceWaitMax = int64(2 * time.Second)
-	// fillSilenceMax is after how long without a piece a copy gives its turn to one that waits.
+	// fillSilenceMax is how long a copy may go without a piece before a queued copy replaces it.
 	fillSilenceMax = int64(30 * time.Second)
-	// haltMax is how long a replica that is being repaired refuses entries at a time, so that the
-	// copy can reach its end.
+	// haltMax is how long at a time a replica under repair rejects entries, so that the copy can
+	// catch up with its log.
 	haltMax = int64(time.Second)
-	// fillRetry is the pause after a copy that has failed.
+	// fillRetry is the delay after a failed copy.
 	fillRetry = int64(3 * time.Second)
 )
 
-// fill is a copy that a replica receives, or waits to.
+// fill is a log copy that a replica is receiving or waiting for.
 type fill struct {
 	log     *Replicated
 	source  *contact
-	copy    *segment.Copy // nil while it waits for its turn
-	repairs bool          // the replica goes on following meanwhile
+	copy    *segment.Copy // nil while queued
+	repairs bool          // the replica keeps following during the copy
 	writing bool
 	// divergedIn is the epoch whose log contradicts what the replica has committed; 0: none.
 	divergedIn core.Term
 
-	// Monotonic: when to ask next, when entries came last, until when the replica takes none.
+	// Monotonic times: the next request, the last entries received, and the end of the halt.
 	askAt, movedAt, haltUntil int64
 }
 
-// offered takes a leader's word that it cannot go on behind where this log was said to end.
+// offered handles a leader's notice that it cannot continue from this log's reported end.
 func (r *Replicator) offered(c *contact, o stretch) {
 	s, known := r.slots[o.partition]
 	if !known {
@@ -56,7 +56,7 @@ func (r *Replicator) offered(c *contact, o stretch) {
 		p.leader = answerTo{c, true}
 		r.touch(s, p)
 	default:
-		p.leader.contact = c // a replica that was made anew has its promise from the metadata alone
+		p.leader.contact = c // a recreated replica has its promise only from the metadata
 		r.reportFull(c, p, o.before.Index+1)
 		r.queueFill(p, c, false)
 	}
@@ -70,19 +70,19 @@ func (r *Replicator) queueFill(p *partition, source *contact, repairs bool) {
 	}
 }
 
-// wanted says that the replica still follows the source.
+// wanted reports whether the replica still follows the copy's source.
 func (f *fill) wanted() bool {
 	p := f.log.partition()
 	return p.fill == f && p.Promise.Leader == f.source.Node && p.leader.contact == f.source
 }
 
-// beginFills gives their turn to those that wait.
+// beginFills starts queued copies while there is capacity.
 func (r *Replicator) beginFills() {
 	for len(r.fills) < fillsMax && r.fillsWaiting.count > 0 {
 		f := *r.fillsWaiting.at(0)
 		r.fillsWaiting.drop(1)
 		if f.wanted() {
-			f.copy, _ = f.log.store.BeginCopy(f.log.log) // else the next look queues it again
+			f.copy, _ = f.log.store.BeginCopy(f.log.log) // on failure, the next check requeues it
 		}
 		if f.copy == nil {
 			r.endFill(f)
@@ -93,7 +93,7 @@ func (r *Replicator) beginFills() {
 	}
 }
 
-// endFill gives a copy up, unless it is installed.
+// endFill ends a copy, canceling it unless it was installed.
 func (r *Replicator) endFill(f *fill) {
 	if p := f.log.partition(); p.fill == f {
 		p.fill = nil
@@ -120,8 +120,8 @@ func (r *Replicator) askPiece(f *fill) {
 	p, m := f.log.partition(), &f.source.answers
 	w := want{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
 	if p.role == follows && p.kept == p.Promise {
-		// The acks of batches do not count behind a refusal. A replica that has halted waits for
-		// its end to be committed, which may need its own word.
+		// Batch acks do not count after a rejection, so the request carries the ack. A halted
+		// replica waits for its last entry to commit, which may depend on that ack.
 		_, w.held = p.Ack(p.log)
 	}
 	m.add(messageWant, appendWant(m.body, w))
@@ -129,7 +129,7 @@ func (r *Replicator) askPiece(f *fill) {
 	f.askAt = r.now + pieceWaitMax
 }
 
-// piece takes the answer to askPiece.
+// piece handles the response to askPiece.
 func (r *Replicator) piece(c *contact, asked want, body []byte) error {
 	s, known := r.slots[asked.partition]
 	if !known {
@@ -184,8 +184,8 @@ func (r *Replicator) pieceWritten(f *fill, installed bool, err error) {
 		return
 	}
 	l.repaired()
-	// A later epoch may have been promised since the last piece was taken. Its leader has all of
-	// the copy too, which is committed.
+	// A later epoch may have been promised since the last piece arrived. The copy is all committed,
+	// so that epoch's leader has it too.
 	p, end := l.partition(), l.log.LastIndex()
 	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
 	p.commit = end
@@ -196,8 +196,8 @@ func (r *Replicator) pieceWritten(f *fill, installed bool, err error) {
 	r.touch(l.Slot, p)
 }
 
-// takesEntries says whether a replica with a copy under way writes an entry that it lacks. One that
-// was merely behind needs the copy no more.
+// takesEntries reports whether a replica accepts a new entry during a copy. If the replica was only
+// lagging, the copy is no longer needed and is canceled.
 func (r *Replicator) takesEntries(f *fill) bool {
 	if !f.repairs {
 		r.endFill(f)

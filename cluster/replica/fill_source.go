@@ -7,10 +7,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// pieceBytes is how much of a copy travels at a time, unless one frame is larger.
+// pieceBytes is the size of one piece of a copy, unless a single frame is larger.
 const pieceBytes = 2 << 20
 
-// offer tells a follower that it has to copy the log. It is repeated with every look.
+// offer tells a follower that it must copy the log. Each periodic check repeats it.
 func (r *Replicator) offer(s Slot, p *partition, other int) {
 	f := &p.others[other]
 	if !r.tellCommon(s, p, other) {
@@ -21,9 +21,9 @@ func (r *Replicator) offer(s Slot, p *partition, other int) {
 	r.gather(f.to)
 }
 
-// tellCommon tells a follower up to where its log is this one's: from there it fills the gaps of a
-// copy. The end of this log goes first, since a suspect takes the first position that it is told
-// for that. False: there is no credit.
+// tellCommon tells a follower how far its log matches this one, so that it can fill gaps in a copy
+// from its own entries. This log's end is sent first, because a suspect treats the first position
+// it receives as the leader's end. It returns false if there is no credit.
 func (r *Replicator) tellCommon(s Slot, p *partition, other int) bool {
 	f := &p.others[other]
 	common := Position{p.log.TermAt(f.part), f.part}
@@ -31,8 +31,8 @@ func (r *Replicator) tellCommon(s Slot, p *partition, other int) bool {
 		r.pack(s, p, other, common, 0, nil, nil) && r.sendPack(f.to, p.packFor(f.to))
 }
 
-// pieceAsked reads a piece for a follower. What is not answered is asked for again, so nothing
-// gathers here for a link without credit or a slow disk.
+// pieceAsked reads a piece for a follower. The follower retries unanswered requests, so none are
+// queued here when the link has no credit or the disk is slow.
 func (r *Replicator) pieceAsked(c *contact, w want) {
 	s, known := r.slots[w.partition]
 	if !known {
@@ -47,7 +47,7 @@ func (r *Replicator) pieceAsked(c *contact, w want) {
 	p.Acked(c.Node, w.epoch, min(w.held, p.closed.Index))
 	r.touch(s, p)
 	f := &p.others[at]
-	if f.mode == lacks && w.held >= f.next { // it has what could not be sent a second time
+	if f.mode == lacks && w.held >= f.next { // it already has the entry that could not be resent
 		r.stream(s, p, at, w.held)
 	}
 	f.copiesUntil = r.now + 2*pieceWaitMax
@@ -61,7 +61,7 @@ func (r *Replicator) pieceAsked(c *contact, w want) {
 	f.wants = w
 }
 
-// readPiece reads and sends a piece: for a learner, as large as was charged.
+// readPiece reads and sends a piece. For a learner it reads the charged amount.
 func (r *Replicator) readPiece(c *contact, l *Replicated, w want, charged int) {
 	c.pieces++
 	bytes := cmp.Or(charged, pieceBytes)
@@ -74,7 +74,7 @@ func (r *Replicator) readPiece(c *contact, l *Replicated, w want, charged int) {
 	})
 }
 
-// Copies says whether a follower is copying this log. It would have to begin again if it led.
+// Copies reports whether a follower is copying this log. A leader change would restart the copy.
 func (l *Replicated) Copies(node core.NodeID) bool {
 	p := l.partition()
 	at := p.other(node)

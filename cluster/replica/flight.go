@@ -2,34 +2,34 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// flight is what a node has been sent on one connection and has not acked. Acks come in any order.
+// flight tracks the unacked batches sent to a node on one connection. Acks arrive in any order.
 type flight struct {
 	notes   ring[note]
-	batches ring[sent] // the first one has the sequence first
+	batches ring[sent] // the oldest has sequence number first
 	first   uint64
-	dropped uint64 // notes of batches before it
+	dropped uint64 // number of notes in earlier batches
 }
 
 const (
-	// notesMax and batchesMax bound what is under way to one node, beside the credit.
+	// notesMax and batchesMax limit the data in flight to one node, in addition to the credit.
 	notesMax   = 1 << 17
 	batchesMax = 1 << 14
 )
 
-// note is an entry that is under way.
+// note is an entry in flight.
 type note struct {
 	slot   Slot
-	other  uint32 // of partition.others
+	other  uint32 // index into partition.others
 	stream uint32
 	index  core.Index
-	next   core.Offset // behind its records
+	next   core.Offset // the offset after its records
 }
 
-// sent is a batch that is under way.
+// sent is a batch in flight.
 type sent struct {
-	begin  uint64 // its first note, counted from the first one of the connection
+	begin  uint64 // position of its first note, counted from the start of the connection
 	notes  int
-	copied int // bytes that were read for a follower that is behind
+	copied int // catch-up bytes in the batch
 	acked  bool
 }
 
@@ -50,7 +50,7 @@ func (f *flight) add(notes []note, copied int) {
 	}
 }
 
-// ack finds a batch that was not acked before, or nil.
+// ack marks a batch as acked and returns it, or nil if it is unknown or already acked.
 func (f *flight) ack(sequence uint64) *sent {
 	if sequence < f.first || sequence-f.first >= uint64(f.batches.count) {
 		return nil
@@ -66,7 +66,7 @@ func (f *flight) ack(sequence uint64) *sent {
 // note is the i-th note of a batch.
 func (f *flight) note(b *sent, i int) *note { return f.notes.at(int(b.begin-f.dropped) + i) }
 
-// land forgets the batches that are acked, as far as all before them are.
+// land drops the acked batches at the front of the queue.
 func (f *flight) land() {
 	for f.batches.count > 0 && f.batches.at(0).acked {
 		n := f.batches.at(0).notes
@@ -77,7 +77,7 @@ func (f *flight) land() {
 	}
 }
 
-// ring is a queue in one piece of memory, which grows while it has to.
+// ring is a queue in a circular buffer that grows as needed.
 type ring[T any] struct {
 	items       []T
 	from, count int

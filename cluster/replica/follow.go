@@ -2,7 +2,7 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Entry is what travels before an entry of the log.
+// Entry is the header sent with a log entry.
 type Entry struct {
 	Epoch  core.Term // of the leader that sends it
 	Leader core.NodeID
@@ -10,25 +10,25 @@ type Entry struct {
 	At     Position
 }
 
-// Verdict is what becomes of an entry.
+// Verdict is what a replica does with an entry.
 type Verdict uint8
 
 const (
-	// Refused: a later promise stands against its leader.
+	// Refused means that the entry's leader is fenced by a promise.
 	Refused Verdict = iota
-	// Missing: the entry before it is another one, or none. The leader looks for where the logs
-	// part.
+	// Missing means that the preceding entry is absent or differs. The leader must find where the
+	// logs diverge.
 	Missing
-	// Held: it is in the log already.
+	// Held means that the entry is already in the log.
 	Held
-	// Append: it goes to the end of the log.
+	// Append means that the entry goes at the end of the log.
 	Append
-	// Replace: the log has to be cut to the entry before it first.
+	// Replace means that the log must first be truncated to the preceding entry.
 	Replace
 )
 
-// Take says what a follower does with an entry. The promise that may come with it has to be durable
-// before the entry is acknowledged. Once the log holds the entry, Took says so.
+// Take decides what a follower does with an entry. Any promise that the entry implies must be
+// durable before the entry is acknowledged. Call Took once the entry is in the log.
 func (s *State) Take(e *Entry, log Marks) Verdict {
 	if !s.takes(e.Epoch, e.Leader) {
 		return Refused
@@ -40,7 +40,7 @@ func (s *State) Take(e *Entry, log Marks) Verdict {
 	return verdict
 }
 
-// place finds where an entry belongs. A log is cut only where terms differ, and never because a
+// place decides where an entry belongs. A log is truncated only where terms differ, never because a
 // late message is short.
 func (s *State) place(e *Entry, log Marks) Verdict {
 	switch {
@@ -55,23 +55,24 @@ func (s *State) place(e *Entry, log Marks) Verdict {
 	return Replace
 }
 
-// Took says that the log holds an entry of the leader, and with it everything before.
+// Took records that the log matches the leader's up to and including index.
 func (s *State) Took(index core.Index) { s.matched = max(s.matched, index) }
 
-// Match takes a leader's word on where its log ends, or on any entry of it: a log that has that
-// entry has all before it.
+// Match compares the log with a position in the leader's log, such as its end. A log that has that
+// entry has all earlier ones too.
 func (s *State) Match(epoch core.Term, leader core.NodeID, at Position, log Marks) {
 	if epoch == s.Promise.Epoch && s.takes(epoch, leader) && has(log, at) {
 		s.Took(at.Index)
 	}
 }
 
-// Ack is up to where a follower may acknowledge the log of its epoch's leader.
+// Ack returns the promised epoch and the highest index that a follower may acknowledge in it.
 func (s *State) Ack(log Marks) (core.Term, core.Index) {
 	return s.Promise.Epoch, min(s.matched, log.DurableIndex())
 }
 
-// Commit takes a leader's word on what is committed, as far as the log is known to be the leader's.
+// Commit adopts the leader's commit index, as far as this log is known to match the leader's. It
+// reports whether the commit index moved.
 func (s *State) Commit(epoch core.Term, leader core.NodeID, index core.Index) bool {
 	if epoch != s.Promise.Epoch || leader != s.Promise.Leader || s.role != follows {
 		return false

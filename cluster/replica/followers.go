@@ -7,19 +7,19 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lagMax is how far a follower may be behind and still be in sync.
+// lagMax is how far a follower may lag and still be in sync.
 const lagMax = int64(3 * time.Second)
 
-// progress is how far a follower has come. It is shown and decides when leaders and replicas move;
-// nothing is committed by it.
+// progress tracks a follower's position. It is used for reporting and for moving leaders and
+// replicas, never for committing.
 type progress struct {
 	held   core.Index
-	offset core.Offset // behind the newest record that it has acked in this epoch; 0: none
-	// joined is what was committed when it began to follow. Its lag counts from then, and says
-	// nothing until it has come so far.
+	offset core.Offset // after the last record it acked in this epoch, or 0
+	// joined is the commit index when it began to follow. Its lag is measured from then, and is
+	// meaningless until it reaches that index.
 	joined core.Index
-	// The leader's log ended at goal at the time goalAt; caughtUpAt is the time of the last goal
-	// that was reached.
+	// The leader's log ended at goal at time goalAt. caughtUpAt is the goalAt of the last goal
+	// reached.
 	goal               core.Index
 	goalAt, caughtUpAt int64
 }
@@ -30,15 +30,15 @@ func (f *progress) acked(n *note) {
 	}
 }
 
-// look sets the next goal when one is reached.
+// look sets a new goal once the current one is reached.
 func (f *progress) look(end core.Index, now int64) {
 	if f.held >= f.goal {
 		f.caughtUpAt, f.goal, f.goalAt = f.goalAt, end, now
 	}
 }
 
-// setFollowers has a leader replicate to the nodes of its appointment. A follower is known by its
-// place to what is under way for it, so one that changes places begins anew.
+// setFollowers makes a leader replicate to the nodes of its appointment. Requests in flight refer
+// to a follower by its index in p.others, so a follower whose index changes starts a new stream.
 func (r *Replicator) setFollowers(p *partition, a *Appointment) {
 	gone := func(f follower) bool { return !a.Includes(f.node) }
 	changed := slices.IndexFunc(p.others, gone)
@@ -57,7 +57,7 @@ func (r *Replicator) setFollowers(p *partition, a *Appointment) {
 	}
 }
 
-// lag is for how long a follower has lacked something that is committed.
+// lag returns how long a follower has been missing a committed entry.
 func (r *Replicator) lag(p *partition, f *follower) int64 {
 	switch {
 	case f.held >= p.commit:
@@ -73,43 +73,43 @@ func (r *Replicator) inSync(p *partition, f *follower) bool {
 		r.lag(p, f) <= lagMax
 }
 
-// InSync says whether a node keeps up with this one, which leads.
+// InSync reports whether a node is in sync with this leader.
 func (l *Replicated) InSync(node core.NodeID) bool {
 	p := l.partition()
 	at := p.other(node)
 	return node == p.Node || at >= 0 && l.replicator.inSync(p, &p.others[at])
 }
 
-// Hears says whether a node is this one, or not silent.
+// Hears reports whether a node is this one or was heard from recently.
 func (l *Replicated) Hears(node core.NodeID) bool {
 	return node == l.replicator.id || !l.replicator.node(node).silent
 }
 
-// KeepsUp says whether this node follows a leader that it hears, and is not far behind it.
+// KeepsUp reports whether this node follows a reachable leader and is not far behind it.
 func (l *Replicated) KeepsUp() bool {
 	p, r := l.partition(), l.replicator
 	return p.role == follows && p.matched > 0 && !r.stalled && !r.node(p.Promise.Leader).silent &&
 		(p.lagsSince == 0 || r.now-p.lagsSince <= lagMax)
 }
 
-// HoldsAll says whether the whole log is committed and on a node, which can lead at once then.
+// HoldsAll reports whether the whole log is committed and on a node, so that it can lead at once.
 func (l *Replicated) HoldsAll(node core.NodeID) bool {
 	p := l.partition()
 	at := p.other(node)
 	return at >= 0 && min(p.commit, p.others[at].held) >= l.log.LastIndex()
 }
 
-// Follower is another replica as its leader sees it. Lag is what it lacks of what is committed.
+// Follower is a leader's view of another replica. Lag counts only committed records.
 type Follower struct {
 	Node       core.NodeID
-	Voter      bool // else it is a learner, or about to be removed
+	Voter      bool // otherwise a learner, or about to be removed
 	InSync     bool
 	LagRecords int64
-	LagBytes   int64 // by the mean size of the log's records
+	LagBytes   int64 // estimated from the log's mean record size
 	LagNanos   int64
 }
 
-// Followers are the other replicas of a partition that this node leads.
+// Followers returns the other replicas of a partition that this node leads.
 func (r *Replica) Followers() (list []Follower) {
 	if r.replicated == nil {
 		return nil
@@ -122,7 +122,7 @@ func (r *Replica) Followers() (list []Follower) {
 			LagNanos: replicator.lag(p, f)}
 		has := f.offset
 		if epoch, ok := r.log.Epochs().Last(); ok && has == 0 && shown.Voter {
-			has = epoch.Offset // it has not been heard in this epoch, and lacks that at least
+			has = epoch.Offset // no ack in this epoch, so it lacks at least this epoch's records
 		}
 		if lacks := r.log.CommitOffset() - max(has, start); f.held < p.commit && lacks > 0 {
 			shown.LagRecords = int64(lacks)

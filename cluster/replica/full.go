@@ -12,15 +12,15 @@ import (
 // Three things keep consumers, trims and retention working:
 //
 //   - A leader rejects new records while no majority has room for them.
-//   - It discards the records that were already on their way (discard.go).
+//   - It discards the records that were already in flight (discard.go).
 //   - It sends its log start to a follower that is stuck, so that the follower frees space too.
 
 // fullFor is how long a report of a full disk counts. Reports are repeated well before that.
 const fullFor = int64(1500 * time.Millisecond)
 
-// outdatedPause is how long a replica that was deleted to make room is not deleted again. It copies
-// the leader's first segment with its trimmed records, which may fill the disk once more, and it then
-// needs time to free them.
+// outdatedPause is the minimum time between two deletions of a replica to make room. The new
+// replica copies the leader's first segment with its trimmed records, which may fill the disk
+// again, and then needs time to free them.
 const outdatedPause = int64(30 * time.Second)
 
 // ErrFollowersFull is the core.ErrDiskFull of a leader whose own disk may have room.
@@ -90,7 +90,7 @@ func (r *Replicator) startReported(c *contact, start logStart) {
 		l.outdatedAt = max(l.outdatedAt, r.now+fullFor) // removing whole segments may be enough
 		return
 	}
-	// A suspect may have helped to commit entries after its end, and an empty replica would forget that.
+	// A suspect may have helped commit entries after its end, and an empty replica would hide that.
 	covered := start.commit > l.log.LastIndex() && !p.Suspect
 	if covered && r.now >= l.outdatedAt && l.log.MostlyTrimmed() {
 		r.ports.Owner.Outdated(s)
@@ -100,8 +100,8 @@ func (r *Replicator) startReported(c *contact, start logStart) {
 	}
 }
 
-// holdsBack reports whether a new leader waits before it sends older entries to a follower with room.
-// It may be about to discard them, and that follower would bring them back in the next epoch.
+// holdsBack reports whether a new leader delays sending older entries to a follower with room. It
+// may be about to discard them, and that follower would bring them back in the next epoch.
 func (r *Replicator) holdsBack(p *partition, f *follower, held core.Index) bool {
 	return p.commit < p.first && held+1 < p.first && r.now < p.openedAt+2*fullFor &&
 		r.now >= f.to.fullUntil && p.stored != nil && p.stored.LacksRoom()

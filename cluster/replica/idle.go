@@ -1,9 +1,9 @@
 package replica
 
-// A look passes over partitions for which it would do nothing: to fetch thousands of them into the
-// processor's cache every second would be most of what an idle node does.
+// The periodic check skips idle partitions. Loading thousands of them into the CPU cache every
+// second would be most of an idle node's work.
 
-// isIdle says of a partition that has just been looked at that it waits for nothing.
+// isIdle reports whether a partition that was just checked has nothing pending.
 func (p *partition) isIdle() bool {
 	if p.kept != p.Promise || p.log.DurableIndex() < p.log.Last().Index {
 		return false
@@ -16,7 +16,7 @@ func (p *partition) isIdle() bool {
 	return p.role == follows || p.leading() && p.active && p.asks == askNone
 }
 
-// wake has a partition looked at again. Its followers have had everything until now.
+// wake returns a partition to the periodic check. Its followers were caught up until now.
 func (r *Replicator) wake(s Slot) {
 	if !r.idle[s] {
 		return
@@ -34,5 +34,5 @@ func (r *Replicator) wakeAll() {
 	}
 }
 
-// Idle says of a leader that all its followers are heard and have everything.
+// Idle reports whether all of this leader's followers are reachable and fully caught up.
 func (l *Replicated) Idle() bool { return l.replicator.idle[l.Slot] }

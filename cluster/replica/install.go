@@ -2,13 +2,13 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// MayInstall says whether a copy of a leader's log that ends at a position may take the place of
-// this replica's: no later epoch was promised, and nothing is taken back.
+// MayInstall reports whether a copy of a leader's log that ends at end may replace this replica's
+// log: no later epoch was promised, and the copy is not older than the log.
 func (s *State) MayInstall(epoch core.Term, leader core.NodeID, end Position, log Marks) bool {
 	return s.takes(epoch, leader) && !end.before(log.Last())
 }
 
-// Installed says that a copy was put in place.
+// Installed records that a copy has replaced the log.
 func (s *State) Installed(epoch core.Term, leader core.NodeID, end core.Index) {
 	if epoch > s.Promise.Epoch {
 		s.promise(epoch, leader)

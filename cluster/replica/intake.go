@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// delivery is a batch that this shard has been sent: it is acked when no entry waits any more.
+// delivery is a received batch. It is acked once none of its entries is waiting.
 type delivery struct {
 	Delivery
 	left int32
@@ -16,15 +16,15 @@ type delivery struct {
 type wait struct {
 	index    core.Index
 	delivery int32
-	next     int32 // of the same partition, plus 1
+	next     int32 // index of the partition's next wait, plus 1
 }
 
-// Received takes a batch of another shard. Its bytes may be used again at once.
+// Received handles a batch from another shard. The caller may reuse its bytes on return.
 func (r *Replicator) Received(d Delivery, b *link.Batch) {
 	c := r.contact(d.From)
 	c.node.heard = r.now
 	at := r.deliveries.get()
-	// The batch itself counts as one that waits, until all entries are looked at.
+	// The count starts at 1, so that the batch is not acked before all entries are handled.
 	r.deliveries.items[at] = delivery{d, 1}
 	frames := b.Frames
 	for i := range b.Entries.Len() {
@@ -53,13 +53,13 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 	r.arrived(at)
 }
 
-// take puts an entry into its log, and returns its index: 0 when it was refused.
+// take appends an entry to its log and returns its index, or 0 if it was rejected.
 func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 	frame []byte) core.Index {
 	h, previous := &r.header, Position{e.PreviousTerm, e.PreviousIndex}
 	payload, rest, err := parseEntry(h, frame, p.id, previous, e.Epoch)
 	if err != nil || len(rest) > 0 {
-		r.refuse(p, c, e, answerLater) // damaged on its way: its leader reads it again
+		r.refuse(p, c, e, answerLater) // corrupted in transit; the leader reads it again
 		return 0
 	}
 	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Before: previous, At: Position{h.Term, h.Index}}
@@ -92,7 +92,7 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 		return 0
 	}
 	p.leader.contact, p.refused = c, false
-	if verdict != Held && p.setAsideIn != 0 { // this leader continues all that the replica has committed
+	if verdict != Held && p.setAsideIn != 0 { // this leader has all that the replica committed
 		r.setAside(p, 0)
 	}
 	p.Took(h.Index)
@@ -103,7 +103,7 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 	return h.Index
 }
 
-// write does with an entry what a verdict says. False: there is no room.
+// write carries out a verdict on an entry. It returns false if there is no room.
 func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool {
 	if verdict == Replace && !log.Truncate(h.Index) {
 		return false
@@ -111,7 +111,7 @@ func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool
 	return verdict == Held || log.Follow(h, payload)
 }
 
-// takeNews takes an entry without a frame: what is committed, and where the leader's log ends.
+// takeNews handles an entry without a frame, which carries the leader's commit index and log end.
 func (r *Replicator) takeNews(s Slot, p *partition, c *contact, e *link.Entry) {
 	end := Position{e.PreviousTerm, e.PreviousIndex}
 	p.Meet(e.Epoch, end.Index)
@@ -123,8 +123,8 @@ func (r *Replicator) takeNews(s Slot, p *partition, c *contact, e *link.Entry) {
 	r.touch(s, p)
 }
 
-// refuse tells a leader what stands against an entry. Of the entries behind it that were under way
-// the first one has told.
+// refuse tells a leader why an entry was rejected. Later entries that were already in flight get no
+// response of their own.
 func (r *Replicator) refuse(p *partition, c *contact, e *link.Entry, flags uint8) {
 	if flags&answerRefused != 0 {
 		r.answer(c, p, flags)
@@ -136,7 +136,7 @@ func (r *Replicator) refuse(p *partition, c *contact, e *link.Entry, flags uint8
 	p.refused = true
 }
 
-// await has a delivery wait for an entry.
+// await makes a delivery wait until an entry is durable.
 func (r *Replicator) await(p *partition, index core.Index, delivery int32) {
 	i := r.waits.get()
 	r.waits.items[i] = wait{index: index, delivery: delivery}
@@ -148,7 +148,7 @@ func (r *Replicator) await(p *partition, index core.Index, delivery int32) {
 	p.lastWait = i + 1
 }
 
-// acknowledge ends the waits for what is durable.
+// acknowledge ends the waits for entries that are now durable.
 func (r *Replicator) acknowledge(p *partition) {
 	if p.firstWait == 0 {
 		return
@@ -159,8 +159,8 @@ func (r *Replicator) acknowledge(p *partition) {
 	}
 }
 
-// dropWaits ends all waits, since the log has lost its end or belongs to another leader now. Who
-// has sent the entries hears of it before the acks.
+// dropWaits ends all waits, because the log has lost its tail or has a new leader. The sender gets
+// a rejection before the acks.
 func (r *Replicator) dropWaits(p *partition) {
 	var told *contact
 	for p.firstWait != 0 {
@@ -183,7 +183,7 @@ func (r *Replicator) endWait(p *partition) {
 	r.arrived(w.delivery)
 }
 
-// arrived counts an entry of a delivery that is durable or refused.
+// arrived counts one entry of a delivery as durable or rejected, and queues the ack after the last.
 func (r *Replicator) arrived(at int32) {
 	d := &r.deliveries.items[at]
 	if d.left--; d.left > 0 {

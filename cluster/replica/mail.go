@@ -2,21 +2,21 @@ package replica
 
 import "github.com/pulsemq/pulsemq/cluster/link"
 
-// mail is what is to be told to one shard, in order. Items of a kind that follow each other go in
-// one message. What finds no credit stays; it is bounded by what there is to say about each
-// partition.
+// mail is the ordered queue of messages to one shard. Consecutive items of one kind share a
+// message. Messages stay queued while there is no credit. The queue is bounded because each
+// partition has only a limited number of items to send.
 type mail struct {
 	body     []byte
 	messages []message
 }
 
-// message is one message: it ends in the body where the next one begins.
+// message marks where a message ends in mail.body, which is where the next one begins.
 type message struct {
 	kind link.MessageKind
 	end  int
 }
 
-// add appends an item that was appended to body.
+// add queues an item. body is m.body with the item appended.
 func (m *mail) add(kind link.MessageKind, body []byte) {
 	m.body = body
 	if n := len(m.messages); n > 0 {
@@ -34,7 +34,7 @@ func (m *mail) add(kind link.MessageKind, body []byte) {
 	m.messages = append(m.messages, message{kind, len(body)})
 }
 
-// send sends what there is credit for, and says whether that was all.
+// send sends as many messages as the credit allows and reports whether all were sent.
 func (m *mail) send(to link.Address, send func(link.Address, link.MessageKind, []byte) bool) bool {
 	if len(m.messages) == 0 {
 		return true

@@ -10,38 +10,40 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// What shards tell each other about partitions besides their entries. All but a tail and a piece
-// are lists, of as many partitions as there is something to say about. Integers are big-endian.
+// The messages that shards exchange about partitions, other than entries. Except for a tail and a
+// piece, each is a list with items for any number of partitions. Integers are big-endian.
 const (
 	// messageAsk asks for a promise: partition u64, epoch u32.
 	messageAsk link.MessageKind = 0x10 + iota
-	// messageAnswer is the promise, and where the log ends: partition u64, epoch u32, last term
-	// u32, last index u64, flags u8, count u8, and as many starts of terms, newest first: term u32,
-	// index u64.
+	// messageAnswer carries the promise and log end: partition u64, epoch u32, last term u32, last
+	// index u64, flags u8, count u8, and count term starts, newest first: term u32, index u64.
 	messageAnswer
-	// messageCopy asks for the entries behind one: partition u64, epoch u32, term u32, index u64.
+	// messageCopy requests the entries after a position: partition u64, epoch u32, term u32, index
+	// u64.
 	messageCopy
-	// messageTail has them: as in messageCopy, and their frames.
+	// messageTail is the response: the fields of messageCopy, then the frames.
 	messageTail
 	// messageConfirm asks whether a later epoch was promised: partition u64, epoch u32, round u32.
 	messageConfirm
-	// messageConfirmed says that none was, in the same words.
+	// messageConfirmed responds that none was, with the same fields.
 	messageConfirmed
-	// messageOffer says that a log which ends at an entry has to be copied: as in messageCopy.
+	// messageOffer tells a follower whose log ends at a position to copy the leader's log. It has
+	// the fields of messageCopy.
 	messageOffer
-	// messageWant asks for the piece of a copy that begins at an index: partition u64, epoch u32,
-	// index u64, and up to where the log is acknowledged u64.
+	// messageWant requests the piece of a copy that starts at an index: partition u64, epoch u32,
+	// index u64, acknowledged index u64.
 	messageWant
-	// messagePiece has it: as in messageWant, and a transfer.Piece.
+	// messagePiece is the response: the fields of messageWant, then a transfer.Piece.
 	messagePiece
-	// messageDamaged says that a follower's log is damaged: partition u64, offset u64.
+	// messageDamaged reports that a follower's log is corrupt: partition u64, offset u64.
 	messageDamaged
-	// messageIntact says that the leader's is not known to be, in the same words.
+	// messageIntact responds that the leader knows of no corruption there, with the same fields.
 	messageIntact
 	// messageFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and the
 	// index u64 that it has no room for. Partition 0 names no entry. It needs core.LevelSafeguards.
 	messageFull
-	// messageStart is the leader's response: partition u64, epoch u32, commit index u64, log start u64.
+	// messageStart is the leader's response: partition u64, epoch u32, commit index u64, log start
+	// u64.
 	messageStart
 )
 
@@ -55,15 +57,15 @@ const (
 	damageBytes   = 16
 	logStartBytes = 28
 
-	// startsMax bounds the starts in one answer. Logs that part before the last so many terms are
-	// compared entry by entry from the first one on.
+	// startsMax limits the term starts in one response. Logs that diverge before those terms are
+	// compared entry by entry from the beginning.
 	startsMax = 32
 
-	// messageBytes is from which size on a list goes on in the next message.
+	// messageBytes is the size at which a list continues in a new message.
 	messageBytes = 64 << 10
 )
 
-// errMessage reports bytes that no shard sends.
+// errMessage reports a malformed message.
 var errMessage = errors.New("malformed replication message")
 
 // ask is an item of messageAsk.
@@ -88,11 +90,11 @@ func parseAsk(b []byte) (ask, []byte, error) {
 const (
 	// answerSuspect: the log may lack entries that the replica has acknowledged.
 	answerSuspect uint8 = 1 << iota
-	// answerRefused: the epoch is not promised to who has asked.
+	// answerRefused: the epoch is not promised to the requester.
 	answerRefused
-	// answerLater: there is no such replica here, or no room; to be tried again later.
+	// answerLater: the replica does not exist here or has no room. The leader retries later.
 	answerLater
-	// answerPromised: the epoch is promised to who has asked, and the promise is durable.
+	// answerPromised: the epoch is durably promised to the requester.
 	answerPromised
 
 	answerFlags = answerSuspect | answerRefused | answerLater | answerPromised
@@ -101,7 +103,7 @@ const (
 // answer is an item of messageAnswer.
 type answer struct {
 	partition core.PartitionID
-	epoch     core.Term // the last one promised, to whomever
+	epoch     core.Term // the last epoch promised to any leader
 	last      Position
 	flags     uint8
 	count     uint8
@@ -129,7 +131,7 @@ func appendAnswer(b []byte, a *answer) []byte {
 	return b
 }
 
-// parseAnswer reads an item into a. Its starts fall in term and index.
+// parseAnswer parses one item into a. Its term starts must decrease in both term and index.
 func parseAnswer(a *answer, b []byte) ([]byte, error) {
 	if len(b) < answerBytes || b[25] > startsMax || len(b) < answerBytes+int(b[25])*startBytes {
 		return nil, fmt.Errorf("%w: a response has an invalid length (%d bytes)", errMessage, len(b))
@@ -153,7 +155,8 @@ func parseAnswer(a *answer, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// stretch is an item of messageCopy and the beginning of messageTail: what lies behind an entry.
+// stretch identifies the entries after a position. It is an item of messageCopy and the header of
+// messageTail.
 type stretch struct {
 	partition core.PartitionID
 	epoch     core.Term
@@ -268,8 +271,8 @@ func parsePosition(b []byte) Position {
 		core.Index(binary.BigEndian.Uint64(b[4:]))}
 }
 
-// parseEntry reads the frame at the start of b into h. It is an entry of a partition that comes
-// right behind another one, in a log that a leader of an epoch has.
+// parseEntry parses the frame at the start of b into h. The frame must belong to partition,
+// directly follow before, and have a term no later than epoch.
 func parseEntry(h *format.FrameHeader, b []byte, partition core.PartitionID, before Position,
 	epoch core.Term) (payload, rest []byte, err error) {
 	if *h, payload, err = format.ParseFrame(b); err != nil {

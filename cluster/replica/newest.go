@@ -2,25 +2,25 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// AskNewest has the other replicas asked whether this one still leads, before it says what is
-// newest or leases a record. Owner.Newest names the round when they have confirmed it. All
-// partitions that are asked for in a turn share a message to each shard, and questions that come
-// while a round is under way share the next one.
+// AskNewest asks the other replicas to confirm that this one still leads, before it reports the
+// latest state or leases a record. Owner.Newest is called with the round once they have. All
+// requests in a turn share one message per shard, and requests made during a round share the next
+// round.
 func (r *Replicator) AskNewest(s Slot) (round uint32) {
 	p := &r.partitions[s]
 	switch p.asks {
 	case askNone:
 		p.asks = askListed
 		r.asking = append(r.asking, s)
-		r.touch(s, p) // this turn's Flush may be over
+		r.touch(s, p) // this turn's Flush may already have run
 	case askSent:
 		p.askAgain = true
 	}
 	return p.round + 1
 }
 
-// beginRounds asks for the partitions of this turn. Who does not know yet what was committed before
-// it leads waits.
+// beginRounds starts the confirmation rounds requested in this turn. A leader that does not yet
+// know what earlier leaders committed waits.
 func (r *Replicator) beginRounds() {
 	waiting := r.asking[:0]
 	for _, s := range r.asking {
@@ -38,12 +38,12 @@ func (r *Replicator) beginRounds() {
 		for i := range p.others {
 			r.confirm(p, &p.others[i])
 		}
-		r.touch(s, p) // alone it needs nobody
+		r.touch(s, p) // a sole voter needs no responses
 	}
 	r.asking = waiting
 }
 
-// confirm asks one replica, once more on each new link.
+// confirm sends one replica the confirmation request. It is repeated on each new link.
 func (r *Replicator) confirm(p *partition, f *follower) {
 	if p.asks == askSent && f.to != nil {
 		m := &f.to.mail
@@ -52,7 +52,7 @@ func (r *Replicator) confirm(p *partition, f *follower) {
 	}
 }
 
-// confirmAsked confirms a leader that nobody has followed here.
+// confirmAsked confirms a leader, unless this replica has promised a later epoch.
 func (r *Replicator) confirmAsked(c *contact, q confirm) {
 	if s, known := r.slots[q.partition]; known && r.partitions[s].Confirm(q.epoch) {
 		c.answers.add(messageConfirmed, appendConfirm(c.answers.body, q))
@@ -71,7 +71,7 @@ func (r *Replicator) confirmed(from core.NodeID, q confirm) {
 	}
 }
 
-// endRound tells the owner when enough have confirmed.
+// endRound notifies the owner once a quorum has confirmed.
 func (r *Replicator) endRound(s Slot, p *partition) {
 	if p.asks != askSent || !p.KnowsNewest() {
 		return

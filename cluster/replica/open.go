@@ -2,9 +2,9 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Heard takes another replica's answer. behind says that it has a newer log: its tail has to be
-// copied first, and the answer to be given again. A log with entries of a later epoch ends this
-// one before it is opened, also when a crash has lost the promise that came with them.
+// Heard handles another replica's response. If behind is true, that replica has a newer log: the
+// caller must copy its tail and call Heard again. A log with entries of a later epoch ends this
+// epoch before it opens, even if a crash lost the promise that came with them.
 func (s *State) Heard(from core.NodeID, a Answer, log Marks) (behind bool) {
 	p := s.peer(from)
 	if s.role != opens || a.Epoch != s.Promise.Epoch || p == nil {
@@ -23,8 +23,8 @@ func (s *State) Heard(from core.NodeID, a Answer, log Marks) (behind bool) {
 	return false
 }
 
-// Copy says what a replica that opens an epoch does with an entry of a newer log, which a replica
-// that has promised has sent. Nothing committed is cut: the newer log holds it too.
+// Copy decides what a replica that is opening an epoch does with an entry from the newer log of a
+// replica that has promised. No committed entry is truncated, because the newer log has them too.
 func (s *State) Copy(e *Entry, log Marks) Verdict {
 	if s.role != opens || e.Epoch != s.Promise.Epoch {
 		return Refused
@@ -32,22 +32,22 @@ func (s *State) Copy(e *Entry, log Marks) Verdict {
 	return s.place(e, log)
 }
 
-// MayOpen says that enough of the base have promised: the leader appends the entry that opens its
-// epoch. All of them are enough even when they are suspect, since there is nobody else who could
-// know more.
+// MayOpen reports whether enough of the base has promised for the leader to append the epoch's
+// first entry. Responses from the whole base suffice even if they are suspect, because no other
+// replica can have more.
 func (s *State) MayOpen() bool {
 	return s.role == opens && (s.majority(isBase, hasPromised) || s.all(isBase, hasAnswered))
 }
 
-// Open begins to lead, with the first entry of the epoch at an index.
+// Open starts leading. first is the index of the epoch's first entry.
 func (s *State) Open(first core.Index) {
 	core.Assert(s.MayOpen(), "a replica must have the required promises before it opens an epoch")
 	s.role, s.first = leads, first
 }
 
-// LostTail says that the disk has lost entries that were not durable, and the log ends at last now.
-// Their indexes must not be used again in this epoch, so the replica leads no longer. Others may
-// have committed what was lost here: it comes back from them.
+// LostTail records that the disk lost entries that were not durable, and the log now ends at last.
+// Their indexes must not be reused in this epoch, so a leader resigns. If other replicas committed
+// the lost entries, this one gets them back from there.
 func (s *State) LostTail(last core.Index) (resigned bool) {
 	s.commit, s.matched = min(s.commit, last), min(s.matched, last)
 	resigned = s.role != follows

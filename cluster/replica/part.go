@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// part is the last entry that this log and the one of an answer have in common: 0 when that is
-// none, or is older than what the answer tells. In each term both hold the beginning of what its
-// leader has written, so they part where the shorter one ends in the newest term that both know.
+// part returns the last index that this log shares with the log described by a response, or 0 if
+// there is none within the terms it lists. Within a term, both logs hold a prefix of that leader's
+// entries, so they diverge where the shorter prefix ends in the newest term they share.
 func part(log Log, a *answer) core.Index {
 	starts, last := log.Starts(), log.Last().Index
 	end := a.last.Index
@@ -23,7 +23,7 @@ func part(log Log, a *answer) core.Index {
 	return 0
 }
 
-// termEnd is the last entry of the i-th term of a log.
+// termEnd returns the last index of a log's i-th term.
 func termEnd(starts []format.EpochStart, i int, last core.Index) core.Index {
 	if i+1 < len(starts) {
 		return starts[i+1].Index - 1

@@ -2,56 +2,56 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Slot is a partition's place in a replicator. It is used again when the partition is gone.
+// Slot is a partition's index in a replicator. It is reused after the partition is removed.
 type Slot uint32
 
-// partition is one replica with its log, as the replicator drives them. What each entry touches
-// comes first.
+// partition is the replicator's state for one replica and its log. The fields used for every entry
+// come first.
 type partition struct {
 	id  core.PartitionID // 0: the slot is free
 	log Log
-	// Deliveries that wait for this log, by place in Replicator.waits, plus 1.
+	// The list of deliveries waiting for this log, as indexes into Replicator.waits plus 1.
 	firstWait, lastWait int32
-	shown               core.Index // the commit index that the owner knows
+	shown               core.Index // the commit index last reported to the owner
 	kept                Promise    // durable
 
 	dirty   bool // in Replicator.dirty
-	synced  bool // its topic asks for syncs: others do not wait for those of its batches
-	refused bool // an entry, and has said so: what is under way behind it is dropped in silence
+	synced  bool // its topic uses fsync; batched separately so that other topics don't wait
+	refused bool // it rejected an entry, so later ones in flight are dropped silently
 	told    bool // the owner knows that it leads
-	opened  bool // the entry that opens the epoch which it leads is in the log
-	held    bool // the owner knows that a majority holds that entry
-	copying bool // of a newer log, before it opens
+	opened  bool // the first entry of the epoch that it leads is in the log
+	held    bool // the owner knows that a majority has that entry
+	copying bool // fetching a newer log's tail before opening the epoch
 	news    newsState
 	asks    askState
-	// askAgain: one more round of confirmations is wanted, after the one that runs.
+	// askAgain requests another confirmation round after the current one.
 	askAgain bool
 
 	State
-	// lagsSince is since when it has lacked what its leader calls committed, monotonic; 0: not.
+	// lagsSince is the monotonic time at which it fell behind the leader's commit index, or 0.
 	lagsSince int64
-	leader    answerTo    // that waits for an answer
-	stored    *Replicated // log, when it is one of the storage engine: others cannot be copied
-	fill      *fill       // nil: no copy is to take its place
+	leader    answerTo    // the leader that gets its responses
+	stored    *Replicated // log, if it is a storage engine log; only those can be copied
+	fill      *fill       // the copy that will replace the log, or nil
 
 	// setAsideIn is the last epoch whose log contradicted this synced replica; 0 if none does.
 	setAsideIn core.Term
 
-	// What was not durable at the last look, and for how many looks that has been so.
+	// The index that was waiting to become durable at the last check, and for how many checks.
 	undurable    core.Index
 	stalledLooks uint8
 
-	// Of a leader.
-	closed   Position // the last entry that may be sent: what lies behind gathers still
+	// Leader state.
+	closed   Position // the last entry that may be sent; later ones are still being batched
 	openedAt int64    // monotonic
 	newsTold core.Index
 	others   []follower
-	round    uint32 // of confirmations, that runs or ran last
-	// suspectLooks is for how many looks it would have opened its epoch, if suspects counted.
+	round    uint32 // the current or last confirmation round
+	// suspectLooks counts the checks at which the epoch could have opened if suspects counted.
 	suspectLooks uint32
 }
 
-// newsState: a partition without entries tells its followers what was committed at the second tick.
+// newsState tracks an unsent commit index. If no entry carries it, it is sent at the second tick.
 type newsState uint8
 
 const (
@@ -68,35 +68,35 @@ const (
 	askSent
 )
 
-// answerTo is a leader that waits for an answer.
+// answerTo is a follower's leader, and whether it is owed a response.
 type answerTo struct {
 	contact *contact
 	owed    bool
 }
 
-// follower is what a leader does for another replica.
+// follower is a leader's state for another replica.
 type follower struct {
 	node core.NodeID
 	to   *contact // its shard; nil while there is no link
 	mode mode
-	// stream counts what was begun to be sent. Acks of an earlier one do not count: the follower
-	// may have refused what they are for.
+	// stream identifies the current sequence of sends. Acks from an earlier stream are ignored,
+	// because the follower may have rejected those entries.
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// uninformed: it has to be told what is committed and, as it may be suspect, where this log
-	// ends.
+	// uninformed means that it must be sent the commit index and, as it may be suspect, the log
+	// end.
 	uninformed bool
-	// Its last answer, and where its log parted from this one then. The flags count while an epoch
-	// is opened; parted is false when this log has changed since.
+	// Its last response, and where its log diverged from this one at that time. The flags apply
+	// while an epoch is opening. parted is false if this log has changed since.
 	answered, parted bool
 	answer           Answer
 	part             core.Index
 
-	last         Position // where it has said that its log ends
-	copiesUntil  int64    // monotonic; it has asked for a piece lately
-	wants        want     // a piece that waits for the copy rate; partition 0: none
-	damagedUntil int64    // monotonic; it has reported damage lately
+	last         Position // its reported log end
+	copiesUntil  int64    // monotonic; it requested a piece recently
+	wants        want     // a request held by the rate limit; none if partition is 0
+	damagedUntil int64    // monotonic; it reported corruption recently
 
 	// noRoomAt is the entry that it has refused for lack of disk space, which counts until
 	// noRoomUntil (monotonic).
@@ -109,14 +109,14 @@ type follower struct {
 type mode uint8
 
 const (
-	silent  mode = iota // it has not said where its log ends
+	silent  mode = iota // has not reported its log end
 	streams             // gets each entry as it is closed
-	behind              // waits for its turn to be read for
-	reads               // entries for it are being read
+	behind              // is queued for a catch-up read
+	reads               // has a catch-up read in progress
 	lacks               // needs entries that are gone
 )
 
-// other is the place of a node in others; -1: it does not count.
+// other returns a node's index in others, or -1.
 func (p *partition) other(node core.NodeID) int {
 	for i := range p.others {
 		if p.others[i].node == node {
@@ -126,5 +126,5 @@ func (p *partition) other(node core.NodeID) int {
 	return -1
 }
 
-// leading says that it may append and send entries.
+// leading reports whether the replica may append and send entries.
 func (p *partition) leading() bool { return p.opened && p.role == leads }

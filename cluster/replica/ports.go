@@ -6,93 +6,87 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Log is the log of one partition as its replicas write it. No method waits for a disk.
+// Log is the replicator's interface to a partition's log. No method blocks on the disk.
 type Log interface {
 	Marks
-	// Starts are where the terms of the log begin, oldest first.
+	// Starts returns where each term of the log begins, oldest first.
 	Starts() []format.EpochStart
-	// Open appends the entry that opens an epoch, and names its index. False: there is no room at
-	// the moment.
+	// Open appends an epoch's first entry and returns its index, or false if there is no room now.
 	Open(epoch core.Term, voters *Voters) (core.Index, bool)
-	// Follow appends an entry that another replica has written. False: there is no room at the
-	// moment.
+	// Follow appends another replica's entry. It returns false if there is no room now.
 	Follow(h *format.FrameHeader, payload []byte) bool
-	// Truncate takes entries back; the next one gets an index. False: it cannot be done at the
-	// moment, and nothing has changed.
+	// Truncate removes the entries from index next on. It returns false, and changes nothing, if
+	// that is not possible now.
 	Truncate(next core.Index) bool
-	// Keep puts a promise on disk, in the order of the calls. Replicator.Kept tells when it is
-	// durable.
+	// Keep writes a promise to disk, in call order. Replicator.Kept is called once it is durable.
 	Keep(Promise)
-	// Trust tells that the replica is no suspect any more.
+	// Trust records that the replica is no longer suspect.
 	Trust()
-	// Read looks for whole frames from an index on: the first one, and then as many as fit the
-	// bytes. Replicator.Found or ReadFailed tells the outcome, never from within.
+	// Read reads whole frames starting at from: at least one, and as many as fit in bytesMax. The
+	// result goes to Replicator.Found or ReadFailed, never from within this call.
 	Read(from core.Index, bytesMax int, r ReadID)
 }
 
-// Links are a shard's ways to the shards of other nodes. On each the order is kept, and nothing is
-// kept when it breaks.
+// Links are a shard's connections to the shards of other nodes. Each preserves order, and drops
+// everything in flight when it breaks.
 type Links interface {
-	// SendBatch sends entries and their frames on this shard's own link. The frames lie in the
-	// slab, of which the link takes over one reference. False: there is no credit at the moment,
-	// and nothing was taken over.
+	// SendBatch sends entries and their frames on this shard's own link, which takes over one
+	// reference to the slab that holds the frames. If there is no credit, it returns false and
+	// takes no reference.
 	SendBatch(to link.Address, entries []link.Entry, frames []byte, slab *core.Slab) bool
-	// Send sends a message on this shard's own link. False: there is no credit at the moment.
+	// Send sends a message on this shard's own link. It returns false if there is no credit.
 	Send(to link.Address, kind link.MessageKind, body []byte) bool
-	// Answer sends a message on the link that the other shard has dialed. False: there is no credit
-	// at the moment. What was to go on a link that is gone counts as sent.
+	// Answer sends a message on the link that the other shard dialed. It returns false if there is
+	// no credit. A message for a closed link counts as sent.
 	Answer(to link.Address, kind link.MessageKind, body []byte) bool
 	// Ack acknowledges a batch, unless its connection is gone.
 	Ack(d *Delivery)
 }
 
-// Delivery is what acknowledges a batch that another shard has sent.
+// Delivery identifies a received batch, so that it can be acknowledged.
 type Delivery struct {
 	From link.Address
-	// Connection tells the connections of a link apart: on a later one the same sequence is another
-	// batch.
+	// Connection distinguishes a link's successive connections, which reuse sequence numbers.
 	Connection uint64
 	Sequence   uint64
 	Cost       int
 }
 
-// Owner is the shard that has the partitions. It is told from inside the replicator's methods, and
-// adds and removes no replicas there.
+// Owner is the shard that owns the partitions. Its methods are called from inside the replicator's,
+// and must not add or remove replicas unless noted.
 type Owner interface {
-	// Leads tells that a replica has opened its epoch, or leads no longer.
+	// Leads reports that a replica has opened its epoch or has stopped leading.
 	Leads(s Slot, leads bool)
-	// Resigned tells that this node does not lead an epoch that it was appointed to, and never
-	// will: somebody is to be appointed to a later one. Each Appointed that names it tells so
-	// again.
+	// Resigned reports that this node has given up an epoch it was appointed to, so a later epoch
+	// needs a leader. It is repeated on each Appointed call for that epoch.
 	Resigned(s Slot, epoch core.Term)
-	// Committed tells that CommittedIndex has moved.
+	// Committed reports that CommittedIndex has moved.
 	Committed(s Slot)
-	// Holds tells that a majority of the voters holds the first entry of an epoch: the metadata are
-	// to call it active.
+	// Holds reports that a majority of the voters has an epoch's first entry, so the metadata
+	// should mark the epoch active.
 	Holds(s Slot, epoch core.Term)
-	// Newest tells that nobody has committed anything that this leader does not know, as of an
-	// AskNewest that gave this round or an earlier one.
+	// Newest reports that this leader knew of every committed entry at the time of any AskNewest
+	// that returned this round or an earlier one.
 	Newest(s Slot, round uint32)
-	// Lacks tells that a node needs entries that this log has no more: its replica has to be
-	// copied.
+	// Lacks reports that a node needs entries that this log no longer has, so it must copy the log.
 	Lacks(s Slot, node core.NodeID)
-	// Unclean tells that an epoch is opened without replicas that may have kept more.
+	// Unclean reports that an epoch is opening without replicas that may have more entries.
 	Unclean(s Slot)
-	// Diverged tells that this replica has committed entries that were given up. It takes a copy,
-	// unless it is set aside.
+	// Diverged reports that this replica has committed entries that the leader's log lacks. It
+	// copies the leader's log, unless it is set aside.
 	Diverged(s Slot)
-	// Discarded tells that a leader has cut off a tail that was never committed, because it is
-	// damaged or because its followers have no room for it.
+	// Discarded reports that a leader has truncated an uncommitted tail, because the tail is
+	// corrupt or its followers have no room for it.
 	Discarded(s Slot)
-	// Outdated tells that a follower on a full disk is best replaced by an empty replica. A majority
-	// without it holds everything that it has. The replica may be removed at once.
+	// Outdated reports that a follower on a full disk should be replaced by an empty replica. A
+	// majority without it has all its entries. The replica may be removed during the call.
 	Outdated(s Slot)
-	// Left tells that an active epoch does without this replica: its folder may go. It is the last
-	// thing that is done with the replica, which may be removed at once.
+	// Left reports that an active epoch excludes this replica, so its directory may be deleted.
+	// This is the last use of the replica, which may be removed during the call.
 	Left(s Slot)
 }
 
-// Ports are what a replicator acts through.
+// Ports are a replicator's interfaces to the rest of the broker.
 type Ports struct {
 	Links Links
 	Slabs core.SlabSource

@@ -2,8 +2,8 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Position is the place of an entry in a log, or of a log's end. Logs are compared by it: the
-// higher term is newer, in one term the higher index.
+// Position identifies an entry, or the end of a log. The log with the higher term is newer, and
+// within a term the one with the higher index.
 type Position struct {
 	Term  core.Term
 	Index core.Index
@@ -13,17 +13,17 @@ func (p Position) before(o Position) bool {
 	return p.Term < o.Term || p.Term == o.Term && p.Index < o.Index
 }
 
-// Marks are what the rules ask of a log.
+// Marks is the read-only view of a log that State needs.
 type Marks interface {
-	// Last is the end of everything appended, durable or not.
+	// Last returns the position of the last appended entry, durable or not.
 	Last() Position
-	// TermAt is the term of the entry at an index; 0 for index 0 and behind the end.
+	// TermAt returns the term of the entry at an index, or 0 for index 0 and past the end.
 	TermAt(core.Index) core.Term
-	// DurableIndex is up to where everything has reached the durability that its topic asks for.
+	// DurableIndex returns the last index stored at the topic's durability.
 	DurableIndex() core.Index
 }
 
-// has says whether a log has the entry at a position; every log has the one before its first.
+// has reports whether a log contains a position. Every log contains the zero position.
 func has(log Marks, at Position) bool {
 	return at.Index <= log.Last().Index && log.TermAt(at.Index) == at.Term
 }

@@ -2,22 +2,22 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Promise is what a replica keeps on disk beside its log: it takes nothing of a lower epoch, and
-// nothing of another leader of the same one.
+// Promise is a replica's commitment, stored with its log, to reject lower epochs and any other
+// leader of the same epoch.
 type Promise struct {
 	Epoch  core.Term
 	Leader core.NodeID
 }
 
-// Answer is a replica's promise to a leader, with the end of all that it has taken, durable or not.
+// Answer is a replica's promise to a leader, with its last appended entry, durable or not.
 type Answer struct {
 	Epoch   core.Term
 	Last    Position
 	Suspect bool
 }
 
-// Fence promises an epoch to its leader. False: another promise stands against it. The answer may
-// leave when the promise is durable.
+// Fence promises an epoch to its leader. It returns false if that conflicts with an existing
+// promise. The response may be sent only once the promise is durable.
 func (s *State) Fence(epoch core.Term, leader core.NodeID, log Marks) (Answer, bool) {
 	if !s.takes(epoch, leader) {
 		return Answer{}, false
@@ -28,7 +28,7 @@ func (s *State) Fence(epoch core.Term, leader core.NodeID, log Marks) (Answer, b
 	return Answer{Epoch: epoch, Last: log.Last(), Suspect: s.Suspect}, true
 }
 
-// takes says whether a leader of an epoch may still say something to this replica.
+// takes reports whether this replica still accepts messages from a leader of an epoch.
 func (s *State) takes(epoch core.Term, leader core.NodeID) bool {
 	if epoch == s.Promise.Epoch {
 		return leader == s.Promise.Leader && leader != s.Node

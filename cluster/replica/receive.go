@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 )
 
-// Message takes what another shard tells. An error says that no shard says such a thing.
+// Message handles a message from another shard. It returns an error if the message is malformed.
 func (r *Replicator) Message(m *link.Message) error {
 	c := r.contact(m.From)
 	c.node.heard = r.now
@@ -56,10 +56,10 @@ func (r *Replicator) Message(m *link.Message) error {
 	return fmt.Errorf("%w: unknown kind %#x", errMessage, uint16(m.Kind))
 }
 
-// Messages says whether a kind of message is for a replicator.
+// Messages reports whether a kind of message is meant for a replicator.
 func Messages(kind link.MessageKind) bool { return kind >= messageAsk && kind <= messageStart }
 
-// each hands on the items of a list.
+// each calls take for every item of a list.
 func each[T any](body []byte, parse func([]byte) (T, []byte, error), take func(T)) error {
 	for len(body) > 0 {
 		item, rest, err := parse(body)

@@ -7,13 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// A follower whose log is damaged says so with every look, and copies the log of a leader that has
-// the records. Damage that all replicas have costs those messages and nothing else.
+// A follower with a corrupt log reports it in every periodic check, and copies the log if the
+// leader has the records. If all replicas have the same corruption, only those messages are lost.
 
-// DamageKnownAfter is how long it takes a leader to hear of its followers' damage.
+// DamageKnownAfter is how long a leader needs to learn of corruption on its followers.
 const DamageKnownAfter = 3 * ticksPerLook * TickInterval
 
-// damage is what the log lacks behind its start. An empty range has held entries without records.
+// damage returns the corrupt ranges after the log start. An empty range stands for entries without
+// records.
 func (l *Replicated) damage() []segment.DamageRange {
 	all := l.log.Damaged()
 	for len(all) > 0 && all[0].Start < all[0].Next && all[0].Next <= l.log.StartOffset() {
@@ -22,7 +23,8 @@ func (l *Replicated) damage() []segment.DamageRange {
 	return all
 }
 
-// DamagedOn says whether a node's log is damaged: this one's, or by its own word a follower's.
+// DamagedOn reports whether a node's log is corrupt: this node's, or a follower's by its own
+// report.
 func (l *Replicated) DamagedOn(node core.NodeID) bool {
 	p := l.partition()
 	if node == p.Node {
@@ -32,12 +34,12 @@ func (l *Replicated) DamagedOn(node core.NodeID) bool {
 	return at >= 0 && l.replicator.now < p.others[at].damagedUntil
 }
 
-// IntactOn says that a node is another one, whose replica is not known to be damaged.
+// IntactOn reports whether node is another node whose replica is not known to be corrupt.
 func (r *Replica) IntactOn(node core.NodeID) bool {
 	return r.replicated != nil && node != r.replicated.State().Node && !r.replicated.DamagedOn(node)
 }
 
-// reportDamage tells the leader of one damaged range, each in its turn.
+// reportDamage reports one corrupt range to the leader, rotating through them.
 func (r *Replicator) reportDamage(p *partition) {
 	c := p.leader.contact
 	if p.stored == nil || c == nil || c.Node != p.Promise.Leader {
@@ -50,7 +52,7 @@ func (r *Replicator) reportDamage(p *partition) {
 	}
 }
 
-// damageReported answers a follower when this log is not known to lack the same.
+// damageReported responds to a follower, unless this log is known to be corrupt at that offset too.
 func (r *Replicator) damageReported(c *contact, d damage) {
 	s, known := r.slots[d.partition]
 	if !known {
@@ -70,7 +72,7 @@ func (r *Replicator) damageReported(c *contact, d damage) {
 	}
 }
 
-// intact begins the repair, if the disk has room for it.
+// intact starts the repair, if the disk has room for a copy.
 func (r *Replicator) intact(c *contact, d damage) {
 	if s, known := r.slots[d.partition]; known {
 		p := &r.partitions[s]
@@ -81,7 +83,7 @@ func (r *Replicator) intact(c *contact, d damage) {
 	}
 }
 
-// repaired doubles the pause before the next repair each time that one leaves damage: its source
+// repaired doubles the delay before the next repair whenever corruption remains, because the source
 // may lack the records without knowing it.
 func (l *Replicated) repaired() {
 	if l.repairPause = max(2*l.repairPause, fillRetry); len(l.damage()) == 0 {

@@ -7,23 +7,23 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Replica is this node's copy of one partition. The zero value has no log and must not be asked.
+// Replica is this node's copy of one partition. The zero value has no log and must not be used.
 //
 // Invariant: LogStartOffset <= HighWatermark <= LogEndOffset.
 type Replica struct {
 	store *segment.Store
 	log   *segment.Log
-	// replicated is nil on a single broker, where what the log has reached is committed.
+	// replicated is nil on a single broker, where an entry is committed once the log has stored it.
 	replicated *Replicated
-	epoch      core.Term // in which it may append to a replicated log
+	epoch      core.Term // the epoch in which it may append to a replicated log
 }
 
-// New makes the only replica of a partition from its open log.
+// New returns the only replica of a partition, given its open log.
 func New(store *segment.Store, log *segment.Log) Replica {
 	return Replica{store: store, log: log}
 }
 
-// Epoch is the leader epoch of what is appended next.
+// Epoch returns the leader epoch of the next append.
 func (r *Replica) Epoch() core.LeaderEpoch { return core.LeaderEpoch(r.log.Term()) }
 
 // LogStartOffset is the first offset that may be read.
@@ -35,7 +35,7 @@ func (r *Replica) LogEndOffset() core.Offset { return r.log.EndOffset() }
 // LastIndex is the index of the newest entry.
 func (r *Replica) LastIndex() core.Index { return r.log.LastIndex() }
 
-// CommittedOffset is below which records are committed at a durability.
+// CommittedOffset returns the offset below which records are committed at a durability level.
 func (r *Replica) CommittedOffset(level core.Durability) core.Offset {
 	switch {
 	case r.replicated == nil:
@@ -48,19 +48,19 @@ func (r *Replica) CommittedOffset(level core.Durability) core.Offset {
 	return r.log.CommitOffset()
 }
 
-// waitsForDisk says that more is asked for than the replicas of the topic wait for: they commit
-// what a majority has written. It has to be on this node's disk as well then.
+// waitsForDisk reports whether level requires fsync although the topic does not. Such a topic
+// commits once a majority has written, so the entry must also be fsynced on this node.
 func (r *Replica) waitsForDisk(level core.Durability) bool {
 	return level == core.DurabilitySync && !r.replicated.synced
 }
 
-// deposed says that its epoch is over. The log may take entries again, of a later one.
+// deposed reports whether r's epoch is over. The log may already accept entries of a later one.
 func (r *Replica) deposed() bool {
 	return r.replicated != nil && r.epoch != r.log.Promise().Epoch
 }
 
-// CommittedIndex is the newest entry that is committed at a durability. What only memory
-// holds is no entry yet, so DurabilityNone asks for the same as DurabilityBatch.
+// CommittedIndex returns the last index committed at a durability level. Data that is only in
+// memory is not an entry yet, so DurabilityNone is treated as DurabilityBatch.
 func (r *Replica) CommittedIndex(level core.Durability) core.Index {
 	switch {
 	case r.replicated != nil && r.waitsForDisk(level):
@@ -73,15 +73,14 @@ func (r *Replica) CommittedIndex(level core.Durability) core.Index {
 	return r.log.WrittenIndex()
 }
 
-// HighWatermark is below which consumers may read a topic of a durability: of a sync topic
-// what is durable, of others what has been written.
+// HighWatermark returns the offset below which consumers may read: committed records that are
+// fsynced on a sync topic, or written on any other.
 func (r *Replica) HighWatermark(level core.Durability) core.Offset {
 	return r.CommittedOffset(max(level, core.DurabilityBatch))
 }
 
-// Append gives a batch its offsets and the epoch, and takes it into the log. The entry says
-// everything else about it. On success the log has taken over a reference to the entry's slab;
-// an error leaves everything but those fields of the batch as it was.
+// Append assigns a batch its offsets and epoch, and appends it to the log as described by e. On
+// success the log takes over a reference to e's slab. On error only those fields have changed.
 func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset, err error) {
 	if r.deposed() {
 		return 0, segment.ErrLogFollows
@@ -96,8 +95,8 @@ func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset,
 	return base, r.store.Append(r.log, e)
 }
 
-// AppendControl takes an entry without records: what groups and their cursors leave in the log.
-// It is taken on a full disk too, since consumers have to get on to make room.
+// AppendControl appends an entry without records, such as a group's state or cursor. It is accepted
+// even on a full disk, because consumers must make progress to free space.
 func (r *Replica) AppendControl(payload []byte, level core.Durability) (core.Index, error) {
 	if r.deposed() {
 		return 0, segment.ErrLogFollows
@@ -108,19 +107,19 @@ func (r *Replica) AppendControl(payload []byte, level core.Durability) (core.Ind
 	return r.log.LastIndex(), nil
 }
 
-// Solo decides for the logs of a store whose partitions have one replica each.
+// Solo is the policy for a store whose partitions have one replica each.
 type Solo struct{}
 
-// Reopened raises the term: who has read what is gone now, or answered for it, can tell by the
-// epoch that an offset was used again.
+// Reopened raises the term, so that anyone who saw lost entries can tell from the epoch that their
+// offsets were reused.
 func (Solo) Reopened(s *segment.Store, l *segment.Log) {
 	s.Lead(l, l.Term()+1)
 }
 
-// Retain agrees.
+// Retain moves the log start as retention requests.
 func (Solo) Retain(s *segment.Store, l *segment.Log, start core.Offset) error {
 	return s.MoveStart(l, start)
 }
 
-// MoveLogStart deletes the records below an offset. It has happened when LogStartOffset says so.
+// MoveLogStart deletes the records below an offset. It has finished once LogStartOffset moves.
 func (r *Replica) MoveLogStart(before core.Offset) error { return r.store.Trim(r.log, before) }

@@ -9,22 +9,22 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Replicated is a log of the storage engine in a replicator: the Log of the rules, and what the
-// shard asks about this node's role.
+// Replicated connects a storage engine log to a replicator. It implements Log, and tells the shard
+// about this node's role.
 type Replicated struct {
 	Slot        Slot
 	replicator  *Replicator
 	store       *segment.Store
 	log         *segment.Log
-	synced      bool  // its topic asks for syncs
-	fillAt      int64 // monotonic, before which no copy begins
+	synced      bool  // its topic uses fsync
+	fillAt      int64 // monotonic; no copy starts before this
 	repairAt    int64 // the same for repairs
 	repairPause int64
-	outdatedAt  int64 // monotonic, before which the replica is not deleted to make room
-	removed     bool  // its slot may be another's
+	outdatedAt  int64 // monotonic; the replica is not deleted for space before this
+	removed     bool  // its slot may have been reused
 }
 
-// Replicate takes in a log that has recovered, or is new.
+// Replicate adds a new or recovered log to the replicator.
 func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *segment.Log,
 	level core.Durability) *Replicated {
 	l := &Replicated{replicator: r, store: store, log: log, synced: level == core.DurabilitySync}
@@ -41,7 +41,7 @@ func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *s
 	return l
 }
 
-// Remove takes it out of its replicator.
+// Remove removes the log from its replicator.
 func (l *Replicated) Remove() {
 	l.replicator.Remove(l.Slot)
 	l.removed = true
@@ -49,16 +49,16 @@ func (l *Replicated) Remove() {
 
 func (l *Replicated) partition() *partition { return &l.replicator.partitions[l.Slot] }
 
-// State is what the rules know. It holds until the next call of the replicator.
+// State returns the protocol state. The pointer is valid until the next call to the replicator.
 func (l *Replicated) State() *State { return &l.partition().State }
 
-// Replica is the log as the shard sees it. It takes appends while this node leads the epoch that is
-// promised now, and never again.
+// Replica returns the shard's view of the log. It accepts appends only while this node leads the
+// currently promised epoch.
 func (l *Replicated) Replica() Replica {
 	return Replica{store: l.store, log: l.log, replicated: l, epoch: l.log.Promise().Epoch}
 }
 
-// SetDurability takes a changed setting of the topic.
+// SetDurability applies a change to the topic's durability.
 func (l *Replicated) SetDurability(level core.Durability) {
 	l.synced = level == core.DurabilitySync
 	p := l.partition()
@@ -72,25 +72,25 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	l.replicator.Advanced(l.Slot)
 }
 
-// InOffice says that this node leads its promised epoch, or waits for nothing but others to do so.
+// InOffice reports whether this node leads its promised epoch, or is only waiting for others.
 func (l *Replicated) InOffice() bool {
 	p := l.partition()
 	return p.role != follows && p.kept == p.Promise
 }
 
-// MayServe says that this node leads, and has applied everything of the epochs before.
+// MayServe reports whether this node leads and has applied all entries of earlier epochs.
 func (l *Replicated) MayServe() bool {
 	p := l.partition()
 	return p.leading() && l.log.AppliedIndex() >= p.first
 }
 
-// Advanced tells that the log has got on.
+// Advanced reports that more of the log is durable.
 func (l *Replicated) Advanced() { l.replicator.Advanced(l.Slot) }
 
-// Trust ends the suspicion on disk, once that holds what the log has now.
+// Trust clears the suspect flag on disk, once the log's current entries are durable.
 func (l *Replicated) Trust() { l.store.Trust(l.log) }
 
-// RolledBack tells that the disk has cost the log its tail, perhaps entries that it had acked.
+// RolledBack reports that the log has lost its tail, possibly including acked entries.
 func (l *Replicated) RolledBack() {
 	if s := l.State(); l.log.Suspect() {
 		s.Suspect, s.met = true, 0
@@ -98,17 +98,17 @@ func (l *Replicated) RolledBack() {
 	l.replicator.LostTail(l.Slot)
 }
 
-// Commit tells the log what the replicas have committed.
+// Commit passes the commit index on to the log.
 func (l *Replicated) Commit() {
 	if p := l.partition(); p.commit > l.log.CommitIndex() {
 		l.store.Commit(l.log, p.commit)
 	}
 }
 
-// Resign closes the log for appends of this node.
+// Resign closes the log to this node's own appends.
 func (l *Replicated) Resign() { l.store.Resign(l.log) }
 
-// Last is the end of everything appended.
+// Last returns the position of the last appended entry.
 func (l *Replicated) Last() Position {
 	epoch, _ := l.log.Epochs().Last()
 	return Position{epoch.Term, l.log.LastIndex()}
@@ -127,10 +127,10 @@ func (l *Replicated) TermAt(index core.Index) core.Term {
 	return starts[i-1].Term
 }
 
-// Starts are where the terms begin.
+// Starts returns where each term begins.
 func (l *Replicated) Starts() []format.EpochStart { return l.log.Epochs().Starts }
 
-// DurableIndex is up to where the log has reached what its topic asks for.
+// DurableIndex returns the last index stored at the topic's durability.
 func (l *Replicated) DurableIndex() core.Index {
 	if l.synced {
 		return l.log.DurableIndex()
@@ -139,7 +139,8 @@ func (l *Replicated) DurableIndex() core.Index {
 }
 
 // Open appends the first entry of an epoch. After a gap in the epochs it is a restored frame. No
-// other entry can close the gap, so the frame is written again if a crash or a new leader removes it.
+// other entry can close the gap, so the frame is written again if a crash or a new leader removes
+// it.
 func (l *Replicated) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
 	// Half the gap, because lost nodes may have led epochs that the surviving metadata lacks.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
@@ -153,15 +154,15 @@ func (l *Replicated) Follow(h *format.FrameHeader, payload []byte) bool {
 	return l.store.Follow(l.log, h, payload) == nil
 }
 
-// Truncate takes entries back.
+// Truncate removes the entries from index next on.
 func (l *Replicated) Truncate(next core.Index) bool {
 	done := l.store.Truncate(l.log, next)
 	l.State().Suspect = l.State().Suspect || l.log.Suspect()
 	return done
 }
 
-// Keep puts a promise on disk. That of a replica which leaves would go with its folder: the
-// metadata, which are durable on this node, stand for it.
+// Keep writes a promise to disk. A leaving replica's promise is skipped, because it would be
+// deleted with the directory. This node's durable metadata takes its place.
 func (l *Replicated) Keep(p Promise) {
 	if p.Leader == 0 {
 		return
@@ -173,7 +174,7 @@ func (l *Replicated) Keep(p Promise) {
 	})
 }
 
-// Read looks for frames, in memory or on disk.
+// Read reads frames from memory or disk.
 func (l *Replicated) Read(from core.Index, bytesMax int, id ReadID) {
 	l.store.ReadFrames(l.log, from, bytesMax, func(frames []byte, slab *core.Slab, err error) {
 		if err != nil && !errors.Is(err, segment.ErrFramesGone) {

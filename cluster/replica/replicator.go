@@ -8,14 +8,14 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Replicator keeps the replicas of one shard at one with those of other nodes. It is a value that
-// reacts, as the shard is: it has no goroutine, lock or clock, and acts through its ports. The
-// shard's thread calls it in each turn with what links, logs and metadata have to say, then with
-// the frames that its own logs have closed, and last of all Flush, before it waits for the disk.
+// Replicator keeps a shard's replicas in sync with those on other nodes. Like the shard, it is a
+// state machine without goroutines, locks or a clock, and acts through its ports. In each turn the
+// shard passes it events from links, logs and metadata, then the frames that its logs have closed,
+// and finally calls Flush before it waits for the disk.
 type Replicator struct {
 	// Limits may be set before the first Tick.
 	Limits Limits
-	// Safeguards says that the cluster has finalized core.LevelSafeguards. The owner keeps it current.
+	// Safeguards is set once the cluster has finalized core.LevelSafeguards. The owner updates it.
 	Safeguards bool
 
 	id    core.NodeID
@@ -23,10 +23,10 @@ type Replicator struct {
 
 	partitions []partition    // by Slot
 	idle       []bool         // by Slot
-	store      *segment.Store // of the logs that are Replicated
+	store      *segment.Store // holds the Replicated logs
 	free       []Slot
 	slots      map[core.PartitionID]Slot
-	dirty      []Slot // to be settled by the next Flush
+	dirty      []Slot // to be processed by the next Flush
 
 	nodes     []*peerNode
 	due       []*contact
@@ -35,50 +35,51 @@ type Replicator struct {
 
 	fills        []*fill
 	fillsWaiting ring[*fill]
-	// bytes that learners may still be sent; below 0 they were sent more
+	// copyBudget is the bytes that learners may still be sent. It is negative after an overshoot.
 	copyBudget int64
-	throttled  ring[followerID] // learners that wait for it
+	throttled  ring[followerID] // learners waiting for budget
 
 	waits      pool[wait]
 	deliveries pool[delivery]
 
-	copied pack               // used again
-	heard  answer             // used again
-	header format.FrameHeader // used again
+	copied pack               // scratch space
+	heard  answer             // scratch space
+	header format.FrameHeader // scratch space
 
-	news     []Slot       // with commit indexes that followers have not been sent
-	newsTold []Slot       // used again
-	asking   []Slot       // that want confirmations
-	later    []followerID // that are asked again at the next tick
-	now      int64        // monotonic, of the last Tick
+	news     []Slot       // partitions with a commit index not yet sent to followers
+	newsTold []Slot       // scratch space
+	asking   []Slot       // partitions waiting to start a confirmation round
+	later    []followerID // followers to ask again at the next tick
+	now      int64        // monotonic time of the last Tick
 	ticks    int
-	stalled  bool // the disk, at the last look
+	stalled  bool // the disk was stalled at the last check
 
 	othersFullUntil int64 // monotonic; the latest contact.fullUntil
 }
 
-// Limits are what an operator chooses.
+// Limits are the operator's settings for replication.
 type Limits struct {
-	// SuspectTimeout is how long an epoch of a topic without syncs waits for more than a majority.
+	// SuspectTimeout is how long a topic without fsync waits for absent replicas before an unclean
+	// election.
 	SuspectTimeout time.Duration
-	// CopyRate is the bytes per second that are read for learners.
+	// CopyRate limits reads for learners, in bytes per second.
 	CopyRate int64
 }
 
-// NewReplicator begins without partitions, links and limits.
+// NewReplicator returns a replicator with no partitions, links or limits.
 func NewReplicator(node core.NodeID, ports Ports) *Replicator {
 	return &Replicator{id: node, ports: ports, slots: make(map[core.PartitionID]Slot),
 		Limits: Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
 }
 
-// Options say what a replica is at a start.
+// Options describe a replica at startup.
 type Options struct {
-	Kept    Promise // what it has on disk
+	Kept    Promise // the promise on disk
 	Suspect bool    // the log may lack entries that it has acknowledged
-	Synced  bool    // its topic asks for syncs
+	Synced  bool    // its topic uses fsync
 }
 
-// Add takes a replica in. Its log has recovered.
+// Add adds a replica whose log has been recovered.
 func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	_, known := r.slots[id]
 	core.Assert(id != 0 && !known, "a partition must have at most one replica per node")
@@ -100,28 +101,29 @@ func (r *Replicator) Remove(s Slot) {
 	p := &r.partitions[s]
 	r.forget(s, p)
 	delete(r.slots, p.id)
-	// it may be listed
+	// The slot may still be on work lists, so keep the flags that track that.
 	*p = partition{others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
 	r.free = append(r.free, s)
 }
 
-// Replica is what the rules know of a replica. It holds until the next call.
+// Replica returns a replica's protocol state. The pointer is valid until the next call.
 func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
 
-// Leads says whether a replica may append.
+// Leads reports whether a replica may append.
 func (r *Replicator) Leads(s Slot) bool { return r.partitions[s].leading() }
 
-// Appointed takes the metadata's word on an epoch, each time that it changes.
+// Appointed applies a partition's appointment. Call it whenever the appointment changes.
 func (r *Replicator) Appointed(s Slot, a Appointment) {
 	p := &r.partitions[s]
 	before := p.Promise
 	switch {
 	case a.Leader == r.id && !a.Active:
-		// an active epoch was opened before: by a folder that is lost
+		// An epoch that is already active was opened before, from a data directory that is now
+		// lost.
 		p.Appoint(a, p.log)
 	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
-		// Its leader is about to ask for the promise. A replica that was removed and is made anew
-		// refuses the epochs of its former life by it.
+		// The leader is about to request this promise anyway. Making it now lets a replica that was
+		// removed and recreated reject the epochs from before its removal.
 		p.Fence(a.Epoch, a.Leader, p.log)
 	}
 	if a.Active {
@@ -131,7 +133,7 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 			p.Resign()
 			r.forget(s, p)
 		}
-		r.touch(s, p) // what the voters hold waits for the base no longer
+		r.touch(s, p) // commits no longer need a majority of the base
 	}
 	left := p.Leave(a)
 	r.bound(s, p, before)
@@ -145,7 +147,7 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	}
 }
 
-// bound puts a new promise on disk, and ends what belonged to the epoch before.
+// bound persists a changed promise and ends the previous epoch's work.
 func (r *Replicator) bound(s Slot, p *partition, before Promise) {
 	if p.Promise == before {
 		return
@@ -153,8 +155,8 @@ func (r *Replicator) bound(s Slot, p *partition, before Promise) {
 	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
 		r.forget(s, p)
 	}
-	// A leader that is cut off from the metadata and has nothing to send would never hear of its
-	// successor, nor would the consumers that wait at it.
+	// Notify the old leader. If it is idle and cut off from the metadata, neither it nor its
+	// waiting consumers would otherwise learn of its successor.
 	if c := p.leader.contact; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
 		p.Promise.Leader != 0 {
 		r.answer(c, p, answerRefused)
@@ -163,9 +165,9 @@ func (r *Replicator) bound(s Slot, p *partition, before Promise) {
 	r.touch(s, p)
 }
 
-// forget ends what a partition has under way in an epoch. Deliveries that wait for it are refused.
+// forget cancels a partition's work in its epoch and rejects the deliveries waiting for it.
 func (r *Replicator) forget(s Slot, p *partition) {
-	if p.told { // at once: the log may be cut before the turn is over
+	if p.told { // notify now, because the log may be truncated later in this turn
 		p.told = false
 		r.ports.Owner.Leads(s, false)
 	}
@@ -178,7 +180,7 @@ func (r *Replicator) forget(s Slot, p *partition) {
 	r.dropWaits(p)
 }
 
-// Kept tells that a promise is durable.
+// Kept reports that a promise is durable.
 func (r *Replicator) Kept(s Slot, kept Promise) {
 	p := &r.partitions[s]
 	p.kept = kept
@@ -190,11 +192,10 @@ func (r *Replicator) Kept(s Slot, kept Promise) {
 	r.touch(s, p)
 }
 
-// Advanced tells that a log has become durable further on.
+// Advanced reports that more of a log is durable.
 func (r *Replicator) Advanced(s Slot) { r.touch(s, &r.partitions[s]) }
 
-// LostTail tells that the disk has lost entries that were not durable, and the log ends before
-// them.
+// LostTail reports that the disk lost entries that were not durable, and the log ends before them.
 func (r *Replicator) LostTail(s Slot) {
 	p := &r.partitions[s]
 	last := p.log.Last().Index
@@ -212,7 +213,7 @@ func (r *Replicator) LostTail(s Slot) {
 	r.touch(s, p)
 }
 
-// touch has a partition settled by the next Flush.
+// touch marks a partition for the next Flush.
 func (r *Replicator) touch(s Slot, p *partition) {
 	if !p.dirty {
 		r.wake(s)
@@ -221,9 +222,9 @@ func (r *Replicator) touch(s Slot, p *partition) {
 	}
 }
 
-// Flush ends a turn: it counts what is committed, tells the owner, and sends what has gathered.
+// Flush ends a turn. It advances commit indexes, notifies the owner and sends buffered output.
 func (r *Replicator) Flush() {
-	for i := 0; i < len(r.dirty); i++ { // the owner's answers may touch more
+	for i := 0; i < len(r.dirty); i++ { // the owner's callbacks may add more
 		s := r.dirty[i]
 		p := &r.partitions[s]
 		p.dirty = false
@@ -244,10 +245,10 @@ func (r *Replicator) Flush() {
 	r.due = waiting
 }
 
-// Busy says that the next Flush has something to do.
+// Busy reports whether the next Flush has work to do.
 func (r *Replicator) Busy() bool { return len(r.dirty) > 0 }
 
-// settle draws the consequences of what a partition has heard in this turn.
+// settle acts on the events that a partition received in this turn.
 func (r *Replicator) settle(s Slot, p *partition) {
 	if p.kept == p.Promise {
 		switch {
@@ -285,7 +286,7 @@ func (r *Replicator) settle(s Slot, p *partition) {
 	}
 }
 
-// pool keeps values that name each other by place.
+// pool stores values that refer to each other by index.
 type pool[T any] struct {
 	items []T
 	free  []int32

@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// packBytes is the slab in which the small frames of a turn travel together. A frame from
-	// core.DirectWriteBytesMin on travels alone, from where it lies.
+	// packBytes is the size of the slab that batches a turn's small frames. A frame of at least
+	// core.DirectWriteBytesMin is sent alone, without copying.
 	packBytes = 256 << 10
 
-	// entryFirst marks the first entry of a stream: whoever refuses it says so, even if he has just
-	// refused another.
+	// entryFirst marks a stream's first entry. A follower always reports rejecting it, even right
+	// after another rejection.
 	entryFirst uint32 = 1
-	// entrySynced says that the leader takes the ack for a sync. A follower that has not heard of
-	// that durability yet refuses the entry.
+	// entrySynced means that the leader treats the ack as proof of an fsync. A follower that does
+	// not yet know of that durability setting rejects the entry.
 	entrySynced uint32 = 2
 )
 
-// Closed takes a frame that the log of a leader has closed, before it is on disk here: the others
-// write it at the same time. Frames come in the order of the log, and lie in the slab.
+// Closed replicates a frame that a leader's log has completed, before it is on disk here, so that
+// all replicas write it in parallel. Frames must be passed in log order. slab holds the frame.
 func (r *Replicator) Closed(s Slot, at Position, frame []byte, slab *core.Slab) {
 	p := &r.partitions[s]
 	if !p.leading() {
@@ -42,7 +42,7 @@ func (r *Replicator) Closed(s Slot, at Position, frame []byte, slab *core.Slab) 
 	}
 }
 
-// head is what travels before an entry.
+// head returns the header sent with an entry.
 func (p *partition) head(f *follower, before Position, bytes int) link.Entry {
 	e := link.Entry{Partition: p.id, Epoch: p.Promise.Epoch, PreviousTerm: before.Term,
 		PreviousIndex: before.Index, Commit: p.commit, Bytes: uint32(bytes)}
@@ -62,7 +62,7 @@ func (p *partition) packFor(c *contact) *pack {
 	return &c.packs[1]
 }
 
-// pack puts a frame into the batch that gathers for a follower. False: there is no room.
+// pack adds a frame to a follower's pending batch. It returns false if there is no room.
 func (r *Replicator) pack(s Slot, p *partition, other int, before Position, index core.Index,
 	frame []byte, slab *core.Slab) bool {
 	f := &p.others[other]
@@ -93,7 +93,7 @@ func (r *Replicator) pack(s Slot, p *partition, other int, before Position, inde
 	return !alone || r.send(c, k, frame, 0)
 }
 
-// sendPack sends a batch that has gathered. False: its followers are behind now.
+// sendPack sends a pending batch. If it returns false, the batch's followers are now lagging.
 func (r *Replicator) sendPack(c *contact, k *pack) bool {
 	if len(k.entries) == 0 {
 		return true
@@ -105,8 +105,8 @@ func (r *Replicator) sendPack(c *contact, k *pack) bool {
 	return r.send(c, k, frames, 0)
 }
 
-// send sends a batch. Without credit its followers leave their streams, so that a slow one costs no
-// memory.
+// send sends a batch. If there is no credit, its followers switch from streaming to catch-up, so
+// that a slow follower uses no memory.
 func (r *Replicator) send(c *contact, k *pack, frames []byte, copied int) bool {
 	sent := c.node.shards > 0 && !c.node.flight.full(len(k.notes)) &&
 		r.ports.Links.SendBatch(c.Address, k.entries, frames, k.slab)
@@ -137,7 +137,7 @@ func (r *Replicator) send(c *contact, k *pack, frames []byte, copied int) bool {
 	return sent
 }
 
-// Acked takes the acks of batches that a node has been sent.
+// Acked handles a node's acks for batches sent to it.
 func (r *Replicator) Acked(node core.NodeID, sequences link.Sequences) {
 	n := r.node(node)
 	n.heard, n.paused = r.now, false // there is credit again

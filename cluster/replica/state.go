@@ -2,29 +2,27 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// State is what one replica of a partition knows of its replication: what it has promised, who
-// leads, what is committed. It holds the rules of the package comment, and it decides only: who
-// has it writes, syncs and sends what the answers of its methods ask for.
+// State is one replica's protocol state: its promise, its leader and its commit index. It
+// implements the rules in the package comment and only makes decisions. The caller does the writes,
+// fsyncs and sends that the results call for.
 //
-// Everything in it is comparable, so that a test can visit every state that a few replicas can
-// reach together.
+// State is comparable, so that a test can visit every state that a few replicas can reach.
 //
 // Invariants: matched and commit are indexes of the log. A replica that opens or leads an epoch
 // has promised it to itself.
 type State struct {
 	Node    core.NodeID
 	Promise Promise
-	// Suspect: the log may lack entries that this replica has acknowledged.
+	// Suspect is set if the log may lack entries that this replica has acknowledged.
 	Suspect bool
 
 	role   role
 	active bool      // the epoch that it leads is active
 	known  core.Term // the newest epoch that it has heard of
-	// matched is the last entry that was found to be the leader's, of the promised epoch.
+	// matched is the last index known to match the log of the promised epoch's leader.
 	matched core.Index
 	commit  core.Index
-	// met is where the leader's log ended when a suspect first heard of it, plus one; 0: it has
-	// not.
+	// met is the leader's last index when a suspect first learned it, plus one, or 0 until then.
 	met   core.Index
 	first core.Index // the entry that opened the epoch that it leads
 	peers [2 * VotersMax]peer
@@ -34,50 +32,50 @@ type role uint8
 
 const (
 	follows role = iota
-	opens        // appointed, and asks for promises
+	opens        // appointed, and collecting promises
 	leads
 )
 
-// peer is what a leader knows of a replica that counts in its epoch, itself included. The unused
-// ones at the end have no node.
+// peer is a leader's view of a voter or base replica, including itself. Unused slots come last and
+// have node 0.
 type peer struct {
 	node core.NodeID
 	is   standing
 	held core.Index // acknowledged as durable
 }
 
-// standing is a set of what is so of a peer.
+// standing is a set of flags about a peer.
 type standing uint8
 
 const (
 	isVoter standing = 1 << iota
 	isBase
-	hasPromised // and is no suspect
+	hasPromised // and is not suspect
 	hasAnswered
 	hasConfirmed
 )
 
-// Restart is the state after a start: what the disk has kept, and nothing else. suspect says that
-// the log may lack entries that were acknowledged.
+// Restart returns the state after startup, built only from what is on disk. suspect means that the
+// log may lack acknowledged entries.
 func Restart(node core.NodeID, kept Promise, suspect bool) State {
 	return State{Node: node, Promise: kept, Suspect: suspect, known: kept.Epoch}
 }
 
-// Leads says whether this replica has opened its epoch and may append.
+// Leads reports whether this replica has opened its epoch and may append.
 func (s *State) Leads() bool { return s.role == leads }
 
-// Opens says whether it waits for promises.
+// Opens reports whether this replica is appointed and waiting for promises.
 func (s *State) Opens() bool { return s.role == opens }
 
-// CommittedIndex is up to where the log stays.
+// CommittedIndex returns the commit index.
 func (s *State) CommittedIndex() core.Index { return s.commit }
 
-// follow ends what a replica opens or leads.
+// follow makes the replica a follower.
 func (s *State) follow() {
 	s.role, s.active, s.first, s.peers = follows, false, 0, [2 * VotersMax]peer{}
 }
 
-// peer finds a replica that counts in the epoch; nil: it does not.
+// peer returns the voter or base replica on a node, or nil.
 func (s *State) peer(node core.NodeID) *peer {
 	for i := range s.peers {
 		if s.peers[i].node == node {
@@ -87,7 +85,7 @@ func (s *State) peer(node core.NodeID) *peer {
 	return nil
 }
 
-// majority says whether more than half of the voters, or of the base, have done something.
+// majority reports whether more than half of the peers in set have the flag done.
 func (s *State) majority(set, done standing) bool {
 	all, have := 0, 0
 	for i := range s.peers {
@@ -101,7 +99,7 @@ func (s *State) majority(set, done standing) bool {
 	return 2*have > all
 }
 
-// all says whether each of the voters, or of the base, has done something.
+// all reports whether set is not empty and all its peers have the flag done.
 func (s *State) all(set, done standing) bool {
 	some := false
 	for i := range s.peers {
@@ -114,7 +112,7 @@ func (s *State) all(set, done standing) bool {
 	return some
 }
 
-// Voters are those of the epoch that this replica opens or leads.
+// Voters returns the voters of the epoch that this replica opens or leads.
 func (s *State) Voters() (v Voters) {
 	n := 0
 	for i := range s.peers {
@@ -131,12 +129,13 @@ func (s *State) isVoter(node core.NodeID) bool {
 	return p != nil && p.is&isVoter != 0
 }
 
-// Resign ends what this replica opens or leads. It does not lead that epoch again.
+// Resign stops opening or leading the epoch. The replica never leads that epoch again.
 func (s *State) Resign() { s.follow() }
 
-// Reaches says whether a leader reaches a majority of those that count in its epoch.
+// Reaches reports whether a leader reaches a majority of the voters and, until the epoch is active,
+// of the base.
 func (s *State) Reaches(reached func(core.NodeID) bool) bool {
-	voters, base := 0, 0 // those reached less those that are not
+	voters, base := 0, 0 // reachable minus unreachable
 	for i := range s.peers {
 		p := &s.peers[i]
 		if p.node == 0 {

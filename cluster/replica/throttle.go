@@ -2,19 +2,19 @@ package replica
 
 import "time"
 
-// Learners are filled within Limits.CopyRate, each in its turn. Voters never wait for it: a commit
+// Learners take turns copying within Limits.CopyRate. Voters are never throttled, because a commit
 // may depend on them.
 
-// copyBytesPerTick also bounds one read for a learner, so that none waits long for its turn.
+// copyBytesPerTick returns the budget per tick. It also caps one read, so no learner waits long.
 func (r *Replicator) copyBytesPerTick() int64 {
 	return r.Limits.CopyRate / int64(time.Second/TickInterval)
 }
 
-// learns says that a follower counts for nothing in the epoch.
+// learns reports whether a follower is a learner, which counts toward no quorum.
 func (p *partition) learns(f *follower) bool { return p.peer(f.node) == nil }
 
-// readThrottled reads for learners while the budget lasts. A read is charged with what it may
-// find, and refunded when it has ended.
+// readThrottled reads for learners while the budget lasts. A read is charged its maximum size, and
+// the unused part is refunded when it completes.
 func (r *Replicator) readThrottled() {
 	for n := r.throttled.count; n > 0 && r.copyBudget >= 0; n-- {
 		id := *r.throttled.at(0)
@@ -41,7 +41,7 @@ func (r *Replicator) charge(bytesMax int64) (charged int) {
 	return int(bytes)
 }
 
-// refund corrects a charge by what was found; 0 was none.
+// refund adjusts a charge to the bytes actually read. charged is 0 for an unthrottled read.
 func (r *Replicator) refund(charged, found int) {
 	if charged > 0 {
 		r.copyBudget += int64(charged - found)

@@ -7,24 +7,25 @@ import (
 )
 
 const (
-	// TickInterval is how often Tick is due.
+	// TickInterval is how often Tick must be called.
 	TickInterval = 100 * time.Millisecond
 
-	// ticksPerLook is how often what got lost or found no room is tried again.
+	// ticksPerLook is the interval of the periodic check, which retries lost or rejected requests.
 	ticksPerLook = 10
 
-	// stalledLooksMin is after how many looks without progress a disk counts as stalled.
+	// stalledLooksMin is the number of checks without progress after which a disk counts as
+	// stalled.
 	stalledLooksMin = 2
 
-	// silenceMax is how long a leader goes on without a majority.
+	// silenceMax is how long a leader keeps leading without hearing from a majority.
 	silenceMax = int64(time.Second)
 
-	// tickLateMax is what one tick adds to a silence at most: after a pause of this process the
-	// others get the time to be read before they count as silent.
+	// tickLateMax caps how much one tick adds to a node's silence. After this process was paused,
+	// there is time to read the other nodes' messages before they count as silent.
 	tickLateMax = int64(3 * TickInterval)
 )
 
-// Tick looks after what time brings; now is monotonic.
+// Tick runs the timers. now is a monotonic time.
 func (r *Replicator) Tick(now int64) {
 	late := max(0, now-r.now-tickLateMax)
 	r.now = now
@@ -49,7 +50,7 @@ func (r *Replicator) Tick(now int64) {
 	r.tickFills()
 	r.announceFull()
 	look := r.ticks%ticksPerLook == 0
-	if !look && !silence { // a majority is lost when one more falls silent
+	if !look && !silence { // a quorum can be lost only when another node falls silent
 		return
 	}
 	r.stalled = r.stalled && !look
@@ -78,7 +79,7 @@ func (r *Replicator) Tick(now int64) {
 	}
 }
 
-// lookAtDisk says whether the same entry, or a promise, has been waiting for the disk for too long.
+// lookAtDisk reports whether the same entry, or a promise, has waited too long for the disk.
 func (p *partition) lookAtDisk() (stalled bool) {
 	if p.kept == p.Promise && p.log.DurableIndex() >= min(p.undurable, p.log.Last().Index) {
 		p.undurable, p.stalledLooks = p.log.Last().Index, 0
@@ -88,17 +89,17 @@ func (p *partition) lookAtDisk() (stalled bool) {
 	return p.stalledLooks == stalledLooksMin
 }
 
-// Stalled says that this shard's disk does not get on, so that others had better lead.
+// Stalled reports whether this shard's disk is making no progress, so other nodes should lead.
 func (r *Replicator) Stalled() bool { return r.stalled }
 
-// hears says whether a majority of those that count was heard of in time.
+// hears reports whether a quorum was heard from recently.
 func (p *partition) hears(r *Replicator) bool {
 	return p.Reaches(func(node core.NodeID) bool {
 		return node == r.id || !r.node(node).silent
 	})
 }
 
-// lookAfter tries again what has had no answer.
+// lookAfter is a leader's periodic check. It retries requests that got no response.
 func (r *Replicator) lookAfter(s Slot, p *partition) {
 	p.held, p.copying = false, false
 	for i := range p.others {
@@ -118,7 +119,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 	}
 }
 
-// listNews has the followers told of a commit index, unless an entry does it before.
+// listNews schedules sending the commit index to the followers, unless an entry carries it first.
 func (r *Replicator) listNews(s Slot, p *partition) {
 	if p.news == newsNone {
 		p.news = newsListed
@@ -126,8 +127,8 @@ func (r *Replicator) listNews(s Slot, p *partition) {
 	}
 }
 
-// tellNews tells what no entry has told for a whole tick. An idle partition costs nothing after
-// that.
+// tellNews sends the commit indexes that no entry has carried for a whole tick. After that, an idle
+// partition costs nothing.
 func (r *Replicator) tellNews() {
 	list := r.news
 	r.news = r.newsTold[:0]

@@ -6,12 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// After a loss of power any replica of a topic without syncs may be the only one that has kept an
-// entry, so an epoch waits for all. One that stays away is given up after Limits.SuspectTimeout:
-// what Kafka calls an unclean election. If it returns, it may have applied entries that the others
-// have replaced. Nothing that is applied can be cut, so it takes a copy.
+// After a power loss, any replica of a topic without fsync may have the only copy of an entry, so a
+// new epoch waits for all of them. After Limits.SuspectTimeout it opens without the absent ones,
+// which Kafka calls an unclean election. A replica that returns later may have applied entries that
+// the others have replaced. Applied entries cannot be truncated, so it copies the leader's log.
 
-// awaitSuspects is due with each look at a leader.
+// awaitSuspects runs in each periodic check of a leader.
 func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 	if p.synced || !p.WaitsForSuspects() {
 		return
@@ -23,14 +23,14 @@ func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 	p.suspectLooks++
 }
 
-// diverges says whether an entry contradicts what a log that can be copied has committed.
+// diverges reports whether an entry conflicts with a committed entry of a storage engine log.
 func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverges(e, p.log) }
 
-// replaceDiverged has a follower copy the log of the leader that it has promised.
+// replaceDiverged makes a follower copy the log of its promised leader.
 //
-// A topic with syncs has no unclean elections. If its leader contradicts a committed entry, some
-// disk has gone back in time, and this replica may have the only copy of acknowledged messages. It
-// is set aside instead: it keeps its log and takes nothing until an operator removes it.
+// A sync topic has no unclean elections. If its leader contradicts a committed entry, some disk was
+// rolled back, and this replica may have the only copy of acknowledged messages. It is set aside
+// instead: it keeps its log and accepts no entries until an operator removes it.
 //
 // Only the current durability is known here, so a replica is also set aside if its topic was raised
 // to sync after an unclean election. Lowering the durability again lets it take the copy.
@@ -52,7 +52,7 @@ func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
 	}
 }
 
-// setAside sets a replica aside in an epoch, or releases it if the epoch is 0. A restart keeps that.
+// setAside sets a replica aside in an epoch, or releases it if epoch is 0. This survives a restart.
 func (r *Replicator) setAside(p *partition, epoch core.Term) {
 	p.setAsideIn = epoch
 	if l := p.stored; l != nil && (r.Safeguards || epoch == 0) {
@@ -60,7 +60,8 @@ func (r *Replicator) setAside(p *partition, epoch core.Term) {
 	}
 }
 
-// awaitsCopy says that entries are of no use to a follower. Its leader sends none until it answers.
+// awaitsCopy reports whether a follower cannot use entries. It withholds its response, so that the
+// leader sends none.
 func (p *partition) awaitsCopy() bool {
 	return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch ||
 		p.setAsideIn != 0 && p.setAsideIn == p.Promise.Epoch

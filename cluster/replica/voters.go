@@ -5,10 +5,10 @@ import "github.com/pulsemq/pulsemq/core"
 // VotersMax is how many replicas a partition may have.
 const VotersMax = 7
 
-// Voters are the nodes whose copies count, each once; the rest is 0.
+// Voters lists the distinct nodes that count toward a quorum, padded with zeros.
 type Voters [VotersMax]core.NodeID
 
-// Has says whether a node is among them.
+// Has reports whether a node is in the set.
 func (v *Voters) Has(node core.NodeID) bool {
 	for _, n := range v {
 		if n == node && node != 0 {
@@ -18,7 +18,7 @@ func (v *Voters) Has(node core.NodeID) bool {
 	return false
 }
 
-// Count is how many there are.
+// Count returns the number of voters.
 func (v *Voters) Count() int {
 	n := 0
 	for n < len(v) && v[n] != 0 {
