@@ -13,51 +13,51 @@ import (
 )
 
 const (
-	// askedMax bounds what a member waits for.
+	// askedMax limits a member's pending requests.
 	askedMax = 1024
 
-	// askedTicks is after which time an outcome is Unknown.
+	// askedTicks is the timeout after which a request's outcome is Unknown.
 	askedTicks = 100
 
-	// resultsKept is how many results of Apply are kept for commands whose place in the log is
-	// heard of after they were applied.
+	// resultsKept is how many results of Apply are kept for commands that are applied before the
+	// leader reports their position.
 	resultsKept = 64
 )
 
 var (
-	// ErrNoLeader reports that the group has no leader that this member knows of.
+	// ErrNoLeader reports that this member knows of no leader.
 	ErrNoLeader = errors.New("the cluster has no controller: a majority of the metadata voters must be up and connected; try again")
-	// ErrBusy reports that too much is under way, or that the leader is about to change.
+	// ErrBusy reports that too many requests are in flight, or that the leader is about to change.
 	ErrBusy = errors.New("the controller is changing, or too many metadata changes are in progress; try again")
-	// ErrMembersChanging reports that the last change of members is under way.
+	// ErrMembersChanging reports that the previous membership change is still in progress.
 	ErrMembersChanging = errors.New("the set of metadata voters is changing; try again")
 )
 
-// asked is what this member has been asked for and not answered.
+// asked tracks this member's unfinished requests.
 type asked struct {
 	next    Token
-	pending []pending  // in the order in which they were asked
-	early   []*message // confirmations for a new leader
+	pending []pending  // in request order
+	early   []*message // confirmations held until a new leader is ready
 	results [resultsKept]result
 	heard   map[core.NodeID]*heard
 }
 
-// pending waits for an entry of the log, or for the word of another member.
+// pending is a request that waits for a log entry or for another member's response.
 type pending struct {
 	token    Token
 	deadline uint64
-	term     core.Term // in which it was asked
-	at       position  // of its entry; index 0: not known yet
-	read     bool      // a confirmation: any entry at the index will do
+	term     core.Term // the term in which it was made
+	at       position  // its entry's position; index 0 until known
+	read     bool      // a confirmation, satisfied by any entry at the index
 }
 
-// heard are the last proposals of another member: as many as it may have under way.
+// heard remembers another member's latest proposals, as many as it may have in flight.
 type heard struct {
 	tokens [askedMax]Token
 	next   int
 }
 
-// again says whether a proposal has come before, and remembers it.
+// again records a proposal and reports whether it is a duplicate.
 func (h *heard) again(token Token) bool {
 	if slices.Contains(h.tokens[:], token) {
 		return true
@@ -86,8 +86,8 @@ func (g *Group) ask(p pending) Token {
 	return p.token
 }
 
-// Propose wants a command to be the next one. A member that does not lead passes it on.
-// Machine.Done says what became of it; after an error it was not taken, and is not heard of again.
+// Propose submits a command, forwarding it if this member is not the leader. Machine.Done reports
+// the outcome. If Propose returns an error, the command was not accepted and Done is not called.
 func (g *Group) Propose(command []byte) (Token, error) {
 	core.Assert(len(command) > 0, "a command has a payload")
 	leader := g.current().Leader
@@ -108,7 +108,7 @@ func (g *Group) Propose(command []byte) (Token, error) {
 	return g.ask(pending{at: at}), nil
 }
 
-// append puts a command into the leader's log, behind all that raft had to write before.
+// append adds a command to the leader's log, after all of raft's earlier writes.
 func (g *Group) append(command []byte) (position, error) {
 	if g.raft.Propose(command) != nil {
 		return position{}, ErrBusy
@@ -118,8 +118,8 @@ func (g *Group) append(command []byte) (position, error) {
 	return position{g.last, g.current().Term}, nil
 }
 
-// proposed takes a command from another member. Its message may come twice, and must not be
-// proposed twice.
+// proposed handles a command forwarded by another member. The message may arrive twice, but the
+// command must be proposed only once.
 func (g *Group) proposed(from core.NodeID, token Token, command []byte) {
 	if g.heard[from] == nil {
 		g.heard[from] = &heard{}
@@ -138,7 +138,7 @@ func (g *Group) proposed(from core.NodeID, token Token, command []byte) {
 	g.links.Send(from, appendPosition(appendToken(messagePlaced, token), at))
 }
 
-// placed hears where the leader has put a proposal.
+// placed handles the leader's report of a proposal's log position.
 func (g *Group) placed(token Token, at position) {
 	i := g.find(token)
 	if i < 0 || g.pending[i].at.Index != 0 || g.pending[i].read || at.Index == 0 {
@@ -155,15 +155,15 @@ func (g *Group) placed(token Token, at position) {
 	g.end(i, o)
 }
 
-// declined hears that a leader has not taken a proposal.
+// declined handles the leader's rejection of a proposal.
 func (g *Group) declined(token Token) {
 	if i := g.find(token); i >= 0 && g.pending[i].at.Index == 0 && !g.pending[i].read {
 		g.end(i, Outcome{Verdict: Refused})
 	}
 }
 
-// Confirm asks a majority whether the leader still leads. Once Machine.Done has said Committed, the
-// machine has every command that had been committed when this was called.
+// Confirm asks a majority whether the leader still leads (Raft's ReadIndex). Once Machine.Done
+// reports Committed, the machine has applied every command that was committed before this call.
 func (g *Group) Confirm() (Token, error) {
 	switch {
 	case g.current().Leader == 0:
@@ -179,8 +179,8 @@ func (g *Group) Confirm() (Token, error) {
 	return token, nil
 }
 
-// confirm hands a confirmation to raft. It waits until a new leader knows what was committed before
-// it: raft sees to that itself, but not when the leader is the only voter.
+// confirm passes a confirmation to raft once a new leader knows what earlier leaders committed.
+// raft waits for that by itself, except when the leader is the only voter.
 func (g *Group) confirm(m *message) {
 	if len(g.early) < askedMax {
 		g.early = append(g.early, m)
@@ -212,9 +212,8 @@ func (g *Group) confirmed(read raft.ReadState) {
 	g.pending[i].at.Index = index
 }
 
-// ChangeMembers makes others the voters and learners of the group. The leader alone can do that,
-// one change at a time, and Members says when it has happened: a change that meets another one is
-// dropped.
+// ChangeMembers sets the group's voters and learners. Only the leader can do this, one change at a
+// time, and Members shows when it has taken effect. A change that overlaps another is dropped.
 func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
 	core.Assert(len(voters) > 0, "the metadata group must keep at least one voter")
 	s := g.current()
@@ -239,8 +238,8 @@ func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
 	return nil
 }
 
-// heir is the voter with the longest log that stays a voter: a leader that goes lets it lead first,
-// or nobody would lead until an election. 0: there is none.
+// heir returns the remaining voter with the longest log, or 0 if there is none. A departing leader
+// transfers leadership to it first, or the group would have no leader until an election.
 func (g *Group) heir(voters []core.NodeID) (heir core.NodeID) {
 	longest := uint64(0)
 	g.raft.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
@@ -253,8 +252,8 @@ func (g *Group) heir(voters []core.NodeID) (heir core.NodeID) {
 	return heir
 }
 
-// Transfer asks the leader, which this member is, to let another voter lead. It takes no proposals
-// until that has happened, or for a second.
+// Transfer hands leadership to another voter if this member is the leader. Proposals are rejected
+// until the transfer completes, or for one second.
 func (g *Group) Transfer(to core.NodeID) {
 	if g.current().Leader == g.node {
 		g.raft.TransferLeader(uint64(to))
@@ -262,9 +261,9 @@ func (g *Group) Transfer(to core.NodeID) {
 	}
 }
 
-// LeaderDied says that the leader's process has ended, which a closed socket and a refused
-// connection prove. The voters do not wait for the end of their patience then, but stand for
-// election one after the other, so that they do not take each other's votes.
+// LeaderDied reports that the leader's process has exited, as proven by a closed socket and a
+// refused connection. The voters then campaign without waiting for the election timeout, one after
+// another so that they do not split the vote.
 func (g *Group) LeaderDied(node core.NodeID) {
 	if node == g.node || g.current().Leader != node {
 		return
@@ -282,17 +281,17 @@ func (g *Group) LeaderDied(node core.NodeID) {
 	g.flush()
 }
 
-// heardCommitted takes the word of a member, whom this one has asked for its vote, on what it has
-// applied. Without it a group can wait for ever after a change of members: the former voters know
-// that it is committed and cannot stand for election; the new ones do not know, need the votes of
-// the former, and do not get them when those have a longer log.
+// heardCommitted handles the applied position that a member sends in response to a pre-vote.
+// Without it, a group can deadlock after a membership change. The former voters know that the
+// change is committed and cannot campaign. The new voters do not know, so they need the former
+// voters' votes, which are refused if those have longer logs.
 func (g *Group) heardCommitted(from core.NodeID, at position) {
 	s := g.current()
 	term, err := (&storage{log: &g.log}).Term(uint64(at.Index))
 	if s.Leader != 0 || at.Index <= g.applied.Index || err != nil || core.Term(term) != at.Term {
 		return
 	}
-	// The same entry is in this log, so all before it are the same, too, and committed.
+	// This log has the same entry, so all earlier entries match too, and are committed.
 	_ = g.raft.Step(&message{
 		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(from)), To: new(uint64(g.node)),
 		Term: new(uint64(s.Term)), Commit: new(uint64(at.Index)),
@@ -301,16 +300,16 @@ func (g *Group) heardCommitted(from core.NodeID, at position) {
 	g.campaignIn(1)
 }
 
-// reached ends what waited for an entry that has been applied.
+// reached completes the requests that were waiting for an entry that is now applied.
 func (g *Group) reached(at position, done bool, value any) {
 	r := &g.results[at.Index%resultsKept]
 	*r = result{at, done, value}
 	for i := 0; i < len(g.pending); {
 		switch p := &g.pending[i]; {
 		case !p.read && p.at.Index > at.Index && p.at.Term < at.Term:
-			g.end(i, Outcome{Verdict: Refused}) // terms never fall along a log
+			g.end(i, Outcome{Verdict: Refused}) // terms never decrease along a log
 		case p.at.Index == 0 && p.term < at.Term:
-			g.end(i, Outcome{}) // the leader that was asked will hardly answer any more
+			g.end(i, Outcome{}) // the old leader is unlikely to respond now
 		case p.at.Index != at.Index:
 			i++
 		case p.read:
@@ -321,8 +320,8 @@ func (g *Group) reached(at position, done bool, value any) {
 	}
 }
 
-// outcome of a command that was put at a position. Another term there means that the entry was
-// replaced before it was committed.
+// outcome returns the outcome of a command placed at a position. A different term there means that
+// the entry was replaced before it committed.
 func (r *result) outcome(at position) Outcome {
 	if r.at != at || !r.done {
 		return Outcome{Verdict: Refused}
@@ -330,7 +329,7 @@ func (r *result) outcome(at position) Outcome {
 	return Outcome{Verdict: Committed, Index: at.Index, Result: r.value}
 }
 
-// passed ends what waited for entries that a snapshot stands for.
+// passed completes the requests that were waiting for entries covered by a snapshot.
 func (g *Group) passed() {
 	for i := 0; i < len(g.pending); {
 		switch p := &g.pending[i]; {
@@ -344,7 +343,7 @@ func (g *Group) passed() {
 	}
 }
 
-// expire ends what has waited for too long. The oldest come first.
+// expire ends the requests that have timed out, oldest first.
 func (g *Group) expire() {
 	for len(g.pending) > 0 && g.pending[0].deadline <= g.ticks {
 		g.end(0, Outcome{})

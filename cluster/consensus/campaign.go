@@ -2,14 +2,16 @@ package consensus
 
 import "github.com/pulsemq/pulsemq/core"
 
-// campaignEvery is the ticks between two tries. Voters begin two ticks apart, and so do not meet.
+// campaignEvery is the number of ticks between attempts. Voters start two ticks apart, so that they
+// do not collide.
 const campaignEvery = 3
 
-// campaign is a voter's wish to be elected before its election timeout. It tries several times: a
-// voter that has not yet heard of the leader's end ignores it, and may itself have too short a log.
+// campaign is a voter's attempt to get elected before its election timeout. It retries, because a
+// voter that does not yet know of the leader's exit ignores it, and that voter's own log may be too
+// short to win.
 type campaign struct {
 	at, until uint64    // ticks
-	term      core.Term // a later one means that an election is under way, which it would spoil
+	term      core.Term // a later term means an election is in progress; don't disrupt it
 }
 
 func (g *Group) campaignIn(ticks uint64) {

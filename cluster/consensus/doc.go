@@ -1,9 +1,9 @@
-// Package consensus is a node's member of the group that agrees on the cluster's metadata: one
-// raft group, whose entries are the frames of partition 1. Members that vote decide; all other
-// nodes are learners, so that each has every command in its own log.
+// Package consensus implements a node's member of the Raft group that replicates the cluster
+// metadata. The group's entries are the frames of partition 1. Nodes that are not voters are
+// learners, so every node has every command in its own log.
 //
-// A Group is a value that reacts, without goroutine, socket or clock. Who owns it (the shard of
-// the metadata partition) calls it and gives it three ports:
+// A Group is a state machine without goroutines, sockets or a clock. Its owner, the shard of the
+// metadata partition, calls it and provides three interfaces:
 //
 //	                Tick, Step, Propose, Confirm
 //	                           │
@@ -15,28 +15,28 @@
 //
 // # What the owner has to do
 //
-//   - Call Tick every 100 ms, and not several times at once after a pause: a process that stood
-//     still would otherwise depose a living leader.
-//   - Store each Write whole and in order, in frames whose index and term are those of its entries,
-//     and say Written when it is durable. A Write that fails ends the Group: it is made anew from
-//     what recovery finds, as after a crash. A command is the payload of a data frame; whoever stores
-//     it sets the offsets of its batches, which follow from the entries before.
-//   - Know whom it talks to before Step. A node whose folder was wiped, or is an older copy, has
-//     lost entries that it acknowledged, and may not take part under the identity that it had.
-//     What can be seen of that here is answered with ErrTailLost.
-//   - Carry messages in any order, late, twice or never; but none that was sent to an earlier
-//     start of a node, or by one. Messages of a connection end with it, which is enough.
-//   - Let replay hand over the entries behind the last snapshot and apply none of them: what is
-//     durable here need not be committed.
+//   - Call Tick every 100 ms. Do not make up for missed ticks after a pause, or a process that was
+//     suspended would depose a healthy leader.
+//   - Store each Write completely and in order, in frames with the index and term of its entries,
+//     and call Written once it is durable. If a Write fails, discard the Group and create a new one
+//     from the recovered state, as after a crash. A command is the payload of a data frame. The
+//     code that stores it sets its batches' offsets, which follow from the earlier entries.
+//   - Verify the sender's identity before Step. A node whose data directory was wiped or restored
+//     from an older copy has lost entries that it acknowledged, and must not rejoin under its old
+//     identity. Where this package can detect that, it returns ErrTailLost.
+//   - Never deliver a message sent to or by an earlier run of a node. Dropping a connection's
+//     messages when it closes is enough. Messages may be reordered, delayed, duplicated or lost.
+//   - On replay, pass in the entries after the last snapshot without applying them. An entry that
+//     is durable here is not necessarily committed.
 //
 // # A slow disk
 //
-// A member applies only what its own disk has stored. The others commit without a leader whose disk
-// is slow or stuck; once it is a second behind them it lets another voter lead.
+// A member applies only entries that are on its own disk. If the leader's disk is slow or stuck,
+// the others commit without it, and once it is a second behind it transfers leadership.
 //
-// # A folder that knows no group
+// # A data directory without a group
 //
-// Its log was written by one node alone, so all of it is committed. The owner restores the state as
-// a single node does and passes it as the snapshot of the last entry, with this node as the only
-// voter; nothing has to be written for that.
+// Its log was written by a single node, so all of it is committed. The owner restores the state as
+// a single node would, and passes it as the snapshot at the last entry, with this node as the only
+// voter. This requires no write.
 package consensus

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// toRaft makes raft's entries of frames.
+// toRaft converts entries to raft's type.
 func toRaft(entries []Entry) []*raftpb.Entry {
 	list := make([]*raftpb.Entry, len(entries))
 	for i, e := range entries {
@@ -37,7 +37,7 @@ func fromRaft(entries []*raftpb.Entry) []Entry {
 	return list
 }
 
-// unmarshal reads a change of members that is in the log, which nobody but this package writes.
+// unmarshal decodes a membership change from the log. Only this package writes them.
 func unmarshal(b []byte, change *raftpb.ConfChangeV2) {
 	err := proto.Unmarshal(b, change)
 	core.Assert(err == nil, "a membership change in the metadata log must be readable")

@@ -10,34 +10,34 @@ import (
 )
 
 const (
-	// electionTicks is how long a member hears nothing before it stands for election. The true
-	// time is drawn between this and twice of it.
+	// electionTicks is the election timeout. The actual timeout is random, between this value and
+	// twice this value.
 	electionTicks = 10
 
-	// heartbeatTicks is the pause between heartbeats. Each wakes two threads on every node.
+	// heartbeatTicks is the heartbeat interval. Each heartbeat wakes two threads on every node.
 	heartbeatTicks = 3
 
-	// lagTicks is how far a leader's disk may be behind what the others have committed.
+	// lagTicks is how long a leader's disk may lag behind the commit index.
 	lagTicks = 10
 
-	// snapshotTicks is after which time a snapshot that nobody has confirmed is sent again.
+	// snapshotTicks is the timeout after which an unacknowledged snapshot is resent.
 	snapshotTicks = 50
 
 	// messageBytesMax bounds the entries of one message, unless one entry is larger.
 	messageBytesMax = 1 << 20
 
-	// uncommittedBytesMax bounds what a leader has proposed and not committed.
+	// uncommittedBytesMax limits the size of a leader's uncommitted proposals.
 	uncommittedBytesMax = 16 << 20
 
-	// inflightMax bounds the unanswered messages with entries to one member.
+	// inflightMax limits the append messages in flight to one member.
 	inflightMax = 64
 )
 
-// Options are what a Group is made from.
+// Options configure a Group.
 type Options struct {
 	Node core.NodeID
-	// Incarnation and Start number are those of the data folder: together they tell this start of
-	// the node from all others, so that no token is given twice.
+	// Incarnation and Start are the data directory's ID and startup count. Together they identify
+	// this run of the node, so that no token is reused.
 	Incarnation [16]byte
 	Start       uint64
 
@@ -46,10 +46,10 @@ type Options struct {
 	Machine Machine
 }
 
-// Group is this node's member of the metadata group. See the package for what it asks of its owner.
+// Group is this node's member of the metadata group. The package comment lists its owner's duties.
 //
-// Invariants: applied <= committed <= last; the machine has all commands up to applied;
-// members are those that the entries up to applied have made.
+// Invariants: applied <= committed <= last; the machine has all commands up to applied; members is
+// the membership as of applied.
 type Group struct {
 	node    core.NodeID
 	raft    *raft.RawNode
@@ -61,25 +61,25 @@ type Group struct {
 	leaderMessages uint64
 
 	promise   Promise
-	last      core.Index // of the log with all writes on their way and all proposals
-	change    position   // of the newest change of members in that log
+	last      core.Index // the last index, including pending writes and proposals
+	change    position   // the latest membership change in that log
 	applied   position
 	members   Members
-	writes    []*Write // on their way to the disk, in order
+	writes    []*Write // in flight to the disk, in order
 	status    Status   // after the last flush
-	unflushed bool     // something was asked for since then
+	unflushed bool     // a request was made since then
 
 	ticks       uint64
 	campaign    campaign
 	lag         lag
-	snapshotsAt map[core.NodeID]uint64 // since when a member waits for its snapshot
+	snapshotsAt map[core.NodeID]uint64 // the tick since which a member has awaited its snapshot
 	recoveries  map[core.NodeID]recovery
 
 	asked
 }
 
-// New is a member with what its disk has kept. The machine is given the kept state, and then the
-// committed commands behind it.
+// New creates a member from its stored state. The machine is restored from the snapshot, and then
+// applies the committed commands after it.
 func New(o Options, kept Kept) *Group {
 	g := &Group{
 		node: o.Node, storage: o.Storage, links: o.Links, machine: o.Machine,
@@ -109,7 +109,7 @@ func New(o Options, kept Kept) *Group {
 		MaxInflightMsgs: inflightMax,
 	})
 	core.Assert(err == nil, "the settings of the metadata group are valid")
-	g.flush() // what is committed may change the members
+	g.flush() // committed entries may change the membership
 	if g.alone() {
 		_ = g.raft.Campaign()
 		g.flush()
@@ -117,8 +117,8 @@ func New(o Options, kept Kept) *Group {
 	return g
 }
 
-// recovered is the promise as raft takes it. A crash may leave it ahead of the log, and a folder
-// that knew no group has none.
+// recovered returns the stored promise, made consistent with the log for raft. A crash may leave it
+// ahead of the log, and a data directory without a group has none.
 func recovered(kept Kept) Promise {
 	last := position{kept.Snapshot.Index, kept.Snapshot.Term}
 	if n := len(kept.Entries); n > 0 {
@@ -136,7 +136,7 @@ func (g *Group) alone() bool {
 	return len(g.members.Voters) == 1 && g.members.Voters[0] == g.node && !g.members.Changing()
 }
 
-// Tick says that 100 ms have passed.
+// Tick reports that 100 ms have passed.
 func (g *Group) Tick() {
 	g.ticks++
 	g.raft.Tick()
@@ -148,7 +148,7 @@ func (g *Group) Tick() {
 	g.flush()
 }
 
-// Written says that a write and all before it are durable.
+// Written reports that a write and all earlier ones are durable.
 func (g *Group) Written(w *Write) {
 	i := slices.Index(g.writes, w)
 	core.Assert(i >= 0, "a write must complete only once")
@@ -159,7 +159,7 @@ func (g *Group) Written(w *Write) {
 	g.flush()
 }
 
-// settleWrites hands on the answers of writes, in the order in which raft asked for them.
+// settleWrites delivers the responses of completed writes, in the order that raft issued them.
 func (g *Group) settleWrites() {
 	for len(g.writes) > 0 && g.writes[0].done {
 		w := g.writes[0]
@@ -177,14 +177,14 @@ func (g *Group) settleWrites() {
 
 func (g *Group) deliver(m *message) {
 	if m.GetTo() == uint64(g.node) {
-		_ = g.raft.Step(m) // an answer to itself after it was removed from the group
+		_ = g.raft.Step(m) // fails only if this member was removed from the group
 		return
 	}
 	g.send(m)
 }
 
-// Flush writes and sends what proposals and confirmations need. It ends each turn and costs nothing
-// when there were none; all other calls do the same for what they bring.
+// Flush writes and sends pending proposals and confirmations. Call it at the end of each turn. It
+// costs nothing if there are none, and all other calls flush their own work.
 func (g *Group) Flush() {
 	if g.unflushed {
 		g.flush()
@@ -219,8 +219,8 @@ func (g *Group) flush() {
 	g.status = g.current()
 }
 
-// write makes a Write of what raft wants to be durable. A new commit index alone is not worth a
-// sync: whoever starts without it hears of it again.
+// write turns raft's storage request into a Write. A new commit index alone is not worth an fsync,
+// because a member that restarts without it learns it again.
 func (g *Group) write(m *message) {
 	before := g.promise
 	if m.Vote != nil {
@@ -277,19 +277,19 @@ func (g *Group) apply(e *raftpb.Entry) {
 	g.reached(at, done, result)
 }
 
-// Status is what a member knows of its group.
+// Status is a member's view of its group.
 type Status struct {
-	// Leader is who leads the group; 0: nobody that this member knows of.
+	// Leader is the group's leader, or 0 if this member knows of none.
 	Leader core.NodeID
 	Term   core.Term
-	// Applied is the newest entry whose command the machine has.
+	// Applied is the index of the last applied entry.
 	Applied core.Index
-	// Ready says of a leader that it has applied all that was committed before it: only then may it
-	// judge requests by its state.
+	// Ready is set on a leader that has applied everything committed in earlier terms. Only then
+	// may it validate requests against its state.
 	Ready bool
 }
 
-// Status is cheap enough to be asked for in every turn.
+// Status returns the member's status. It is cheap enough to call in every turn.
 func (g *Group) Status() Status { return g.status }
 
 func (g *Group) current() Status {
@@ -300,40 +300,39 @@ func (g *Group) current() Status {
 	}
 }
 
-// Members are those of the newest applied entry. They belong into a snapshot that is taken then.
+// Members returns the membership as of the last applied entry, which a snapshot must include.
 func (g *Group) Members() Members { return g.members }
 
-// Position is the newest applied entry, as a snapshot that is taken then has to say.
+// Position returns the index and term of the last applied entry, which a snapshot must include.
 func (g *Group) Position() (core.Index, core.Term) { return g.applied.Index, g.applied.Term }
 
-// endChange leaves the state in which two sets of voters have a say. raft does that by itself when
-// entries are applied, but not while the leader is about to change; and without another command no
-// entry would follow.
+// endChange leaves joint consensus. raft does that by itself when entries are applied, but not
+// during a leadership transfer, and without another command no further entry would trigger it.
 func (g *Group) endChange() {
 	if g.members.Changing() && g.ticks%electionTicks == 0 && g.current().Ready &&
 		!g.changeProposed() {
-		_ = g.raft.ProposeConfChange(&raftpb.ConfChangeV2{}) // what is refused is tried again
+		_ = g.raft.ProposeConfChange(&raftpb.ConfChangeV2{}) // retried later if rejected
 		g.flush()
 	}
 }
 
-// changeProposed says of a leader that it has a change of members in its log that is not applied.
-// raft would turn any further one into an empty entry. Those of former terms are applied once the
-// leader is ready, or were cut off.
+// changeProposed reports whether a leader has an unapplied membership change in its log. raft would
+// turn another one into an empty entry. Changes from earlier terms are applied or truncated by the
+// time the leader is ready.
 func (g *Group) changeProposed() bool {
 	return g.change.Index > g.applied.Index && g.change.Term == g.current().Term
 }
 
-// lag is what a leader's disk still had to store at some time, while it was committed.
+// lag records a commit index that the leader's disk has to reach, and since when.
 type lag struct {
 	committed core.Index
 	since     uint64
-	heir      core.NodeID // who was asked last to lead instead
+	heir      core.NodeID // the last target of a leadership transfer
 }
 
-// giveWay lets another voter lead when the disk of the leader is slow or stuck. The others commit
-// without it, but it applies only what is durable here: its machine would fall behind further and
-// further, and with it all that a leader decides.
+// giveWay transfers leadership when the leader's disk is slow or stuck. The others commit without
+// it, but it applies only locally durable entries, so its state and its decisions would fall
+// further and further behind.
 func (g *Group) giveWay() {
 	s := g.raft.BasicStatus()
 	if s.RaftState != raft.StateLeader || g.lag.committed <= g.log.last() {
@@ -343,7 +342,7 @@ func (g *Group) giveWay() {
 	if g.ticks-g.lag.since < lagTicks {
 		return
 	}
-	// Another one than last time, who may have lost its vote by a change that is not applied here.
+	// Prefer a new target: the last one may have lost its vote in a change not yet applied here.
 	heir := g.heir(slices.DeleteFunc(slices.Clone(g.members.Voters), func(voter core.NodeID) bool {
 		return voter == g.lag.heir
 	}))
@@ -356,7 +355,7 @@ func (g *Group) giveWay() {
 	}
 }
 
-// resendSnapshots lets go of snapshots that got lost: raft waits for their receivers for ever.
+// resendSnapshots reports lost snapshots as failed. raft would otherwise wait for them forever.
 func (g *Group) resendSnapshots() {
 	if g.current().Leader != g.node {
 		clear(g.snapshotsAt)

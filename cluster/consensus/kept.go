@@ -8,11 +8,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ErrKeptMalformed reports bytes that are no write of a member, or one that does not follow from
-// those before it.
+// ErrKeptMalformed reports bytes that are not a valid Write, or a Write that does not follow from
+// the earlier ones.
 var ErrKeptMalformed = errors.New("this node's stored metadata log is malformed")
 
-// A write and all that is kept have one layout; integers are big-endian.
+// Write and Kept share one encoding. Integers are big-endian.
 //
 //	term u32 | vote u32 | commit u64
 //	| has snapshot u8 (, index u64, term u32, members, state)
@@ -46,7 +46,7 @@ func appendBytes(b, bytes []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(bytes))), bytes...)
 }
 
-// ParseWrite reads what Append wrote, and keeps no part of b.
+// ParseWrite decodes the output of Append. The result does not alias b.
 func ParseWrite(b []byte) (*Write, error) {
 	r := keptReader{rest: slices.Clone(b)}
 	w := &Write{Promise: Promise{Term: core.Term(r.u32()), Vote: core.NodeID(r.u32()),
@@ -107,8 +107,8 @@ func (r *keptReader) u64() uint64 {
 
 func (r *keptReader) bytes() []byte { return r.take(int(r.u32())) }
 
-// Take adds a write: its snapshot replaces everything, and its first entry what stood at that index
-// and behind it. After an error nothing has changed.
+// Take applies a write. Its snapshot replaces everything, and its entries replace those from their
+// first index on. On error nothing changes.
 func (k *Kept) Take(w *Write) error {
 	snapshot, entries := k.Snapshot, k.Entries
 	if w.Snapshot != nil {
@@ -136,8 +136,8 @@ func (k *Kept) Take(w *Write) error {
 	return nil
 }
 
-// Forget lets a snapshot stand for the entries up to its own. An older one than is kept changes
-// nothing.
+// Forget replaces the entries up to a snapshot's index with that snapshot. It ignores a snapshot
+// older than the current one.
 func (k *Kept) Forget(s Snapshot) {
 	if s.Index < k.Snapshot.Index {
 		return
@@ -146,7 +146,7 @@ func (k *Kept) Forget(s Snapshot) {
 	k.Snapshot = s
 }
 
-// Append appends all that is kept, as one write.
+// Append appends the encoding of k, as a single write.
 func (k *Kept) Append(b []byte) []byte {
 	w := Write{Promise: k.Promise, Entries: k.Entries}
 	if k.Snapshot.Index > 0 {

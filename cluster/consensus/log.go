@@ -6,12 +6,12 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// logBytesMin is how much of the applied log stays in memory for members that are a little behind;
-// beyond twice of it the oldest entries go. Who is further behind gets a snapshot.
+// logBytesMin is how much of the applied log stays in memory for slightly lagging members. The
+// oldest entries are dropped at twice this size. A member further behind gets a snapshot.
 const logBytesMin = 1 << 20
 
-// log is the durable tail of the metadata log in memory. Commands are small and rare, so the disk
-// is written and, after the start, never read.
+// log is an in-memory copy of the durable tail of the metadata log. Commands are small and rare, so
+// the disk is never read after startup.
 //
 // Invariant: entries[i] has the index before.Index + 1 + i.
 type log struct {
@@ -30,7 +30,7 @@ func (l *log) last() core.Index { return l.before.Index + core.Index(len(l.entri
 
 func (l *log) reset(before position) { *l = log{group: l.group, before: before} }
 
-// store puts entries in place of those from the first one's index on.
+// store writes entries, replacing any from the first one's index on.
 func (l *log) store(entries []*raftpb.Entry) {
 	if len(entries) == 0 {
 		return
@@ -48,7 +48,7 @@ func (l *log) store(entries []*raftpb.Entry) {
 	l.entries = append(kept[:len(kept):len(kept)], entries...)
 }
 
-// shorten drops entries that were applied and are needed for nobody who keeps up.
+// shorten drops applied entries that only lagging members would need.
 func (l *log) shorten(applied core.Index) {
 	if l.bytes <= 2*logBytesMin {
 		return
@@ -61,7 +61,7 @@ func (l *log) shorten(applied core.Index) {
 	l.entries = append([]*raftpb.Entry(nil), l.entries[n:]...)
 }
 
-// storage is what raft reads. It takes no errors but those that it names.
+// storage implements raft.Storage. raft tolerates only the errors that it defines.
 type storage struct {
 	*log
 	hard *raftpb.HardState
@@ -106,7 +106,7 @@ func (s *storage) Entries(from, to, bytesMax uint64) ([]*raftpb.Entry, error) {
 	return run[:len(run):len(run)], nil
 }
 
-// entryHeadBytes is about what an entry takes in a message beside its payload.
+// entryHeadBytes is an entry's approximate overhead in a message.
 const entryHeadBytes = 16
 
 func (s *storage) Snapshot() (*raftpb.Snapshot, error) {

@@ -9,13 +9,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// ErrMembersMalformed reports bytes that are no encoded Members.
+// ErrMembersMalformed reports bytes that are not a valid encoding of Members.
 var ErrMembersMalformed = errors.New("the stored list of metadata voters is malformed")
 
 // Members are the nodes of the group, each list in ascending order.
 //
-// While several voters change at once, both sets have to agree: Outgoing holds the former voters,
-// LearnersNext those of them that will be learners. The group leaves that state by itself.
+// When several voters change at once, the old and new sets must both agree (joint consensus).
+// Outgoing holds the former voters, and LearnersNext those of them that will become learners. The
+// group leaves that state automatically.
 type Members struct {
 	Voters, Learners       []core.NodeID
 	Outgoing, LearnersNext []core.NodeID
@@ -32,7 +33,7 @@ func (m *Members) Append(b []byte) []byte {
 	return b
 }
 
-// ParseMembers reads what Append wrote and returns what lies behind it.
+// ParseMembers decodes the output of Append and returns the remaining bytes.
 func ParseMembers(b []byte) (m Members, rest []byte, err error) {
 	for _, list := range m.lists() {
 		if len(b) < 4 || uint64(len(b)-4)/4 < uint64(binary.BigEndian.Uint32(b)) {
@@ -60,7 +61,7 @@ func (m *Members) has(id uint64) bool {
 	return false
 }
 
-// Changing says that the former voters still have a say.
+// Changing reports whether the group is in joint consensus.
 func (m *Members) Changing() bool { return len(m.Outgoing) > 0 }
 
 func (m *Members) state() *raftpb.ConfState {
@@ -97,7 +98,7 @@ func narrow(ids []uint64) []core.NodeID {
 	return nodes
 }
 
-// changes are the steps from the members m to others; none when they are the same.
+// changes returns the steps that lead from m to to, or none if they are equal.
 func (m *Members) changes(to *Members) []*raftpb.ConfChangeSingle {
 	var steps []*raftpb.ConfChangeSingle
 	step := func(kind raftpb.ConfChangeType, node core.NodeID) {

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// message is one of raft's.
+// message is a Raft message.
 type message = raftpb.Message
 
-// What members send one another; numbers are never reused.
+// The kinds of message between members. Numbers are never reused.
 //
 //	kind u8 | messageRaft:     raftpb.Message
 //	        | messageProposal: token u64 | command
@@ -32,11 +32,11 @@ const (
 	messageState    = 7
 )
 
-// ErrMessage reports bytes that no member sends.
+// ErrMessage reports a malformed message.
 var ErrMessage = errors.New("malformed metadata message")
 
-// ErrTailLost reports that this node has acknowledged entries that it does not have: its disk was
-// wiped, is an older copy, or lies about what is durable. It must stop, and be replaced.
+// ErrTailLost reports that this node is missing entries that it acknowledged. Its disk was wiped,
+// was restored from an older copy or lost fsynced data. The node must stop and be replaced.
 var ErrTailLost = errors.New("this node's metadata log is missing entries that it had acknowledged: its disk was wiped, was restored from an older copy or lost fsynced data. Start the node with its newest data directory, or run pulsectl cluster replace and start it with an empty directory")
 
 func appendToken(kind byte, token Token) []byte {
@@ -59,7 +59,7 @@ func (g *Group) send(m *message) {
 	g.links.Send(core.NodeID(m.GetTo()), b)
 }
 
-// Step takes a message of another member. After an error nothing has changed.
+// Step handles a message from another member. On error nothing changes.
 func (g *Group) Step(from core.NodeID, b []byte) error {
 	if len(b) == 0 || from == g.node {
 		return ErrMessage
@@ -79,7 +79,7 @@ func (g *Group) Step(from core.NodeID, b []byte) error {
 		g.heardCommitted(from, parsePosition(body))
 	case kind == messageRecover && len(body) == 8:
 		g.recoveryAsked(from, Token(binary.BigEndian.Uint64(body)))
-	case kind == messageState: // a repetition, for this node's previous process
+	case kind == messageState: // a duplicate, meant for this node's previous process
 	default:
 		return fmt.Errorf("%w: kind %d with %d bytes", ErrMessage, kind, len(body))
 	}
@@ -92,7 +92,7 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	if err := proto.Unmarshal(b, m); err != nil {
 		return fmt.Errorf("%w: %w", ErrMessage, err)
 	}
-	// A confirmation may come by way of a former leader.
+	// A confirmation request may be forwarded by a former leader.
 	if m.GetFrom() != uint64(from) && m.GetType() != raftpb.MsgReadIndex ||
 		m.GetTo() != uint64(g.node) {
 		return fmt.Errorf("%w: it is addressed from node %d to node %d, but node %d received it from node %d",
@@ -103,7 +103,7 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	}
 	switch m.GetType() {
 	case raftpb.MsgReadIndex:
-		if g.members.has(m.GetFrom()) { // else there is nobody to answer to yet
+		if g.members.has(m.GetFrom()) { // raft cannot respond to a node that is not a member yet
 			g.confirm(m)
 		}
 	case raftpb.MsgHeartbeat, raftpb.MsgApp, raftpb.MsgSnap:
@@ -113,19 +113,19 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 		g.links.Send(from, appendPosition([]byte{messageReached}, g.applied))
 		fallthrough
 	default:
-		_ = g.raft.Step(m) // an answer of a node that is no member any more
+		_ = g.raft.Step(m) // fails for a response from a former member
 	}
 	g.flush()
 	return nil
 }
 
-// LeaderMessages counts the heartbeats, entries and snapshots that this member has received. Only
-// this shows that a leader is still in office: a learner holds no elections, so its Status names the
-// last leader however long ago that stepped down.
+// LeaderMessages counts the heartbeats, entries and snapshots that this member has received. It is
+// the only proof that a leader is still active: a learner holds no elections, so its Status names
+// the last leader even long after it stepped down.
 func (g *Group) LeaderMessages() uint64 { return g.leaderMessages }
 
-// check refuses what would break an invariant of raft, which has none for messages that it does
-// not send.
+// check rejects messages that would break raft's invariants. raft does not guard against messages
+// that it would never send itself.
 func (g *Group) check(m *message) error {
 	malformed := fmt.Errorf("%w: %v from node %d", ErrMessage, m.GetType(), m.GetFrom())
 	// A request for confirmation is the only one without a term.
@@ -170,7 +170,7 @@ func (g *Group) check(m *message) error {
 	return nil
 }
 
-// inOrder says whether the entries of an append follow one another.
+// inOrder reports whether the entries of an append message are consecutive, with valid terms.
 func inOrder(m *message) bool {
 	index, term := m.GetIndex(), m.GetLogTerm()
 	for _, e := range m.Entries {

@@ -4,62 +4,62 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Storage keeps the log of the metadata partition.
 type Storage interface {
-	// Write takes a write and returns at once. The Group is told by Written when it and all writes
-	// before it are durable, never from within this call.
+	// Write starts a write and returns immediately. Call Group.Written once it and all earlier
+	// writes are durable, but never from within this call.
 	Write(w *Write)
 }
 
-// Links reach the members of other nodes.
+// Links sends messages to the members on other nodes.
 type Links interface {
-	// Send takes a message or drops it. The bytes are not written to afterwards.
+	// Send sends a message or drops it. The bytes are not modified afterward.
 	Send(to core.NodeID, message []byte)
 }
 
-// Machine is the state that the commands make. A command or state that it cannot read comes from a
-// newer build; it then has to end the process, since going on would part it from the others.
+// Machine is the replicated state machine. A command or snapshot that it cannot parse comes from a
+// newer build. It must then exit the process, because continuing would diverge from the others.
 type Machine interface {
-	// Apply takes the next committed command. The result goes to Done of the node that proposed it.
+	// Apply applies the next committed command. The result goes to Done on the proposing node.
 	Apply(at core.Index, command []byte) (result any)
-	// Restore replaces the state by that of a snapshot.
+	// Restore replaces the state with a snapshot.
 	Restore(state []byte)
-	// Snapshot is the state after all that was applied.
+	// Snapshot returns the state as of the last applied command.
 	Snapshot() []byte
-	// Done says what became of a proposal or confirmation that was asked for here. It must not call
+	// Done reports the outcome of a proposal or confirmation made on this node. It must not call
 	// the Group.
 	Done(token Token, o Outcome)
 }
 
-// Token names what was asked of a Group. It is never 0, and never used again by this node.
+// Token identifies a request to a Group. It is never 0, and this node never reuses it.
 type Token uint64
 
-// Verdict is what became of a proposal or a confirmation.
+// Verdict is the result of a proposal or confirmation.
 type Verdict uint8
 
 const (
-	// Unknown: it was not heard of in time, and may still happen.
+	// Unknown means that no result arrived in time. The request may still take effect.
 	Unknown Verdict = iota
-	// Committed: the command has been applied here; the confirmed state has been reached.
+	// Committed means that the command, or the confirmed index, has been applied here.
 	Committed
-	// Refused: it did not happen and never will. It may be asked for again.
+	// Refused means that the request did not take effect and never will. It is safe to retry.
 	Refused
 )
 
-// Outcome is a verdict with what belongs to it.
+// Outcome is a verdict with its details.
 type Outcome struct {
 	Verdict Verdict
-	// Index is the command's place in the log, or what has to be applied for a confirmed read.
+	// Index is the command's log index, or the index that a confirmed read must wait for.
 	Index core.Index
 	// Result is what Machine.Apply returned.
 	Result any
 }
 
-// EntryKind says what an entry holds. Each is a kind of frame.
+// EntryKind is the type of an entry. Each is stored as its own kind of frame.
 type EntryKind uint8
 
 const (
 	// EntryOpen is empty: a leader begins its term with it.
 	EntryOpen EntryKind = iota
-	// EntryCommand holds what was proposed.
+	// EntryCommand holds a proposed command.
 	EntryCommand
 	// EntryMembers changes the members of the group.
 	EntryMembers
@@ -73,15 +73,15 @@ type Entry struct {
 	Payload []byte // read-only
 }
 
-// Promise is what a member has to remember beside the log.
+// Promise is the state that a member persists in addition to its log (Raft's HardState).
 type Promise struct {
 	Term core.Term
-	Vote core.NodeID // whom it voted for in Term; 0: nobody
+	Vote core.NodeID // the node it voted for in Term, or 0
 	// Commit is the newest index that was known to be committed.
 	Commit core.Index
 }
 
-// Snapshot is the state after an entry. It stands for that entry and all before it.
+// Snapshot is the state after an entry. It replaces that entry and all earlier ones.
 type Snapshot struct {
 	Index   core.Index
 	Term    core.Term
@@ -89,23 +89,24 @@ type Snapshot struct {
 	State   []byte
 }
 
-// Write is what has to be durable before others hear of it. A crash may leave a part of it behind,
-// but nothing without what is above it: a member that has a change of members in its log, and has
-// forgotten that the one before it was committed, could elect itself with voters of long ago.
+// Write is data that must be durable before other members are told of it. A crash may leave a
+// partial Write, but no field may survive without the fields declared before it. Otherwise a member
+// could have a membership change in its log, forget that the previous one was committed, and get
+// elected by an outdated set of voters.
 type Write struct {
 	Promise Promise
 	// Snapshot replaces the whole log, unless it is nil.
 	Snapshot *Snapshot
-	// Entries follow one another. The log is cut before the first of them.
+	// Entries are consecutive. The log is first truncated to just before them.
 	Entries []Entry
 
 	done bool
 	then []*message
 }
 
-// Kept is what a start finds on disk. It is empty on a node that is about to join.
+// Kept is the state found on disk at startup. It is empty on a node that is about to join.
 type Kept struct {
-	// Snapshot is where the entries begin: index 0 only without any.
+	// Snapshot precedes Entries. Its index is 0 if there is no snapshot.
 	Snapshot Snapshot
 	Entries  []Entry
 	Promise  Promise

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// quiet is raft's log. Status says what is worth knowing; what raft calls a panic is a broken
-// invariant and ends the process.
+// quiet is a raft logger that discards messages, because Status has the useful information. A raft
+// panic is a broken invariant and exits the process.
 type quiet struct{}
 
 func (quiet) Debug(...any)            {}
