@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// copiesMax bounds the replicas that a node receives at a time, and those that it sends. The
-	// links bound the bytes; a copy takes a second or two however small it is.
+	// copiesMax limits the replicas that a node receives concurrently, and those that it sends. The
+	// links limit the bytes. Even a tiny copy takes a second or two.
 	copiesMax = 32
 
-	// yieldsMax bounds the leaders that move at a time without need.
+	// yieldsMax limits how many leaders are moved at a time for balancing or draining.
 	yieldsMax = 256
 
-	// yieldWait is after which time a leader that was asked to let another one lead is asked anew.
+	// yieldWait is the timeout after which a request to hand off leadership is repeated.
 	yieldWait = int64(2e9)
 )
 
-// yield appoints those to whom leaders have yielded.
+// yield appoints the successors that leaders have handed off to.
 func (c *Controller) yield(now int64, m *cluster.Metadata, appoint *appointments) {
 	for _, y := range c.yielded {
 		delete(c.yielding, y.Partition)
@@ -34,7 +34,7 @@ func (c *Controller) yield(now int64, m *cluster.Metadata, appoint *appointments
 	c.yielded = nil
 }
 
-// fill makes voters of the planned replicas that have been filled.
+// fill promotes planned replicas to voters once they have caught up.
 func (c *Controller) fill(now int64, m *cluster.Metadata, appoint *appointments) {
 	for _, f := range c.filled {
 		a, there := m.Appointment(f.Partition)
@@ -51,20 +51,20 @@ func (c *Controller) fill(now int64, m *cluster.Metadata, appoint *appointments)
 			appoint.add(cluster.Appoint{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
 			if len(a.Target) > len(a.Voters) {
-				c.evenAt = c.began // there are more to share the leading
+				c.evenAt = c.began // rebalance, since more replicas can now lead
 			}
 		}
 	}
 	c.filled = nil
 }
 
-// follows says whether a leader speaks of the partition's present epoch. One without other voters
-// begins epochs by itself.
+// follows reports whether a leader's report is about the partition's current epoch. A sole voter
+// starts new epochs by itself.
 func follows(a *cluster.Appointment, epoch core.LeaderEpoch) bool {
 	return epoch == a.Epoch || len(a.Voters) == 1 && epoch > a.Epoch
 }
 
-// heir is the voter that leads least of those that are able to and fit; 0: there is none.
+// heir returns the eligible, fit voter that leads the fewest partitions, or 0 if there is none.
 func (c *Controller) heir(now int64, m *cluster.Metadata,
 	a *cluster.Appointment) (heir core.NodeID) {
 	least := 0
@@ -80,8 +80,8 @@ func (c *Controller) heir(now int64, m *cluster.Metadata,
 	return heir
 }
 
-// replace takes nodes whose data folder is gone out of the voters, and binds the new folder when
-// nothing counts on the old one.
+// replace removes nodes that lost their data directory from all voter sets, and binds the new
+// directory once nothing depends on the old one.
 func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointments,
 	o *Orders) {
 	for _, n := range m.Nodes() {
@@ -115,7 +115,7 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 	}
 }
 
-// remove forgets decommissioned nodes on which nothing counts any more.
+// remove removes decommissioned nodes once nothing depends on them.
 func (c *Controller) remove(m *cluster.Metadata, o *Orders) {
 	for _, n := range m.Nodes() {
 		if n.Decommissioning && n.Replicas == 0 && n.ID != c.own && c.voting != nil &&
@@ -125,13 +125,13 @@ func (c *Controller) remove(m *cluster.Metadata, o *Orders) {
 	}
 }
 
-// fit says whether a node can be given work. One that has not spoken yet keeps its plans.
+// fit reports whether a node can be given work. A node that has not reported yet keeps its plans.
 func (c *Controller) fit(id core.NodeID, now int64) bool {
 	return !c.dead(id, now) && (c.nodes[id] == nil || !c.nodes[id].Unfit)
 }
 
-// plan begins the moves of replicas that the metadata call for, some at a time. It says whether
-// there are any.
+// plan starts the replica moves that the metadata calls for, a limited number at a time. It reports
+// whether any moves remain.
 func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
 	moves := c.moves(now, m)
 	in, out := map[core.NodeID]int{}, map[core.NodeID]int{}
@@ -158,7 +158,7 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
 			if move.Target == nil {
 				continue
 			}
-			move.To = nil // a plan that leads nowhere must not keep its place
+			move.To = nil // cancel a plan that cannot proceed, to free its slot
 		}
 		count(&move, move.To)
 		command.Items = append(command.Items,
@@ -170,9 +170,9 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
 	return len(moves) > 0
 }
 
-// balance moves leaders: from drained nodes, while the cluster is balancing, and once, a while
-// after an election or the return of a node. Between these they stay where an operator has put
-// them. moving says that replicas are on their way.
+// balance moves leaders off draining nodes, while the cluster is balancing, and once some time
+// after an election or a node's return. Otherwise leaders stay where an operator put them. moving
+// means that replica moves are in progress.
 func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Orders) {
 	maps.DeleteFunc(c.yielding, func(_ core.PartitionID, since int64) bool {
 		return now-since >= yieldWait

@@ -8,43 +8,43 @@ import (
 )
 
 const (
-	// silenceMax is after which time without a word a node counts as dead.
+	// silenceMax is how long a node may be silent before it counts as dead.
 	silenceMax = 1500 * time.Millisecond
 
-	// positionsWait is how long the voters of a partition without a leader may take to say what
-	// they have. Who has more can be appointed later, but then it costs a copy.
+	// positionsWait is how long the voters of a leaderless partition have to report their
+	// positions. A voter with a longer log can still be appointed later, but that costs a copy.
 	positionsWait = 300 * time.Millisecond
 
-	// openWait is how long an epoch may take to become active before its leader is asked whether it
-	// is at work: a node with a stuck disk lives, and never hears of its appointment.
+	// openWait is how long an epoch may take to become active before its leader is checked. A node
+	// with a stuck disk is alive but never learns of its appointment.
 	openWait = 2 * time.Second
 
-	// chorePause is the time between two looks at what is not urgent.
+	// chorePause is the interval between runs of the non-urgent tasks.
 	chorePause = time.Second
 
-	// healthyAfter is how long a node has to live before it is given leaders again.
+	// healthyAfter is how long a node must be up before it gets leaders again.
 	healthyAfter = time.Minute
 
 	// itemsMax bounds the partitions of one command.
 	itemsMax = 50_000
 )
 
-// Epoch names an epoch of a partition.
+// Epoch identifies an epoch of a partition.
 type Epoch = cluster.Active
 
-// Position is what a node has of a partition.
+// Position is the state of a node's replica of a partition.
 type Position struct {
 	Partition core.PartitionID
 	Promised  core.LeaderEpoch // the newest epoch that it knows
 	Term      core.Term        // of its last entry
 	Index     core.Index
-	// Suspect: it may lack what it had acknowledged.
+	// Suspect is set if the replica may lack entries that it acknowledged.
 	Suspect bool
-	// InOffice: it leads the promised epoch, or waits for nothing but other replicas to do so.
+	// InOffice is set if it leads the promised epoch, or only awaits other replicas to do so.
 	InOffice bool
 }
 
-// Yield is a leader's word that another voter has all that it has, and may lead.
+// Yield is a leadership handoff to another voter, either requested or reported as ready.
 type Yield struct {
 	Epoch
 	To core.NodeID
@@ -56,20 +56,20 @@ type Question struct {
 	Partitions []core.PartitionID
 }
 
-// Orders are what follows from a Step.
+// Orders are the actions that a Step decided on.
 type Orders struct {
-	// Commands are to be proposed in their order.
+	// Commands must be proposed in order.
 	Commands []cluster.Command
-	// Questions go to nodes, which answer with Positions.
+	// Questions are sent to nodes, which respond with Positions.
 	Questions []Question
-	// Yields go to the leaders: each takes nothing new, waits until the other voter has all, and
-	// says Yielded. A leader that stops by itself does the same without being asked.
+	// Yields are sent to leaders. Each stops accepting writes, waits for the other voter to catch
+	// up, and reports Yielded. A leader that is shutting down does the same unasked.
 	Yields []Yield
 	// Lost are the nodes that have just been down for RebuildAfter.
 	Lost []core.NodeID
 }
 
-// Controller is what the leader of the metadata knows of the nodes, and what it is about to do.
+// Controller holds the metadata leader's view of the nodes, and its pending decisions.
 type Controller struct {
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
@@ -78,23 +78,23 @@ type Controller struct {
 	own   core.NodeID
 	began int64
 	nodes map[core.NodeID]*node
-	// members of the metadata group, voters and learners; nil: not heard of yet.
+	// members lists the metadata group's voters and learners. It is nil until they are known.
 	members []core.NodeID
-	voting  []core.NodeID // of these
+	voting  []core.NodeID // the voters among members
 
-	// What leaders have said since the last Step.
+	// Reports from leaders since the last Step.
 	active   []Epoch
 	filled   []Epoch
 	yielded  []Yield
 	resigned map[core.PartitionID]core.LeaderEpoch // until there is a later epoch
 
 	election *election
-	chores   int64 // when they were done last
-	evenAt   int64 // when leaders were last found as even as they can be
-	evenDue  int64 // when they are to be looked at again, after an election
+	chores   int64 // when the non-urgent tasks last ran
+	evenAt   int64 // when leaders were last found to be balanced
+	evenDue  int64 // when to check their balance again after an election
 	yielding map[core.PartitionID]int64
 
-	// inactive are the epochs that were not active at the last look, which was at inactiveAt.
+	// inactive holds the epochs that were not active at the last check, made at inactiveAt.
 	inactive   map[Epoch]bool
 	inactiveAt int64
 
@@ -102,7 +102,7 @@ type Controller struct {
 	evacuations int
 }
 
-// New begins when this node has become the leader of the metadata. Times are monotonic, in
+// New creates a controller when this node becomes the metadata leader. Times are monotonic
 // nanoseconds.
 func New(own core.NodeID, now int64) *Controller {
 	return &Controller{
@@ -111,24 +111,24 @@ func New(own core.NodeID, now int64) *Controller {
 	}
 }
 
-// Active takes a leader's word that a majority of the voters holds the first entry of its epochs.
+// Active records a leader's report that a majority of the voters has each epoch's first entry.
 func (c *Controller) Active(epochs []Epoch) { c.active = append(c.active, epochs...) }
 
-// Filled takes a leader's word that the planned voters of its partitions have nearly all.
+// Filled records a leader's report that its partitions' planned voters have nearly caught up.
 func (c *Controller) Filled(epochs []Epoch) { c.filled = append(c.filled, epochs...) }
 
-// Yielded takes a leader's word that others may lead.
+// Yielded records a leader's report that it is ready to hand off leadership.
 func (c *Controller) Yielded(list []Yield) { c.yielded = append(c.yielded, list...) }
 
-// Resigned takes a node's word that it does not lead epochs for which it was appointed: it has
-// started anew, lost a tail to its disk, or reaches no majority.
+// Resigned records a node's report that it does not lead epochs it was appointed to, because it
+// restarted, lost the tail of its log or cannot reach a majority.
 func (c *Controller) Resigned(epochs []Epoch) {
 	for _, e := range epochs {
 		c.resigned[e.Partition] = max(c.resigned[e.Partition], e.Epoch)
 	}
 }
 
-// Step says what is to be done.
+// Step returns the actions to take now.
 func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
 	appoint := &appointments{decided: map[core.PartitionID]bool{}}
 	c.settle(&o, m)
@@ -153,7 +153,7 @@ func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
 	return o
 }
 
-// appointments are gathered for one command: a partition begins one epoch at a time.
+// appointments collects the items of one command, at most one new epoch per partition.
 type appointments struct {
 	items   []cluster.Appoint
 	decided map[core.PartitionID]bool
@@ -166,7 +166,7 @@ func (a *appointments) add(item cluster.Appoint) {
 	}
 }
 
-// settle passes on which epochs are active.
+// settle adds the commands that mark reported epochs as active.
 func (c *Controller) settle(o *Orders, m *cluster.Metadata) {
 	var items []Epoch
 	for _, e := range c.active {

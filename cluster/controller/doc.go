@@ -1,18 +1,18 @@
-// Package controller decides who leads partitions and where their replicas are. One runs beside the
-// leader of the metadata group, from when that leader has applied all that came before it; the next
-// leader begins a new one, which needs nothing of the former.
+// Package controller decides which nodes lead partitions and where replicas are placed. A
+// Controller runs on the leader of the metadata group, once that leader has applied all entries of
+// earlier terms. The next leader starts a new one, which needs no state from the old one.
 //
-//	Heard, Ended                    who lives
-//	Take                            what shards say of their replicas: note.go
+//	Heard, Ended                    node liveness
+//	Take                            reports from shards about their replicas: note.go
 //	            │
 //	           Step(now, metadata) ──> Orders: commands to propose, messages to nodes
 //
-// It is a value that reacts, without goroutine, socket or clock, and changes nothing by itself:
-// what it wants goes through the log, as commands that are refused or left out if they no longer
-// hold. Its owner calls Step every 100 ms, and at once after Ended and Take,
-// but not while commands of the last Step are under way. What nodes say they say again
-// until the metadata have changed, so nothing is lost with a message or a leader.
+// A Controller is a state machine without goroutines, sockets or a clock, and changes nothing
+// directly. Its decisions go through the metadata log as commands, which are rejected or skipped if
+// they are stale. The owner calls Step every 100 ms, and immediately after Ended and Take, but not
+// while the last Step's commands are in flight. Nodes repeat their reports until the metadata
+// reflects them, so losing a message or a leader loses nothing.
 //
-// Members says who is to vote in the metadata group itself and who is to learn; its owner asks with
-// every beat and hands the answer to consensus.Group.ChangeMembers.
+// Members chooses the voters and learners of the metadata group itself. The owner calls it on every
+// heartbeat and passes the result to consensus.Group.ChangeMembers.
 package controller

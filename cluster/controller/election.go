@@ -9,14 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// election finds leaders for partitions that have none: their voters are asked what they have, and
-// the one with the most is appointed, so that it need not copy before it opens. There is one at a
-// time, for all partitions that lack a leader when it begins.
+// election finds leaders for partitions that have none. It asks their voters for their positions
+// and appoints the one with the newest log, which then need not copy entries before it leads. One
+// election runs at a time, for all partitions that lack a leader when it starts.
 type election struct {
 	began      int64
 	partitions []core.PartitionID
-	overdue    map[Epoch]bool // that have a living leader, and do not become active
-	// asked are the partitions for which a node has not answered.
+	overdue    map[Epoch]bool // epochs with a live leader that have not become active
+	// asked holds, by node, the partitions that it has not yet responded for.
 	asked     map[core.NodeID]map[core.PartitionID]bool
 	positions map[core.PartitionID][]claim
 }
@@ -26,7 +26,7 @@ type claim struct {
 	Position
 }
 
-// answer takes what a node has of a partition; nil: nothing.
+// answer records a node's position in a partition. p is nil if it has no replica that could lead.
 func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
 	if e == nil || !e.asked[from][id] {
 		return
@@ -37,7 +37,7 @@ func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
 	}
 }
 
-// elect ends an election that has its answers, or begins one when leaders lack.
+// elect finishes an election that has its responses, or starts one if partitions lack leaders.
 func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments,
 	o *Orders) {
 	if e := c.election; e != nil {
@@ -59,7 +59,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 	e := &election{began: now, partitions: partitions, overdue: overdue,
 		asked:     map[core.NodeID]map[core.PartitionID]bool{},
 		positions: map[core.PartitionID][]claim{}}
-	questions := map[core.NodeID]int{} // places in o.Questions
+	questions := map[core.NodeID]int{} // indexes into o.Questions
 	for _, id := range partitions {
 		a, _ := m.Appointment(id)
 		for _, node := range a.Voters {
@@ -82,7 +82,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 	}
 }
 
-// overdue finds the epochs that are not active, and were not at the look before.
+// overdue returns the epochs that were inactive at both this check and the previous one.
 func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 	if now-c.inactiveAt < int64(openWait) {
 		return nil
@@ -103,8 +103,8 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 	return overdue
 }
 
-// vacant lists the partitions without a leader for which one can be found. Partitions are looked
-// through only when a node that leads some is dead, somebody has resigned or is overdue.
+// vacant lists the leaderless partitions that have an eligible voter. It scans the partitions only
+// if a leader is dead, has resigned or is overdue.
 func (c *Controller) vacant(now int64, m *cluster.Metadata,
 	overdue map[Epoch]bool) (list []core.PartitionID) {
 	for id, epoch := range c.resigned {
@@ -136,13 +136,13 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appo
 	return resigned && epoch >= a.Epoch || c.dead(a.Leader, now)
 }
 
-// may says whether a voter would be able to lead: a majority of the last active epoch's voters has
-// to promise, and one of the new voters has to store.
+// may reports whether a voter could lead. It must reach a majority of the base for their promises,
+// and a majority of the new voters to store its entries.
 func (c *Controller) may(node core.NodeID, a *cluster.Appointment, now int64) bool {
 	return c.alive(node, now) && c.reaches(node, a.Voters, now) && c.reaches(node, a.Base, now)
 }
 
-// close appoints the best of those who have answered.
+// close appoints the best of the voters that responded.
 func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 	appoint *appointments) {
 	leads := map[core.NodeID]int{}
@@ -175,7 +175,7 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 	}
 }
 
-// stuck says that an epoch is overdue because of its leader.
+// stuck reports whether an epoch is overdue because of its leader.
 func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
 		!slices.ContainsFunc(e.positions[id], func(p claim) bool {
@@ -183,7 +183,7 @@ func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 		})
 }
 
-// behind says that a node has answered, and another one with a newer log.
+// behind reports whether a node has responded and another responder has a newer log.
 func (e *election) behind(id core.PartitionID, node core.NodeID) bool {
 	all := e.positions[id]
 	i := slices.IndexFunc(all, func(p claim) bool { return p.node == node })
@@ -196,9 +196,9 @@ func compareLogs(a, b *claim) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 }
 
-// compare is positive when a is to lead rather than b. With newest the newer log wins even if it is
-// unfit or suspect: an older one has failed to open, and never will if what it lacks is trimmed,
-// compacted or damaged.
+// compare returns a positive number if a is a better leader than b. If newest is set, the newer log
+// wins even if unfit or suspect: an older log has failed to open the epoch, and never will if the
+// entries it lacks are trimmed, compacted or corrupt.
 func (c *Controller) compare(now int64, a, b *claim, newest bool,
 	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)

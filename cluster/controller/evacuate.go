@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// unfitFor is how long a node counts as unfit after one of its shards has said so.
+	// unfitFor is how long a node counts as unfit after one of its shards reports it.
 	unfitFor = int64(time.Second)
 
 	// evacuatePause is the time between two requests to the leaders on unfit nodes.
@@ -34,8 +34,8 @@ func (c *Controller) shunned(id core.NodeID, now int64) bool {
 	return c.nodes[id].Unfit || now < c.nodes[id].clockWrongUntil
 }
 
-// evacuate asks all leaders on unfit nodes to yield, at once. Only a leader knows who is in sync,
-// and ignores any other heir: each round names the next one.
+// evacuate asks all leaders on unfit nodes to hand off at once. Only a leader knows which followers
+// are in sync, and it ignores any other successor, so each round proposes the next candidate.
 func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Orders) {
 	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.shunned(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {

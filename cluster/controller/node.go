@@ -6,29 +6,29 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Report is how a node is, by its own word.
+// Report is a node's report of its own health.
 type Report struct {
 	Node core.NodeID
-	// Heard are the nodes that it hears.
+	// Heard lists the nodes that it hears from.
 	Heard []core.NodeID
-	// Unfit nodes lead only what nobody else can: their disk is full or fails, or they are
-	// stopping. They get no new replicas either.
+	// Unfit is set if its disk is full or failing, or it is shutting down. An unfit node leads only
+	// partitions that no other node can, and gets no new replicas.
 	Unfit bool
 }
 
 type node struct {
 	Report
-	at    int64 // of the last report
-	both  int64 // when it and this node heard each other last
-	since int64 // it has lived without a break
+	at    int64 // time of the last report
+	both  int64 // when it and this node last heard each other
+	since int64 // since when it has been continuously up and fit
 	ended bool
-	// unfitUntil is for how long the last NoteUnfit holds.
+	// unfitUntil is when the last NoteUnfit expires.
 	unfitUntil int64
 	// clockWrongUntil is the same for the last NoteClockWrong.
 	clockWrongUntil int64
 }
 
-// Heard takes the report of a node, this one's own included.
+// Heard records a report from any node, including this one.
 func (c *Controller) Heard(r Report, now int64) {
 	n := c.nodes[r.Node]
 	if n == nil {
@@ -47,8 +47,8 @@ func (c *Controller) Heard(r Report, now int64) {
 	}
 }
 
-// Ended says that a node's process has ended: its connections are closed, and nobody listens at its
-// address. Nothing has to be waited for then.
+// Ended reports that a node's process has exited: its connections are closed and nothing listens at
+// its address. The node counts as dead without a timeout.
 func (c *Controller) Ended(id core.NodeID) {
 	if c.nodes[id] == nil {
 		c.nodes[id] = &node{}
@@ -56,13 +56,13 @@ func (c *Controller) Ended(id core.NodeID) {
 	c.nodes[id].ended = true
 }
 
-// alive says whether a node can be counted on.
+// alive reports whether a node is known to be up and in contact with this one.
 func (c *Controller) alive(id core.NodeID, now int64) bool {
 	n := c.nodes[id]
 	return n != nil && !n.ended && now-n.both < int64(silenceMax)
 }
 
-// dead says whether a node has to be done without. Who has not spoken yet has time to do so.
+// dead reports whether a node counts as down. A new controller first gives nodes time to report.
 func (c *Controller) dead(id core.NodeID, now int64) bool {
 	n := c.nodes[id]
 	if n != nil && n.ended {
@@ -71,12 +71,12 @@ func (c *Controller) dead(id core.NodeID, now int64) bool {
 	return !c.alive(id, now) && now-c.began >= int64(silenceMax)
 }
 
-// healthy says whether a node has lived for long enough to be given work that others do well.
+// healthy reports whether a node has been up and fit long enough to take over others' work.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
 	return c.alive(id, now) && !c.shunned(id, now) && now-c.nodes[id].since >= int64(healthyAfter)
 }
 
-// reaches says whether a node and a majority of others hear each other.
+// reaches reports whether a node has two-way contact with a majority of others.
 func (c *Controller) reaches(id core.NodeID, others []core.NodeID, now int64) bool {
 	count := 0
 	for _, other := range others {

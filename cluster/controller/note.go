@@ -7,11 +7,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// NoteKind says what a note means. Numbers are on the wire and never reused; a kind that a build
-// does not know is ignored.
+// NoteKind is the type of a note. The numbers are on the wire and never reused. Unknown kinds are
+// ignored.
 type NoteKind uint8
 
-// What shards report to the controller, again and again until the metadata show the outcome.
+// Notes from shards to the controller, repeated until the metadata shows the outcome.
 const (
 	// NoteResigned: this node was appointed to Epoch and does not lead it.
 	NoteResigned NoteKind = 1 + iota
@@ -19,9 +19,9 @@ const (
 	NoteActive
 	// NoteFilled: the planned voters are in sync.
 	NoteFilled
-	// NoteYielded: the leader of Epoch takes nothing new, and Node has all that it has.
+	// NoteYielded: the leader of Epoch accepts no more writes, and Node has its whole log.
 	NoteYielded
-	// NoteUnfit: this node stops, or its disk is full or stalled. It names no partition.
+	// NoteUnfit: this node is shutting down, or its disk is full or stalled. It has no partition.
 	NoteUnfit
 	// NotePosition answers NoteAsk: Epoch is the newest that the replica knows.
 	NotePosition
@@ -31,7 +31,7 @@ const (
 	NoteClockWrong
 )
 
-// What shards are told.
+// Notes from the controller to shards.
 const (
 	// NoteAsk asks where a replica's log ends.
 	NoteAsk NoteKind = 64 + iota
@@ -39,8 +39,8 @@ const (
 	NoteYield
 )
 
-// Note is what the controller and a shard tell each other about one partition. A message is a list
-// of them; integers are big-endian.
+// Note is an item about one partition, sent between the controller and a shard. A message is a list
+// of notes. Integers are big-endian.
 //
 //	kind u8 | flags u8 (1 suspect, 2 in office) | partition u64 | epoch u32 | node u32
 //	| term u32 | index u64
@@ -50,7 +50,7 @@ type Note struct {
 	Epoch     core.LeaderEpoch
 	Node      core.NodeID
 
-	// Of NotePosition, as in Position.
+	// Set for NotePosition, with the same meaning as in Position.
 	Term              core.Term
 	Index             core.Index
 	Suspect, InOffice bool
@@ -98,7 +98,7 @@ func ParseNotes(b []byte) ([]Note, error) {
 	return notes, nil
 }
 
-// Take takes what a shard of a node reports.
+// Take handles the notes from a node's shard.
 func (c *Controller) Take(from core.NodeID, notes []Note, now int64) {
 	for _, n := range notes {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}

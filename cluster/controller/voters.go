@@ -8,15 +8,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Members says which nodes are to vote in the metadata group and which are to learn, both in
-// ascending order, when it has the given ones (the former voters among them while they change). All
-// nodes belong to it, but for those whose data folder is being replaced: the group has to forget
-// them before they come back with nothing.
+// Members returns the desired voters and learners of the metadata group in ascending order, given
+// the current ones (voters includes outgoing voters during a change). Every node is a member,
+// except those whose data directory is being replaced: the group must forget them before they
+// return empty.
 func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []core.NodeID) (
 	vote, learn []core.NodeID) {
 	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
 	if m.Node(c.own) == nil {
-		// Another node has registered before the one that bootstraps the cluster. That one must stay
+		// Another node registered before the node that bootstraps the cluster. The latter must stay
 		// the controller, because only it knows which nodes are still expected.
 		return voters, learners
 	}
@@ -48,7 +48,7 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 		}
 		return n
 	}
-	// A voter goes only when another one is there to come, or it is one too many.
+	// A voter is removed only if there is a replacement, or there are too many voters.
 	for {
 		var next *cluster.Node
 		for i := range nodes {
@@ -85,7 +85,7 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 	}
 }
 
-// spare is the place of a voter that is one too many: the last one, but not this node, which leads.
+// spare returns the index of a surplus voter: the last one other than this node, which leads.
 func (c *Controller) spare(voters []core.NodeID) int {
 	if last := len(voters) - 1; voters[last] != c.own {
 		return last
@@ -93,12 +93,13 @@ func (c *Controller) spare(voters []core.NodeID) int {
 	return len(voters) - 2
 }
 
-// deadForLong says whether a node has been away for longer than a start takes.
+// deadForLong reports whether a node has been down for longer than a restart takes.
 func (c *Controller) deadForLong(id core.NodeID, now int64) bool {
 	return c.deadFor(id, now, healthyAfter)
 }
 
-// deadFor reports whether a node has been down for some time. A new controller starts counting at 0.
+// deadFor reports whether a node has been down for at least the given time. A new controller starts
+// counting at 0.
 func (c *Controller) deadFor(id core.NodeID, now int64, least time.Duration) bool {
 	n, last := c.nodes[id], c.began
 	if n != nil {
