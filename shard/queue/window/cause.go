@@ -1,18 +1,18 @@
 package window
 
-// cause is why records died.
+// cause is a failure reason shared by dying or dead records.
 type cause struct {
 	reason  Reason
 	text    string
 	records int
 }
 
-// causes are shared by the records that died of the same, one after the other.
+// causes stores failure reasons. Consecutive failures with the same reason share an entry.
 type causes struct {
 	list  []cause
-	spare []uint32 // places in list without records
-	last  uint32   // the place that was filled last
-	bytes int      // of texts, counted for each record
+	spare []uint32 // unused indexes in list
+	last  uint32   // the most recently filled index
+	bytes int      // total text size, counted once per record
 }
 
 func (c *causes) add(reason Reason, text string) uint32 {
@@ -41,12 +41,12 @@ func (c *causes) addAll(reason Reason, text string, records int) uint32 {
 	return tag
 }
 
-// same says whether two causes say the same.
+// same reports whether two causes have the same reason and text.
 func (c *causes) same(a, b uint32) bool {
 	return a == b || c.list[a].reason == c.list[b].reason && c.list[a].text == c.list[b].text
 }
 
-// of is why a record died.
+// of returns a dying or dead record's failure reason.
 func (c *causes) of(r *record) (Reason, string) {
 	if r.state != Dying && r.state != Dead {
 		return NoReason, ""
@@ -54,7 +54,7 @@ func (c *causes) of(r *record) (Reason, string) {
 	return c.list[r.tag].reason, c.list[r.tag].text
 }
 
-// drop lets go of why a record died, if it did.
+// drop releases a record's failure reason, if it has one.
 func (c *causes) drop(r *record) {
 	if r.state != Dying && r.state != Dead {
 		return
@@ -62,7 +62,7 @@ func (c *causes) drop(r *record) {
 	c.release(r.tag, 1)
 }
 
-// release lets go of why some records died.
+// release removes references to a cause, and frees it when none remain.
 func (c *causes) release(tag uint32, records int) {
 	l := &c.list[tag]
 	c.bytes -= records * len(l.text)

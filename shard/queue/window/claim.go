@@ -1,13 +1,13 @@
 package window
 
-// bridgeMax is how many records that others have may lie between records of one delivery: reading
-// over a few is cheaper than one more delivery.
+// bridgeMax is the largest gap of unclaimable records within one delivery. Reading past a few
+// records is cheaper than another delivery.
 const bridgeMax = 16
 
-// gatedBridgeMax stands for it behind a gate, which lets records through that lie far apart.
+// gatedBridgeMax replaces bridgeMax in a gated window, where claimable records can be far apart.
 const gatedBridgeMax = 1024
 
-// Range is some records one after the other.
+// Range is the half-open offset range [Base, Next).
 type Range struct{ Base, Next int64 }
 
 func addRange(list []Range, o int64) []Range {
@@ -18,43 +18,43 @@ func addRange(list []Range, o int64) []Range {
 	return append(list, Range{o, o + 1})
 }
 
-// ClaimLimits says what a delivery may take.
+// ClaimLimits bounds the records that one delivery may claim.
 type ClaimLimits struct {
-	Records     int    // at most
-	End         int64  // of what members may see
-	WindowMax   int    // records between low and high; what is there stays when it is less
-	AttemptsMax uint16 // deliveries of a record; 0 without a limit
-	Now         int64  // for the rates of keys; monotonic
+	Records     int    // maximum number of records
+	End         int64  // end of the offsets that workers may see
+	WindowMax   int    // maximum records from low to high; lowering it evicts nothing
+	AttemptsMax uint16 // maximum deliveries per record; 0 means unlimited
+	Now         int64  // monotonic time, for per-key rate limits
 
-	// AttemptsBelow has Claim pass over records that were delivered as often; 0 over none.
+	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
 
-	// Holder has no more than LastMax records on their last delivery, those that it has already
-	// among them: they die when it goes away, also those that it has not begun. Holder 0 has no
-	// such limit.
+	// Holder may have at most LastMax records on their final attempt, including those it already
+	// holds. If it disconnects they all fail permanently, even the ones it has not started. Holder
+	// 0 has no such limit.
 	Holder  uint32
 	LastMax int
 }
 
-// isLast says whether a delivery of a record that had so many is its last.
+// isLast reports whether the next delivery of a record with this many attempts is its last.
 func (limits *ClaimLimits) isLast(attempts uint16) bool {
 	return limits.AttemptsMax > 0 && attempts+1 == limits.AttemptsMax
 }
 
-// Span is what was claimed: Records records in [Base, Next), those whose claim is Tag.
+// Span describes a claim: the Records records in [Base, Next) that are tagged with Tag.
 type Span struct {
 	Base, Next int64
 	Records    int
 	Tag        uint32
-	Last       int // of the records, those on their last delivery
+	Last       int // how many of the records are on their final attempt
 }
 
-// fits says whether a record behind high may be claimed.
+// fits reports whether the window may grow to claim the record at high.
 func (w *Window) fits(limits *ClaimLimits) bool {
 	return w.gate == nil && w.High() < limits.End && int(w.high-w.low) < limits.WindowMax
 }
 
-// Claimable says whether Claim finds something.
+// Claimable reports whether Claim would find a record.
 func (w *Window) Claimable(limits *ClaimLimits) bool {
 	if limits.Holder == 0 {
 		return w.readyCount > 0 || w.fits(limits)
@@ -71,8 +71,8 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 	return (fits || w.readyCount > 0) && w.lastLeft(limits) > 0
 }
 
-// LeastAttempts is how often the record was delivered that was so least of those that can be
-// claimed; AttemptsMax when there is none.
+// LeastAttempts returns the lowest attempt count among claimable records, or AttemptsMax if there
+// are none.
 func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 	if w.fits(limits) {
 		return 0
@@ -84,7 +84,7 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 	return least
 }
 
-// lastLeft is how many more records on their last delivery the holder may have.
+// lastLeft returns how many more final-attempt records the holder may take.
 func (w *Window) lastLeft(limits *ClaimLimits) int {
 	left := limits.LastMax
 	for i := w.low; i < w.high && w.byMark[leased]+w.byMark[settling] > 0; i++ {
@@ -96,9 +96,8 @@ func (w *Window) lastLeft(limits *ClaimLimits) int {
 	return left
 }
 
-// Claim takes the lowest records that can be leased, redelivered ones and new ones, as far as one
-// read reaches. Those whose attempts are used up are not among them: they are appended to spent,
-// for the caller to end.
+// Claim reserves the lowest leasable records, both redeliveries and new ones, that one read can
+// cover. Records with no attempts left are appended to spent instead, and the caller must end them.
 func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}
@@ -107,7 +106,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	if w.gate != nil {
 		bridge = gatedBridgeMax
 	}
-	last := -1 // that the holder may have more; not counted yet
+	last := -1 // final-attempt records the holder may still take; computed lazily
 	barred := func(attempts uint16) bool {
 		if limits.Holder == 0 || !limits.isLast(attempts) {
 			return false
@@ -131,7 +130,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 			}
 			w.reach(w.high + 1)
 		}
-		if o >= limits.End { // a raised durability hides what was leased before
+		if o >= limits.End { // raising the durability can hide previously leased records
 			break
 		}
 		if s.Records > 0 && o-s.Next > bridge {
@@ -166,8 +165,8 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	return s, spent
 }
 
-// Claimed is the next run of a claim's records in [from, next) that were delivered equally often;
-// base is next when there is none.
+// Claimed returns the next run of a claim's records in [from, next) that have the same attempt
+// count. If there is none, base equals next.
 func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempts uint16) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {
@@ -183,7 +182,8 @@ func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempt
 	return next, next, 0
 }
 
-// Alike is up to where records from an offset on were delivered equally often, and how often.
+// Alike returns the end and attempt count of the run of records, starting at from, that have the
+// same attempt count.
 func (w *Window) Alike(from, next int64) (end int64, attempts uint16) {
 	i, to := w.slots(from, next)
 	if i >= to {
@@ -196,7 +196,7 @@ func (w *Window) Alike(from, next int64) (end int64, attempts uint16) {
 	return w.offsetOf(i), attempts
 }
 
-// Unclaim gives the records of a claim in [base, next) back, and returns how many there were.
+// Unclaim releases a claim's records in [base, next) and returns their number.
 func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {
@@ -208,8 +208,8 @@ func (w *Window) Unclaim(tag uint32, base, next int64) (records int) {
 	return records
 }
 
-// Close says that an op for the records of a claim in [base, next) is on its way, and returns how
-// many there are.
+// Close marks a claim's records in [base, next) as having an op in flight, and returns their
+// number.
 func (w *Window) Close(tag uint32, base, next int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {
@@ -221,9 +221,9 @@ func (w *Window) Close(tag uint32, base, next int64) (records int) {
 	return records
 }
 
-// Grant leases the records of a claim in [base, next), whose count is stored, to a holder until the
-// deadline, nanoseconds of the monotonic clock. It returns how many there were: fewer when the log
-// was trimmed meanwhile.
+// Grant leases a claim's records in [base, next) to a holder until deadline (monotonic
+// nanoseconds), once their attempt count is stored. It returns the number leased, which is lower
+// than claimed if the log was trimmed in the meantime.
 func (w *Window) Grant(tag uint32, base, next int64, holder uint32, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if r := w.at(i); r.mark == claimed && r.tag == tag {

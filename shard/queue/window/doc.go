@@ -1,19 +1,18 @@
-// Package window is how a queue group stands in one partition: which of its records are settled,
-// which may be leased, how often each was delivered. It is a pure state machine
-// (docs/adr/0025-queues.md): it knows no clock, no disk and no member.
+// Package window tracks a queue group's progress in one partition: which records are settled, which
+// can be leased, and how often each was delivered. It is a pure state machine
+// (docs/adr/0025-queues.md) with no access to clocks, disks or workers.
 //
 //	           low                              high
 //	 settled    | some settled, some not         |  never leased
 //	------------+--------------------------------+---------------
 //	            |<--- a Window holds these ----->|
 //
-// A record has a state, which is durable: it changes by an Op alone, once the op is stored, in the
-// order of the log, so that a replay comes to the same state. Beside it a record has a mark, which
-// is lost with the process: who has it leased and until when, or that an op about it is on its way.
-// A record with a mark is left alone by everything but what marked it, so there is at most one op
-// under way for a record, and the ops of one frame may be sorted and put together.
+// Each record has a durable state. Only stored Ops change it, in log order, so a replay reaches the
+// same state. A record also has an in-memory mark, which shows who leases it and until when, or
+// that an op for it is in flight. Only the code that set a mark may touch a marked record. A record
+// therefore has at most one op in flight, and the ops of a frame can be sorted and merged.
 //
-// Ops travel in the bodies of cursor entries of kind 5:
+// Ops are stored in the bodies of cursor entries of kind 5:
 //
 //	body  owner epoch varint | time varint | ops to the end
 //	op    level u4, kind u4 | base offset, from the next of the op before: varint | records uvarint | what the kind has:
@@ -30,7 +29,7 @@
 //	9, 10                                                     nothing: the group's circuit breaker is open, closed
 //	11 fail      as retry, then reason u8, text               as with retry, and the text is their last error
 //
-// An op that does not fit a record's state leaves the record alone; what is settled stays settled.
+// An op that does not apply to a record's state is ignored. A settled record stays settled.
 //
 // A group has a window for each priority level. Where levels or keys matter, a gate (gate.go,
 // key.go, lock.go) decides which of the available records may be claimed.

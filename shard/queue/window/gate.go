@@ -6,56 +6,56 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// hold is why a gate keeps a record from being claimed, whatever its state and mark.
+// hold is the reason a gate blocks a record from being claimed, regardless of state and mark.
 type hold uint8
 
 const (
-	unread    hold = iota // nobody has said yet what its key is, and whether it is this window's
-	open                  // nothing holds it
-	behind                // earlier records of its key have not ended
-	throttled             // its key has had its rate
-	lockedOut             // records of other priority levels have its key's lock
+	unread    hold = iota // the record's key and priority level are not known yet
+	open                  // not blocked
+	behind                // earlier records with the same key have not ended
+	throttled             // the key has reached its rate limit
+	lockedOut             // records of other priority levels hold the key's lock
 )
 
-// gated is what a gate knows of one record.
+// gated is the gate's state for one record.
 type gated struct {
-	key            *key // nil without one, and when the record has ended
-	previous, next slot // of those that are behind in its key
+	key            *key // nil if the record has no key or has ended
+	previous, next slot // links in the key's list of waiting records
 	hold           hold
-	ready          bool // by its state and mark
-	locked         bool // it has its key's lock
+	ready          bool // claimable according to its state and mark
+	locked         bool // holds its key's lock
 }
 
-// KeyLimits bound each key of a window; the unlimited values do not.
+// KeyLimits are the limits that apply to each key in a window.
 type KeyLimits struct {
-	Active int       // records that have had their turn and have not ended
-	Rate   core.Rate // of claims
+	Active int       // maximum records that are admitted for delivery and have not ended
+	Rate   core.Rate // maximum claim rate
 }
 
-// NoKeyLimits are those of a group that does not look at keys.
+// NoKeyLimits are the limits of a group that ignores keys.
 var NoKeyLimits = KeyLimits{core.CountUnlimited, core.RateUnlimited}
 
-// gate keeps the records of a window from being claimed until they have been read and admitted, in
-// the order of their offsets, and then for as long as their keys say. Like marks it is lost with
-// the process: the log has all that it takes to make it again.
+// gate blocks claims on a window's records until they have been read and admitted in offset order,
+// and then for as long as the per-key limits require. Like marks, it exists only in memory and can
+// be rebuilt from the log.
 //
-// Invariant: exactly the records from admitted on are unread.
+// Invariant: a record is unread if and only if its slot is at or after admitted.
 type gate struct {
-	ring        []gated // as that of the window
+	ring        []gated // parallel to the window's ring
 	admitted    slot
-	settled     int      // records, since the last compaction
-	locks       KeyLocks // nil with one level, and without a limit
-	waiting     int      // records that their key holds
-	due         int64    // no throttled record is released before; monotonic
-	frontier    int64    // behind the highest record that was claimed
+	settled     int      // records settled since the last compaction
+	locks       KeyLocks // nil with a single level or without a limit
+	waiting     int      // records blocked by their key
+	due         int64    // earliest release time of a throttled record; monotonic
+	frontier    int64    // offset after the highest claimed record
 	gatherUntil int64    // see claimFrom
 	keys
 }
 
 func (g *gate) at(i slot) *gated { return &g.ring[int(i)&(len(g.ring)-1)] }
 
-// Gate begins a gate, or begins it anew: nothing is claimed until it is admitted. Windows that
-// share locks begin and end their gates together.
+// Gate installs a new gate, replacing any existing one. No record can be claimed until it is
+// admitted. Windows that share locks must be gated and ungated together.
 func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.Ungate()
 	g := &gate{ring: make([]gated, len(w.ring)), admitted: w.low, due: never,
@@ -72,7 +72,7 @@ func (w *Window) Gate(limits KeyLimits, locks KeyLocks, now int64) {
 	w.gate = g
 }
 
-// Ungate ends the gate, if there is one.
+// Ungate removes the gate, if there is one.
 func (w *Window) Ungate() {
 	for i := w.low; i < w.high && w.gate != nil; i++ {
 		w.setReady(i, w.gate.at(i).ready)
@@ -80,12 +80,12 @@ func (w *Window) Ungate() {
 	w.gate = nil
 }
 
-// Unread is the record of a gated window that Admit or Exclude takes next.
+// Unread returns the offset of the next record to pass to Admit or Exclude.
 func (w *Window) Unread() int64 { return w.offsetOf(w.unread()) }
 
 func (w *Window) unread() slot { return max(w.gate.admitted, w.low) }
 
-// Unadmitted is how many records are available, and wait for nothing but being read.
+// Unadmitted returns the number of available records that are only waiting to be read.
 func (w *Window) Unadmitted() (records int) {
 	if w.gate == nil {
 		return 0
@@ -98,7 +98,7 @@ func (w *Window) Unadmitted() (records int) {
 	return records
 }
 
-// KeyWaiting is how many records wait for their key.
+// KeyWaiting returns the number of records blocked by their key.
 func (w *Window) KeyWaiting() int {
 	if w.gate == nil {
 		return 0
@@ -106,7 +106,7 @@ func (w *Window) KeyWaiting() int {
 	return w.gate.waiting
 }
 
-// Admit lets the next record have its turn among those with the same hash; 0 is no key.
+// Admit queues the next unread record after others with the same key hash. 0 means no key.
 func (w *Window) Admit(hash uint64, now int64) {
 	i, r := w.read()
 	if hash == 0 || r.state.ended() {
@@ -115,12 +115,12 @@ func (w *Window) Admit(hash uint64, now int64) {
 	}
 	w.joinKey(i, w.gate.find(hash, now))
 	if (r.attempts > 0 || r.state == Delayed || r.mark != free) && w.gate.at(i).hold == open {
-		w.lock(i) // it had it before this gate
+		w.lock(i) // it held the lock before this gate was installed
 	}
 }
 
-// Exclude says that the next record is not to be delivered from this window. True: it is marked,
-// for the caller to end.
+// Exclude keeps the next unread record from being delivered from this window. If it returns true,
+// the record has been marked and the caller must end it.
 func (w *Window) Exclude() bool {
 	i, r := w.read()
 	marked := !r.state.ended() && (r.mark == free || r.mark == resting)
@@ -163,16 +163,16 @@ func (w *Window) setGated(i slot, state State, ready bool) (was bool) {
 	return was
 }
 
-// gatherTime is for how long records whose turn has come may be left for a delivery of their own.
+// gatherTime is how long newly unblocked records may wait to be batched into one delivery.
 const gatherTime = int64(25 * time.Millisecond)
 
-// claimFrom is where a claim begins. Records that had to wait for their key lie scattered far
-// behind the new ones, and to take each along at once makes every delivery read all between. So
-// while there are enough new ones, the others gather for a moment.
+// claimFrom returns the slot where a claim starts. Records that waited for their key are scattered
+// far before the new ones, and claiming each immediately would make every delivery read everything
+// in between. So while there are enough new records, the older ones are left to accumulate briefly.
 func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
 		w.readyCount > gatedBridgeMax/2 {
-		// One that was never delivered is passed over by no limit that would allow an earlier one.
+		// Any limit that would allow an earlier record also allows a never-delivered one.
 		from, to := w.slots(g.frontier, limits.End)
 		if i := w.nextReady(max(from, w.first)); i < to && w.at(i).attempts == 0 {
 			return i
@@ -181,7 +181,7 @@ func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	return w.first
 }
 
-// claimed notes how far a claim has come; lowest: it has left nothing behind.
+// claimed records how far a claim reached. lowest means that it skipped no earlier records.
 func (g *gate) claimed(s Span, lowest bool, now int64) {
 	if lowest && s.Next >= g.frontier {
 		g.gatherUntil = now + gatherTime
@@ -189,7 +189,7 @@ func (g *gate) claimed(s Span, lowest bool, now int64) {
 	g.frontier = max(g.frontier, s.Next)
 }
 
-// grow follows the window's ring.
+// grow resizes the gate's ring to match the window's.
 func (g *gate) grow(size int, low, high slot) {
 	was := *g
 	g.ring = make([]gated, size)

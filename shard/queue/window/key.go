@@ -9,36 +9,37 @@ import (
 // noRecord ends a list of records.
 const noRecord = -1
 
-// sweepFactor is by how much the keys grow before idle ones are forgotten. To delete each with its
-// last record misses the processor's cache once more, and most keys come again.
+// sweepFactor is how much the key map may grow before idle keys are evicted. Deleting each key with
+// its last record would cost an extra CPU cache miss, and most keys recur.
 const sweepFactor = 4
 
 // idleKeysMax bounds the keys that are remembered only because their next token is not due yet.
 // With a rate such as one per day, there could otherwise be any number of them.
 const idleKeysMax = 100_000
 
-// key is the records of a window with one hash that have not ended. The earliest are active; the
-// others are behind them, in a list through the gate's ring.
+// key tracks the records in a window that share a key hash and have not ended. The earliest are
+// active. The rest wait in a list linked through the gate's ring.
 //
-// Invariant: none is behind while fewer than activeMax are active.
+// Invariant: no record waits while fewer than activeMax are active.
 type key struct {
 	hash        uint64
 	active      int
-	first, last slot // of those behind
+	first, last slot // ends of the waiting list
 	bucket      limit.Bucket
-	throttled   bool // some wait for the bucket, and no later record may take their token
+	throttled   bool // records are waiting for a token, which later records must not take
 }
 
-// keys are those with records in the window, those whose rate has to be remembered, and idle ones
-// until the next sweep.
+// keys holds the keys that have records in the window, those whose rate must be remembered, and
+// idle keys until the next sweep.
 type keys struct {
 	byHash    map[uint64]*key
 	spare     []*key
-	sweepAt   int // as many keys make find look for idle ones
+	sweepAt   int // key count at which find evicts idle keys
 	activeMax int
-	interval  int64 // between two claims of a key; 0 without a rate
-	// firstDue is when a key has its first token: it may have had one just before the gate began.
-	// It waits a second at most, so that a slow rate does not delay every key after a restart.
+	interval  int64 // time between claims of a key; 0 without a rate limit
+	// firstDue is when a key gets its first token, since it may have used one just before the gate
+	// was installed. The wait is capped at a second, so that a slow rate does not delay every key
+	// after a restart.
 	firstDue int64
 }
 
@@ -70,7 +71,8 @@ func (ks *keys) sweep(now int64) {
 	ks.sweepAt = min(sweepFactor*len(ks.byHash), len(ks.byHash)+3*idleKeysMax) + ringMin
 }
 
-// forgetIdle forgets the idle keys whose buckets are full at a time, and counts the other idle ones.
+// forgetIdle evicts the idle keys whose buckets are full at the given time, and returns the number
+// of idle keys left.
 func (ks *keys) forgetIdle(at int64) (left int) {
 	for hash, k := range ks.byHash {
 		switch {
@@ -85,7 +87,7 @@ func (ks *keys) forgetIdle(at int64) (left int) {
 	return left
 }
 
-// joinKey makes a record the latest of its key.
+// joinKey adds a record as the newest of its key.
 func (w *Window) joinKey(i slot, k *key) {
 	g, s := w.gate, w.gate.at(i)
 	if s.key = k; k.active < g.activeMax {
@@ -96,7 +98,7 @@ func (w *Window) joinKey(i slot, k *key) {
 	w.link(i)
 }
 
-// link makes a record the last of those that are behind.
+// link appends a record to its key's waiting list.
 func (w *Window) link(i slot) {
 	g, s := w.gate, w.gate.at(i)
 	k := s.key
@@ -109,7 +111,7 @@ func (w *Window) link(i slot) {
 	w.setHold(i, behind)
 }
 
-// relink makes the lists of those that are behind anew: they have other slots.
+// relink rebuilds the waiting lists after records have moved to different slots.
 func (w *Window) relink() {
 	for i := w.low; i < w.high; i++ {
 		if s := w.gate.at(i); s.hold == behind {
@@ -123,14 +125,14 @@ func (w *Window) relink() {
 	}
 }
 
-// leaveKey says that a record has ended: the next of its key has its turn.
+// leaveKey removes an ended record from its key and activates the next waiting record.
 func (w *Window) leaveKey(i slot) {
 	s := w.gate.at(i)
 	if s.locked || s.hold == lockedOut {
 		w.unlock(i)
 	}
 	switch k := s.key; {
-	case s.hold == behind: // it was trimmed, or leased before the gate began
+	case s.hold == behind: // it was trimmed, or leased before the gate was installed
 		w.unlink(i)
 	case k.first != noRecord:
 		w.unlink(k.first)
@@ -141,7 +143,7 @@ func (w *Window) leaveKey(i slot) {
 	w.setHold(i, open)
 }
 
-// unlink takes a record from those that are behind.
+// unlink removes a record from its key's waiting list.
 func (w *Window) unlink(i slot) {
 	g, s := w.gate, w.gate.at(i)
 	if s.previous == noRecord {
@@ -157,7 +159,7 @@ func (w *Window) unlink(i slot) {
 	w.setHold(i, open)
 }
 
-// ratedKey is the key of a record, when keys have a rate.
+// ratedKey returns a record's key, or nil if there is no per-key rate limit.
 func (w *Window) ratedKey(i slot) *key {
 	if w.gate == nil || w.gate.interval == 0 {
 		return nil
@@ -165,13 +167,14 @@ func (w *Window) ratedKey(i slot) *key {
 	return w.gate.at(i).key
 }
 
-// keyAllows says whether the key of an open record allows a claim now; if not, it holds the record.
+// keyAllows reports whether an open record's key allows a claim now. If not, it blocks the record.
 func (w *Window) keyAllows(i slot, now int64) bool {
 	k := w.ratedKey(i)
 	return w.lock(i) && (k == nil || w.takeToken(i, k, now))
 }
 
-// takeToken says whether the rate of a key allows a claim; if not, the record is throttled.
+// takeToken takes a token from the key's bucket. If there is none, it throttles the record and
+// returns false.
 func (w *Window) takeToken(i slot, k *key, now int64) bool {
 	if k.throttled = k.throttled || k.bucket.Due > now; k.throttled {
 		w.gate.due = min(w.gate.due, k.bucket.Due)
@@ -182,7 +185,7 @@ func (w *Window) takeToken(i slot, k *key, now int64) bool {
 	return true
 }
 
-// refundToken says that a claim has not become a delivery.
+// refundToken returns the token of a claim that did not become a delivery.
 func (w *Window) refundToken(i slot) {
 	if k := w.ratedKey(i); k != nil {
 		k.bucket.Refund(w.gate.interval, 1)
@@ -190,7 +193,7 @@ func (w *Window) refundToken(i slot) {
 	}
 }
 
-// unthrottle lets the records compete again whose keys have a token.
+// unthrottle unblocks the throttled records whose keys have a token again.
 func (w *Window) unthrottle(now int64) {
 	g := w.gate
 	g.due = never

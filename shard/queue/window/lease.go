@@ -6,20 +6,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Nobody is the holder of records that were leased and are with nobody since: their member went
-// away, or their lease ran out, or the broker ended. Whoever had one last knows its attempt, and
-// may still say what becomes of it.
+// Nobody is the holder of records whose lease was lost to a disconnect, a timeout or a broker
+// restart, and that have not been leased since. The last worker knows the attempt number and may
+// still settle them.
 const Nobody = 0
 
-// Take marks the next run of records in [from, next) that the holder has leased in that attempt:
-// what becomes of them is on its way. base is next when there is none.
+// Take marks the next run of records in [from, next) that the holder leased in the given attempt as
+// having an outcome in flight. If there is no such run, base equals next.
 func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, end int64) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		if w.isHeld(i, holder, attempts) {
 			for base = w.offsetOf(i); i < to && w.isHeld(i, holder, attempts); i++ {
 				r := w.at(i)
 				if holder == Nobody {
-					// so that it is available at once when the outcome is lost
+					// Make the record available immediately if the outcome is lost.
 					r.at, r.tag = 0, Nobody
 				}
 				w.set(i, r, Available, settling, false)
@@ -62,8 +62,8 @@ func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
 	return r.mark == leased && r.tag == holder && r.attempts == attempts
 }
 
-// Resume leases records to a holder that nobody has had since that attempt, and returns how many:
-// their member has lost its connection, and works on them still.
+// Resume leases records to a holder again if no other worker has had them since the given attempt,
+// and returns their number. It serves workers that lost their connection but kept working.
 func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if !w.isHeld(i, Nobody, attempts) {
@@ -80,7 +80,7 @@ func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int
 	return records
 }
 
-// Extend begins leases anew, and returns how many.
+// Extend renews leases and returns the number renewed.
 func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		if w.isHeld(i, holder, attempts) {
@@ -94,9 +94,8 @@ func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int
 	return records
 }
 
-// TakeDead marks the next run of dead records in [from, next), that somebody takes out. base is
-// next when there is none. Those that low has passed have no mark: to take them out twice does no
-// harm.
+// TakeDead marks the next run of dead records in [from, next) for discarding. If there is none,
+// base equals next. Dead records below low have no mark, but discarding them twice is harmless.
 func (w *Window) TakeDead(from, next int64) (base, end int64) {
 	for i := range w.passed {
 		if p := &w.passed[i]; p.next > from && p.base < next {
@@ -119,8 +118,8 @@ func (w *Window) isDead(i slot) bool {
 	return r.state == Dead && r.mark == free
 }
 
-// Revert says that the op for [base, next) is lost with the log's tail: who had leased the records
-// has them again.
+// Revert undoes the marks on [base, next) after their op was lost with the log's tail. Leased
+// records return to their holders.
 func (w *Window) Revert(base, next int64) {
 	for i, to := w.slots(base, next); i < to; i++ {
 		switch r := w.at(i); r.mark {
@@ -133,12 +132,12 @@ func (w *Window) Revert(base, next int64) {
 	}
 }
 
-// Rest is how long records rest that were lost, nanoseconds, by how often they were delivered.
+// Rest returns the backoff after a lost lease, in nanoseconds, for an attempt count.
 type Rest func(attempts uint16) int64
 
-// Leave ends what a holder has leased: it has gone away. Records rest before they are available
-// again. Those whose attempts are used up stay as long as grace says, and then Expire ends them:
-// their member may come back with an outcome.
+// Leave ends the leases of a holder that has disconnected. The records become available after a
+// backoff. Those with no attempts left wait for the grace period, in case their worker returns with
+// an outcome, and are then ended by Expire.
 func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, grace int64) {
 	if w.byMark[leased] == 0 {
 		return
@@ -156,7 +155,7 @@ func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, 
 	}
 }
 
-// rest ends a lease: the record is available after a while.
+// rest ends a lease and makes the record available after wait.
 func (w *Window) rest(i slot, r *record, now, wait int64) {
 	if wait <= 0 {
 		r.at, r.tag = 0, Nobody
@@ -168,8 +167,8 @@ func (w *Window) rest(i slot, r *record, now, wait int64) {
 	w.leaseDue = min(w.leaseDue, r.at)
 }
 
-// ShortenRests ends the rests of the records in [from, next) no later than latest says. A record
-// whose attempts are used up is left alone, because it is waiting for its member.
+// ShortenRests caps the backoff of lost leases in [from, next) at the time that latest returns. It
+// skips records with no attempts left, because they are waiting for their worker.
 func (w *Window) ShortenRests(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
 	for i, to := w.slots(from, next); i < to && w.byMark[resting] > 0; i++ {
 		if r := w.at(i); r.mark == resting && (attemptsMax == 0 || r.attempts < attemptsMax) {
@@ -179,19 +178,19 @@ func (w *Window) ShortenRests(from, next int64, attemptsMax uint16, latest func(
 	}
 }
 
-// delayMax is the longest delay that can be asked for, milliseconds. What waits longer has seen the
-// clock go back.
+// delayMax is the longest delay that can be requested, in milliseconds. A longer remaining delay
+// means that the clock was set back.
 const delayMax = int64(core.QueueBackoffMax / time.Millisecond)
 
-// Expired is what Expire has found.
+// Expired is the result of Expire.
 type Expired struct {
-	Over  int     // leases that were over
-	Spent []Range // of them, records whose attempts are used up
-	Left  []Range // such records whose member went away and did not come back
+	Over  int     // number of leases that timed out
+	Spent []Range // timed-out records with no attempts left
+	Left  []Range // records with no attempts left whose worker did not return
 }
 
-// Expire ends the leases and the delays that are over; now is nanoseconds of the monotonic clock,
-// wall milliseconds. Records whose attempts are used up are marked, for the caller to end.
+// Expire ends the leases and delays that have run out. now is in monotonic nanoseconds and wall is
+// in milliseconds. Records with no attempts left are marked, and the caller must end them.
 func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expired) {
 	if w.gate != nil && now >= w.gate.due {
 		w.unthrottle(now)
@@ -229,9 +228,9 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expir
 	return e
 }
 
-// Started says that a start has found the window: the next Expire looks at every delay, because the
-// clock may have gone back. Records whose last delivery has no outcome rest first, as those of a
-// member that went away.
+// Started prepares a window recovered at startup. The next Expire checks every delay, because the
+// clock may have gone back. Records whose last delivery has no outcome back off first, as if their
+// worker had disconnected.
 func (w *Window) Started(now int64, rest Rest) {
 	for i := w.low; i < w.high; i++ {
 		if r := w.at(i); r.mark == free && r.state == Available && r.attempts > 0 {
@@ -247,8 +246,8 @@ func (w *Window) Started(now int64, rest Rest) {
 	}
 }
 
-// Due is when Expire may find something: leases by the monotonic clock in nanoseconds, delays by
-// the wall clock in milliseconds; math.MaxInt64 when there is nothing to wait for.
+// Due returns when Expire may next have work: in monotonic nanoseconds for leases, and in wall
+// clock milliseconds for delays. Each is math.MaxInt64 if nothing is pending.
 func (w *Window) Due() (lease, delay int64) {
 	if w.gate != nil {
 		return min(w.leaseDue, w.gate.due), w.delayDue

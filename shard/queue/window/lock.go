@@ -2,12 +2,12 @@ package window
 
 import "slices"
 
-// KeyLocks are shared by the windows of a group's priority levels, so that KeyLimits.Active holds
-// over all of them. A record takes its key's lock with its first claim and keeps it until it has
-// ended, also between its deliveries: so the attempts on disk tell a new gate who has it.
+// KeyLocks are shared by the windows of a group's priority levels, so that KeyLimits.Active applies
+// across all of them. A record takes its key's lock when first claimed and keeps it until it ends,
+// even between deliveries. A new gate can therefore infer lock holders from stored attempt counts.
 type KeyLocks map[uint64]keyLock
 
-// keyLock is a semaphore. Whoever has waited longest is next, so that no level starves.
+// keyLock is a semaphore. Waiters are served in FIFO order, so that no level starves.
 type keyLock struct {
 	holders int
 	waiters []waiter
@@ -18,7 +18,8 @@ type waiter struct {
 	offset int64
 }
 
-// lock says whether an open record has its key's lock, or needs none; if not, it waits for it.
+// lock reports whether an open record holds its key's lock, acquiring it if possible, or needs
+// none. Otherwise the record is queued for the lock.
 func (w *Window) lock(i slot) bool {
 	g, s := w.gate, w.gate.at(i)
 	if g.locks == nil || s.key == nil || s.locked {
@@ -35,7 +36,7 @@ func (w *Window) lock(i slot) bool {
 	return s.locked
 }
 
-// unlock says that a record has ended that has its key's lock, or waits for it.
+// unlock releases an ended record's key lock, or removes the record from the waiters.
 func (w *Window) unlock(i slot) {
 	g, s := w.gate, w.gate.at(i)
 	l := g.locks[s.key.hash]

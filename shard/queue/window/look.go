@@ -3,14 +3,14 @@ package window
 // DyingRecord is a record on its way to the dead-letter topic.
 type DyingRecord struct {
 	Offset   int64
-	Number   uint64 // of the window's dying records, without gaps, also over crashes
+	Number   uint64 // sequence number among the window's dying records; gapless even across crashes
 	Attempts uint16
 	Reason   Reason
 	Text     string
 }
 
-// AppendDying appends the records on their way to the dead-letter topic whose number is not below
-// the one given, in the order of their numbers and at most so many.
+// AppendDying appends the dying records whose sequence number is at least number, in sequence
+// order, until list has most entries.
 func (w *Window) AppendDying(list []DyingRecord, number uint64, most int) []DyingRecord {
 	w.forgetNotDying()
 	for i := 0; i < w.dying.Len() && len(list) < most; i++ {
@@ -36,34 +36,33 @@ func (w *Window) forgetNotDying() {
 	}
 }
 
-// Look is what is known of one record.
+// Look describes one record.
 type Look struct {
 	Offset   int64
 	Attempts uint16
 	State    State
 	Leased   bool
-	Holder   uint32 // of one that is leased
-	Lease    int64  // when it is over, nanoseconds of the monotonic clock
-	Delay    int64  // of one that is delayed: until when, milliseconds
-	Rests    bool   // it is delayed because its last lease was lost: Lease says until when
+	Holder   uint32 // set if the record is leased
+	Lease    int64  // lease deadline, in monotonic nanoseconds
+	Delay    int64  // end of a delayed record's delay, in milliseconds
+	Rests    bool   // backing off until Lease, because its last lease was lost
 	Reason   Reason
 	Text     string // why it died, or the last error of a record that has not ended
 }
 
-// Died says that nobody gets the record any more.
+// Died reports whether the record is dead and will never be delivered again.
 func (l Look) Died() bool { return l.State == Dead }
 
-// Living says that somebody gets it still, or the dead-letter topic.
+// Living reports whether the record may still go to a worker or the dead-letter topic.
 func (l Look) Living() bool { return l.State != Dead }
 
 // Retrying reports whether the record waits for a retry delay or a snooze to end.
 func (l Look) Retrying() bool { return l.State == Delayed }
 
-// Blocker is the first record from an offset on that is not settled; those that low has passed are
-// dead.
+// Blocker returns the first unsettled record at or after from. Any below low are dead.
 func (w *Window) Blocker(from int64) (Look, bool) { return w.Find(from, nil) }
 
-// Find is Blocker for the records of a kind; nil means all.
+// Find is like Blocker, but returns only a record that which accepts. A nil filter accepts all.
 func (w *Window) Find(from int64, which func(Look) bool) (Look, bool) {
 	for i := range w.passed {
 		if p := &w.passed[i]; p.next > from {
@@ -93,7 +92,7 @@ func (w *Window) look(i slot, r *record) Look {
 		l.Holder, l.Lease = r.tag, r.at
 	} else if r.state == Delayed {
 		if l.Delay = r.at; !w.waits(i, r) {
-			l.State, l.Delay = Available, 0 // its time is over, which is counted so too
+			l.State, l.Delay = Available, 0 // the delay is over, matching the counters
 		}
 	}
 	if l.Reason, l.Text = w.causes.of(r); !r.state.ended() {
@@ -107,8 +106,8 @@ func (w *Window) Pending(offset int64) bool {
 	return offset >= w.Low() && offset < w.High() && !w.at(w.slotOf(offset)).state.ended()
 }
 
-// Unsettled is how many records below an offset are not settled, those that the window does not
-// hold yet among them.
+// Unsettled returns the number of unsettled records below an offset, including those not yet in the
+// window.
 func (w *Window) Unsettled(below int64) (records int64) {
 	for i, to := w.slots(0, below); i < to; i++ {
 		if w.at(i).state != Settled {

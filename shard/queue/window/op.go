@@ -9,60 +9,60 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// OpKind says what an op does. Numbers are never reused.
+// OpKind identifies the type of an op. Numbers are never reused.
 type OpKind uint8
 
 const (
-	// Begin makes the window.
+	// Begin creates the window.
 	Begin OpKind = 1
-	// Lease counts a delivery, before it is seen.
+	// Lease counts a delivery before the worker sees it.
 	Lease OpKind = 2
 	// Settle ends records.
 	Settle OpKind = 3
 	// Retry makes records available again, now or later.
 	Retry OpKind = 4
-	// MarkDying puts records on the way to the dead-letter topic.
+	// MarkDying queues records for the dead-letter topic.
 	MarkDying OpKind = 5
-	// MarkDead keeps records that nobody shall have any more, where there is no such topic.
+	// MarkDead keeps permanently failed records in place when they can't be dead-lettered.
 	MarkDead OpKind = 6
-	// AddLevel makes the window of the next priority level. It needs core.LevelQueues.
+	// AddLevel creates the window of the next priority level. It needs core.LevelQueues.
 	AddLevel OpKind = 7
 	// Compact makes room in the window. It and the next two have no records, and need
 	// core.LevelWindows.
 	Compact OpKind = 8
 	// OpenBreaker notes that the group's circuit breaker has opened.
 	OpenBreaker OpKind = 9
-	// CloseBreaker notes that it has closed.
+	// CloseBreaker notes that the circuit breaker has closed.
 	CloseBreaker OpKind = 10
 	// Fail is a Retry that also replaces the records' last error. It needs core.LevelSafeguards.
 	Fail OpKind = 11
 )
 
-// kindBits is how much of an op's first byte is its kind; the rest is its level.
+// kindBits is the number of bits for the kind in an op's first byte. The rest hold the level.
 const kindBits = 4
 
-// Reason says why a record died.
+// Reason is the cause of a record's permanent failure.
 type Reason uint8
 
 const (
-	// NoReason is that of records that live.
+	// NoReason means that the record has not failed permanently.
 	NoReason Reason = iota
-	// Nacked: it came back by a NACK, and its attempts were used up.
+	// Nacked means that the record was nacked on its final attempt.
 	Nacked
-	// TimedOut: its last lease was over.
+	// TimedOut means that the lease of the final attempt expired.
 	TimedOut
-	// Abandoned: whoever had it in its last attempt went away.
+	// Abandoned means that the worker disconnected during the final attempt.
 	Abandoned
-	// Rejected: a member wants it delivered never again.
+	// Rejected means that a worker asked for the record never to be redelivered.
 	Rejected
-	// Spent: its attempts were used up before anybody was asked, as when fewer are allowed than
-	// before.
+	// Spent means that the record had no attempts left when it was claimed, for example because the
+	// limit was lowered.
 	Spent
-	// Damaged: the log cannot give it any more.
+	// Damaged means that the record can't be read because the log is corrupt.
 	Damaged
-	// TooLarge: with its provenance it is larger than the dead-letter topic takes.
+	// TooLarge means that the record and its provenance exceed the dead-letter topic's size limit.
 	TooLarge
-	// Outlived: it expired before it was done. It needs core.LevelQueues.
+	// Outlived means that the record expired before it was finished. It needs core.LevelQueues.
 	Outlived
 
 	reasons
@@ -71,36 +71,37 @@ const (
 var reasonTexts = [reasons]string{"", "nacked", "timed-out", "abandoned", "rejected",
 	"attempts-used-up", "damaged", "too-large", "expired"}
 
-// String is the reason as a dead-letter record tells it.
+// String returns the reason as it appears in a dead-lettered message.
 func (r Reason) String() string { return reasonTexts[r] }
 
-// Op is one change of the records [Base, Next).
+// Op is a state change for the records in [Base, Next).
 type Op struct {
 	Kind       OpKind
-	Level      uint8  // of priority: which window of the group it is for
-	Reason     Reason // of MarkDying and MarkDead
-	Attempts   uint16 // of Lease, Retry and Fail: afterwards
+	Level      uint8  // priority level, which selects the group's window
+	Reason     Reason // for MarkDying and MarkDead
+	Attempts   uint16 // for Lease, Retry and Fail: the new attempt count
 	Base, Next int64
-	Time       int64  // of Retry and Fail: until when, milliseconds; 0 now
-	Text       string // of MarkDying, MarkDead and Fail: what the member said
-	Identity   uint64 // of Begin and AddLevel
+	Time       int64  // for Retry and Fail: end of the delay in milliseconds; 0 for none
+	Text       string // for MarkDying, MarkDead and Fail: the worker's error text
+	Identity   uint64 // for Begin and AddLevel
 }
 
 const (
-	// AttemptsMax is as far as deliveries are counted.
+	// AttemptsMax is the highest attempt count that can be stored.
 	AttemptsMax = math.MaxUint16
 	// timeMax bounds times, so that a record's snapshot is bounded: the year 6429.
 	timeMax = 1 << 47
 )
 
-// follows says that op does to the records behind o what o does, so that they are one.
+// follows reports whether op makes the same change as o to the records right after o's, so that the
+// two can be merged.
 func (op *Op) follows(o *Op) bool {
 	return o.Next == op.Base && o.Kind == op.Kind && o.Attempts == op.Attempts &&
 		o.Time == op.Time && o.Level == op.Level && o.Identity == op.Identity &&
 		o.Reason == op.Reason && o.Text == op.Text && op.Kind != Begin
 }
 
-// Add appends an op to those of a frame, or makes the last one longer.
+// Add appends an op to a frame's ops, merging it into the last one if possible.
 func Add(ops []Op, op Op) []Op {
 	if n := len(ops); n > 0 && op.follows(&ops[n-1]) {
 		ops[n-1].Next = op.Next
@@ -109,20 +110,20 @@ func Add(ops []Op, op Op) []Op {
 	return append(ops, op)
 }
 
-// Head is what the ops of a body have in common.
+// Head holds the fields shared by all ops in a body.
 type Head struct {
-	// Owner is the owner epoch of the window that they are for: they do nothing to another.
+	// Owner is the owner epoch of the target window. The ops have no effect on any other.
 	Owner int64
 	Time  int64 // wall clock, milliseconds
 }
 
-// Append begins a body; ops follow.
+// Append appends the header that precedes the ops in a body.
 func (h Head) Append(b []byte) []byte {
 	b = binary.AppendVarint(b, h.Owner)
 	return binary.AppendVarint(b, h.Time)
 }
 
-// Append appends the op to a body; behind is the Next of the op before, at first 0.
+// Append appends the op to a body. behind is the previous op's Next, or 0 for the first op.
 func (op *Op) Append(b []byte, behind int64) []byte {
 	b = append(b, op.Level<<kindBits|byte(op.Kind))
 	b = binary.AppendVarint(b, op.Base-behind)
@@ -151,7 +152,7 @@ func appendReason(b []byte, reason Reason, text string) []byte {
 
 var errCut = errors.New("truncated")
 
-// reader takes a body or a snapshot apart; what fails first stays.
+// reader decodes a body or a snapshot, and keeps the first error.
 type reader struct {
 	b   []byte
 	err error
@@ -193,7 +194,7 @@ func (r *reader) varint() int64 {
 	return v
 }
 
-// uvarint reads a number that is at most so much.
+// uvarint reads a number and fails if it exceeds most.
 func (r *reader) uvarint(most uint64) uint64 {
 	v, n := binary.Uvarint(r.b)
 	switch {
@@ -233,7 +234,7 @@ func (r *reader) reason() (Reason, string) {
 	return reason, text
 }
 
-// Parse takes a body apart; the ops are appended to those given.
+// Parse decodes a body and appends its ops to ops.
 func Parse(body []byte, ops []Op) (Head, []Op, error) {
 	r := reader{b: body}
 	h := Head{Owner: r.varint(), Time: r.varint()}

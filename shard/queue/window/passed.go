@@ -7,19 +7,18 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// passed are dead records below low, one after the other, that died of the same in the same
-// attempt. They hold nothing up: what is kept of them says where they lie, until somebody takes
-// them out or the log is trimmed.
+// passed is a range of dead records below low with the same failure reason and attempt count. They
+// block nothing. The range is kept until they are discarded or the log is trimmed.
 type passed struct {
 	base, next int64
-	tag        uint32 // why they died, in causes
+	tag        uint32 // index of the failure reason in causes
 	attempts   uint16
 }
 
-// placeBytes is what a place takes in a snapshot at most, beside its text: 9, 9, 3, 1 and 2 bytes.
+// placeBytes is the maximum size of a Place in a snapshot, excluding its text: 9+9+3+1+2 bytes.
 const placeBytes = core.QueuePlacesBytesMax / core.QueuePlacesMax
 
-// Place is some dead records that low has passed.
+// Place is a range of dead records below low.
 type Place struct {
 	Range
 	Attempts uint16
@@ -27,7 +26,7 @@ type Place struct {
 	Text     string
 }
 
-// keep notes a dead record that low passes.
+// keep remembers a dead record as low advances past it.
 func (w *Window) keep(o int64, r *record) {
 	w.passedCount++
 	if n := len(w.passed); n > 0 {
@@ -46,7 +45,7 @@ func (w *Window) keep(o int64, r *record) {
 	w.passed = append(w.passed, passed{o, o + 1, r.tag, r.attempts})
 }
 
-// unpass forgets the places of dead records in [from, next).
+// unpass forgets the dead records below low that are in [from, next).
 func (w *Window) unpass(from, next int64) {
 	if len(w.passed) == 0 || from >= next {
 		return
@@ -70,21 +69,20 @@ func (w *Window) unpass(from, next int64) {
 	w.passed = left
 }
 
-// ForgetPlaces forgets the oldest places of dead records that low has passed, until there are no
-// more than so many.
+// ForgetPlaces forgets the oldest ranges of dead records below low, keeping no more than most.
 func (w *Window) ForgetPlaces(most int) {
 	if n := len(w.passed); n > most {
 		w.unpass(w.passed[0].base, w.passed[n-most-1].next)
 	}
 }
 
-// PlaceBytes is what these places take in a snapshot at most, beside their text.
+// PlaceBytes returns the maximum snapshot size of the dead ranges, excluding their text.
 func (w *Window) PlaceBytes() int { return placeBytes * len(w.passed) }
 
-// Places is how many places are kept of dead records that low has passed.
+// Places returns the number of ranges of dead records below low.
 func (w *Window) Places() int { return len(w.passed) }
 
-// AppendPlaces appends the places that are kept from an offset on, at most so many.
+// AppendPlaces appends up to most ranges of dead records, starting at offset from.
 func (w *Window) AppendPlaces(list []Place, from int64, most int) []Place {
 	for i := range w.passed {
 		p := &w.passed[i]
@@ -100,8 +98,7 @@ func (w *Window) AppendPlaces(list []Place, from int64, most int) []Place {
 	return list
 }
 
-// Oldest is the lowest offset of which anything is known: of a dead record that low has passed, or
-// low.
+// Oldest returns the lowest tracked offset: the first dead record below low, or else low.
 func (w *Window) Oldest() int64 {
 	if len(w.passed) > 0 {
 		return w.passed[0].base
@@ -109,8 +106,8 @@ func (w *Window) Oldest() int64 {
 	return w.Low()
 }
 
-// PassDead moves low over dead records at its place. A window that a former build has written may
-// have some there.
+// PassDead advances low past any dead records at the start of the window. A window written by an
+// earlier version may have some.
 func (w *Window) PassDead() { w.advance() }
 
 func (w *Window) appendPassed(b []byte) []byte {

@@ -3,20 +3,21 @@ package window
 import "slices"
 
 // slot numbers the entries of a window, without gaps. An entry is one record or, after a
-// compaction, any number of settled ones. So a record that waits long costs two slots, however many
-// are settled behind it:
+// compaction, any number of settled records. A long-waiting record therefore costs two slots, no
+// matter how many records after it are settled:
 //
 //	offset  7      8 ... 90,000   90,001  90,002
 //	slot    7      8              9       10
 //	        waits  settled        leased  available
 //
-// Unsettled records in neighbouring slots have neighbouring offsets. Slots never leave the package.
+// Unsettled records in adjacent slots have adjacent offsets. Slots never leave the package.
 type slot int64
 
-// compactionShare: a compaction looks at every slot, so one in so many is to be newly settled.
+// compactionShare limits how often a window is compacted. A compaction scans every slot, so more
+// than 1/compactionShare of them must be newly settled.
 const compactionShare = 16
 
-// offsetOf is the first offset of a slot from low on.
+// offsetOf returns the first offset of a slot at or after low.
 func (w *Window) offsetOf(i slot) int64 {
 	if n := uint64(i - w.low); n < uint64(len(w.offsets)) {
 		return w.offsets[n]
@@ -24,7 +25,7 @@ func (w *Window) offsetOf(i slot) int64 {
 	return int64(i) + w.shift
 }
 
-// slotOf is the slot that has an offset, or will have it; low for those below the window.
+// slotOf returns the slot that holds or will hold an offset, or low for offsets below the window.
 func (w *Window) slotOf(offset int64) slot {
 	if offset >= int64(w.low)+int64(len(w.offsets))+w.shift {
 		return slot(offset - w.shift)
@@ -36,7 +37,7 @@ func (w *Window) slotOf(offset int64) slot {
 	return w.low + slot(n)
 }
 
-// slots are those of the window that have the unsettled records of [base, next).
+// slots returns the window's slots that hold the unsettled records in [base, next).
 func (w *Window) slots(base, next int64) (from, to slot) {
 	if w.shift == 0 {
 		return max(slot(base), w.low), min(slot(next), w.high)
@@ -44,10 +45,10 @@ func (w *Window) slots(base, next int64) (from, to slot) {
 	return w.slotOf(base), min(w.slotOf(next), w.high)
 }
 
-// width is how many records a slot has.
+// width returns the number of records in a slot.
 func (w *Window) width(i slot) int64 { return w.offsetOf(i+1) - w.offsetOf(i) }
 
-// widen has a slot stand for so many records. None behind it has more than one.
+// widen sets the number of records that a slot represents. All later slots must hold one each.
 func (w *Window) widen(i slot, records int64) {
 	for j := w.low + slot(len(w.offsets)); j <= i; j++ {
 		w.offsets = append(w.offsets, w.offsetOf(j))
@@ -55,7 +56,8 @@ func (w *Window) widen(i slot, records int64) {
 	w.shift += records - 1
 }
 
-// TakeCompaction says, once, that enough of a gated window has been settled for a Compact op.
+// TakeCompaction reports whether enough of a gated window has been settled to justify a Compact op.
+// If so, it resets the count.
 func (w *Window) TakeCompaction() bool {
 	if min(w.gate.settled, w.byState[Settled]) <= w.Records()/compactionShare {
 		return false
@@ -64,7 +66,7 @@ func (w *Window) TakeCompaction() bool {
 	return true
 }
 
-// compact makes one slot of each run of settled ones.
+// compact merges each run of settled slots into one slot.
 func (w *Window) compact() {
 	was, g := *w, w.gate
 	w.offsets, w.shift = nil, was.Low()-int64(w.low)

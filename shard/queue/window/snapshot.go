@@ -10,20 +10,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A snapshot holds what is durable. Records behind the last one of which anything is known are left
-// out, so that it does not tell how far claims have come.
+// A snapshot holds the durable state. Trailing records without any are omitted, so that the
+// snapshot does not depend on how far claims have reached.
 //
 //	low varint | identity u64 | numbered uvarint | records uvarint | runs until there are so many
 //	run  records uvarint | state u8 | attempts uvarint | of delayed ones: time varint | of dying ones: the first
 //	     one's number uvarint, the others' follow | of dying and dead ones: reason u8, text: length uvarint, bytes
 //
-// Behind the runs, when there are any: places uvarint, and the places of dead records that low has
-// passed:
+// If there are dead records below low, the runs are followed by a count (uvarint) and that many
+// places:
 //
 //	place  base, from the next of the place before: uvarint | records uvarint | attempts uvarint | reason u8, text
 //
-// From core.LevelWindows on a run may have the state compactedRun, and then counts as one record in
-// the head; and behind the places, of which there may be 0, may come the byte breakerOpenFlag.
+// Since core.LevelWindows, a run may have the state compactedRun, and then counts as one record in
+// the header. The places, whose count may be 0, may be followed by the byte breakerOpenFlag.
 //
 // From core.LevelSafeguards on, that byte may also have lastErrorsFlag. A count follows then, and
 // that many last errors:
@@ -36,7 +36,7 @@ const (
 	lastErrorsFlag  = 2
 )
 
-// durable is a record as a snapshot has it.
+// durable is the part of a record's state that a snapshot stores.
 type durable struct {
 	state    State
 	attempts uint16
@@ -58,7 +58,7 @@ func (w *Window) durable(i slot) durable {
 	return d
 }
 
-// put is the other way round.
+// put sets a slot's record from its durable state.
 func (w *Window) put(i slot, d durable) {
 	r := w.at(i)
 	r.attempts, r.at = d.attempts, d.at
@@ -72,14 +72,14 @@ func (w *Window) put(i slot, d durable) {
 }
 
 const (
-	// RecordBytes is what a record takes in a snapshot at most, beside its text: when it is a
-	// run of its own, of 1, 1, 3, 7, 1 and 2 bytes.
+	// RecordBytes is the maximum size of a record in a snapshot, excluding its text. A run of one
+	// record takes up to 1+1+3+7+1+2 bytes.
 	RecordBytes = 16
-	// headBytes is what a window takes beside its records: 10, 8, 7 and 3 bytes.
+	// headBytes is the maximum size of a snapshot's header: 10+8+7+3 bytes.
 	headBytes = 28
 )
 
-// Bytes is what a snapshot takes at most.
+// Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
 	return headBytes + RecordBytes*w.Records() + w.PlaceBytes() + w.TextBytes()
 }
@@ -140,7 +140,7 @@ func (w *Window) flags() (flags byte) {
 	return flags
 }
 
-// Restore is the window that AppendSnapshot wrote.
+// Restore decodes a window written by AppendSnapshot.
 func Restore(b []byte) (*Window, error) {
 	r := reader{b: b}
 	low := r.varint()
@@ -209,7 +209,7 @@ func Restore(b []byte) (*Window, error) {
 	return w, nil
 }
 
-// sortDying brings dying records into the order of their numbers.
+// sortDying sorts the dying records by sequence number.
 func (w *Window) sortDying() {
 	offsets := make([]int64, 0, w.dying.Len())
 	for w.dying.Len() > 0 {

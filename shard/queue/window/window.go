@@ -9,124 +9,124 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// State is where a record stands. It is durable.
+// State is a record's durable state.
 type State uint8
 
 const (
-	// Available: it can be leased, unless it is marked.
+	// Available records can be leased unless they are marked.
 	Available State = iota
-	// Delayed: it is available from a time on.
+	// Delayed records become available at a set time.
 	Delayed
-	// Settled: it is done.
+	// Settled records are finished.
 	Settled
-	// Dying: it is on its way to the dead-letter topic.
+	// Dying records are being dead-lettered.
 	Dying
-	// Dead: nobody gets it any more.
+	// Dead records are never delivered again.
 	Dead
 
 	states
 )
 
-// ended says that no member gets the record again.
+// ended reports whether the record will never be delivered to a worker again.
 func (s State) ended() bool { return s != Available && s != Delayed }
 
-// mark is what is going on with a record. It is lost with the process.
+// mark is a record's transient state. It exists only in memory.
 type mark uint8
 
 const (
 	free     mark = iota
-	claimed       // for a delivery whose count is not on disk yet; tag says which
-	leased        // to the holder that tag names, until at
-	settling      // leased, and what becomes of it is on its way to the disk
-	closing       // not leased, and what becomes of it is on its way to the disk
-	resting       // its lease was lost; it is available when at has come
+	claimed       // reserved for the delivery in tag, whose attempt count is not durable yet
+	leased        // leased to the holder in tag until at
+	settling      // leased, with an outcome being written to disk
+	closing       // not leased, with an outcome being written to disk
+	resting       // lost its lease, and is backing off until at
 
 	marks
 )
 
-// record is one record of a window: 16 bytes, because there are many.
+// record is a window's state for one record. It is kept to 16 bytes because there are many.
 type record struct {
-	// at is, of a record that is leased, settling or resting: when that is over, nanoseconds of
-	// the monotonic clock. Else by the state: until when it is delayed, milliseconds, or the
-	// number among the dying.
+	// at is the deadline of a leased, settling or resting record, in monotonic nanoseconds.
+	// Otherwise it is the end of a Delayed record's delay in milliseconds, or a Dying record's
+	// sequence number.
 	at       int64
-	tag      uint32 // of a claim, of a holder, or of why it died in causes
+	tag      uint32 // a claim, a holder, or an index in causes
 	attempts uint16
 	state    State
 	mark     mark
 }
 
-// ringMin is the smallest ring, and a word of the bitmap.
+// ringMin is the minimum ring size, equal to one word of the bitmap.
 const ringMin = 64
 
-// Window is how a group stands in a partition.
+// Window tracks a group's progress in a partition.
 //
-// Invariants: low <= high; the record at low is neither settled nor dead; ready has a bit for each
-// record that can be leased now, and for nothing else; first is not above the lowest of them;
-// counts are those of the records in [low, high).
+// Invariants: low <= high; the record at low is neither settled nor dead; ready has a bit set for
+// exactly the records that can be leased now; first is at or below the lowest of those; the
+// counters cover the records in [low, high).
 type Window struct {
-	// Since is the offset from which on the window's priority level has records: those before
-	// belong to a lower one.
+	// Since is the first offset of the window's priority level. Earlier records belong to a lower
+	// level.
 	Since int64
 
-	// BreakerOpen is what the partition last heard of the group's circuit breaker.
+	// BreakerOpen is the last state of the group's circuit breaker that the partition learned.
 	BreakerOpen bool
 
 	low, high slot
-	offsets   []int64  // of the slots from low on, up to the last that has several records
-	shift     int64    // from the slots behind those to their offsets
-	ring      []record // by slot modulo its length, a power of two
-	ready     []uint64 // bits, by the same
+	offsets   []int64  // first offset of each slot from low to the last compacted slot
+	shift     int64    // offset minus slot number, for all later slots
+	ring      []record // indexed by slot modulo its length, a power of two
+	ready     []uint64 // bitmap, indexed like ring
 	first     slot
 	gate      *gate // nil while keys and priorities do not matter
 
 	readyCount int
 	byState    [states]int
 	byMark     [marks]int
-	waiting    int // delayed, and their time has not come
+	waiting    int // delayed records that are not due yet
 
 	identity uint64
-	numbered uint64            // that have been numbered
+	numbered uint64            // sequence numbers assigned to dying records so far
 	dying    core.Queue[int64] // offsets
 	causes   causes
 	errors   lastErrors
 
 	passed      []passed // dead records below low, ascending
-	passedCount int      // of them
+	passedCount int      // number of records in passed
 
-	tags     uint32 // of claims
-	leaseDue int64  // no lease ends before; monotonic
-	delayDue int64  // no delay ends before; milliseconds
+	tags     uint32 // the last claim tag issued
+	leaseDue int64  // lower bound on lease deadlines; monotonic
+	delayDue int64  // lower bound on the ends of delays; milliseconds
 }
 
-// never is a time that does not come.
+// never is a deadline that is never reached.
 const never = math.MaxInt64
 
-// New is an empty window.
+// New returns an empty window.
 func New(low int64, identity uint64) *Window {
 	return &Window{low: slot(low), high: slot(low), first: slot(low), identity: identity,
 		leaseDue: never, delayDue: never}
 }
 
-// Low is the offset below which everything is settled, High that from which on nothing was leased.
+// Low returns the offset below which every record is settled or dead.
 func (w *Window) Low() int64 { return w.offsetOf(w.low) }
 
-// High is the offset from which on nothing was ever leased.
+// High returns the offset at and after which no record has ever been leased.
 func (w *Window) High() int64 { return int64(w.high) + w.shift }
 
-// Records is how many records there are between; a compacted run counts as one.
+// Records returns the number of records from Low to High. A compacted run counts as one.
 func (w *Window) Records() int { return int(w.high - w.low) }
 
-// Ready is how many records of the window can be leased now.
+// Ready returns the number of records that can be leased now.
 func (w *Window) Ready() int { return w.readyCount }
 
-// Leased is how many are with members, or on their way to them or from them.
+// Leased returns the number of records that are claimed, leased or being settled.
 func (w *Window) Leased() int { return w.byMark[claimed] + w.byMark[leased] + w.byMark[settling] }
 
-// Claims is how many of those are on their way to members.
+// Claims returns the number of records that are claimed but not delivered yet.
 func (w *Window) Claims() int { return w.byMark[claimed] }
 
-// Holders are those that have records leased.
+// Holders returns the set of holders that have leases.
 func (w *Window) Holders() map[uint32]struct{} {
 	holders := make(map[uint32]struct{})
 	for i := w.low; i < w.high; i++ {
@@ -137,16 +137,16 @@ func (w *Window) Holders() map[uint32]struct{} {
 	return holders
 }
 
-// Delayed is how many wait for their time.
+// Delayed returns the number of records waiting for a delay or backoff to end.
 func (w *Window) Delayed() int { return w.waiting + w.byMark[resting] }
 
-// Dead is how many stay, dead; those that low has passed too.
+// Dead returns the number of dead records, including those below low.
 func (w *Window) Dead() int { return w.byState[Dead] + w.passedCount }
 
-// Dying is how many are on the way to the dead-letter topic.
+// Dying returns the number of records being dead-lettered.
 func (w *Window) Dying() int { return w.byState[Dying] }
 
-// Identity tells the window from one that was forgotten before it.
+// Identity returns a number that distinguishes the window from earlier, deleted ones.
 func (w *Window) Identity() uint64 { return w.identity }
 
 // Restored derives a new identity from the era in which the partition continues after lost history.
@@ -176,7 +176,7 @@ func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	}
 }
 
-// setReady says whether a record can be claimed, and returns whether it could.
+// setReady sets whether a record can be claimed, and returns the previous value.
 func (w *Window) setReady(i slot, ready bool) (was bool) {
 	place := uint64(i) & uint64(len(w.ring)-1)
 	bit := uint64(1) << (place % 64)
@@ -205,12 +205,12 @@ func (w *Window) waits(i slot, r *record) bool {
 	return w.ready[place/64]>>(place%64)&1 == 0
 }
 
-// nextReady is the lowest slot from which on that can be leased; high when there is none.
+// nextReady returns the first leasable slot at or after i, or high if there is none.
 func (w *Window) nextReady(i slot) slot {
 	for i < w.high {
 		place := uint64(i) & uint64(len(w.ring)-1)
 		if word := w.ready[place/64] >> (place % 64); word != 0 {
-			// A ring that is full holds the window's begin behind its end in one word.
+			// In a full ring, the window's start can follow its end within the same word.
 			return min(i+slot(bits.TrailingZeros64(word)), w.high)
 		}
 		i += 64 - slot(place%64)
@@ -218,7 +218,7 @@ func (w *Window) nextReady(i slot) slot {
 	return w.high
 }
 
-// reach makes the window hold the records up to next.
+// reach extends the window up to slot next.
 func (w *Window) reach(next slot) {
 	w.grow(int(next - w.low))
 	for ; w.high < next; w.high++ {
@@ -233,7 +233,7 @@ func (w *Window) reach(next slot) {
 	}
 }
 
-// grow gives the ring room for so many records.
+// grow enlarges the ring to hold the given number of records.
 func (w *Window) grow(records int) {
 	if records <= len(w.ring) {
 		return
@@ -254,7 +254,7 @@ func (w *Window) grow(records int) {
 	}
 }
 
-// Rest gives back memory that an empty window does not need.
+// Rest frees the buffers of an empty window.
 func (w *Window) Rest() {
 	if w.low == w.high {
 		w.ring, w.ready, w.offsets = nil, nil, nil
@@ -264,8 +264,8 @@ func (w *Window) Rest() {
 	}
 }
 
-// advance moves low over what is settled, and over what is dead: that is kept in passed and holds
-// nothing up.
+// advance moves low past settled and dead records. Dead records are kept in passed, where they
+// block nothing.
 func (w *Window) advance() {
 	for w.low < w.high {
 		r := w.at(w.low)
@@ -284,8 +284,8 @@ func (w *Window) advance() {
 	w.first = max(w.first, w.low)
 }
 
-// Apply lets a stored op take effect. room is how many bytes of text may be kept of why records
-// died; what does not fit is left out.
+// Apply applies a stored op. room is the number of bytes available for failure text. Text that does
+// not fit is dropped.
 func (w *Window) Apply(op *Op, room int) {
 	switch op.Kind {
 	case Begin, AddLevel:
@@ -346,7 +346,7 @@ func (w *Window) Apply(op *Op, room int) {
 	}
 }
 
-// lease counts a delivery. The mark of a claim stays: the delivery follows.
+// lease counts a delivery. A claimed record keeps its mark, because the delivery is still to come.
 func (w *Window) lease(i slot, r *record, attempts uint16) {
 	if r.state == Dying || r.state == Dead {
 		return
@@ -375,7 +375,7 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 	w.delayDue = min(w.delayDue, op.Time)
 }
 
-// die keeps why a record died, and returns how many bytes that takes.
+// die stores a record's failure reason and returns the bytes of text used.
 func (w *Window) die(i slot, r *record, op *Op, room int) int {
 	w.causes.drop(r)
 	w.forgetError(i)
@@ -387,7 +387,7 @@ func (w *Window) die(i slot, r *record, op *Op, room int) int {
 	return len(text)
 }
 
-// pass settles everything up to next, which is behind the window.
+// pass settles everything up to next, which is at or after the end of the window.
 func (w *Window) pass(next slot) {
 	for i := w.low; i < w.high; i++ {
 		r := w.at(i)
@@ -399,8 +399,8 @@ func (w *Window) pass(next slot) {
 	w.dying = core.Queue[int64]{} // after a Reset the same offsets may die again
 }
 
-// Truncate forgets records that the log has lost. Nothing durable is known of them. It ends
-// the gate, as Reset does.
+// Truncate forgets records that the log has lost, which have no durable state. Like Reset, it
+// removes the gate.
 func (w *Window) Truncate(next int64) {
 	w.Ungate()
 	for end := max(w.slotOf(next), w.low+slot(len(w.offsets))); w.high > end; {
@@ -415,8 +415,8 @@ func (w *Window) Truncate(next int64) {
 	w.first = min(w.first, w.high)
 }
 
-// Reset begins the window anew at an offset, also an earlier one. The numbers of dying records go
-// on: those of the window before may still be under way.
+// Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying
+// records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
 	w.Ungate()
 	w.pass(w.high)
@@ -428,7 +428,7 @@ func (w *Window) Reset(offset int64) {
 // TextBytes is the size of the failure reasons that the window keeps.
 func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes }
 
-// Clone is a window of its own, without marks.
+// Clone returns an independent copy of the window, without marks.
 func (w *Window) Clone() *Window {
 	c := New(int64(w.low), w.identity)
 	c.numbered, c.Since, c.BreakerOpen = w.numbered, w.Since, w.BreakerOpen
