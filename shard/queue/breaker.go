@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// A partition's side of the group's circuit breaker, which is in package limit.
+// This file is a partition's side of the group's circuit breaker, which is in package limit.
 
-// countOutcomes takes down for the circuit breaker how deliveries have ended.
+// countOutcomes records delivery outcomes for the circuit breaker.
 func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	if failed > 0 {
 		q.count(group.QueueCounts{Failed: uint64(failed)})
@@ -20,8 +20,9 @@ func (q *queueGroup) countOutcomes(succeeded, failed int) {
 	}
 }
 
-// attemptsBelow spares records that have failed before while deliveries fail: those that were tried
-// least go first, so that an outage takes one attempt of many records and not all of a few. 0: any.
+// attemptsBelow returns the attempt count at which claims skip a record, or 0 to skip none. While
+// deliveries are failing, the least-tried records go first, so that an outage costs many records
+// one attempt instead of costing a few records all of theirs.
 func (q *queueGroup) attemptsBelow() int {
 	if !q.failing || !q.settings.HasBreaker() {
 		return 0
@@ -33,8 +34,8 @@ func (q *queueGroup) attemptsBelow() int {
 	return least + 1
 }
 
-// noteBreaker keeps what the limiter has said for the next one. To find an outage again after each
-// restart would cost the backlog its attempts.
+// noteBreaker stores the breaker state that the limiter reported, for the next limiter to inherit.
+// Rediscovering an outage after every restart would use up the backlog's attempts.
 func (q *queueGroup) noteBreaker(open bool) {
 	q.breakerOpen = open
 	if open == q.breakerStored || !q.begun() || q.partition.Gone || q.shard().Stopping ||
@@ -48,7 +49,7 @@ func (q *queueGroup) noteBreaker(open bool) {
 	q.levels[0].add(op)
 }
 
-// loadBreaker looks at what is stored, when ops may have been lost.
+// loadBreaker reloads the stored breaker state after ops may have been lost.
 func (q *queueGroup) loadBreaker() {
 	q.breakerStored = q.begun() && q.levels[0].window.BreakerOpen
 }

@@ -8,34 +8,34 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// runKind says what records are to a level.
+// runKind classifies records from the point of view of one level.
 type runKind uint8
 
 const (
 	runOwn     runKind = iota
-	runOther           // of another level, or offsets without a record
-	runDamaged         // the log cannot give them
+	runOther           // records of another level, or offsets without a record
+	runDamaged         // unreadable because the log is corrupt
 )
 
-// run is the offsets from the run before it up to next, which are alike to a level.
+// run is a range of offsets with the same classification, from the end of the previous run to next.
 type run struct {
 	next int64
 	key  uint64 // a hash; 0 without a key, or where keys do not matter
 	kind runKind
-	// in Unix milliseconds; 0 without a key, or without a TTL of their own
+	// expiresAt is in Unix milliseconds. It is 0 for records without a key or their own TTL.
 	expiresAt int64
 }
 
-// classifier tells the records of one level from the others, and finds their keys.
+// classifier separates one level's records from the others, and finds their keys.
 type classifier struct {
 	level uint8
-	since []int64 // from which offset on each level of the group has records
+	since []int64 // the first offset of each of the group's levels
 	keyed bool
 	runs  []run
 }
 
-// opens says whether the records of a batch have to be looked at. Those of one without attributes
-// are all of the lowest level.
+// opens reports whether a batch's records must be decoded. All records in a batch without
+// attributes belong to the lowest level.
 func (s *classifier) opens(b proto.Batch) bool {
 	return b.HasAttributes() || s.keyed && s.level == 0
 }
@@ -47,11 +47,11 @@ func (s *classifier) decompresses(slices [][]byte) (any bool) {
 	return any
 }
 
-// classify appends the runs of what was read.
+// classify appends the runs found in a read.
 func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
 	eachBatch(r.Slices, func(b proto.Batch) {
 		s.add(run{next: b.BaseOffset(), kind: runOther})
-		// What cannot be decoded is delivered as it is, and the member finds that out.
+		// A batch that can't be decoded is delivered as is, and the worker gets the error.
 		if (!s.opens(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {
 			s.add(run{next: b.NextOffset(), kind: runOwn})
 		}
@@ -81,8 +81,8 @@ func (s *classifier) classifyRecords(b proto.Batch, records *proto.RecordIterato
 	return records.Err()
 }
 
-// levelOf depends on nothing but what is stored, so that one level delivers a record, whenever and
-// on whichever node each of them comes to it.
+// levelOf returns a record's level. It depends only on stored data, so exactly one level delivers a
+// record, no matter when or on which node each level reads it.
 func (s *classifier) levelOf(r *proto.Record) uint8 {
 	attributes, _ := proto.AttributesOf(r.Headers) // they were validated when it was produced
 	level := min(attributes.Priority, uint8(len(s.since)-1))
@@ -103,7 +103,7 @@ func (s *classifier) add(r run) {
 	s.runs = append(s.runs, r)
 }
 
-// keyHash stands for a key. Two keys with one hash wait for each other, and keep their order.
+// keyHash returns a key's nonzero hash. Colliding keys wait for each other but keep their order.
 func keyHash(key []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(key)

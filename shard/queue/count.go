@@ -5,13 +5,13 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group"
 )
 
-// count takes down what has happened.
+// count adds to the counters of the group and the shard.
 func (q *queueGroup) count(c group.QueueCounts) {
 	q.counts.Add(&c)
 	q.shard().Counts.Add(&c)
 }
 
-// Stands tells how a group stands in the partition; false when it is no queue group.
+// Stands returns a group's statistics in the partition, or false if it is not a queue group here.
 func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
 	q := p.byName[name]
 	if q == nil || !q.begun() {
@@ -20,7 +20,7 @@ func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
 	return q.stands(), true
 }
 
-// stands is how the group stands in the partition.
+// stands returns the group's statistics in the partition.
 func (q *queueGroup) stands() group.GroupQueue {
 	g := group.GroupQueue{QueueCounts: q.counts, Windows: 1}
 	var unread int64 // every level reads the same records, so they count once
@@ -51,7 +51,7 @@ func (q *queueGroup) stands() group.GroupQueue {
 	return g
 }
 
-// full says that the level is given nothing new until its oldest record is settled.
+// full reports whether the level's window can take no new records until its oldest is settled.
 func (v *level) full() bool {
 	w, q := v.window, v.queue
 	return w.Ready()+w.Unadmitted() == 0 && w.Records() >= v.claimLimits(1).WindowMax &&

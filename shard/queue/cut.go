@@ -6,12 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// cutBytesMin is the smallest delivery that is cut. Below it a worker costs more than the bytes.
+// cutBytesMin is the smallest delivery worth filtering. Below it, the background job costs more
+// than the bytes it saves.
 const cutBytesMin = 16 << 10
 
-// cut leaves out of a delivery's batches what is not leased. Members take the records of a large
-// batch a few at a time, and each of them would be sent, and open, the whole batch again for each
-// few.
+// cut removes unleased records from a delivery's batches. Consumers take the records of a large
+// batch a few at a time, and would otherwise receive and decode the whole batch each time.
 type cut struct {
 	batches *mail.Batches
 	leases  []proto.LeasedRange
@@ -20,10 +20,10 @@ type cut struct {
 	out     []byte
 }
 
-// cutDone goes on with a delivery whose batches may be smaller.
+// cutDone continues a delivery after its batches have been filtered.
 type cutDone interface{ cutDone() }
 
-// Run works on a worker. The delivery is left alone until Done.
+// Run filters the batches on a worker goroutine. The shard leaves the delivery alone until Done.
 func (c *cut) Run() {
 	leases := c.leases
 	leased := func(r *proto.Record) bool {
@@ -39,7 +39,7 @@ func (c *cut) Run() {
 			before, records := len(c.out), 0
 			if c.out, records, err = c.filter.Append(c.out, batch, core.DecompressedBytesMax,
 				leased); err != nil {
-				c.out = nil // it is damaged, which the member finds
+				c.out = nil // the batch is corrupt, which the consumer will detect
 				return
 			}
 			if records == 0 {
@@ -50,7 +50,7 @@ func (c *cut) Run() {
 	}
 }
 
-// Done goes on with the delivery.
+// Done swaps in the filtered batches if they are smaller, and continues the delivery.
 func (c *cut) Done() {
 	if n := len(c.out); n > 0 && n < c.batches.Bytes {
 		for i, slab := range c.batches.Slabs {

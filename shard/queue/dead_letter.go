@@ -8,7 +8,7 @@ import (
 // A level is the source of its dead letters.
 var _ deadLetterSource = (*level)(nil)
 
-// writeDeadLetters goes on with the records that are on their way to the dead-letter topic.
+// writeDeadLetters schedules the dead-letter writer of each level that has dying records.
 func (q *queueGroup) writeDeadLetters() {
 	for _, v := range q.levels {
 		if v.window.Dying() == 0 {
@@ -21,8 +21,8 @@ func (q *queueGroup) writeDeadLetters() {
 	}
 }
 
-// endDeadLetters says that the window is no more: what is on its way to the dead-letter topic ends
-// nothing in the next one.
+// endDeadLetters stops the dead-letter writers of a window that is gone, so that writes in flight
+// can't settle records in the next window.
 func (q *queueGroup) endDeadLetters() {
 	for _, v := range q.levels {
 		if v.deadLetters != nil {
@@ -32,7 +32,8 @@ func (q *queueGroup) endDeadLetters() {
 	}
 }
 
-// RetryDeadLetters says that the topic's settings have changed.
+// RetryDeadLetters retries failed dead-letter writes now, because the topic's settings have
+// changed.
 func (p *Partition) RetryDeadLetters() {
 	for _, q := range p.list {
 		for _, v := range q.levels {

@@ -16,82 +16,79 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// The way of a record that a queue group has given up: it is read, made a dead letter on a worker,
-// sent to a partition of the dead-letter topic, and settled in its window once it is durable there.
-// Several go together, in the order in which they died. What fails is tried again, for as long as
-// it takes; other records of the window go on meanwhile.
+// To dead-letter a record, the shard reads it, builds the dead letter on a worker goroutine, sends
+// it to a partition of the dead-letter topic, and settles the record once the copy is durable.
+// Records are batched in the order in which they failed. Errors are retried indefinitely, without
+// blocking the window's other records.
 
 const (
-	// deadLetterWritersMax bounds the windows of a shard whose records are on their way: each
-	// holds a chunk that was read and a batch.
+	// deadLetterWritersMax bounds a shard's active writers. Each holds a read buffer and a batch.
 	deadLetterWritersMax = 8
 
-	// deadLetterRecordsMax bounds the records that go together.
+	// deadLetterRecordsMax bounds the records in one round.
 	deadLetterRecordsMax = 256
 
-	// deadLetterSpanMax is how far apart those may lie.
+	// deadLetterSpanMax bounds the distance between the offsets in one round.
 	deadLetterSpanMax = 4096
 
-	// deadLetterRetryMin and deadLetterRetryMax are the waits after the first failure and after
-	// many.
+	// deadLetterRetryMin and deadLetterRetryMax are the initial and maximum retry backoff.
 	deadLetterRetryMin = 100 * time.Millisecond
 	deadLetterRetryMax = 30 * time.Second
-	// deadLetterPause is the wait for room that other work of the shard takes up.
+	// deadLetterPause is the retry delay when the shard is short of memory or workers.
 	deadLetterPause = 5 * time.Millisecond
 )
 
-// deadLetterSource is a window with records on their way to the dead-letter topic.
+// deadLetterSource is a window with records to dead-letter.
 type deadLetterSource interface {
-	// Pending appends the records on their way to the dead-letter topic, as
-	// queue.Window.AppendDying does.
+	// Pending appends the dying records, like window.Window.AppendDying.
 	Pending(list []window.DyingRecord, number uint64, most int) []window.DyingRecord
 	// ProducerID is the id under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
-	// Resolve takes ops that end dying records. They are not applied when it returns:
-	// DeadLetterWriter.schedule is called when they are, and DeadLetterWriter.restart when they are
-	// lost instead.
+	// Resolve submits ops that end dying records. They are applied asynchronously:
+	// deadLetterWriter.schedule is called once they are, or deadLetterWriter.restart if they are
+	// lost.
 	Resolve([]window.Op)
 }
 
-// deadLetterState says where a DeadLetterWriter is.
+// deadLetterState is a deadLetterWriter's current stage.
 type deadLetterState uint8
 
 const (
 	deadLetterIdle      deadLetterState = iota
 	deadLetterQueued                    // in deadLetterWriters.Queue
-	deadLetterReading                   // with the store
-	deadLetterComposing                 // with a worker
-	deadLetterSent                      // to the dead-letter topic, and not answered
-	deadLetterWaiting                   // for its timer
+	deadLetterReading                   // waiting for the store
+	deadLetterComposing                 // waiting for a worker goroutine
+	deadLetterSent                      // waiting for the dead-letter topic's response
+	deadLetterWaiting                   // waiting for its timer
 )
 
-// deadLetterWriter takes the dying records of one window to the dead-letter topic.
+// deadLetterWriter moves the dying records of one window to the dead-letter topic.
 //
-// Invariant: it counts in deadLetterWriters.active from reading to the answer.
+// Invariant: it is counted in deadLetterWriters.active from the read until the response.
 type deadLetterWriter struct {
 	partition *Partition
 	group     string
 	source    deadLetterSource
 
 	state deadLetterState
-	ended bool   // the window is gone: what is on its way finds nobody
+	ended bool   // the window is gone, so results in flight are dropped
 	next  uint64 // records with lower numbers are resolved, or about to be
-	// none is begun while one with a lower number is dying: it has ended without a letter, in
-	// memory only
+	// No round starts while a record numbered below withoutLetter is still dying. Such a record has
+	// ended without a dead letter, but that is not durable yet.
 	withoutLetter uint64
-	lost          bool // some that were about to end are not: begin at the first again
-	exact         bool // read from the first record on, not from the lowest
+	lost          bool // resolving ops were lost, so restart from the first record
+	exact         bool // read from the first record's offset instead of the lowest
 	failures      int
 	timer         port.Timer
 
-	records  []window.DyingRecord // of this round
+	records  []window.DyingRecord // the current round
 	read     segment.Read
 	held     int64 // bytes reserved for the read
 	job      deadLetterJob
-	question port.Question // whether they are stored
+	question port.Question // the append request to the dead-letter topic
 }
 
-// deadLetterWriters is what a shard keeps of those that are at work.
+// deadLetterWriters tracks a shard's queued and active writers.
 type deadLetterWriters struct {
 	Queue  core.Queue[*deadLetterWriter]
 	active int
@@ -107,8 +104,8 @@ func newDeadLetterWriter(p *Partition, group string, window deadLetterSource) *d
 	return b
 }
 
-// deadLetterProducer is the id of a window among the producers of dead-letter topics:
-// the same after every start, and another one for a window that follows it.
+// deadLetterProducer returns the producer ID for a window's dead letters. It is stable across
+// restarts, and differs for the window's successor.
 func deadLetterProducer(partition core.PartitionID, group string, identity uint64) core.ProducerID {
 	h := fnv.New64a()
 	_, _ = h.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil,
@@ -117,7 +114,7 @@ func deadLetterProducer(partition core.PartitionID, group string, identity uint6
 	return core.DeadLetterProducerMin | core.ProducerID(h.Sum64()>>2)
 }
 
-// schedule says that there are dying records, or that something has changed for them.
+// schedule queues the writer, because there are dying records or their state has changed.
 func (b *deadLetterWriter) schedule() {
 	if b.state == deadLetterIdle && !b.ended {
 		b.state = deadLetterQueued
@@ -125,13 +122,13 @@ func (b *deadLetterWriter) schedule() {
 	}
 }
 
-// restart says that ops handed to laid are lost: their records are dying still.
+// restart starts over after ops passed to Resolve were lost, leaving their records dying.
 func (b *deadLetterWriter) restart() {
 	b.lost = true
 	b.schedule()
 }
 
-// retryNow says that what failed may do better now, as when the dead-letter topic is another.
+// retryNow ends the backoff early, for example because the dead-letter topic has changed.
 func (b *deadLetterWriter) retryNow() {
 	if b.state == deadLetterWaiting {
 		b.partition.shard.Wheel.Disarm(&b.timer)
@@ -140,7 +137,7 @@ func (b *deadLetterWriter) retryNow() {
 	}
 }
 
-// End says that the window is no more.
+// End stops the writer because its window is gone.
 func (b *deadLetterWriter) End() {
 	b.ended = true
 	switch b.state {
@@ -153,7 +150,7 @@ func (b *deadLetterWriter) End() {
 	}
 }
 
-// RunDeadLetterWriters begins what there is room for.
+// RunDeadLetterWriters starts queued writers, up to deadLetterWritersMax.
 func (m *Shard) RunDeadLetterWriters() {
 	for m.deadLetterWriters.ready() {
 		b := m.deadLetterWriters.Queue.Pop()
@@ -177,9 +174,9 @@ func (b *deadLetterWriter) begin() {
 		b.lost, b.next, b.withoutLetter = false, 0, 0
 	}
 	if b.withoutLetter > 0 {
-		// A letter behind one that has none says that all before it have theirs. So it must be
-		// durable first that there will be none: else a crash brings the record back, and it passes
-		// for one that has a letter.
+		// Storing a dead letter implies that all lower sequence numbers were stored too. So the
+		// decision to skip a record must be durable first. Otherwise a crash would bring the record
+		// back, and it would be mistaken for one that was already dead-lettered.
 		if b.records = b.source.Pending(b.records[:0], 0, 1); len(b.records) > 0 &&
 			b.records[0].Number < b.withoutLetter {
 			return // schedule is called when the ops are stored
@@ -191,7 +188,7 @@ func (b *deadLetterWriter) begin() {
 		return
 	}
 	switch {
-	case p.Topic.Config.Queue.DeadLetterTopic == "": // since they began to die
+	case p.Topic.Config.Queue.DeadLetterTopic == "": // removed after the records failed
 		b.endWithoutTopic()
 		return
 	case b.trimmed(&b.records[0]):
@@ -217,8 +214,9 @@ func (b *deadLetterWriter) trimmed(r *window.DyingRecord) bool {
 	return core.Offset(r.Offset) < b.partition.Replica.LogStartOffset()
 }
 
-// readFrom is where to read: at the lowest of those from the first on that lie near
-// together, of which the others are left for later; or at the first alone.
+// readFrom returns the offset to read from. It takes the leading records that are close together,
+// leaves the rest for a later round, and returns their lowest offset. With exact set, it returns
+// the first record's offset.
 func (b *deadLetterWriter) readFrom() core.Offset {
 	low := b.records[0].Offset
 	if b.exact {
@@ -235,8 +233,8 @@ func (b *deadLetterWriter) readFrom() core.Offset {
 	return max(core.Offset(low), b.partition.Replica.LogStartOffset())
 }
 
-// skipTrimmed ends the first records, which the log does not hold any more. No crash brings them
-// back but one that takes a trim along that was about to be durable.
+// skipTrimmed settles the leading records that are no longer in the log. Only a crash that loses a
+// not yet durable trim can bring them back.
 func (b *deadLetterWriter) skipTrimmed() {
 	var ops []window.Op
 	for i := 0; i < len(b.records) && b.trimmed(&b.records[i]); i++ {
@@ -257,13 +255,13 @@ func (b *deadLetterWriter) endWithoutTopic() {
 	b.resolveWithoutLetter(ops)
 }
 
-// resolveWithoutLetter ends the round's first records without letters.
+// resolveWithoutLetter ends the round's first records without dead-lettering them.
 func (b *deadLetterWriter) resolveWithoutLetter(ops []window.Op) {
 	b.withoutLetter = b.records[len(ops)-1].Number + 1
 	b.resolve(ops)
 }
 
-// resolve hands the outcome of the round's first records over, an op for each.
+// resolve submits the outcomes of the round's first records, one op for each.
 func (b *deadLetterWriter) resolve(ops []window.Op) {
 	b.next = b.records[len(ops)-1].Number + 1
 	b.exact, b.failures = false, 0
@@ -271,7 +269,7 @@ func (b *deadLetterWriter) resolve(ops []window.Op) {
 	b.schedule()
 }
 
-// ReadDone has dead letters made of what was read.
+// ReadDone builds dead letters from the read, or handles its error.
 func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	p := b.partition
 	if b.abandoned() {
@@ -284,7 +282,7 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	switch {
 	case r.Err == nil && r.Bytes > 0:
 		b.compose()
-	case r.Offset != first: // that may be of a record that has its turn later
+	case r.Offset != first: // the failure may concern a record later in the round
 		b.exact = true
 		b.retry()
 	case errors.As(r.Err, &corrupt) && !p.LeaveToOthers():
@@ -299,7 +297,7 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	}
 }
 
-// compose hands what was read to a worker.
+// compose submits the batches that were read to a worker goroutine.
 func (b *deadLetterWriter) compose() {
 	p := b.partition
 	m := p.shard
@@ -310,7 +308,7 @@ func (b *deadLetterWriter) compose() {
 		return
 	}
 	target := view.TopicByName(p.Topic.Config.Queue.DeadLetterTopic)
-	if target == nil { // the view is older than the configuration, or newer
+	if target == nil { // the view is older or newer than the configuration
 		b.fail()
 		return
 	}
@@ -322,7 +320,7 @@ func (b *deadLetterWriter) compose() {
 	j.deaths = j.deaths[:0]
 	for i, r := range b.records {
 		if i > 0 && (r.Number != b.records[i-1].Number+1 || b.trimmed(&r)) {
-			break // a batch has sequences without gaps
+			break // sequence numbers in a batch must be consecutive
 		}
 		j.deaths = append(j.deaths, deadletter.Death{Offset: r.Offset, Attempts: uint32(r.Attempts),
 			Reason: r.Reason.String(), Text: r.Text})
@@ -334,7 +332,7 @@ func (b *deadLetterWriter) compose() {
 	}
 }
 
-// deadLetterJob makes dead letters. The worker only reads what the read holds.
+// deadLetterJob builds dead letters on a worker goroutine. It does not modify the read's buffers.
 type deadLetterJob struct {
 	writer   *deadLetterWriter
 	composer deadletter.Composer
@@ -347,13 +345,13 @@ type deadLetterJob struct {
 	made     deadletter.Composition
 }
 
-// Run works on a worker.
+// Run builds the batch on a worker goroutine.
 func (j *deadLetterJob) Run() {
 	j.made = j.composer.Compose(j.source, j.origin, j.deaths, j.now, j.bytesMax)
 	j.made.Batch = bytes.Clone(j.made.Batch)
 }
 
-// Done sends the dead letters, or says what became of the first record instead.
+// Done sends the dead letters, or handles a first record that could not become one.
 func (j *deadLetterJob) Done() {
 	b := j.writer
 	made := j.made
@@ -391,7 +389,7 @@ func (b *deadLetterWriter) send(batch proto.Batch) {
 		Partition: b.job.target, Batch: batch})
 }
 
-// Answered ends the records that are stored.
+// Answered settles the records that the dead-letter topic has stored.
 func (b *deadLetterWriter) Answered(answer *mail.Message) {
 	n := int(answer.Records)
 	switch {
@@ -421,13 +419,13 @@ func (b *deadLetterWriter) rejectFirst(op window.Op) {
 	b.resolveWithoutLetter([]window.Op{op})
 }
 
-// retry reads anew.
+// retry ends the round and schedules a new read.
 func (b *deadLetterWriter) retry() {
 	b.finish()
 	b.schedule()
 }
 
-// fail tries again after a wait that doubles.
+// fail ends the round and retries with exponential backoff.
 func (b *deadLetterWriter) fail() {
 	b.partition.shard.DeadLetters.DeadLetterFailures++
 	b.finish()
@@ -458,7 +456,7 @@ func (b *deadLetterWriter) finish() {
 	b.state = deadLetterIdle
 }
 
-// release gives back what was read.
+// release frees the read and its memory reservation.
 func (b *deadLetterWriter) release() {
 	b.read.Release()
 	b.partition.shard.Memory.Answers -= b.held

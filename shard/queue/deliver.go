@@ -8,12 +8,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// Members of a group compete for the records of a partition: whoever waits has a turn.
+// A group's workers compete for a partition's records. Waiting workers are served round-robin.
 
-// Want is what a delivery reads.
+// Want returns the number of bytes that a delivery reads.
 func (q *queueGroup) Want() int64 { return queueGrantBytes }
 
-// Serve begins deliveries to those who wait, in turn.
+// Serve starts deliveries to the waiting workers, round-robin.
 func (q *queueGroup) Serve() push.Next {
 	p, m := q.partition, q.shard()
 	if p.Gone || m.Stopping || q.stalled || !q.begun() {
@@ -64,19 +64,19 @@ func (q *queueGroup) Serve() push.Next {
 		}
 		q.ready.Push(q.ready.Pop())
 		if span.Records == 0 {
-			// what could be leased lies above the high watermark, or is on its last delivery
+			// The remaining records are above the high watermark or on their final attempt.
 			without++
 			continue
 		}
 		without = 0
 		l.Read(&s.reserve(v, span).Delivery)
 		if m.Leasable.Len() > 0 {
-			return push.InTurn // what credit is left is for the partitions that wait, in turn
+			return push.InTurn // leave the remaining credit to other waiting partitions
 		}
 	}
 }
 
-// afterServing says how the round goes on when nothing can be delivered.
+// afterServing returns the group's next step when nothing can be delivered.
 func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	switch {
 	case !moreToScan:
@@ -87,8 +87,8 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	return push.WithoutMemory
 }
 
-// claim takes the records of the share's next delivery. changed says that some were found spent or
-// held by their key, so that another look may find others.
+// claim reserves the records for the share's next delivery. changed reports that some records were
+// out of attempts or blocked by their key, so another try may find others.
 func (s *leaseShare) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
@@ -108,19 +108,20 @@ func (s *leaseShare) claim() (v *level, span window.Span, changed bool) {
 	return v, span, len(q.spent) > 0 || v.window.KeyWaiting() > waiting
 }
 
-// part is how many records the next delivery takes: what there is is shared among those who wait.
+// part returns the size of the next delivery. Available records are split evenly among waiting
+// workers.
 func (v *level) part(credit int64) int64 {
 	q, there := v.queue, int64(v.window.Ready())
 	if v.scanner == nil {
 		there += max(0, int64(q.partition.HighWatermark())-v.window.High())
 	} else if there >= admittedEnough {
-		there += v.fresh() // the scanner has only stopped because it has enough
+		there += v.fresh() // the scanner stopped only because it has admitted enough
 	}
 	even := (there + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
 	return min(credit, max(even, queueShareMin))
 }
 
-// Begin goes on with the windows that a start has found.
+// Begin resumes the windows that were recovered at startup.
 func (p *Partition) Begin() {
 	for _, group := range p.Cursors.Table.QueueNames() {
 		q := p.queueFor(group)
@@ -136,11 +137,11 @@ func (p *Partition) Begin() {
 		q.trim()
 		q.arm()
 		q.writeDeadLetters()
-		q.enqueue() // a level may trail
+		q.enqueue() // a level may lag behind the others
 	}
 }
 
-// Wake goes on with groups for which there may be new records, or fewer old ones.
+// Wake rechecks the groups after records may have been appended or trimmed.
 func (p *Partition) Wake() {
 	for _, q := range p.list {
 		q.trim()
@@ -148,8 +149,8 @@ func (p *Partition) Wake() {
 	}
 }
 
-// trim settles what the log does not hold any more. Every level passes the same records, and no
-// longer knows whose they were: those of the one that is furthest behind are counted.
+// trim settles records that are no longer in the log. Every level covers the same offsets, and the
+// records' priorities are no longer known, so the count comes from the level that lags the most.
 func (q *queueGroup) trim() {
 	start, unsettled := q.partition.Replica.LogStartOffset(), int64(0)
 	for _, v := range q.levels {
@@ -166,14 +167,14 @@ func (q *queueGroup) trim() {
 	}
 }
 
-// Expire ends what is over.
+// Expire ends the leases and delays that have run out.
 func (q *queueGroup) Expire() {
 	q.stalled = false
 	m := q.shard()
 	if !q.begun() || q.partition.Gone || m.Stopping {
 		return
 	}
-	q.searching() // it may be over
+	q.searching() // ends the search if it has timed out
 	for _, v := range q.levels {
 		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.rest)
 		if e.Over > 0 {

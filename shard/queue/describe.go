@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// queueBlockersMax is how many of the oldest records that are not settled DESCRIBE_QUEUE
-	// tells, queueDeadMin how many of them may be dead when others wait too.
+	// queueBlockersMax is how many of the oldest unsettled records DESCRIBE_QUEUE lists.
+	// queueDeadMin is how many of those may be dead records when live ones compete for the space.
 	queueBlockersMax = 10
 	queueDeadMin     = 5
 
-	// queuePlacesMax is how many places of dead records it tells of a partition.
+	// queuePlacesMax is the most ranges of dead records that it lists for a partition.
 	queuePlacesMax = 1000
 
 	// queueRetryingMax is the most retrying jobs that it lists for a partition.
 	queueRetryingMax = 100
 )
 
-// Describe answers how a group stands in one partition.
+// Describe responds with a group's state in one partition.
 func (p *Partition) Describe(r *mail.Request) {
 	m := p.shard
 	q, err := p.existing(r.Body.(string))
@@ -39,7 +39,8 @@ func (p *Partition) Describe(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// DescribeQueues answers the same for all partitions of this shard that the group has begun in.
+// DescribeQueues responds with a group's state in all of this shard's partitions where it has
+// started.
 func (m *Shard) DescribeQueues(r *mail.Request) {
 	if m.Stopping {
 		m.Refuse(r, port.ErrShuttingDown)
@@ -63,8 +64,8 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// describe adds the levels up. Their windows overlap: the fullest is told, and what lies behind
-// them counts once.
+// describe sums up the levels. Their windows overlap, so it reports the size of the fullest and
+// counts the records after them only once.
 func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	p, g := q.partition, q.stands()
 	d := proto.QueuePartition{
@@ -96,8 +97,8 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 	return d
 }
 
-// blockers are the oldest records that are not settled, in the order of their offsets. Dead ones
-// hold nothing up, so they do not hide the others.
+// blockers returns the oldest unsettled records in offset order. Dead records block nothing, so
+// they are not allowed to crowd out the others.
 func (q *queueGroup) blockers() []proto.QueueBlocker {
 	living := q.oldest(window.Look.Living, 0, queueBlockersMax)
 	dead := q.oldest(window.Look.Died, 0, queueBlockersMax)
@@ -152,7 +153,7 @@ func (q *queueGroup) blocker(look *window.Look) proto.QueueBlocker {
 	return b
 }
 
-// holderOf is the member that a holder's id is of.
+// holderOf returns the member ID for a holder ID.
 func (q *queueGroup) holderOf(holder uint32) string {
 	for _, list := range [][]*leaseShare{q.shares, q.left} {
 		for _, s := range list {

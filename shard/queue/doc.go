@@ -1,5 +1,6 @@
-// Package queue is what a shard does for queue groups: it leases records to their members, one at a
-// time, takes what becomes of them, and writes those that are given up to a dead-letter topic.
+// Package queue implements queue groups on a shard. It leases individual records to a group's
+// members (workers), stores the outcomes, and writes permanently failed records to a dead-letter
+// topic.
 //
 // # A lease
 //
@@ -10,10 +11,10 @@
 //	SETTLE ─> settle.go ─> frame.go ─> answer
 //	          outcomes     are stored
 //
-// group.go is what they work on: a group in one partition, with its window (package window). What
-// the records of a turn have become goes into one frame with the offsets of the partition's other
-// groups. A record that dies goes from there to dead_letter_writer.go, which asks the partition of
-// the dead-letter topic to store it.
+// group.go holds the shared state: a group in one partition, with its window (package window). The
+// state changes of one turn go into a single frame, together with the offsets of the partition's
+// other groups. A record that fails permanently then goes to dead_letter_writer.go, which asks a
+// partition of the dead-letter topic to store it.
 //
 // # Which record is next
 //

@@ -9,16 +9,16 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// expiredClaim ends those records of a claim that nobody is to get.
+// expiredClaim ends the records of a claim that must not be delivered.
 type expiredClaim struct {
 	level *level
 	span  window.Span
 	ended int
 }
 
-// passExpired ends what has expired of a delivery. While that is all of it, it goes on through
-// twice as many records each time: a member that takes one at a time would else need a read for
-// each of an expired backlog.
+// passExpired ends a delivery's expired records. As long as whole deliveries are expired, it
+// doubles the number of records that it checks each time. Otherwise a worker that takes one job at
+// a time would need a read for every job in an expired backlog.
 func (v *level) passExpired(span window.Span, r *segment.Read) {
 	if !expiry.Possible(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
 		v.queue.findsLocks() {
@@ -33,7 +33,7 @@ func (v *level) passExpired(span window.Span, r *segment.Read) {
 }
 
 // endExpired ends the claimed records of a read that have expired or were replayed for another
-// group, and the gaps that duplicates have left. It returns how many they were.
+// group, and the gaps left by duplicates. It returns the number ended.
 func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	c := expiredClaim{level: v, span: span}
 	for batch := range expiry.Batches(r) {
@@ -48,7 +48,7 @@ func (v *level) endExpired(span window.Span, r *segment.Read) int {
 	return c.ended
 }
 
-// endRecords goes through a batch, which may be older than the topic's TTL.
+// endRecords checks each record of a batch. old means that the batch is older than the topic's TTL.
 func (c *expiredClaim) endRecords(batch proto.Batch, old bool) {
 	m, at := c.level.queue.partition.Shard, max(batch.BaseOffset(), c.span.Base)
 	it := &m.Records
@@ -74,7 +74,7 @@ func (q *queueGroup) isForOtherGroup(r *proto.Record) bool {
 	return len(only) > 0 && string(only) != q.name
 }
 
-// end ends what is claimed of a range of expired records, or of records that the group skips.
+// end ends the claimed records in a range that has expired or that the group skips.
 func (c *expiredClaim) end(from, to int64, expired bool) {
 	v, q := c.level, c.level.queue
 	for from < to {

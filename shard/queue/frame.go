@@ -12,19 +12,19 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// queueTurn is what one frame says of one group, with who waits for it.
+// queueTurn holds one group's ops in a frame, and the requests and deliveries that wait for them.
 type queueTurn struct {
 	queue   *queueGroup
 	head    window.Head
 	ops     []window.Op
 	settles []*settlement
 	grants  []*grant
-	next    *queueTurn // of the same frame
+	next    *queueTurn // the next group in the same frame
 }
 
 var turns = port.NewPool[queueTurn]()
 
-// release lets the next frame use this one.
+// release returns the queueTurn to its pool.
 func (t *queueTurn) release() {
 	shard := t.queue.partition.Shard
 	clear(t.ops)
@@ -34,8 +34,7 @@ func (t *queueTurn) release() {
 	turns.Put(shard, t)
 }
 
-// encode appends an entry of ops to a payload, as many as it has room for, and returns how many
-// those are.
+// encode appends an entry with as many ops as fit in the payload, and returns their number.
 func (q *queueGroup) encode(payload []byte, head window.Head) ([]byte, int) {
 	sortOps(q)
 	m := q.shard()
@@ -52,8 +51,8 @@ func (q *queueGroup) encode(payload []byte, head window.Head) ([]byte, int) {
 	return e.Append(payload), n
 }
 
-// sortOps brings the ops of a turn into the order of their offsets: no two are about one record, so
-// they may be sorted, and then many are one.
+// sortOps sorts a turn's ops by level and offset, and merges adjacent ones. Reordering is safe
+// because no two ops affect the same record.
 func sortOps(q *queueGroup) {
 	byBase := func(a, b window.Op) int {
 		if a.Level != b.Level {
@@ -73,16 +72,16 @@ func sortOps(q *queueGroup) {
 	q.ops = merged
 }
 
-// head is what the ops of a turn have in common.
+// head returns the header for the turn's ops.
 func (q *queueGroup) head() window.Head {
 	s, _ := q.partition.Cursors.Table.Get(q.name)
 	return window.Head{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
-// FrameEntries appends the groups' entries to the payload of a cursor frame. What goes into it is
-// noted there, and taken off the groups by FrameAppended, when the log has taken the frame.
+// FrameEntries appends the groups' entries to a cursor frame's payload. Each group notes how many
+// ops were included, and FrameAppended removes them once the log has accepted the frame.
 func (p *Partition) FrameEntries(payload []byte) []byte {
-	// those of others were for a window that is no more
+	// A dirty group has no ops if its window has been replaced.
 	p.keepDirty(func(q *queueGroup) bool { return len(q.ops) > 0 })
 	for _, q := range p.dirty {
 		if q.framed = 0; len(payload) < group.CursorFrameBytesMax {
@@ -93,7 +92,7 @@ func (p *Partition) FrameEntries(payload []byte) []byte {
 	return payload
 }
 
-// FrameAppended moves what is in the frame from the groups to the frame.
+// FrameAppended moves the ops that were just appended from the groups to the frame.
 func (p *Partition) FrameAppended() group.QueueTurns {
 	var first, last *queueTurn
 	for _, q := range p.dirty {
@@ -106,7 +105,7 @@ func (p *Partition) FrameAppended() group.QueueTurns {
 			t.ops, q.ops = q.ops, t.ops[:0]
 			t.settles, q.settles = q.settles, t.settles[:0]
 			t.grants, q.grants = q.grants, t.grants[:0]
-		} else { // who waits, waits for all
+		} else { // waiters stay with the group until its last op is in a frame
 			t.ops = append(t.ops, q.ops[:q.framed]...)
 			q.ops = slices.Delete(q.ops, 0, q.framed)
 		}
@@ -121,10 +120,10 @@ func (p *Partition) FrameAppended() group.QueueTurns {
 	return first
 }
 
-// FramesWanted says whether there is something for another frame.
+// FramesWanted reports whether ops are waiting for another frame.
 func (p *Partition) FramesWanted() bool { return len(p.dirty) > 0 }
 
-// keepDirty takes the groups off the turn's frame that need none.
+// keepDirty keeps only the dirty groups for which the filter returns true.
 func (p *Partition) keepDirty(which func(*queueGroup) bool) {
 	kept := p.dirty[:0]
 	for _, q := range p.dirty {
@@ -136,7 +135,7 @@ func (p *Partition) keepDirty(which func(*queueGroup) bool) {
 	p.dirty = kept
 }
 
-// Stored lets the ops of a frame take effect, and goes on with who waited for them.
+// Stored applies a frame's ops and continues the requests and deliveries that waited for them.
 func (t *queueTurn) Stored() {
 	for t != nil {
 		next := t.next
@@ -145,7 +144,7 @@ func (t *queueTurn) Stored() {
 	}
 }
 
-// take does so for one group.
+// take is Stored for one group.
 func (t *queueTurn) take() {
 	q := t.queue
 	p := q.partition
@@ -178,7 +177,7 @@ func (t *queueTurn) take() {
 
 func addsLevel(op window.Op) bool { return op.Kind == window.AddLevel }
 
-// countDead counts the records that are given up.
+// countDead counts the records that have failed permanently.
 func (q *queueGroup) countDead(ops []window.Op) {
 	for i := range ops {
 		n := uint64(ops[i].Next - ops[i].Base)
@@ -191,7 +190,7 @@ func (q *queueGroup) countDead(ops []window.Op) {
 	}
 }
 
-// Lost says that the frame is gone: the records are again what they were.
+// Lost reverts the records of a frame that was lost, and fails its waiters.
 func (t *queueTurn) Lost(err *proto.Error) {
 	for t != nil {
 		next := t.next
@@ -201,7 +200,7 @@ func (t *queueTurn) Lost(err *proto.Error) {
 	}
 }
 
-// Apply lets the ops take effect in a copy of the table.
+// Apply applies the ops to a copy of the table.
 func (t *queueTurn) Apply(at *cursor.Table) {
 	for ; t != nil; t = t.next {
 		at.ApplyQueue(t.queue.name, t.head, t.ops)
@@ -242,7 +241,7 @@ func (q *queueGroup) done(t *queueTurn) {
 	q.release()
 }
 
-// Fail ends everything that is in no frame yet.
+// Fail reverts all ops that are not in a frame yet, and fails their waiters.
 func (p *Partition) Fail(err *proto.Error) {
 	p.keepDirty(func(*queueGroup) bool { return false })
 	for _, q := range slices.Clone(p.list) {
@@ -252,7 +251,8 @@ func (p *Partition) Fail(err *proto.Error) {
 	}
 }
 
-// void ends what is in no frame yet and was for a window that is no more.
+// void drops the ops that are not in a frame yet because their window is gone, and ends their
+// waiters.
 func (q *queueGroup) void() {
 	settles, grants := q.settles, q.grants
 	q.ops, q.settles, q.grants = nil, nil, nil
@@ -264,8 +264,7 @@ func (q *queueGroup) void() {
 	}
 }
 
-// Changed goes on after an entry about a group that is none of a turn: its begin, a seek, or
-// the end of the group.
+// Changed handles a cursor entry that starts a group, resets its offsets or deletes it.
 func (p *Partition) Changed(e *cursor.Entry) {
 	w := p.Cursors.Table.Window(e.Group)
 	q := p.byName[e.Group]
@@ -307,7 +306,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 	q.release()
 }
 
-// endShares tells the members why no more will come.
+// endShares ends the group's shares and sends their workers the error.
 func (q *queueGroup) endShares(err *proto.Error) {
 	for _, s := range slices.Clone(q.shares) {
 		if s.begun {
@@ -326,7 +325,7 @@ func (p *Partition) Truncate(next core.Offset) {
 	}
 }
 
-// End tells everybody who leases that no more will come.
+// End stops all of the partition's groups and sends their workers the error.
 func (p *Partition) End(err *proto.Error) {
 	for _, q := range slices.Clone(p.list) {
 		p.shard.Wheel.Disarm(&q.timer)

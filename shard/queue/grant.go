@@ -11,10 +11,11 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// grant is one delivery: records are claimed, read, their count is written, and they are pushed.
+// grant is one delivery. Its records are claimed and read, their attempt counts are stored, and
+// then they are pushed to the worker.
 //
-// Invariant: it is in exactly one of: the store (reading), queue.grants or a frame that waits, the
-// reactor.
+// Invariant: a grant is in exactly one place: the store (being read), queue.grants, a pending
+// frame, or the reactor.
 type grant struct {
 	push.Delivery
 	Share   *leaseShare
@@ -22,7 +23,7 @@ type grant struct {
 	span    window.Span
 	batches *mail.Batches
 	leased  mail.Leased
-	slices  [][]byte // used again
+	slices  [][]byte // reused buffer
 	batched int      // records in the batches that are sent, leased or not
 }
 
@@ -41,19 +42,19 @@ func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 	return g
 }
 
-// ReadDone takes what the store found.
+// ReadDone leases the records that the store has read.
 func (g *grant) ReadDone(r *segment.Read) {
 	s, q, p := g.Share, g.Share.queue, g.Share.queue.partition
 	switch {
 	case p.Gone || g.level.gone || s.Ended:
 		g.drop()
-		q.enqueue() // others may wait for what this one had claimed
+		q.enqueue() // other workers may be waiting for the released records
 		return
 	case r.Err != nil:
 		g.Failed(p.ReadError(r))
 		return
 	case r.Next > p.HighWatermark():
-		// the durability was raised meanwhile: what has not reached it waits
+		// The durability was raised during the read, so records that don't meet it must wait.
 		g.drop()
 		q.enqueue()
 		return
@@ -70,7 +71,7 @@ func (g *grant) ReadDone(r *segment.Read) {
 	}
 	if g.leased.Records == 0 {
 		if int64(r.Next) <= g.span.Base {
-			q.stall() // nothing was found, and the next look would find the same
+			q.stall() // nothing was found, and an immediate retry would fail too
 		}
 		r.Release()
 		g.Returned(g.Held)
@@ -88,8 +89,8 @@ func (g *grant) ReadDone(r *segment.Read) {
 	q.list()
 }
 
-// take goes through the batches: what is claimed is leased, what is in none of them is settled by
-// the way, and batches without a leased record are left out.
+// take walks the batches. It leases the claimed records, settles claimed offsets that are in no
+// batch, and drops batches without a leased record.
 func (g *grant) take(r *segment.Read) {
 	out, bytes := g.slices[:0], 0
 	at := g.span.Base
@@ -120,7 +121,7 @@ func (g *grant) take(r *segment.Read) {
 	}
 	g.skip(at, int64(r.Next))
 	if len(out) > core.AnswerSlicesMax {
-		// more pieces than one write takes: what lies between goes along
+		// Too many slices for one write, so send the unleased batches in between as well.
 		g.slices = out
 		return
 	}
@@ -141,7 +142,7 @@ func (g *grant) skip(from, to int64) {
 	}
 }
 
-// lease notes the claimed records of a batch, and says whether there are any.
+// lease counts an attempt for a batch's claimed records, and reports whether there are any.
 func (g *grant) lease(from, to int64) (any bool) {
 	q, ranges := g.Share.queue, g.leased.Ranges
 	relaxed, most := q.config().Attempts == core.QueueAttemptsRelaxed, q.attemptsMax()
@@ -171,7 +172,7 @@ func (g *grant) lease(from, to int64) (any bool) {
 	}
 }
 
-// push hands the records over: their count is stored.
+// push sends the records to the worker once their attempt counts are stored.
 func (g *grant) push() {
 	g.unlast()
 	s, q, l, p := g.Share, g.Share.queue, g.Share.subscription, g.Share.queue.partition
@@ -205,41 +206,43 @@ func (g *grant) push() {
 	a.More, a.Body = more, &g.leased
 	l.Send()
 	if q.permits != nil {
-		q.enqueue() // it may have been backed up
+		q.enqueue() // the group may have been backed up
 	}
 }
 
-// unlast says that the records are leased, or given back: the window counts them from here on.
+// unlast removes the grant's final-attempt records from the share's count. They have been leased or
+// released, so the window counts them from now on.
 func (g *grant) unlast() {
 	g.Share.last -= g.span.Last
 	g.span.Last = 0
 }
 
-// stored goes on when the count is stored.
+// stored continues the delivery once the attempt counts are stored.
 func (g *grant) stored(stale bool) {
 	if stale || g.Share.Ended || !g.cut() {
 		g.end(stale)
 	}
 }
 
-// cut has a worker make the batches smaller, when that is worth it; the delivery goes on after it.
+// cut submits a background job to filter the batches if that is worthwhile, and reports whether it
+// did. The delivery then continues in cutDone.
 func (g *grant) cut() bool {
 	if g.batches.Bytes < cutBytesMin || g.batched < 2*int(g.leased.Records) {
 		return false
 	}
-	// when it is busy, they go as they are
+	// If the worker pool is busy, the batches are sent unfiltered.
 	return g.Share.queue.shard().Ports.Workers.Submit(&cut{batches: g.batches,
 		leases: g.leased.Ranges, done: g})
 }
 
-// cutDone goes on with what is left of the batches.
+// cutDone continues the delivery with the filtered batches.
 func (g *grant) cutDone() {
 	q := g.Share.queue
 	g.Share.subscription.Found(&g.Delivery, int64(g.batches.Bytes))
 	g.end(g.level.gone || q.partition.Gone || q.shard().Stopping)
 }
 
-// end hands the records over. A member that has gone meanwhile has seen nothing, so it counts back.
+// end pushes the records. If the worker has left, it never saw them, so the attempt is undone.
 func (g *grant) end(stale bool) {
 	if !stale && !g.Share.Ended {
 		g.push()
@@ -262,7 +265,7 @@ func (g *grant) end(stale bool) {
 	g.lost()
 }
 
-// lost gives everything back: nothing was pushed.
+// lost releases the claim, credit and batches of a delivery that was never pushed.
 func (g *grant) lost() {
 	q, l := g.Share.queue, g.Share.subscription
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
@@ -274,7 +277,7 @@ func (g *grant) lost() {
 	q.enqueue()
 }
 
-// drop gives everything back before anything was found.
+// drop releases the claim and credit of a delivery before any record was leased.
 func (g *grant) drop() {
 	g.Read.Release()
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
@@ -283,7 +286,8 @@ func (g *grant) drop() {
 	g.Returned(g.Held)
 }
 
-// Failed ends the records that the log cannot give any more, or tells the member.
+// Failed handles a read error. It marks corrupt records dead, retries transient errors, and reports
+// others to the worker.
 func (g *grant) Failed(err *proto.Error) {
 	s, q := g.Share, g.Share.queue
 	if d := err.Damage; err.Code == proto.CodeCorruptRecord && d != nil {
@@ -304,13 +308,13 @@ func (g *grant) Failed(err *proto.Error) {
 	g.drop()
 	switch err.Code {
 	case proto.CodeOverloaded, proto.CodeOffsetOutOfRange:
-		q.stall() // the disk is busy, or the log was trimmed: what is gone is settled first
+		q.stall() // the disk is busy, or trimmed records must be settled first
 	default:
 		s.fail(err)
 	}
 }
 
-// Returned goes on when a push has left for its socket.
+// Returned releases the grant once its push has been written to the socket or dropped.
 func (g *grant) Returned(bytes int64) {
 	l := g.Share.subscription
 	g.unlast()
@@ -320,7 +324,7 @@ func (g *grant) Returned(bytes int64) {
 
 var grants = port.NewPool[grant]()
 
-// release lets the next delivery use this one.
+// release returns the grant to its pool.
 func (g *grant) release() {
 	shard := g.Share.queue.partition.Shard
 	clear(g.slices)

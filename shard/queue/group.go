@@ -14,86 +14,85 @@ import (
 )
 
 const (
-	// queueGrantRecordsMax bounds the records of one delivery, queueGrantBytes what is read for
-	// it unless the first batch is larger.
+	// queueGrantRecordsMax bounds the records in one delivery. queueGrantBytes bounds the bytes
+	// read for it, unless the first batch is larger.
 	queueGrantRecordsMax = 1024
 	queueGrantBytes      = 256 << 10
 
-	// queueShareMin is how many records a delivery takes at least while others wait too: shares
-	// below that would send the same batch to many.
+	// queueShareMin is the minimum delivery size when records are split among waiting workers.
+	// Smaller deliveries would send the same batch to many workers.
 	queueShareMin = 16
 
-	// grantsPerSubscriptionMax bounds the deliveries of one lease subscription on a shard that are
-	// being read, wait for their frame or have not left for the socket.
+	// grantsPerSubscriptionMax bounds a lease subscription's deliveries in flight on a shard: those
+	// being read, waiting for their frame, or not yet written to the socket.
 	grantsPerSubscriptionMax = 16
 
-	// settleRangesWaitMax bounds the outcomes of one partition that wait for the disk, in ranges.
+	// settleRangesWaitMax bounds a partition's settled ranges that are waiting for the disk.
 	settleRangesWaitMax = 64 << 10
 
-	// queueLookEvery is how often a window is looked through at most for leases and delays that
-	// are over.
+	// queueLookEvery is the minimum interval between scans of a window for expired leases and
+	// delays.
 	queueLookEvery = 10 * time.Millisecond
 
-	// leftSpare is how many shares that have ended are kept without a look at whether they still
-	// have leases.
+	// leftSpare is how many ended shares are kept without checking whether they still hold leases.
 	leftSpare = 16
 
-	// queueGrace is how long a record on its last delivery waits for its member when the
-	// member's connection is gone: one that comes back within it may still settle the record.
+	// queueGrace is how long a record on its final attempt waits for a disconnected worker. A
+	// worker that reconnects in time may still settle the record.
 	queueGrace = 5 * time.Second
 
-	// failoverGrace is how long a new leader waits for the outcomes of what the one before has
-	// leased, so that most work in flight is not done twice.
+	// failoverGrace is how long a new leader waits for the outcomes of the previous leader's
+	// leases, so that most work in flight is not done twice.
 	failoverGrace = time.Second
 
 	// queuePause is how long a group waits when a read could not begin.
 	queuePause = 20 * time.Millisecond
 )
 
-// queueGroup is a queue group in one partition: its windows, and who leases from it.
+// queueGroup is a queue group in one partition: its windows and the workers that lease from them.
 //
-// Invariants: ops, settles and grants are in no frame yet, and for the window as it is;
-// Shares are those that have not ended; it is dirty while it is among those of its partition.
+// Invariants: ops, settles and grants are not in a frame yet, and belong to the current window;
+// shares holds only shares that have not ended; dirty is set while the group is in partition.dirty.
 type queueGroup struct {
 	partition *Partition
 	name      string
-	levels    []*level // by priority; none before it is begun, and when it is forgotten
+	levels    []*level // by priority; empty before the group starts and after deletion
 
 	settings      core.QueueGroupConfig
-	permits       *permits // nil while nothing is counted over all partitions
+	permits       *permits // nil without group-wide limits
 	failing       bool     // it has a circuit breaker, and the latest outcome was a failure
-	breakerOpen   bool     // as it was last heard of
-	breakerStored bool     // as the window has it, once the ops under way are stored
-	addingLevels  bool     // their ops are under way
-	searchUntil   int64    // see searching; 0 when that is over
+	breakerOpen   bool     // as last reported by the limiter
+	breakerStored bool     // the window's value once the ops in flight are stored
+	addingLevels  bool     // AddLevel ops are in flight
+	searchUntil   int64    // see searching; 0 when the search is over
 
 	ops     []window.Op
-	settles []*settlement // to be answered when ops are durable
-	grants  []*grant      // to be pushed then
-	// how many of ops are in the frame that is being made, and what it says of them together
+	settles []*settlement // requests to respond to once ops are durable
+	grants  []*grant      // deliveries to push once ops are durable
+	// The number of ops in the frame being built, and their header.
 	framed     int
 	framedHead window.Head
 
 	shares  []*leaseShare
-	left    []*leaseShare           // that have ended, and may have leases out
-	members map[string]*leaseShare  // of both, the newest of each member
-	ready   push.Round[*leaseShare] // those whose waiting is set
-	holders uint32                  // ids given out
+	left    []*leaseShare           // ended shares that may still hold leases
+	members map[string]*leaseShare  // each member's newest share in shares or left
+	ready   push.Round[*leaseShare] // shares that are waiting for records
+	holders uint32                  // the last holder ID issued
 
 	sweeper *sweeper // nil until it is needed
 	timer   port.Timer
-	due     int64 // of timer, when it is armed; monotonic
-	stalled bool  // until timer
+	due     int64 // the timer's deadline if armed; monotonic
+	stalled bool  // paused until the timer fires
 	dirty   bool
 	dropped bool
-	spent   []window.Range // used again
+	spent   []window.Range // reused buffer
 	counts  group.QueueCounts
-	place   int // in partition.list
+	place   int // index in partition.list
 
-	leftLook int // as many of left make forgetLeft look at the window
+	leftLook int // length of left at which forgetLeft scans the window
 }
 
-// queueFor is a group's part of the partition; it is made when there is none.
+// queueFor returns a group's state in the partition, creating it if needed.
 func (p *Partition) queueFor(group string) *queueGroup {
 	if q := p.byName[group]; q != nil {
 		return q
@@ -112,7 +111,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	return q
 }
 
-// release forgets a group that is nothing any more.
+// release drops the group if it has no windows, shares or pending work.
 func (q *queueGroup) release() {
 	if q.dropped || q.begun() || len(q.shares) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
 		len(q.grants) > 0 {
@@ -135,7 +134,7 @@ func (q *queueGroup) shard() *Shard { return q.partition.shard }
 
 func (q *queueGroup) config() *core.QueueConfig { return &q.partition.Topic.Config.Queue }
 
-// attemptsMax is how often a record is delivered; 0 without a limit.
+// attemptsMax returns the maximum number of deliveries per record, or 0 for no limit.
 func (q *queueGroup) attemptsMax() uint16 {
 	if n := q.config().DeliveriesMax; n < window.AttemptsMax {
 		return uint16(n)
@@ -143,16 +142,16 @@ func (q *queueGroup) attemptsMax() uint16 {
 	return 0
 }
 
-// rest is how long a record waits whose delivery has failed, nanoseconds.
+// rest returns the backoff after a failed delivery, in nanoseconds.
 func (q *queueGroup) rest(attempts uint16) int64 {
 	return int64(q.config().Backoff.After(int(attempts)))
 }
 
-// begun says that the group has windows here.
+// begun reports whether the group has windows in this partition.
 func (q *queueGroup) begun() bool { return len(q.levels) > 0 }
 
-// enqueue goes on after any change: the limiter hears of it, and the group is put into the round of
-// its shard when somebody waits for records.
+// enqueue is called after any change. It reports to the limiter, and schedules the group on its
+// shard if workers are waiting or it needs to scan.
 func (q *queueGroup) enqueue() {
 	if q.permits != nil {
 		q.permits.report()
@@ -165,13 +164,13 @@ func (q *queueGroup) enqueue() {
 	}
 }
 
-// withholds says that nothing is delivered now, whatever the windows have.
+// withholds reports whether deliveries are on hold, even if records are available.
 func (q *queueGroup) withholds() bool {
 	return q.partition.Gone || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.findsLocks()
 }
 
-// claimable says whether there is something to lease to some member.
+// claimable reports whether any record can be leased now.
 func (q *queueGroup) claimable() bool {
 	return q.begun() && !q.withholds() && slices.ContainsFunc(q.levels, func(v *level) bool {
 		limits := v.claimLimits(1)
@@ -179,7 +178,7 @@ func (q *queueGroup) claimable() bool {
 	})
 }
 
-// list has the partition write a frame in this turn.
+// list marks the group dirty, so that the partition writes a frame in this turn.
 func (q *queueGroup) list() {
 	if !q.dirty {
 		q.dirty = true
@@ -188,7 +187,7 @@ func (q *queueGroup) list() {
 	q.partition.Cursors.ListDirty()
 }
 
-// arm sets the timer to when something is over.
+// arm sets the timer for the next deadline.
 func (q *queueGroup) arm() {
 	at := q.nextDue()
 	if q.stalled || at == math.MaxInt64 || q.timer.Armed && q.due <= at {
@@ -198,7 +197,7 @@ func (q *queueGroup) arm() {
 	q.shard().Wheel.Arm(&q.timer, q, at)
 }
 
-// nextDue is when Expire may find something; math.MaxInt64 when nothing waits for a time.
+// nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
 	m, at := q.shard(), cmp.Or(q.searchUntil, math.MaxInt64)
 	if q.settings.Paused && len(q.shares) > 0 {
@@ -213,7 +212,7 @@ func (q *queueGroup) nextDue() int64 {
 	return at
 }
 
-// stall lets the group rest for a moment.
+// stall pauses the group for queuePause.
 func (q *queueGroup) stall() {
 	m := q.shard()
 	q.stalled = true

@@ -18,41 +18,41 @@ import (
 // leaseSubscription is this shard's part of one lease subscription. Its credit is counted in
 // records.
 //
-// Invariant: each of its shares that has begun is ready in its group's round, or is resting; the
-// latter are none while it is able.
+// Invariant: each started share is either in its group's ready round or resting. No share is
+// resting while the subscription can accept deliveries.
 type leaseSubscription struct {
 	push.Subscription[*leaseShare]
-	left []*leaseShare // that have ended, and may have leases out
-	// that do not wait for records, because it is not able; some may have ended
+	left []*leaseShare // ended shares that may still hold leases
+	// resting holds the shares that are parked until the subscription can accept deliveries again.
+	// Some may have ended.
 	resting   []*leaseShare
-	announced bool // that there are records and no credit
+	announced bool // the reactor knows that records are waiting for credit
 }
 
-// leaseShare is a member's lease subscription to one partition, and whose the leases are that came
-// of it.
+// leaseShare is a member's lease subscription to one partition. It owns the resulting leases.
 type leaseShare struct {
 	push.Share
 	subscription *leaseSubscription
 	queue        *queueGroup
 	member       string
 	owner        int64
-	timeout      int64 // of leases, nanoseconds; 0 the topic's
+	timeout      int64 // lease timeout in nanoseconds; 0 uses the topic's
 	holder       uint32
-	bytesMax     int64 // of a delivery
-	workers      int   // on how many records the member works at a time; 0 unknown
-	// records on their last delivery that are claimed for it, and not leased yet
+	bytesMax     int64 // maximum size of a delivery
+	workers      int   // how many records the member processes at a time; 0 if unknown
+	// last counts the final-attempt records that are claimed for the share but not leased yet.
 	last    int
-	until   int64       // no lease of it lasts longer; monotonic
-	older   *leaseShare // of the same member
+	until   int64       // upper bound on its lease deadlines; monotonic
+	older   *leaseShare // the same member's previous share
 	begun   bool        // its group has a window
 	waiting bool        // in queue.ready
-	served  bool        // has had a delivery since it waits
+	served  bool        // has had a delivery since it started waiting
 }
 
-// PartitionID says which partition it is.
+// PartitionID returns the ID of the share's partition.
 func (s *leaseShare) PartitionID() core.PartitionID { return s.queue.partition.ID }
 
-// leaseSubscription finds or makes the lease subscription that a request names.
+// leaseSubscription returns the lease subscription that a request names, creating it if needed.
 func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.Error) {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *leaseSubscription {
@@ -62,7 +62,7 @@ func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.E
 	})
 }
 
-// Lease adds a partition to a lease subscription; where the group has not begun it begins.
+// Lease adds a partition to a lease subscription, and starts the group there if needed.
 func (p *Partition) Lease(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Lease)
 	err := p.leasable(b)
@@ -74,7 +74,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		if s := l.Find(p.ID, nil); s != nil && s.begun {
 			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is already in the subscription",
 				p.Number, p.Topic.Name)
-		} else if s != nil { // the client was told that it took too long, and tries again
+		} else if s != nil { // the client is retrying after a timeout
 			s.end(false)
 		}
 	}
@@ -100,7 +100,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		return
 	}
 	head := window.Head{Owner: b.Owner, Time: m.StampMillis()}
-	start := int64(max(b.Start, 0)) // it is not looked at when the group was set before it begins
+	start := int64(max(b.Start, 0)) // ignored if the group already has an offset
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
 	w := &queueBegin{share: s,
@@ -112,7 +112,7 @@ func (p *Partition) Lease(r *mail.Request) {
 	p.Cursors.Write(&w.CursorWrite)
 }
 
-// queueIdentity is a number that no window of the group in this partition had before.
+// queueIdentity returns a number that no earlier window of the group had in this partition.
 func (p *Partition) queueIdentity(group string) uint64 {
 	const prime = 1_099_511_628_211
 	h := uint64(14_695_981_039_346_656_037)
@@ -127,7 +127,7 @@ func (p *Partition) queueIdentity(group string) uint64 {
 	return h
 }
 
-// leasable says why a member cannot lease from the partition.
+// leasable returns an error if a member can't lease from the partition.
 func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	cs := p.Cursors
 	known, _ := cs.Table.Get(b.Group)
@@ -162,18 +162,18 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 	return nil
 }
 
-// queueBegin is the entry that begins a group in a partition, for the member that came first.
+// queueBegin is the pending write that starts a group in a partition for its first member.
 type queueBegin struct {
 	group.CursorWrite
 	port.RequestTimeout
 	share *leaseShare
 }
 
-// Written goes on when the group's begin is durable.
+// Written starts the share once the group's first entry is durable.
 func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 	s, q, m := b.share, b.share.queue, b.share.queue.shard()
 	switch {
-	case !b.Stop(): // the client was told that nothing came of it
+	case !b.Stop(): // the request has already timed out
 		s.end(false)
 	case outcome == cursor.Stale:
 		now, _ := q.partition.Cursors.Table.Get(q.name)
@@ -185,7 +185,7 @@ func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 	}
 }
 
-// Failed answers when the begin is lost.
+// Failed responds with an error if the entry was lost.
 func (b *queueBegin) Failed(_ *group.CursorWrite, err *proto.Error) {
 	if b.Stop() {
 		b.share.queue.shard().Refuse(&b.Request, err)
@@ -193,10 +193,10 @@ func (b *queueBegin) Failed(_ *group.CursorWrite, err *proto.Error) {
 	b.share.end(false)
 }
 
-// start answers, and lets the share wait for records.
+// start responds to the request and makes the share wait for records.
 func (s *leaseShare) start(r *mail.Request) {
 	p, m := s.queue.partition, s.queue.shard()
-	// the share may have ended meanwhile, and its group been let go
+	// The share may have ended in the meantime, and its group may have been dropped.
 	known, _ := p.Cursors.Table.Get(s.queue.name)
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerLease, Conn: r.Conn, ID: r.ID, Partition: p.ID,
@@ -230,7 +230,7 @@ func (m *Shard) Unlease(r *mail.Request) {
 	m.Release(l.Client)
 }
 
-// LeaseCredit lets a lease subscription have more.
+// LeaseCredit adds credit to a lease subscription.
 func (m *Shard) LeaseCredit(r *mail.Request) {
 	if l := push.Known[*leaseSubscription](m.Shard, r); l != nil {
 		l.Credit += int64(r.Records)
@@ -239,8 +239,9 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 	}
 }
 
-// LeaseRecall gives back the credit that is not in use. What can be leased is leased in this turn:
-// else two shards with records could take the last credit from each other for ever.
+// LeaseRecall returns unused credit to the reactor. If records can be leased, the shard keeps the
+// credit and uses it in this turn. Otherwise two shards with records could take the last credit
+// from each other forever.
 func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Answer = mail.Answer{Kind: mail.AnswerLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
@@ -252,14 +253,14 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 		m.Answer.Records, l.Credit = uint32(l.Credit), 0
 		m.Answer.More = l.claimable()
 		if l.announced = m.Answer.More; !l.announced {
-			l.offerResting() // or nobody would ask for credit when there are records again
+			l.offerResting() // otherwise no share would ask for credit when records arrive
 		}
 	}
 	m.Send(r.Reactor)
 }
 
-// wantPermits has them asked for where they lack. The credit does not wait for them: it is asked
-// for again when they are there.
+// wantPermits requests permits for the groups that have none. The credit is not held for them: it
+// is requested again when the permits arrive.
 func (l *leaseSubscription) wantPermits() {
 	for _, s := range l.Shares {
 		if s.begun && s.queue.permitted() == 0 && s.claimable() {
@@ -284,9 +285,9 @@ func (l *leaseSubscription) announceMore() {
 	l.Send()
 }
 
-// Resume lets the shares that rest wait for records again. Those that got nothing of the last
-// credit go first: else the partition that was first would take each credit, and the others would
-// wait for as long as it has records.
+// Resume makes the resting shares wait for records again. Shares that got none of the last credit
+// go first. Otherwise the first partition would take all credit and starve the others for as long
+// as it has records.
 func (l *leaseSubscription) Resume() {
 	if l.Able() {
 		l.offerResting()
@@ -309,7 +310,7 @@ func (l *leaseSubscription) offerResting() {
 	l.resting = l.resting[:0]
 }
 
-// rest has the share wait no more, until its subscription is able.
+// rest parks the share until its subscription can accept deliveries again.
 func (s *leaseShare) rest() {
 	l := s.subscription
 	s.waiting = false
@@ -332,7 +333,7 @@ func (s *leaseShare) offer() {
 	s.queue.enqueue()
 }
 
-// End takes the subscription off its connection, and gives back what it has leased.
+// End removes the subscription from its connection and ends its leases.
 func (l *leaseSubscription) End() {
 	l.Subscription.End(func(s *leaseShare) { s.end(true) })
 	for len(l.left) > 0 {
@@ -340,14 +341,14 @@ func (l *leaseSubscription) End() {
 	}
 }
 
-// fail tells the client why no more of the partition will come.
+// fail ends the share and sends the client the error.
 func (s *leaseShare) fail(err *proto.Error) {
 	s.subscription.Refuse(mail.AnswerLeased, s.queue.partition.ID, err)
 	s.end(false)
 }
 
-// end takes the share off its group and its subscription; back: its leases are given back, and the
-// deliveries count.
+// end removes the share from its group and subscription. If back is set, its leases end too, and
+// their attempts count.
 func (s *leaseShare) end(back bool) {
 	q, l := s.queue, s.subscription
 	if !l.Leave(s, &q.shares) {
@@ -376,7 +377,7 @@ func (s *leaseShare) end(back bool) {
 	q.release()
 }
 
-// giveBack ends the leases of a share, or of one that has ended before.
+// giveBack ends the leases of a share, which may itself have ended earlier.
 func (s *leaseShare) giveBack() {
 	q := s.queue
 	for _, v := range q.levels {
@@ -388,7 +389,7 @@ func (s *leaseShare) giveBack() {
 	q.enqueue()
 }
 
-// forget lets go of a share that has no leases.
+// forget drops a share that has no leases.
 func (s *leaseShare) forget() {
 	q, l := s.queue, s.subscription
 	same := func(other *leaseShare) bool { return other == s }
@@ -407,9 +408,8 @@ func (s *leaseShare) forget() {
 	}
 }
 
-// forgetLeft lets go of shares that have ended and whose leases are over. Those whose leases were
-// all settled are looked for when there are twice as many as the last time: it takes a look at the
-// whole window.
+// forgetLeft drops ended shares whose leases have expired. Finding those whose leases were all
+// settled takes a scan of the whole window, so that happens only when the list has doubled in size.
 func (q *queueGroup) forgetLeft() {
 	var holders map[uint32]struct{}
 	looks := len(q.left) >= q.leftLook
@@ -431,14 +431,14 @@ func (q *queueGroup) forgetLeft() {
 	}
 }
 
-// forgetAll lets go of all that have ended: nothing is leased any more.
+// forgetAll drops all ended shares, once no leases remain.
 func (q *queueGroup) forgetAll() {
 	for len(q.left) > 0 {
 		q.left[len(q.left)-1].forget()
 	}
 }
 
-// claimLimits is what a delivery to the share may take at most.
+// claimLimits returns the limits for a delivery to the share.
 func (s *leaseShare) claimLimits(v *level, records int64) window.ClaimLimits {
 	limits := v.claimLimits(records)
 	if s.workers > 0 {
@@ -447,7 +447,7 @@ func (s *leaseShare) claimLimits(v *level, records int64) window.ClaimLimits {
 	return limits
 }
 
-// claimable says whether there is something to lease to the share.
+// claimable reports whether any record can be leased to the share now.
 func (s *leaseShare) claimable() bool {
 	return s.queue.claimable() && slices.ContainsFunc(s.queue.levels, s.claimableAt)
 }

@@ -12,8 +12,8 @@ const (
 	// levelWeightBits gives a level four times the deliveries of the one below.
 	levelWeightBits = 2
 
-	// searchMax is how long the first member waits at most until the higher levels have been read
-	// up to their first records. After that the lower ones are delivered meanwhile.
+	// searchMax is the longest that the first worker waits for the higher levels to be scanned up
+	// to their first records. After that, lower levels are delivered while the scan continues.
 	searchMax = time.Second
 
 	// A window grows for the jobs that a per-key limit holds back, so that they do not block other
@@ -25,25 +25,25 @@ const (
 	roomForOtherGroups = core.QueueWindowMax
 )
 
-// level is a group's way through the records of one priority in a partition. Each has a window of
-// its own over the same log, and settles the records of the others as it passes them, so that an
-// urgent record is reached however long the backlog before it is. Most groups have one level.
+// level tracks a group's progress through the records of one priority in a partition. Each level
+// has its own window over the same log and settles other levels' records as it passes them, so an
+// urgent record is reached no matter how long the backlog before it is. Most groups have one level.
 type level struct {
 	queue  *queueGroup
 	number uint8
-	window *window.Window // the table's
-	gone   bool           // the table has that no more
+	window *window.Window // owned by the cursor table
+	gone   bool           // the table no longer has the window
 
 	scanner     *scanner          // nil while keys and priorities do not matter
-	deadLetters *deadLetterWriter // nil while nothing was dying
-	trimmed     core.Offset       // an op that settles what is below is under way
-	served      int64             // records, in this round of the levels
-	expiredRun  int               // records that have just expired in a row
+	deadLetters *deadLetterWriter // nil until a record needs dead-lettering
+	trimmed     core.Offset       // an op in flight settles everything below this offset
+	served      int64             // records delivered in the current round of levels
+	expiredRun  int               // length of the current streak of expired records
 
 	expiries jobExpiries
 }
 
-// loadLevels follows the windows that the table has for the group.
+// loadLevels syncs the levels with the group's windows in the cursor table.
 func (q *queueGroup) loadLevels() {
 	windows := q.partition.Cursors.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
@@ -59,13 +59,13 @@ func (q *queueGroup) loadLevels() {
 	q.beginSearch()
 }
 
-// lacksLevels says that nothing may be claimed until more levels are stored: they take their
-// records from where the others have come to.
+// lacksLevels reports whether claims must wait until more levels are stored. New levels start at
+// the highest offset that the existing ones have reached.
 func (q *queueGroup) lacksLevels() bool {
 	return q.addingLevels || len(q.levels) < q.config().Priorities
 }
 
-// addLevels has the levels stored that the topic has more than the group.
+// addLevels writes ops for the topic's priority levels that the group does not have yet.
 func (q *queueGroup) addLevels() {
 	if q.addingLevels {
 		return
@@ -88,7 +88,8 @@ func (q *queueGroup) beginSearch() {
 	}
 }
 
-// searching says that deliveries wait, because there may be urgent records that are not found yet.
+// searching reports whether deliveries are on hold because there may be urgent records that the
+// scan has not found yet.
 func (q *queueGroup) searching() bool {
 	if q.searchUntil != 0 && q.shard().Now < q.searchUntil {
 		for _, v := range q.levels[1:] {
@@ -102,8 +103,8 @@ func (q *queueGroup) searching() bool {
 	return false
 }
 
-// nextLevel is the level that the share's next delivery is from, and how many records it may have
-// before another one has its turn; nil when none has anything. It is a weighted round robin in
+// nextLevel returns the level for the share's next delivery and how many records it may deliver
+// before another level's turn, or nil if no level has records. It is a weighted round robin in
 // which the highest level goes first.
 func (s *leaseShare) nextLevel(attemptsBelow int) (next *level, records int64) {
 	levels := s.queue.levels
@@ -131,8 +132,8 @@ func (s *leaseShare) nextLevel(attemptsBelow int) (next *level, records int64) {
 	return next, next.quantum() - next.served
 }
 
-// unclaimed says that records were claimed and are not delivered: they count neither for the
-// level's turn nor for the group's rate.
+// unclaimed refunds records that were claimed but not delivered, so that they count toward neither
+// the level's turn nor the group's rate.
 func (v *level) unclaimed(records int) {
 	v.served = max(0, v.served-int64(records))
 	if t := v.queue.permits; t != nil {
@@ -140,10 +141,10 @@ func (v *level) unclaimed(records int) {
 	}
 }
 
-// quantum is how many records the level has in a round.
+// quantum returns how many records the level may deliver per round.
 func (v *level) quantum() int64 { return queueShareMin << (levelWeightBits * v.number) }
 
-// claimLimits is what a delivery of so many records may take at most.
+// claimLimits returns the limits for a delivery of up to the given number of records.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
 	room, grow := q.config().WindowMax, p.Cursors.Table.QueueRoom()
@@ -159,7 +160,7 @@ func (v *level) claimLimits(records int64) window.ClaimLimits {
 		Now: p.shard.Now}
 }
 
-// available is how many records could be leased now.
+// available returns the number of records that could be leased now.
 func (v *level) available() int64 {
 	ready := int64(v.window.Ready())
 	if v.scanner != nil {
@@ -168,7 +169,7 @@ func (v *level) available() int64 {
 	return ready + v.fresh()
 }
 
-// fresh is how many records behind the window it has room for.
+// fresh returns how many records after the end of the window would still fit in it.
 func (v *level) fresh() int64 {
 	limits := v.claimLimits(1)
 	return max(0, min(limits.End-v.window.High(), int64(limits.WindowMax-v.window.Records())))
@@ -186,7 +187,7 @@ func (v *level) add(op window.Op) {
 	v.queue.list()
 }
 
-// giveUpAll ends records that nobody shall get any more; they are marked.
+// giveUpAll permanently fails records that are already marked in the window.
 func (v *level) giveUpAll(spent []window.Range, reason window.Reason) {
 	for _, r := range spent {
 		for from := r.Base; from < r.Next; {
@@ -197,8 +198,8 @@ func (v *level) giveUpAll(spent []window.Range, reason window.Reason) {
 	}
 }
 
-// giveUp ends records whose time has come: on the way to the dead-letter topic, or here. How often
-// they were delivered goes along where it is not on disk yet.
+// giveUp permanently fails records: it dead-letters them, or marks them dead if there is no
+// dead-letter topic. It also stores their attempt count if that is not on disk yet.
 func (v *level) giveUp(base, next int64, attempts uint16, reason window.Reason, text string) {
 	if v.queue.config().Attempts == core.QueueAttemptsRelaxed {
 		v.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})

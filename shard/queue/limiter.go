@@ -12,22 +12,22 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
-// limiter gives a group's limit.Limiter time and messages, for as long as this shard leads the
-// partition that keeps the group.
+// limiter drives a group's limit.Limiter with timers and messages while this shard leads the
+// group's coordinator partition.
 type limiter struct {
 	*limit.Limiter
 	shard       *Shard
 	group       string
 	coordinator *port.Partition
 	timer       port.Timer
-	open        bool // its breaker, as the log has it
+	open        bool // the breaker state that was last logged
 }
 
-// Report answers a partition's report about a group that the coordinator keeps.
+// Report handles a partition's report about a group that this shard coordinates.
 func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
 	answer := mail.Message{Owner: int64(proto.QueueHoldCoordinator)}
 	report, ok := limit.ParseReport(r.Body)
-	// Without limits, one of the two nodes is behind with the metadata.
+	// If the group has no limits here, one of the two nodes has stale metadata.
 	if settings := m.settingsOf(r.Group); ok && settings.Coordinated() {
 		l := m.limiters[r.Group]
 		if l == nil || l.coordinator != coordinator {
@@ -55,7 +55,7 @@ func (m *Shard) newLimiter(coordinator *port.Partition, group string,
 	return l
 }
 
-// configureLimiters hands them changed settings, and forgets those that are not needed.
+// configureLimiters applies changed settings to the limiters, and drops those no longer needed.
 func (m *Shard) configureLimiters() {
 	for _, group := range slices.Sorted(maps.Keys(m.limiters)) {
 		l, settings := m.limiters[group], m.settingsOf(group)
@@ -67,7 +67,7 @@ func (m *Shard) configureLimiters() {
 	}
 }
 
-// Expire hands out what has become free, and tells of the breaker.
+// Expire distributes permits that have become free, and logs circuit breaker changes.
 func (l *limiter) Expire() {
 	m := l.shard
 	if l.coordinator.Gone || m.Stopping {

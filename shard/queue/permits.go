@@ -11,23 +11,23 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
-// permitsKeptFor is how long permits wait for a member with credit, before other partitions may
+// permitsKeptFor is how long permits are kept for a worker with credit before other partitions may
 // have them.
 const permitsKeptFor = 100 * time.Millisecond
 
-// permits are a partition's side of the limits that hold for a whole group: it claims a record only
-// with a permit of the group's limiter, and reports to that, one report at a time.
+// permits is a partition's side of the group-wide limits. The partition needs a permit from the
+// group's limiter for each record it claims, and has at most one report to the limiter in flight.
 //
-// Invariant: it wants none while it has some left.
+// Invariant: it requests no permits while it has some left.
 type permits struct {
 	queue *queueGroup
 	left  int
-	until int64 // when those run out; monotonic
+	until int64 // when the remaining permits expire; monotonic
 	hold  proto.QueueHold
 
-	next    limit.Report // gathers what is to be told
-	counted int          // what the limiter believes that the partition holds
-	due     bool         // a report, even if nothing has changed
+	next    limit.Report // accumulates the next report
+	counted int          // the partition's held count as the limiter knows it
+	due     bool         // send a report even if nothing has changed
 
 	question port.Question
 	asking   bool
@@ -35,7 +35,7 @@ type permits struct {
 	timer    port.Timer
 }
 
-// permitted is how many records the group's limits allow to be claimed now.
+// permitted returns how many records the group's limits allow to be claimed now.
 func (q *queueGroup) permitted() int64 {
 	switch t := q.permits; {
 	case t == nil:
@@ -46,11 +46,11 @@ func (q *queueGroup) permitted() int64 {
 	return 0
 }
 
-// awaitsPermits says that permits have been asked for.
+// awaitsPermits reports whether the partition is waiting for permits.
 func (q *queueGroup) awaitsPermits() bool { return q.permits != nil && q.permits.next.Wanted > 0 }
 
-// backedUp says that a tenth of a second of the group's rate waits for the disk. What is claimed
-// while that stalls would reach the members all at once.
+// backedUp reports whether more than 100 ms of the group's rate is waiting for the disk. Records
+// claimed during a disk stall would reach the workers in a burst.
 func (q *queueGroup) backedUp() bool {
 	claimed := 0
 	for _, v := range q.levels {
@@ -59,7 +59,7 @@ func (q *queueGroup) backedUp() bool {
 	return core.Rate(claimed) > q.settings.RateMax/core.PerSecond/10
 }
 
-// wantPermits asks for as many as could be used at once.
+// wantPermits requests as many permits as could be used immediately.
 func (q *queueGroup) wantPermits() {
 	var records, credit int64
 	for _, v := range q.levels {
@@ -82,7 +82,7 @@ func (q *queueGroup) endPermits() {
 	}
 }
 
-// PermitsReserved takes a limiter's notice that permits wait for the group's next report.
+// PermitsReserved handles a limiter's notice that permits are reserved for the group's next report.
 func (p *Partition) PermitsReserved(group string) {
 	if q := p.byName[group]; q != nil && q.permits != nil {
 		q.permits.due = true
@@ -95,7 +95,7 @@ func (t *permits) giveBack() {
 	t.left = 0
 }
 
-// report tells the limiter what it does not know yet.
+// report sends the limiter a report if one is due or anything has changed.
 func (t *permits) report() {
 	if t.asking {
 		return
@@ -126,7 +126,7 @@ func (t *permits) report() {
 	m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.PermitLifetime))
 }
 
-// Answered takes the permits for a report.
+// Answered accepts the permits granted in response to a report.
 func (t *permits) Answered(answer *mail.Message) {
 	m := t.queue.shard()
 	if t.asking, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
@@ -138,7 +138,7 @@ func (t *permits) Answered(answer *mail.Message) {
 	if n := int(answer.Records); n > 0 {
 		t.left, t.counted, t.next.Wanted = n, t.counted+n, 0
 		t.until = min(m.Now+int64(permitsKeptFor), t.askedAt+int64(limit.PermitLifetime))
-	} else if t.hold == proto.QueueHoldBreaker && t.left > 1 { // one may be that of the trial
+	} else if t.hold == proto.QueueHoldBreaker && t.left > 1 { // a single one may be the trial
 		t.giveBack()
 	}
 	switch {
@@ -152,8 +152,8 @@ func (t *permits) Answered(answer *mail.Message) {
 	t.queue.enqueue()
 }
 
-// Expire reports anew: permits have run out, the limiter is to hear that the partition lives, or an
-// answer would be of no use any more.
+// Expire triggers a new report because the permits have expired, a heartbeat is due, or the
+// response to the last report would be too late to use.
 func (t *permits) Expire() {
 	if t.asking {
 		t.question.Withdraw()

@@ -10,31 +10,31 @@ import (
 )
 
 const (
-	// admittedEnough is how many records of a level are kept ready. To fill the window would take
-	// room that all groups of the partition share.
+	// admittedEnough is how many of a level's records are kept ready. Filling the window would use
+	// up room that all of the partition's groups share.
 	admittedEnough = queueGrantRecordsMax
 
-	// scanRecordsMax bounds what one read brings, unless its first batch has more.
+	// scanRecordsMax bounds the records in one read, unless its first batch has more.
 	scanRecordsMax = 8192
 
 	// readSpareBytes is for the records that share a batch with the first and last of a delivery.
 	readSpareBytes = 32 << 10
 )
 
-// scanner reads the log ahead of a level's deliveries, and admits its records to the window's gate
-// with their keys. One that is no longer its level's has been replaced: what it finds is dropped.
+// scanner reads the log ahead of a level's deliveries, and admits records to the window's gate with
+// their keys. If the level has replaced its scanner, the old scanner's results are dropped.
 type scanner struct {
 	level       *level
 	read        segment.Read
-	busy        bool // with the store or a worker
+	busy        bool // waiting for the store or a worker goroutine
 	classifier  classifier
-	pending     []run // of the classifier's, those that are not admitted yet
-	recordBytes int   // on average, in the latest read
-	locksUntil  int64 // records below may have had their key's lock before the gate began
-	unreadable  bool  // a read has failed for good: only a member has it tried again
+	pending     []run // the classifier's runs that are not admitted yet
+	recordBytes int   // average record size in the latest read
+	locksUntil  int64 // records below this may have held a key lock before the gate existed
+	unreadable  bool  // a read failed permanently; retried only for a worker
 }
 
-// rescan begins anew with what is derived from keys and priorities.
+// rescan rebuilds all state derived from keys and priorities.
 func (q *queueGroup) rescan() {
 	limits := q.keyLimits()
 	var locks window.KeyLocks
@@ -60,16 +60,16 @@ func (q *queueGroup) rescan() {
 	}
 }
 
-// findsLocks says that nothing may be claimed yet: a level may have a record at work whose key is
-// not known.
+// findsLocks reports whether claims must wait because a level may have a record in progress whose
+// key is not known yet.
 func (q *queueGroup) findsLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
 		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
 	})
 }
 
-// scans says whether the group reads ahead. It does while its members are busy, too: an urgent
-// record is then found by the time that one of them is free.
+// scans reports whether the group reads ahead. It does so even while its workers are busy, so that
+// an urgent record has been found by the time a worker is free.
 func (q *queueGroup) scans() bool {
 	return q.levels[0].scanner != nil &&
 		(len(q.shares) > 0 || slices.ContainsFunc(q.levels, (*level).scansAlone))
@@ -80,8 +80,8 @@ func (v *level) scansAlone() bool {
 	return v.trails() || v.queue.sweeps() && !v.scanner.unreadable
 }
 
-// trails says that the level may hold the group's offset back only because it has not passed what
-// other levels have settled. It does that without members, too.
+// trails reports whether the level may be holding back the group's offset only because it has not
+// passed records that other levels have settled. Such a level scans even without workers.
 func (v *level) trails() bool {
 	w := v.window
 	return w.Ready() == 0 && !v.scanner.unreadable &&
@@ -90,8 +90,8 @@ func (v *level) trails() bool {
 		})
 }
 
-// scan admits what there is room for, and says whether that was anything, and whether more is to be
-// read than the turn or the memory allow.
+// scan admits as many records as fit. It reports whether any were admitted, and whether there is
+// more to read than the turn's budget or memory allows.
 func (q *queueGroup) scan() (admitted, more bool) {
 	if !q.scans() {
 		return false, false
@@ -109,7 +109,7 @@ func (q *queueGroup) scan() (admitted, more bool) {
 	return admitted, more
 }
 
-// admit hands what was read to the window, and says whether that wants more.
+// admit passes scanned records to the window, and reports whether another read is needed.
 func (s *scanner) admit() bool {
 	v, w := s.level, s.level.window
 	limits := v.claimLimits(1)
@@ -123,7 +123,7 @@ func (s *scanner) admit() bool {
 			s.pending = s.pending[1:]
 		}
 		if len(s.pending) == 0 {
-			return v.trimmed == 0 // else it goes on where the log begins, when that is stored
+			return v.trimmed == 0 // after a trim, wait until its op is stored
 		}
 		switch r := &s.pending[0]; {
 		case r.kind == runOwn:
@@ -139,7 +139,7 @@ func (s *scanner) admit() bool {
 	return false
 }
 
-// wants says whether the next record is to be admitted.
+// wants reports whether the next record should be admitted.
 func (s *scanner) wants(offset int64) bool {
 	if q := s.level.queue; len(q.shares) == 0 && (!q.sweeps() || s.unreadable) {
 		return s.level.trails()
@@ -147,8 +147,8 @@ func (s *scanner) wants(offset int64) bool {
 	return s.level.window.Ready() < admittedEnough || offset < s.locksUntil
 }
 
-// compact makes room in a full window that has nothing to deliver, so that records that wait do not
-// stop those of other keys.
+// compact makes room in a full window that has nothing to deliver, so that waiting records don't
+// block other keys.
 func (v *level) compact() {
 	if w := v.window; w.Ready() == 0 && v.queue.shard().writes(core.LevelWindows) &&
 		w.TakeCompaction() {
@@ -167,7 +167,7 @@ func (s *scanner) begin() {
 	}
 }
 
-// ReadDone has the batches classified: by a worker when some have to be decompressed.
+// ReadDone classifies the batches, on a worker goroutine if any need decompressing.
 func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
 	p.Spent(r.Bytes)
@@ -189,13 +189,13 @@ func (s *scanner) ReadDone(r *segment.Read) {
 	s.Done()
 }
 
-// readBytes is about how much a delivery has to read. The disk is asked for all that a read may
-// bring; when it is too little, the rest is the next delivery.
+// readBytes estimates how many bytes a delivery must read, because the disk is always asked for the
+// full limit. If the estimate is too low, the rest goes into the next delivery.
 func (s *scanner) readBytes(span window.Span) int {
 	return int(span.Next-span.Base)*s.recordBytes + readSpareBytes
 }
 
-// failed does what a delivery does whose read fails.
+// failed handles a read error in the same way as a delivery.
 func (s *scanner) failed(err *proto.Error) {
 	q, at := s.level.queue, int64(s.read.Offset)
 	switch d := err.Damage; {
@@ -210,10 +210,10 @@ func (s *scanner) failed(err *proto.Error) {
 	}
 }
 
-// Run works on a worker. The read and the classifier are left alone until Done.
+// Run classifies on a worker goroutine. The shard leaves the read and classifier alone until Done.
 func (s *scanner) Run() { s.classifier.classify(&s.read, new(proto.RecordIterator)) }
 
-// Done goes on with what was found.
+// Done releases the read and queues the classified runs for admission.
 func (s *scanner) Done() {
 	q := s.level.queue
 	s.read.Release()

@@ -8,11 +8,11 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// pausedLookEvery is how often a paused group with members wakes its shard, which a new view does
-// not do.
+// pausedLookEvery is how often a paused group with workers wakes its shard to check for new
+// settings, since a new metadata view does not wake it.
 const pausedLookEvery = 50 * time.Millisecond
 
-// view is the newest metadata of this node; nil before the first.
+// view returns this node's latest metadata, or nil if there is none yet.
 func (m *Shard) view() core.View {
 	if m.Options.Cluster != nil {
 		return m.Ports.Members.Load()
@@ -20,7 +20,7 @@ func (m *Shard) view() core.View {
 	return m.Ports.View()
 }
 
-// writes says whether what a feature level brings may be stored.
+// writes reports whether the formats of a feature level may be stored.
 func (m *Shard) writes(level core.Level) bool {
 	view := m.view()
 	return view != nil && view.Level() >= level
@@ -35,8 +35,8 @@ func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
 	return core.QueueGroupDefaults()
 }
 
-// FollowSettings gives the groups their settings when the metadata have changed. It comes before
-// the deliveries of each turn, so none begins under the old ones after a change was answered.
+// FollowSettings updates the groups' settings when the metadata has changed. It runs before each
+// turn's deliveries, so no delivery starts under the old settings after a change is acknowledged.
 func (m *Shard) FollowSettings() {
 	if len(m.partitions)+len(m.limiters) == 0 {
 		return
@@ -85,7 +85,7 @@ func (q *queueGroup) keyLimits() window.KeyLimits {
 	return limits
 }
 
-// hold is what keeps the group's deliveries back.
+// hold returns the reason that the group's deliveries are on hold, if any.
 func (q *queueGroup) hold() proto.QueueHold {
 	switch t := q.permits; {
 	case q.settings.Paused:

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// settlement is one SETTLE that waits until its outcomes are durable.
+// settlement is a SETTLE request that is waiting for its outcomes to become durable.
 type settlement struct {
 	port.RequestTimeout
 	queue   *queueGroup
@@ -22,7 +22,7 @@ var settlements = port.NewPool[settlement]()
 
 var errOverloadedSettle = port.Overloaded("too many acks and nacks for this partition are waiting for the disk")
 
-// Settle takes one SETTLE.
+// Settle handles a SETTLE request.
 func (p *Partition) Settle(r *mail.Request) {
 	m, b := p.shard, r.Body.(*mail.Settle)
 	q, err := p.existing(b.Group)
@@ -50,7 +50,7 @@ func (p *Partition) Settle(r *mail.Request) {
 	}
 	if !written {
 		if q.permits != nil {
-			q.permits.report() // leases may have been taken up again
+			q.permits.report() // leases may have been resumed
 		}
 		m.answerSettle(r, results)
 		return
@@ -63,7 +63,7 @@ func (p *Partition) Settle(r *mail.Request) {
 	q.list()
 }
 
-// existing finds a group that has begun in the partition.
+// existing returns a group that has started in the partition, or an error.
 func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 	if q := p.byName[group]; q != nil && q.begun() {
 		return q, nil
@@ -84,8 +84,8 @@ func reportLost(result *proto.SettledResult, r *proto.SettledRange) {
 	}
 }
 
-// settle takes one range. It returns for how many records the outcome takes effect, and whether
-// that takes a frame.
+// settle applies an outcome to one range. It returns the number of records affected, and whether a
+// frame must be written.
 func (v *level) settle(member string, r *proto.SettledRange) (records int64, written bool) {
 	if r.Outcome == proto.SettlementDiscard {
 		for from := r.BaseOffset; ; {
@@ -127,8 +127,8 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 			take(s.holder)
 		}
 	}
-	// What is with nobody since that attempt was the member's: its connection or the broker has
-	// ended meanwhile, or its lease.
+	// Records that no worker has leased since that attempt were this member's, until its connection
+	// closed, the broker restarted or its lease expired.
 	switch {
 	case records == r.NextOffset-r.BaseOffset:
 	case r.Outcome != proto.SettlementExtend:
@@ -139,7 +139,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	return records, records > 0 && r.Outcome != proto.SettlementExtend
 }
 
-// end adds the op that an outcome makes.
+// end adds the op for an outcome.
 func (v *level) end(base, end int64, r *proto.SettledRange) {
 	attempts := uint16(r.Attempt)
 	op := window.Op{Kind: window.Settle, Base: base, Next: end}
@@ -171,28 +171,28 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 	v.add(op)
 }
 
-// dies says whether an outcome is the last of its records, and a bad one.
+// dies reports whether an outcome fails its records permanently.
 func (q *queueGroup) dies(r *proto.SettledRange) bool {
 	most := q.attemptsMax()
 	return r.Outcome == proto.SettlementReject ||
 		r.Outcome == proto.SettlementNack && most > 0 && r.Attempt >= uint32(most)
 }
 
-// extend begins leases anew.
+// extend renews the share's leases in a range.
 func (s *leaseShare) extend(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
 	return s.lasts(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
-// resume leases records again that the member had, and nobody since.
+// resume restores the member's lost leases on records that no other worker has leased since.
 func (s *leaseShare) resume(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
 	return s.lasts(deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
-// deadline is until when leases last that begin anew.
+// deadline returns the deadline for renewed leases.
 func (s *leaseShare) deadline(r *proto.SettledRange) int64 {
 	timeout := int64(r.DelayMs) * int64(time.Millisecond)
 	if timeout == 0 {
@@ -219,8 +219,8 @@ func (m *Shard) answerSettle(r *mail.Request, results []proto.SettledResult) {
 	m.Send(r.Reactor)
 }
 
-// stored answers: the outcomes are durable, or the window was set to another offset before they
-// were.
+// stored responds once the outcomes are durable. stale means that the group was reset or deleted
+// first.
 func (st *settlement) stored(stale bool) {
 	m := st.queue.shard()
 	if stale {
@@ -234,7 +234,7 @@ func (st *settlement) stored(stale bool) {
 	st.done()
 }
 
-// lost answers: the outcomes did not reach the disk.
+// lost responds with an error because the outcomes did not reach the disk.
 func (st *settlement) lost(err *proto.Error) {
 	if st.Stop() {
 		st.queue.shard().Refuse(&st.Request, err)

@@ -9,31 +9,31 @@ import (
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
-// Shard is what a shard does for queue groups.
+// Shard holds a shard's state for queue groups.
 type Shard struct {
 	*port.Shard
 
-	Leasable          push.Turns // of groups with members that wait, and perhaps records
+	Leasable          push.Turns // groups with waiting workers, and possibly records
 	deadLetterWriters deadLetterWriters
 
-	body []byte // of one entry of a frame, used again
+	body []byte // reused buffer for encoding one entry of a frame
 
-	partitions []*Partition        // in the order in which they began
-	limiters   map[string]*limiter // of the groups with limits that this shard coordinates
-	followed   uint64              // the epoch of the metadata that groups have their settings from
-	level      core.Level          // and their feature level
+	partitions []*Partition        // in creation order
+	limiters   map[string]*limiter // for the groups with limits that this shard coordinates
+	followed   uint64              // the metadata epoch of the groups' current settings
+	level      core.Level          // the feature level at that epoch
 
 	Counts      group.QueueCounts
 	DeadLetters DeadLetters
 }
 
-// DeadLetters say what became of the records that queue groups gave up.
+// DeadLetters counts writes to dead-letter topics.
 type DeadLetters struct {
 	DeadLettersStored  uint64 `metric:"pulsemq_dead_letters_total Messages stored in dead-letter topics."`
 	DeadLetterFailures uint64 `metric:"pulsemq_dead_letter_failures_total Failed attempts to write to a dead-letter topic. The broker retries them."`
 }
 
-// Partition is what a partition keeps for its queue groups.
+// Partition holds a partition's state for queue groups.
 type Partition struct {
 	*port.Partition
 	shard   *Shard
@@ -41,12 +41,12 @@ type Partition struct {
 
 	byName  map[string]*queueGroup
 	peak    int
-	list    []*queueGroup // the same
-	dirty   []*queueGroup // with ops for the turn's frame
-	settles int           // ranges of SETTLEs that wait
+	list    []*queueGroup // the groups in byName
+	dirty   []*queueGroup // groups with ops for this turn's frame
+	settles int           // ranges in pending SETTLE requests
 }
 
-// NewPartition begins to keep something for the queue groups of a partition.
+// NewPartition creates and registers the queue state of a partition.
 func (m *Shard) NewPartition(of *port.Partition, cursors *group.Cursors) *Partition {
 	p := &Partition{Partition: of, shard: m, Cursors: cursors}
 	cursors.Queues = p
@@ -54,10 +54,10 @@ func (m *Shard) NewPartition(of *port.Partition, cursors *group.Cursors) *Partit
 	return p
 }
 
-// Busy says that there is something for the next turn.
+// Busy reports whether there is work for the next turn.
 func (m *Shard) Busy() bool { return m.Leasable.Len() > 0 || m.deadLetterWriters.ready() }
 
-// Drop forgets what a deleted partition kept.
+// Drop removes the state of a deleted partition.
 func (m *Shard) Drop(p *Partition) {
 	if i := slices.Index(m.partitions, p); p != nil && i >= 0 {
 		m.partitions = slices.Delete(m.partitions, i, i+1)

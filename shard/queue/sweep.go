@@ -20,7 +20,7 @@ type sweeper struct {
 	queue *queueGroup
 	timer port.Timer
 	read  segment.Read
-	level *level // that is being read; nil between reads
+	level *level // the level being read; nil between reads
 	turn  int    // the level to read next
 }
 
