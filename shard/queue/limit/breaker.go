@@ -2,16 +2,17 @@ package limit
 
 import "github.com/pulsemq/pulsemq/core"
 
-// breaker is a circuit breaker. Closed, it judges outcomes a sample at a time. Open, it allows
-// nothing for its pause; after that it is half open, and the next outcome decides.
+// breaker is a circuit breaker. While closed, it evaluates outcomes one sample at a time. While
+// open, it allows no deliveries until its pause ends. It is then half open, and the next outcome
+// decides whether it closes.
 type breaker struct {
 	open              bool
-	judged            bool // it knows better than what partitions remember
+	judged            bool // has its own verdict, which overrides the partitions' stored state
 	openedAt          int64
-	succeeded, failed int // of the sample
+	succeeded, failed int // in the current sample
 }
 
-// trialAt is when an open breaker becomes half open.
+// trialAt returns the time when an open breaker becomes half open.
 func (b *breaker) trialAt(c *core.QueueGroupConfig) int64 {
 	return b.openedAt + int64(c.BreakerPause)
 }
@@ -25,7 +26,7 @@ func (b *breaker) inherit(c *core.QueueGroupConfig, now int64) {
 
 func (b *breaker) count(c *core.QueueGroupConfig, now int64, succeeded, failed int) {
 	if !c.HasBreaker() || b.open && now < b.trialAt(c) {
-		return // those of deliveries from before it opened
+		return // ignore outcomes of deliveries from before the breaker opened
 	}
 	b.succeeded += succeeded
 	b.failed += failed

@@ -2,14 +2,14 @@ package limit
 
 import "time"
 
-// Burst is how much unused time a bucket saves up. It is more than timers are late, so that the
-// full rate is reached.
+// Burst is how much unused time a bucket accumulates. It exceeds timer latency, so that the full
+// rate can be reached.
 const Burst = 50 * time.Millisecond
 
 // Bucket is a token bucket, kept as the time at which its next token is due.
 type Bucket struct{ Due int64 }
 
-// Tokens is how many can be taken now.
+// Tokens returns the number of tokens available now.
 func (b *Bucket) Tokens(now, interval int64) int {
 	if b.Due > now {
 		return 0
@@ -17,7 +17,7 @@ func (b *Bucket) Tokens(now, interval int64) int {
 	return int(min(now-b.Due, int64(Burst))/interval) + 1
 }
 
-// Take takes tokens that are there.
+// Take consumes tokens, which must be available.
 func (b *Bucket) Take(now, interval int64, tokens int) {
 	b.Due = max(b.Due, now-int64(Burst)) + int64(tokens)*interval
 }
@@ -25,5 +25,5 @@ func (b *Bucket) Take(now, interval int64, tokens int) {
 // Refund puts back tokens that were not used.
 func (b *Bucket) Refund(interval int64, tokens int) { b.Due -= int64(tokens) * interval }
 
-// Full says that the bucket is as good as a new one.
+// Full reports whether the bucket has refilled completely.
 func (b *Bucket) Full(now int64) bool { return b.Due <= now-int64(Burst) }

@@ -9,14 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// rateStep is how often tokens are handed out: at a high rate they would else go one by one, each
-// with a delivery of its own.
+// rateStep is how often tokens are handed out. Without batching, a high rate would release them one
+// by one, each in its own delivery.
 const rateStep = int64(4 * time.Millisecond)
 
 // Limiter hands out the permits of one group. Times are nanoseconds of the monotonic clock.
 //
-// Invariants: held is the sum of held, inherited and reserved of all holders; a holder is in
-// waiting exactly while its queued is set.
+// Invariants: held is the sum of held, inherited and reserved over all holders; a holder is in
+// waiting if and only if its queued flag is set.
 type Limiter struct {
 	config  core.QueueGroupConfig
 	notify  func(core.PartitionID)
@@ -31,29 +31,29 @@ type Limiter struct {
 	sweepAt     int64
 }
 
-// holder is what the limiter knows of one partition.
+// holder is the limiter's state for one partition.
 type holder struct {
 	partition core.PartitionID
 	epoch     core.LeaderEpoch
-	number    uint64 // of its newest report
-	answered  int    // permits, to that
+	number    uint64 // sequence number of the latest report
+	answered  int    // permits granted for that report
 	heardAt   int64
 
 	held, wanted int
 	queued       bool
 
-	reserved, inherited           int // for its next report; of former leaders
+	reserved, inherited           int // set aside for its next report; held by former leaders
 	reservedUntil, inheritedUntil int64
 }
 
-// New begins to count. notify is to tell a partition that permits wait for its next report.
+// New returns a Limiter. It calls notify when permits are reserved for a partition's next report.
 func New(now int64, config core.QueueGroupConfig, notify func(core.PartitionID)) *Limiter {
 	readyAt := now + int64(WarmUp)
 	return &Limiter{config: config, notify: notify, readyAt: readyAt, bucket: Bucket{readyAt},
 		byPartition: map[core.PartitionID]*holder{}}
 }
 
-// Configure takes changed settings. What was reserved under the former ones is void.
+// Configure applies new settings and cancels reservations made under the old ones.
 func (l *Limiter) Configure(config core.QueueGroupConfig) {
 	if config == l.config {
 		return
@@ -66,8 +66,8 @@ func (l *Limiter) Configure(config core.QueueGroupConfig) {
 	}
 }
 
-// Report takes a report and returns the permits for it. Numbers rise with the reports of one
-// leader; one that comes again has the same answer, and one that comes late has none.
+// Report processes a report and returns the permits granted. number increases with each report from
+// a leader. A duplicate report gets the same result, and an outdated one gets no permits.
 func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 	h := l.byPartition[r.Partition]
 	switch {
@@ -113,7 +113,7 @@ func (l *Limiter) unreserve(h *holder) {
 	h.reserved = 0
 }
 
-// distribute shares what is free among those who wait, the longest first.
+// distribute divides the free permits among the waiting partitions in FIFO order.
 func (l *Limiter) distribute(now int64, reporting *holder) {
 	// After the rate is raised, the next token must not wait for the old interval.
 	l.bucket.Due = min(l.bucket.Due, max(now, l.readyAt)+l.interval())
@@ -130,7 +130,7 @@ func (l *Limiter) distribute(now int64, reporting *holder) {
 	}
 }
 
-// free is how many permits can be given now, and what allows no more.
+// free returns how many permits can be granted now, and which limit caps that number.
 func (l *Limiter) free(now int64) (int, proto.QueueHold) {
 	free, hold := l.config.InFlightMax-l.held, proto.QueueHoldConcurrency
 	if l.config.RateMax != core.RateUnlimited {
@@ -149,7 +149,7 @@ func (l *Limiter) free(now int64) (int, proto.QueueHold) {
 	return min(free, 1-l.held), proto.QueueHoldBreaker
 }
 
-// Hold says what holds the group back.
+// Hold returns the limit that is holding the group back, if any.
 func (l *Limiter) Hold(now int64) proto.QueueHold {
 	if free, hold := l.free(now); free <= 0 || l.breaker.open {
 		return hold
@@ -157,10 +157,11 @@ func (l *Limiter) Hold(now int64) proto.QueueHold {
 	return proto.QueueHoldNone
 }
 
-// BreakerOpen says whether failures have stopped the group.
+// BreakerOpen reports whether the circuit breaker is open.
 func (l *Limiter) BreakerOpen() bool { return l.breaker.open }
 
-// Advance lets time pass, and returns when to do so again; math.MaxInt64 when nobody waits.
+// Advance expires old state and distributes free permits. It returns when to call it again, or
+// math.MaxInt64 if no partition is waiting.
 func (l *Limiter) Advance(now int64) (due int64) {
 	if now >= l.sweepAt {
 		l.sweepAt = now + int64(Burst)
@@ -176,7 +177,8 @@ func (l *Limiter) Advance(now int64) (due int64) {
 	return l.sweepAt
 }
 
-// sweep ends what has had its time, and says whether the holder is forgotten.
+// sweep expires a holder's reserved and inherited permits, and reports whether it dropped the
+// holder for being silent too long.
 func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
 	forgotten = now-h.heardAt > int64(SilenceMax)
 	if now >= h.reservedUntil || forgotten {
@@ -188,7 +190,7 @@ func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
 	}
 	if forgotten {
 		l.held -= h.held
-		h.wanted = 0 // it may be among those who wait
+		h.wanted = 0 // it may still be in the waiting queue
 		delete(l.byPartition, h.partition)
 	}
 	return forgotten

@@ -7,26 +7,26 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The times that partitions and their limiter rely on.
+// Timeouts and intervals that partitions and their limiter agree on.
 const (
-	// ReportEvery is how often a partition reports at least while it holds or wants anything.
+	// ReportEvery is the longest interval between reports while a partition holds or wants permits.
 	ReportEvery = 250 * time.Millisecond
-	// PermitLifetime is for how long after its report a partition may use what it was answered.
+	// PermitLifetime is how long permits stay valid, counted from the report that requested them.
 	PermitLifetime = 500 * time.Millisecond
-	// WarmUp is for how long a new limiter only listens: the permits of the one before run out,
-	// and partitions tell what they hold.
+	// WarmUp is how long a new limiter grants no permits. During that time the previous limiter's
+	// permits expire, and partitions report what they hold.
 	WarmUp = 2 * PermitLifetime
-	// SilenceMax is for how long the records of a partition count that does not report.
+	// SilenceMax is how long a partition's records still count after it stops reporting.
 	SilenceMax = 10 * time.Second
 
-	// reservedFor is how long permits wait for their partition, which may miss the notice.
+	// reservedFor is how long permits stay reserved for a partition, which may miss the notice.
 	reservedFor = ReportEvery + Burst
-	// handoverTime is for how long the leases of a former leader count: members work on them still,
-	// and take them up with the new one.
+	// handoverTime is how long a former leader's leases still count. Workers are still processing
+	// them and will resume them with the new leader.
 	handoverTime = 2 * time.Second
 )
 
-// Report is what a partition tells the limiter of one group.
+// Report is a partition's status message to a group's limiter.
 //
 //	partition u64 | leader epoch u32 | held u32 | wanted u32 | unused u32 | succeeded u32 | failed u32
 //	and a byte 1 when the breaker is open
@@ -36,17 +36,17 @@ type Report struct {
 	Held      int // records in flight, and permits that may still be used
 	Wanted    int // permits
 
-	// Since the report before. When these are lost the group is a little slower than its rate, and
-	// its breaker judges a little later.
+	// Counts since the previous report. If they are lost, the group runs slightly below its rate,
+	// and its breaker reacts slightly later.
 	Unused            int // permits
 	Succeeded, Failed int // deliveries
 
-	BreakerOpen bool // as the partition last heard, maybe from another limiter
+	BreakerOpen bool // the last state the partition learned, possibly from another limiter
 }
 
 const reportBytes = 8 + 6*4
 
-// Bytes is the report as the body of a message.
+// Bytes encodes the report as a message body.
 func (r *Report) Bytes() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, reportBytes+1), uint64(r.Partition))
 	for _, n := range [...]int{int(r.Epoch), r.Held, r.Wanted, r.Unused, r.Succeeded, r.Failed} {
@@ -58,7 +58,8 @@ func (r *Report) Bytes() []byte {
 	return b
 }
 
-// ParseReport reads what Bytes wrote; a later release may have more behind it.
+// ParseReport decodes the output of Bytes. It ignores trailing bytes, which a later release may
+// add.
 func ParseReport(b []byte) (r Report, ok bool) {
 	if len(b) < reportBytes {
 		return r, false
