@@ -13,69 +13,70 @@ const (
 	// larger.
 	gatherBytesMax = 256 << 10
 
-	// openingsMax bounds how often one composition begins to walk through a batch. Deaths come in
-	// any order, and each step back is another walk.
+	// openingsMax bounds how often one Compose call starts iterating over a batch. Failures come in
+	// any offset order, and each step backward restarts the iteration.
 	openingsMax = 32
 )
 
-// Origin is where records die.
+// Origin identifies the partition and group in which records failed.
 type Origin struct {
 	Topic     string
 	Partition uint32
 	Group     string
 }
 
-// Death is one record that was given up.
+// Death describes a record that failed permanently.
 type Death struct {
 	Offset   int64
 	Attempts uint32
 	Reason   string // one word
-	Text     string // what the member said
+	Text     string // the worker's error text
 }
 
 // Obstacle is why a record cannot become a dead letter.
 type Obstacle uint8
 
 const (
-	// NoObstacle is that of records that can.
+	// NoObstacle means that the record can be dead-lettered.
 	NoObstacle Obstacle = iota
-	// Gone: there is no record at the offset any more; compaction has removed it.
+	// Gone means that compaction has removed the record.
 	Gone
-	// Damaged: the batch cannot be opened.
+	// Damaged means that the batch is corrupt.
 	Damaged
-	// TooLarge: with the shortest provenance it is still more than the dead-letter topic takes.
+	// TooLarge means that the record exceeds the dead-letter topic's limit even without the error
+	// text.
 	TooLarge
-	// Elsewhere: the offset lies in none of the batches.
+	// Elsewhere means that the offset is not in the batches that were read.
 	Elsewhere
 )
 
-// Composition is what became of a list of deaths.
+// Composition is the result of Compose.
 type Composition struct {
-	// Batch holds the dead letters of the first Letters deaths, in their order. It is the
-	// composer's own, and good until its next composition.
+	// Batch holds the dead letters for the first Letters deaths, in order. It belongs to the
+	// Composer and is valid until the next call to Compose.
 	Batch   proto.Batch
 	Letters int
-	// Obstacle is why the first death gave no letter; NoObstacle when it did. Err says more of it.
+	// Obstacle is why the first death produced no dead letter, or NoObstacle. Err has the details.
 	Obstacle Obstacle
 	Err      error
 }
 
-// Composer makes batches of dead letters. One that is used again needs little new memory.
+// Composer builds batches of dead letters. Reusing a Composer avoids most allocations.
 type Composer struct {
 	builder proto.BatchBuilder
 	it      proto.RecordIterator
 	headers []proto.Header
 
-	source   [][]byte // whole batches, one after the other in each
+	source   [][]byte // each slice holds consecutive whole batches
 	batch    proto.Batch
-	done     int64 // the iterator has passed the offsets of batch up to here
+	done     int64 // the last offset of batch that the iterator has passed
 	openings int
 }
 
-// Compose makes dead letters of as many deaths as one batch holds, from the first on. source is
-// what was read of the records' partition. now is the time of the letters in Unix milliseconds.
-// bytesMax is the most that the dead-letter topic takes, in bytes of a batch: of a record that is
-// larger with its provenance what the member said is left out.
+// Compose builds dead letters for as many leading deaths as fit in one batch. source holds the
+// batches read from the records' partition. now is the dead letters' timestamp in Unix
+// milliseconds. bytesMax is the dead-letter topic's batch size limit: if a record exceeds it with
+// its provenance, the worker's error text is omitted.
 func (c *Composer) Compose(source [][]byte, origin Origin, deaths []Death, now int64,
 	bytesMax int) Composition {
 	c.source, c.batch, c.openings = source, nil, 0
@@ -105,7 +106,7 @@ func (c *Composer) Compose(source [][]byte, origin Origin, deaths []Death, now i
 	return c.built(len(deaths))
 }
 
-// letter is the record that the iterator stands on, as dead letter.
+// letter returns the iterator's current record as a dead letter.
 func (c *Composer) letter(origin Origin, d *Death, now int64) proto.Record {
 	r := c.it.Record()
 	p := Provenance{
@@ -187,7 +188,7 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 
 var errGone = errors.New("the message at this offset no longer exists")
 
-// covering is the batch that an offset lies in, or nil.
+// covering returns the batch that contains an offset, or nil.
 func (c *Composer) covering(offset int64) (proto.Batch, error) {
 	for _, rest := range c.source {
 		for len(rest) > 0 {

@@ -1,9 +1,9 @@
-// Package deadletter is what a record becomes when a queue group has given it up: the same record
-// with headers that say where it comes from and why it is here. The broker writes dead letters,
-// tools read them. Everything here is a pure function of the bytes given to it.
+// Package deadletter defines the format of a dead letter: a record that failed permanently in a
+// queue group, with added headers that describe its origin and the failure. The broker writes dead
+// letters, and tools read them. Everything here is a pure function of its input.
 //
-// Key, value and headers are what they were, and these headers come behind them. What began with
-// mq- before is dropped, so that they tell of the last death:
+// The key, value and headers are unchanged, and the headers below are appended. Existing headers
+// that start with mq- are dropped, so these always describe the latest failure:
 //
 //	mq-topic      name of the topic that the record was consumed from
 //	mq-partition  its partition, decimal
@@ -16,7 +16,7 @@
 // The headers mq-id and mq-priority are kept for a replay. They have no effect in the dead-letter
 // topic, because the batch is not marked as having attributes.
 //
-// A dead letter's own time is when it was written, so that retention of the dead-letter topic
-// counts from there: a record that was old when it died would else be gone before anybody had
-// looked at it.
+// A dead letter's timestamp is the time it was written, so the dead-letter topic's retention counts
+// from then. Otherwise a record that was already old when it failed could be deleted before anyone
+// saw it.
 package deadletter

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// HeaderPrefix begins the names that are the broker's: clients of this project refuse them in what
-// they send.
+// HeaderPrefix starts the header names reserved for the broker. PulseMQ's clients refuse to send
+// them.
 const HeaderPrefix = "mq-"
 
 // The names of the headers.
@@ -29,25 +29,25 @@ const (
 var headerNames = [...]string{HeaderTopic, HeaderPartition, HeaderOffset, HeaderTimestamp,
 	HeaderGroup, HeaderAttempts, HeaderReason}
 
-// textSeparator lies between the word of a reason and what the member said.
+// textSeparator separates the one-word reason from the worker's error text.
 const textSeparator = ": "
 
-// Provenance says where a dead letter comes from and why it is here.
+// Provenance describes where a dead letter came from and why it failed.
 type Provenance struct {
 	Topic     string
 	Partition uint32
 	Offset    int64
-	Timestamp int64 // of the record before it died, Unix milliseconds
+	Timestamp int64 // of the original record, in Unix milliseconds
 	Group     string
 	Attempts  uint32
 	Reason    string // one word
-	Text      string // what the member said; "" when it said nothing
+	Text      string // the worker's error text, if any
 }
 
 // AppendHeaders appends a record's own headers, its ID and priority, and then the provenance.
 func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
 	dst = AppendOwn(dst, of)
-	all, _ := proto.AttributesOf(of) // invalid ones were never in effect
+	all, _ := proto.AttributesOf(of) // invalid attributes were never in effect
 	kept := proto.Attributes{ID: all.ID, Priority: all.Priority}
 	dst = kept.AppendHeaders(dst, nil)
 	reason := p.Reason
@@ -64,8 +64,7 @@ func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
 	return dst
 }
 
-// AppendOwn appends those headers of a record that are its own: all but those with the broker's
-// prefix.
+// AppendOwn appends a record's own headers: those that don't start with HeaderPrefix.
 func AppendOwn(dst, of []proto.Header) []proto.Header {
 	for _, h := range of {
 		if !bytes.HasPrefix(h.Key, []byte(HeaderPrefix)) {
@@ -75,8 +74,9 @@ func AppendOwn(dst, of []proto.Header) []proto.Header {
 	return dst
 }
 
-// ParseProvenance reads what AppendHeaders wrote. The error names a header that is missing, given
-// twice or unreadable: the record is no dead letter, somebody else wrote it.
+// ParseProvenance parses the headers written by AppendHeaders. The error names a header that is
+// missing, duplicated or malformed, which means that the record is not a dead letter from the
+// broker.
 func ParseProvenance(headers []proto.Header) (Provenance, error) {
 	var values [len(headerNames)][]byte
 	for _, h := range headers {
