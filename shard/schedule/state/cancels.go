@@ -6,40 +6,41 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// CancelBytesExtra is more than a cancel takes in a snapshot beside its key or id.
+// CancelBytesExtra is an upper bound on a cancellation's size in a snapshot, excluding its key or
+// ID.
 const CancelBytesExtra = 16
 
-// What a cancel compares.
+// The ways in which a cancellation matches messages.
 const (
 	byKey = 0
 	byID  = 1
 	byAll = 2 // every message; it needs core.LevelSafeguards
 )
 
-// cancel stands for the messages with a key or id that were produced below an offset.
+// cancel matches the messages with a given key or ID that were produced below an offset.
 type cancel struct {
 	by    int64
 	value string
 	below core.Offset
 }
 
-// Cancels are those whose messages may still lie in the log.
+// Cancels holds the cancellations whose messages may still be in the log.
 type Cancels struct {
 	Bytes int
 	list  []cancel                  // oldest first
-	below [3]map[string]core.Offset // by what is compared; of the newest cancel
+	below [3]map[string]core.Offset // offset of the newest cancellation, by match type and value
 }
 
-// Len counts them.
+// Len returns the number of cancellations.
 func (c *Cancels) Len() int { return len(c.list) }
 
-// Has says whether a message is cancelled.
+// Has reports whether a message is canceled.
 func (c *Cancels) Has(offset core.Offset, key, id []byte) bool {
 	return offset < c.below[byKey][string(key)] || offset < c.below[byID][string(id)] ||
 		offset < c.below[byAll][""]
 }
 
-// Below counts the oldest cancels that concern no message from an offset on.
+// Below returns how many of the oldest cancellations affect no message at or after offset.
 func (c *Cancels) Below(offset core.Offset) int {
 	if n := slices.IndexFunc(c.list, func(x cancel) bool { return x.below > offset }); n >= 0 {
 		return n
@@ -56,7 +57,7 @@ func (c *Cancels) add(x cancel) {
 	c.Bytes += CancelBytesExtra + len(x.value)
 }
 
-// forget drops the oldest. The maps are made anew, since they never shrink.
+// forget drops the oldest cancellations. It rebuilds the maps, since Go maps never shrink.
 func (c *Cancels) forget(count int64) {
 	kept := c.list[min(count, int64(len(c.list))):]
 	*c = Cancels{}

@@ -1,5 +1,6 @@
-// Package state is what a schedule topic derives from its log: where its waiting messages lie,
-// which are released or cancelled, and its recurring schedules. It is a pure state machine of ops.
+// Package state holds the state that a schedule topic derives from its log: where its pending
+// messages are stored, which are released or canceled, and its recurring schedules. It is a pure
+// state machine driven by ops.
 //
 // The payload of a cursor frame is a list of ops, and so is a snapshot. Numbers are zigzag varints.
 //

@@ -7,36 +7,36 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Position is a message's place in the order of delivery. No two messages have the same.
+// Position is a message's place in delivery order. It is unique to the message.
 type Position struct {
 	Due    int64       // Unix milliseconds
 	Offset core.Offset // at which it was produced to the schedule topic
 }
 
-// Start lies before every message, and End behind.
+// Start sorts before every message, and End after every message.
 var (
 	Start = Position{Due: math.MinInt64}
 	End   = Position{Due: math.MaxInt64}
 )
 
-// Before says whether p is delivered before q.
+// Before reports whether p is delivered before q.
 func (p Position) Before(q Position) bool {
 	return p.Due < q.Due || p.Due == q.Due && p.Offset < q.Offset
 }
 
-// Mark stands for the messages that were produced below an offset and lie up to a position.
+// Mark covers the messages that were produced below an offset and sort at or before a position.
 type Mark struct {
 	Below core.Offset
 	UpTo  Position
 }
 
-// Frontier is a set of messages that grows in the order of delivery. One position would not do:
-// under a clock that is behind, a new message is due before those that have gone already.
+// Frontier is a set of messages that grows in delivery order. A single position is not enough: if
+// the clock is behind, a new message can be due before others that were already released.
 //
-// Invariant: no mark includes an earlier one, so there is mostly one.
+// Invariant: no mark includes an earlier one, so there is usually only one.
 type Frontier []Mark
 
-// Has says whether a message is in the set.
+// Has reports whether a message is in the set.
 func (f Frontier) Has(p Position) bool {
 	for _, m := range f {
 		if p.Offset < m.Below && !m.UpTo.Before(p) {
@@ -46,7 +46,7 @@ func (f Frontier) Has(p Position) bool {
 	return false
 }
 
-// Floor is the offset below which every message is in the set.
+// Floor returns the offset below which every message is in the set.
 func (f Frontier) Floor() core.Offset {
 	if len(f) > 0 && f[0].UpTo == End {
 		return f[0].Below

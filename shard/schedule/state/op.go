@@ -23,11 +23,11 @@ const (
 	opRecur
 )
 
-// opNumbers says how many numbers each kind has.
+// opNumbers is the count of numeric fields in each kind of op.
 var opNumbers = [...]int{opBlock: 6, opConsume: 3, opSorted: 3, opReleased: 3, opStage: 4,
 	opDelivered: 1, opSequence: 1, opCancel: 2, opForget: 1, opSet: 0, opRecur: 2}
 
-// Staged is a batch of due messages that lies in the log, ready for a partition of the topic.
+// Staged is a batch of due messages stored in the log, ready to send to a partition of the topic.
 type Staged struct {
 	Offset    core.Offset
 	Partition core.PartitionNumber
@@ -35,10 +35,10 @@ type Staged struct {
 	Due       int64 // of its first message
 }
 
-// Ops are encoded changes of a Table. Those of one frame take effect together or not at all.
+// Ops are encoded changes to a Table. The ops of one frame are applied atomically.
 type Ops []byte
 
-// Block appends a block to a run, which is begun if there is none.
+// Block appends a block to a run, creating the run if needed.
 func (o *Ops) Block(run int64, b Block) {
 	o.add(opBlock, "", run, int64(b.Offset), b.Count, b.Bytes, b.Last.Due, int64(b.Last.Offset))
 }
@@ -46,10 +46,10 @@ func (o *Ops) Block(run int64, b Block) {
 // Consume drops the messages of a run before a place.
 func (o *Ops) Consume(run int64, to Place) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
 
-// Sorted says that messages are needed no more where they were produced.
+// Sorted records that messages are no longer needed at the offsets where they were produced.
 func (o *Ops) Sorted(m Mark) { o.mark(opSorted, m) }
 
-// Released says that messages wait no more, wherever a copy of them lies.
+// Released records that messages are no longer pending, wherever copies of them are stored.
 func (o *Ops) Released(m Mark) { o.mark(opReleased, m) }
 
 // Stage puts a batch into the outbox.
@@ -57,10 +57,10 @@ func (o *Ops) Stage(s Staged) {
 	o.add(opStage, "", int64(s.Offset), int64(s.Partition), s.Count, s.Due)
 }
 
-// Delivered takes it out.
+// Delivered removes a batch from the outbox.
 func (o *Ops) Delivered(offset core.Offset) { o.add(opDelivered, "", int64(offset)) }
 
-// Sequence says how many messages were ever staged.
+// Sequence records the total number of messages ever staged.
 func (o *Ops) Sequence(n int64) { o.add(opSequence, "", n) }
 
 // Cancel cancels the messages that match and were produced below an offset.
@@ -75,7 +75,7 @@ func (o *Ops) Cancel(m proto.ScheduledMatch, below core.Offset) {
 // CancelAll cancels every message that was produced below an offset.
 func (o *Ops) CancelAll(below core.Offset) { o.add(opCancel, "", int64(below), byAll) }
 
-// Forget drops the oldest cancels.
+// Forget drops the oldest cancellations.
 func (o *Ops) Forget(count int) { o.add(opForget, "", int64(count)) }
 
 // Set adds, replaces or removes a recurring schedule.
@@ -84,7 +84,8 @@ func (o *Ops) Set(s proto.RecurringSchedule, remove bool) {
 	o.add(opSet, string(request.AppendTo(nil)))
 }
 
-// Recur moves a recurring schedule on, unless it was set to another time meanwhile.
+// Recur advances a recurring schedule to its next time, unless its time was changed in the
+// meantime.
 func (o *Ops) Recur(s *proto.RecurringSchedule, next int64) {
 	o.add(opRecur, s.Name, s.Message.DueMs, next)
 }
@@ -110,7 +111,7 @@ type op struct {
 
 var errOp = errors.New("a stored operation on scheduled messages is malformed")
 
-// next cuts the first op off.
+// next decodes and removes the first op.
 func (o *Ops) next() (x op, err error) {
 	b := (*o)[1:]
 	if x.kind = (*o)[0]; x.kind == 0 || int(x.kind) >= len(opNumbers) {

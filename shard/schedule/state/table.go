@@ -9,27 +9,27 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Table is the state of one schedule topic. The zero value is that of an empty log.
+// Table is the state of one schedule topic. The zero value corresponds to an empty log.
 //
-// Invariant: a message that is neither released nor cancelled lies in exactly one run if Sorted
-// has it, and else only where it was produced.
+// Invariant: a message that is neither released nor canceled is in exactly one run if Sorted
+// contains it. Otherwise it is stored only where it was produced.
 type Table struct {
 	Runs             []*Run
 	Sorted, Released Frontier
 	Outbox           []Staged // oldest first
 	Sequence         int64
 	Cancels          Cancels
-	Schedules        []*Recurring // in the order of their names
+	Schedules        []*Recurring // sorted by name
 }
 
-// Recurring is a recurring schedule. Its message has its next time.
+// Recurring is a recurring schedule. Message.DueMs is its next due time.
 type Recurring struct {
 	proto.RecurringSchedule
-	Bytes int // as it is stored
+	Bytes int // encoded size
 }
 
-// Apply carries ops out. One that speaks of something unknown does nothing: damage may have taken
-// the op before it.
+// Apply applies ops. An op that refers to something unknown is ignored, because an earlier op may
+// have been lost to corruption.
 func (t *Table) Apply(ops Ops) error {
 	for len(ops) > 0 {
 		x, err := ops.next()
@@ -105,7 +105,7 @@ func (t *Table) search(name string) (int, bool) {
 	})
 }
 
-// Schedule finds a recurring schedule; nil when there is none.
+// Schedule returns the recurring schedule with a name, or nil.
 func (t *Table) Schedule(name string) *Recurring {
 	if i, found := t.search(name); found {
 		return t.Schedules[i]
@@ -113,7 +113,7 @@ func (t *Table) Schedule(name string) *Recurring {
 	return nil
 }
 
-// Run finds a run; nil when nothing is left of it.
+// Run returns the run with an ID, or nil if it has been fully consumed.
 func (t *Table) Run(id int64) *Run {
 	for _, r := range t.Runs {
 		if r.ID == id {
@@ -123,7 +123,7 @@ func (t *Table) Run(id int64) *Run {
 	return nil
 }
 
-// InRuns adds up all runs.
+// InRuns returns the total message count and size of all runs.
 func (t *Table) InRuns() (count, bytes int64) {
 	for _, r := range t.Runs {
 		count += r.Count
@@ -132,7 +132,7 @@ func (t *Table) InRuns() (count, bytes int64) {
 	return count, bytes
 }
 
-// Needed is the first offset of the log that is still needed.
+// Needed returns the first log offset that is still needed.
 func (t *Table) Needed() core.Offset {
 	first := t.Sorted.Floor()
 	for _, r := range t.Runs {
@@ -144,7 +144,7 @@ func (t *Table) Needed() core.Offset {
 	return first
 }
 
-// Snapshot appends the ops that make this table of an empty one.
+// Snapshot appends the ops that rebuild this table from an empty one.
 func (t *Table) Snapshot(b []byte) []byte {
 	o := Ops(b)
 	for _, r := range t.Runs {
