@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// What clients change: CANCEL_SCHEDULED and ALTER_SCHEDULE.
+// This file handles the CANCEL_SCHEDULED and ALTER_SCHEDULE requests.
 
 var (
 	errRequests = port.Overloaded("too many requests about this topic's scheduled messages are waiting")
@@ -160,7 +160,7 @@ func checkSchedule(s *proto.RecurringSchedule, target *core.Topic) *proto.Error 
 	return deliverable(c, target, scheduleBytesMax)
 }
 
-// submit writes ops, and has the request answered when they are committed.
+// submit appends ops, and responds to the request once they are committed.
 func submit(w *writer, r *mail.Request, ops state.Ops, response proto.Message) *proto.Error {
 	if w.frames.Len() >= requestsMax {
 		return errRequests

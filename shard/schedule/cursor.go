@@ -7,22 +7,22 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// cursor walks over a run with one block in memory. Others may consume the run or add to it
-// between two steps.
+// cursor iterates over a run with one block in memory. The run may be consumed or extended between
+// steps.
 type cursor struct {
-	// head is the message at place while ready. Else its position is one that no message from place
-	// on lies before, so that a run is not read until it may have the next message.
+	// head is the message at place if ready is set. Otherwise its position is a lower bound for the
+	// messages from place on, so that a run is not read until it may hold the next message.
 	head   message
 	ready  bool
 	run    *state.Run
 	place  state.Place
-	rest   decoder // of the block, behind head
+	rest   decoder // the rest of the block, after head
 	reader reader
-	kept   int // the size of the copy that head and rest lie in; 0: they lie in the reader
+	kept   int // size of the copy that backs head and rest; 0 if the reader does
 }
 
-// seek finds the first message from place on that lies in a block which reaches behind a position.
-// False: it has to be read first.
+// seek loads the first message at or after place whose block extends past a position. It returns
+// false if the block has to be read first.
 func (c *cursor) seek(after state.Position) bool {
 	blocks := c.run.Blocks
 	i := sort.Search(len(blocks), func(i int) bool {
@@ -51,7 +51,7 @@ func (c *cursor) seek(after state.Position) bool {
 	return true
 }
 
-// pop moves behind the head, whose body stays good until the next seek.
+// pop advances past the head, whose body stays valid until the next seek.
 func (c *cursor) pop() {
 	c.place.Index++
 	if c.ready = len(c.rest) > 0; c.ready {
@@ -61,8 +61,8 @@ func (c *cursor) pop() {
 
 func (c *cursor) bytes() int64 { return int64(c.kept + cap(c.reader.batches)) }
 
-// shrink gives up the block but for a copy of the next messages that fit a size. The others are
-// read again when their turn comes. A cursor that is waited for keeps its head, or its read.
+// shrink releases the block, keeping a copy of the next messages that fit in bytesMax. The rest are
+// read again when needed. An awaited cursor keeps its head or its pending read.
 func (c *cursor) shrink(bytesMax int64, awaited bool) {
 	if c.bytes() <= bytesMax || awaited && (!c.ready || c.kept == len(c.head.body)) {
 		return
@@ -82,15 +82,15 @@ func (c *cursor) shrink(bytesMax int64, awaited bool) {
 	c.head.body, c.rest, c.kept = kept[:head], kept[head:], len(kept)
 }
 
-// cursors walk over several runs in the order of delivery. There are few, so they need no heap.
+// cursors iterates over several runs in delivery order. There are few runs, so no heap is needed.
 type cursors struct {
 	*writer
 	list  []*cursor
-	after state.Position // blocks that end here or before are passed over
+	after state.Position // blocks that end at or before this position are skipped
 }
 
-// follow begins a step: it adds cursors for those of some runs that have none, and takes in what
-// others have done to all.
+// follow starts a step. It adds cursors for runs that have none, and updates all cursors for
+// changes made to their runs since the last step.
 func (s *cursors) follow(runs []*state.Run) {
 	s.list = slices.DeleteFunc(s.list, func(c *cursor) bool { return len(c.run.Blocks) == 0 })
 	for _, r := range runs[min(len(s.list), len(runs)):] { // the table keeps its runs in order
@@ -106,8 +106,8 @@ func (s *cursors) follow(runs []*state.Run) {
 	}
 }
 
-// first is the cursor with the next message, if that lies before a position. False: a block has to
-// be read to tell.
+// first returns the cursor with the next message, if that message sorts before the given position.
+// It returns false if a block must be read to find out.
 func (s *cursors) first(before state.Position) (*cursor, bool) {
 	for {
 		first := s.lowest(before)
@@ -120,7 +120,7 @@ func (s *cursors) first(before state.Position) (*cursor, bool) {
 	}
 }
 
-// lowest is the cursor that may have the next message, if that may lie before a position.
+// lowest returns the cursor with the lowest head before the given position, or nil.
 func (s *cursors) lowest(before state.Position) (lowest *cursor) {
 	for _, c := range s.list {
 		if c.head.Before(before) {
@@ -130,7 +130,7 @@ func (s *cursors) lowest(before state.Position) (lowest *cursor) {
 	return lowest
 }
 
-// consume adds to the change that the runs lose what the cursors have passed.
+// consume adds ops to the change that drop the messages the cursors have passed from their runs.
 func (s *cursors) consume() {
 	for _, c := range s.list {
 		if c.run.First().Before(c.place) {

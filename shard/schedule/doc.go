@@ -1,5 +1,6 @@
-// Package schedule delivers messages at their times. They wait in a topic's schedule topic, whose
-// one partition holds a log-structured merge tree inside its ordinary, replicated log (ADR 49):
+// Package schedule delivers messages at their scheduled times. Until then they are stored in a
+// topic's schedule topic, whose single partition holds a log-structured merge tree inside its
+// ordinary replicated log (ADR 49):
 //
 //	producers ─> batches ─intake─> memtable ─flush─> runs <─┐ merge
 //	                                  │                │ └──┘
@@ -7,7 +8,8 @@
 //	                                          │
 //	                                  staged batches ─outbox─> partitions of the topic
 //
-// Blocks of runs and staged batches are records of that log. They count from the cursor frame
-// behind them on, whose ops change the table of package state. Every replica keeps the table; the
-// leader alone runs the engine, which is made anew from table and log at any start.
+// The blocks of runs and the staged batches are records in that log. They take effect with the
+// cursor frame that follows them, whose ops update the table in package state. Every replica keeps
+// the table. Only the leader runs the engine, which is rebuilt from the table and the log whenever
+// it starts.
 package schedule

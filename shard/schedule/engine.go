@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// engine is all that a leader does. Nothing of it has to survive it.
+// engine does the scheduling work of a leader. None of its state needs to outlive it.
 type engine struct {
 	*writer
 	timer     port.Timer
@@ -87,16 +87,17 @@ func (e *engine) fitBlocks() {
 	e.blocks.fit()
 }
 
-// trim moves the log start behind what is needed no more. That lies behind the ops which say so.
+// trim advances the log start past data that is no longer needed. The trim is ordered in the log
+// after the ops that made the data obsolete.
 func (e *engine) trim() {
 	if e.Shard.Now >= e.trimAt {
 		e.trimAt = e.Shard.Now + lookAgain
-		_ = e.Replica.MoveLogStart(e.table.Needed()) // or the next time
+		_ = e.Replica.MoveLogStart(e.table.Needed()) // on failure, the next trim retries
 		e.dropBuffers()
 	}
 }
 
-// dropBuffers lets a topic whose messages only wait hold no more than is counted.
+// dropBuffers frees scratch buffers, so that an idle topic holds only memory that is accounted for.
 func (e *engine) dropBuffers() {
 	e.builder, e.content, e.intake.body = proto.BatchBuilder{}, content{}, nil
 	if e.intake.reader.next <= e.intake.next {
@@ -107,7 +108,7 @@ func (e *engine) dropBuffers() {
 	}
 }
 
-// end stops all work and answers who waits.
+// end stops all work and fails the pending requests.
 func (e *engine) end(err *proto.Error) {
 	e.ended = true
 	e.Shard.Wheel.Disarm(&e.timer)

@@ -6,20 +6,21 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// idleFlushWait is how often an empty memtable says so, which lets the log before it go.
+// idleFlushWait is how often an empty memtable is flushed, which allows the log before it to be
+// trimmed.
 const idleFlushWait = int64(time.Minute)
 
-// flusher empties the memtable into a new run, a block in each step. The intake rests meanwhile.
+// flusher writes the memtable to a new run, one block per step. The intake pauses meanwhile.
 type flusher struct {
 	*writer
 	in    *intake
-	into  int64 // the run; 0: no flush is under way
+	into  int64 // ID of the new run; 0 if no flush is in progress
 	block blockBuilder
 
-	lastAt, lastBytes int64 // when the last one ended, and logBytes then
+	lastAt, lastBytes int64 // the time and logBytes when the last flush ended
 }
 
-// logBytes grows by at least what the log does.
+// logBytes returns a counter that grows at least as fast as the log.
 func (f *flusher) logBytes() int64 { return f.appendedBytes + f.in.readBytes }
 
 func (f *flusher) due() bool {

@@ -10,34 +10,34 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// unreadMax bounds the batches that are appended and not read.
+// unreadMax bounds the batches that have been appended but not read yet.
 const unreadMax = 4_096
 
 var errBehind = port.Overloaded("scheduled messages for this topic are arriving faster than the broker can sort them")
 
-// intake checks what producers send, and reads it into the memtable when it is committed. A start
-// goes the same way, from the first message on that is in no run.
+// intake validates produced batches and reads them into the memtable once they are committed.
+// Recovery uses the same path, starting at the first message that is not in a run.
 //
-// Invariant: a message below next that waits is in the memtable, in a run, or in the change.
+// Invariant: a pending message below next is in the memtable, in a run, or in the change.
 type intake struct {
 	*writer
 	memtable    memtable
 	reader      reader
 	next        core.Offset
-	startEnd    core.Offset // where the log ended when the engine began
+	startEnd    core.Offset // the log end offset when the engine started
 	unread      core.Queue[unread]
 	unreadBytes int64
 	readBytes   int64
 	body        []byte
 }
 
-// unread is a batch that was admitted.
+// unread is a batch that was admitted but is not in the memtable yet.
 type unread struct {
 	base       core.Offset
-	bytes, due int64 // of its earliest message
+	bytes, due int64 // the batch's size, and the due time of its earliest message
 }
 
-// recovered says that the memtable has what it had before the start.
+// recovered reports whether the memtable has been rebuilt since the engine started.
 func (in *intake) recovered() bool { return in.next >= in.startEnd }
 
 // admit checks a batch that is about to be appended.
@@ -71,7 +71,8 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 	return nil
 }
 
-// deliverable refuses what the topic would refuse now: nobody can be told when it is due.
+// deliverable rejects a message that the topic would reject now, because there is no client to
+// report an error to when it is due.
 func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
 	var alone proto.BatchBuilder
 	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
@@ -90,7 +91,7 @@ func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
 	return err
 }
 
-// prune forgets the batches that were read, and the last one if the log has refused it.
+// prune forgets the batches that have been read, and the last one if its append failed.
 func (in *intake) prune() {
 	for in.unread.Len() > 0 && in.unread.Front().base < in.next {
 		in.unreadBytes -= in.unread.Pop().bytes
@@ -100,13 +101,13 @@ func (in *intake) prune() {
 	}
 }
 
-// hasUnread says whether a producer's batch below an offset is not read yet.
+// hasUnread reports whether a produced batch below an offset has not been read yet.
 func (in *intake) hasUnread(below core.Offset) bool {
 	in.prune()
 	return in.unread.Len() > 0 && in.unread.Front().base < below
 }
 
-// horizon is the time up to which messages may go without overtaking one that is not read yet.
+// horizon returns the time up to which messages can be released without overtaking an unread one.
 func (in *intake) horizon() int64 {
 	in.prune()
 	due := int64(math.MaxInt64)
@@ -116,11 +117,11 @@ func (in *intake) horizon() int64 {
 	return due
 }
 
-// run reads on.
+// run reads the next committed batches into the memtable.
 func (in *intake) run() {
 	in.prune()
 	end := in.HighWatermark()
-	if in.recovered() { // what lies between the batches of producers is the engine's own
+	if in.recovered() { // skip the engine's own records between produced batches
 		next := end
 		if in.unread.Len() > 0 {
 			next = min(next, in.unread.Front().base)

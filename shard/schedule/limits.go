@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What users meet. All of it is per topic.
+// User-visible limits. All are per topic.
 const (
 	aheadMax        = 366 * 24 * time.Hour
 	messageBytesMax = 1 << 20 // each run has a block in memory, and a block at least one message
@@ -17,34 +17,35 @@ const (
 	scheduleNameBytesMax = 128
 	scheduleBytesMax     = 64 << 10
 	schedulesBytesMax    = 512 << 10
-	// missedAfter is how late a recurring message has missed its time: more than a failover takes.
+	// missedAfter is how late a recurring message must be to count as missed. It is longer than a
+	// failover.
 	missedAfter = 10 * time.Second
 
 	pageMessagesMax = 1_000
 	pageBytesMax    = 256 << 10
-	requestsMax     = 1_024 // of each kind, that wait
+	requestsMax     = 1_024 // pending requests of each kind
 )
 
 // The shape of the tree follows from Options.ScheduleBytes, the size of a memtable.
 const (
 	blocksPerMemtable = 32
-	// memtablesPerShard is how many full ones a shard holds before small ones are flushed too.
+	// memtablesPerShard is how many full memtables a shard holds before small ones are flushed too.
 	memtablesPerShard = 8
-	// replayMemtables is how much of the log a start reads at most, in memtables.
+	// replayMemtables bounds how much of the log recovery reads, in memtable sizes.
 	replayMemtables = 8
-	// mergeWidth runs of about one size become one.
+	// mergeWidth is how many runs of similar size are merged into one.
 	mergeWidth = 32
-	// runsMax is where producers wait for merges.
+	// runsMax is the run count at which producers must wait for merges.
 	runsMax = 4 * mergeWidth
 )
 
-// Pace.
+// Pacing limits.
 const (
-	stepMessagesMax     = 4_096 // that one part looks at in a turn
+	stepMessagesMax     = 4_096 // messages that one component handles per turn
 	stepBytesMax        = 256 << 10
-	uncommittedBytesMax = 1 << 20 // of blocks; a release waits behind them
+	uncommittedBytesMax = 1 << 20 // of blocks; a release has to wait for their commit
 	retryWait           = int64(10 * time.Millisecond)
-	// lookAgain bounds every wait: the wall clock may be set meanwhile.
+	// lookAgain bounds every wait, because the wall clock may be changed in the meantime.
 	lookAgain = int64(time.Second)
 )
 

@@ -11,7 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// lister answers DESCRIBE_SCHEDULED, one at a time: each has a block of every run in memory.
+// lister serves DESCRIBE_SCHEDULED requests one at a time, because each keeps a block of every run
+// in memory.
 type lister struct {
 	*writer
 	in      *intake
@@ -20,16 +21,17 @@ type lister struct {
 	pages   core.Queue[*page]
 }
 
-// page is one answer in the making.
+// page is a response being built.
 type page struct {
 	request
 	proto.DescribeScheduledResponse
 	messagesMax, bytes int
 	nulls              proto.ScheduledNulls
-	headers            uint32      // of its messages
-	seen               core.Offset // what was acknowledged before the request lies below
+	headers            uint32      // total number of headers in its messages
+	seen               core.Offset // messages acknowledged before the request are below this offset
 	runs               cursors
-	memtable           *memtable // a copy, since its messages may move behind the cursors
+	// A copy, since a flush may move messages to where the cursors have passed.
+	memtable *memtable
 }
 
 func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest) *proto.Error {
@@ -51,8 +53,8 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 	return nil
 }
 
-// run goes on with the first page. While the log takes nothing, counts do without what is not
-// read; lists wait for it, since a backup must miss nothing.
+// run works on the first pending page. While the log is refusing writes, counts leave out unread
+// messages. Listings wait for them, because a backup must not miss any.
 func (l *lister) run(stalled bool) {
 	if l.pages.Len() == 0 {
 		return
@@ -77,7 +79,7 @@ func (l *lister) begin(p *page) {
 	}
 	p.memtable = &memtable{shared: new(Shard), heap: slices.Clone(l.in.memtable.heap)}
 	for d := decoder(bytes.Clone(l.flusher.block.bytes)); len(d) > 0; {
-		p.memtable.push(d.message()) // perhaps in no run yet
+		p.memtable.push(d.message()) // may not be in a run yet
 	}
 	count, size := l.waiting()
 	p.Waiting, p.WaitingBytes = uint64(count), uint64(size)
@@ -95,13 +97,13 @@ func (l *lister) begin(p *page) {
 	}
 }
 
-// waiting adds up what is not staged yet.
+// waiting returns the count and size of the messages that are not staged yet.
 func (l *lister) waiting() (count, size int64) {
 	count, size = l.table.InRuns()
 	return count + int64(len(l.in.memtable.heap)), size + l.in.memtable.bytes
 }
 
-// fill says whether the page is done.
+// fill adds messages to the page, and reports whether it is complete.
 func (l *lister) fill(p *page) bool {
 	p.runs.follow(l.table.Runs)
 	for range stepMessagesMax {
@@ -125,7 +127,7 @@ func (l *lister) fill(p *page) bool {
 	return false
 }
 
-// add says whether there was room.
+// add appends a message to the page, and reports whether there was room.
 func (p *page) add(m message) bool {
 	if p.NextDueMs < 0 {
 		p.NextDueMs = m.Due
@@ -148,7 +150,8 @@ func (p *page) add(m message) bool {
 	return true
 }
 
-// noteNulls says of the next message what its fields on the wire cannot.
+// noteNulls records the next message's null and empty fields, which the wire format of a message
+// can't distinguish.
 func (p *page) noteNulls(c *content) {
 	nulls, place := &p.nulls, uint32(len(p.Messages))
 	if c.Key != nil && len(c.Key) == 0 {

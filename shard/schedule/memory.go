@@ -2,15 +2,15 @@ package schedule
 
 import "github.com/pulsemq/pulsemq/shard/schedule/state"
 
-// blockAccount is one engine's part of the blocks that its shard has in memory.
+// blockAccount tracks one engine's share of the blocks that its shard has in memory.
 type blockAccount struct {
 	*writer
-	sets []*cursors // all that the engine uses now
+	sets []*cursors // all cursor sets that the engine is using
 	held blockCount
 }
 
-// fit counts the blocks after a step. While the shard has too many, each cursor keeps an equal
-// part of the budget. Idle engines have a step every second, so they give way too.
+// fit recounts block memory after a step. If the shard is over budget, each cursor shrinks to an
+// equal share of it. Idle engines run a step every second, so they release memory too.
 func (a *blockAccount) fit() {
 	a.count()
 	all := a.shared.blocks

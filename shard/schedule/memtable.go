@@ -2,18 +2,18 @@ package schedule
 
 import "github.com/pulsemq/pulsemq/shard/schedule/state"
 
-// messageBytesExtra is what a message takes in a memtable beside its body.
+// messageBytesExtra is a message's overhead in a memtable, in addition to its body.
 const messageBytesExtra = 40
 
-// memtable has the messages that are in no run yet, as a binary heap. container/heap would allocate
-// for each push and pop.
+// memtable is a binary heap of the messages that are not in a run yet. container/heap would
+// allocate for each push and pop.
 type memtable struct {
 	shared *Shard
 	heap   []message
 	bytes  int64
 }
 
-// first is the position of the next message; End without one.
+// first returns the position of the next message, or End if there is none.
 func (t *memtable) first() state.Position {
 	if len(t.heap) == 0 {
 		return state.End
@@ -49,7 +49,7 @@ func (t *memtable) pop() message {
 	return first
 }
 
-// keep drops all other messages.
+// keep drops the messages for which wanted returns false.
 func (t *memtable) keep(wanted func(message) bool) {
 	all := t.heap
 	t.clear()

@@ -7,31 +7,33 @@ import (
 )
 
 const (
-	// All runs are merged when the log is garbageFactor times what they hold and that many
-	// segments. So a message for next year moves to the log's end, and what lay around it can go.
+	// All runs are merged when the log reaches garbageFactor times the size of the runs plus the
+	// replay limit. This moves a message due next year to the end of the log, so that the data
+	// around it can be trimmed.
 	garbageFactor = 4
-	// garbageWait lets the segments go that the last such merge has freed.
+	// garbageWait allows time to delete the segments freed by the previous merge.
 	garbageWait = int64(30 * time.Second)
 
-	// Cancelled messages are removed after purgeWait and as long as it takes to write the others at
-	// purgeBytesPerSecond: a single cancel is not worth rewriting gigabytes at once.
+	// Canceled messages are removed after purgeWait plus the time it would take to rewrite the runs
+	// at purgeBytesPerSecond. A single cancellation does not justify rewriting gigabytes
+	// immediately.
 	purgeWait           = int64(10 * time.Second)
 	purgeBytesPerSecond = 64 << 10
 )
 
-// merge moves the messages of several runs into a new one, without those that wait no more. Each
-// block moves by a frame of its own, so a merge that a crash ends leaves nothing to undo.
+// merge moves the messages of several runs into a new run, dropping released and canceled ones.
+// Each block moves in its own frame, so a merge interrupted by a crash leaves nothing to undo.
 type merge struct {
 	cursors
-	into   int64 // the run
+	into   int64 // ID of the new run
 	block  blockBuilder
-	purges int // how many cancels have no messages left when it ends
-	// outer waits for this one, which has runs that are newer than it: else they would pile up and
-	// stop producers while gigabytes are merged.
+	purges int // cancellations that can be forgotten when the merge ends
+	// outer is the suspended merge that this one interrupted to merge newer runs. Otherwise those
+	// runs would pile up and block producers while gigabytes are merged.
 	outer *merge
 }
 
-// advance moves at most one block, and says whether that was the last.
+// advance moves at most one block, and reports whether the merge is complete.
 func (m *merge) advance() (done bool) {
 	m.follow(nil)
 	for range stepMessagesMax {
@@ -58,9 +60,9 @@ func (m *merge) advance() (done bool) {
 type merger struct {
 	*writer
 	flusher *flusher
-	current *merge // nil: none is under way
+	current *merge // nil if no merge is in progress
 
-	lastAt       int64 // when the last one ended
+	lastAt       int64 // when the last merge ended
 	cancelsSince int64
 }
 
@@ -68,7 +70,7 @@ func (m *merger) run() {
 	if m.table.Cancels.Len() == 0 {
 		m.cancelsSince = m.Shard.Now
 	}
-	if m.flusher.into == 0 { // else its run is not whole
+	if m.flusher.into == 0 { // during a flush, its run is incomplete
 		if m.current == nil {
 			m.considerAll()
 		}
@@ -84,7 +86,7 @@ func (m *merger) run() {
 	m.current, m.lastAt = m.current.outer, m.Shard.Now
 }
 
-// considerAll merges all runs when cancels or garbage ask for it.
+// considerAll merges all runs if cancellations, garbage or the run count call for it.
 func (m *merger) considerAll() {
 	t, now := m.table, m.Shard.Now
 	_, bytes := t.InRuns()
@@ -98,12 +100,12 @@ func (m *merger) considerAll() {
 	switch purges := t.Cancels.Below(t.Sorted.Floor()); {
 	case !purge || purges > t.Cancels.Len()/2:
 		m.begin(t.Runs, purges)
-	case m.flusher.in.next > t.Sorted.Floor(): // most cancels concern the memtable still
+	case m.flusher.in.next > t.Sorted.Floor(): // most cancellations still affect the memtable
 		m.flusher.begin()
 	}
 }
 
-// considerTiers merges the runs of about one size when there are mergeWidth of them.
+// considerTiers merges runs of similar size when there are mergeWidth of them.
 func (m *merger) considerTiers() {
 	if len(m.table.Runs) < mergeWidth {
 		return

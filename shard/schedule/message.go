@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// message is one that waits. Numbers are zigzag varints; bytes follow their length, -1 for null.
+// message is a pending message. Numbers are zigzag varints. Bytes follow their length, -1 for null.
 //
 //	block  (due | offset | body as bytes)...
 //	body   partition | key | value | (name | value of a header)...
@@ -18,7 +18,7 @@ type message struct {
 	body []byte
 }
 
-// anyPartition leaves the choice to the key.
+// anyPartition means that the partition is chosen at delivery, by key if there is one.
 const anyPartition = -1
 
 // content is a message as it is delivered.
@@ -27,8 +27,8 @@ type content struct {
 	partition int64
 }
 
-// take reads a record that was produced at a time, and leaves out the headers that scheduled it.
-// One whose time has passed is due at its arrival, so that it overtakes nothing.
+// take fills c from a record that arrived at the given time, dropping its scheduling headers. A
+// message scheduled in the past is due at its arrival, so that it overtakes no other message.
 func (c *content) take(r *proto.Record, arrived int64) error {
 	a, err := proto.AttributesOf(r.Headers)
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *content) open(m message) {
 	}
 }
 
-// blockBuilder gathers messages in their order.
+// blockBuilder encodes messages, added in delivery order, into a block.
 type blockBuilder struct {
 	state.Block
 	bytes []byte
@@ -102,7 +102,7 @@ func appendBytes(b, value []byte) []byte {
 	return append(binary.AppendVarint(b, int64(len(value))), value...)
 }
 
-// decoder cuts values off what this package has written and a checksum has guarded since.
+// decoder reads values from data that this package wrote and that a checksum has protected since.
 type decoder []byte
 
 func (d *decoder) message() message {

@@ -15,17 +15,18 @@ const (
 	refusedWait   = int64(50 * time.Millisecond)
 )
 
-// outbox hands committed staged batches to their partitions, the way that dead letters go. A
-// partition gets one at a time, in order: it takes whatever lies before its newest for stored.
+// outbox sends committed staged batches to their partitions, by the same path as dead letters. Each
+// partition gets one batch at a time, in order, because it treats any sequence before its latest as
+// already stored.
 type outbox struct {
 	*writer
 	deliveries []*delivery
-	busy       map[core.PartitionNumber]bool // those that have one
+	busy       map[core.PartitionNumber]bool // partitions with a delivery in progress
 }
 
 type delivery struct {
 	state.Staged
-	reader      reader // never used again: another thread may still read a repetition of its batch
+	reader      reader // never reused: another thread may still be reading a retry of its batch
 	question    port.Question
 	asked, done bool
 	retryAt     int64
@@ -50,7 +51,7 @@ func (o *outbox) run(target *core.Topic) {
 	}
 }
 
-// settle takes what has arrived out of the table.
+// settle removes the delivered batches from the table.
 func (o *outbox) settle() {
 	var ops state.Ops
 	for _, d := range o.deliveries {
@@ -83,13 +84,13 @@ func (o *outbox) send(d *delivery, target *core.Topic) {
 		d.asked = true
 		o.Shard.Ask(&d.question, d, &mail.Message{Kind: mail.MessageAppendDeadLetters,
 			Partition: target.Partitions[d.Partition].ID, Batch: batch})
-	case loaded: // damaged
+	case loaded: // the batch is corrupt
 		d.done = true
 		o.wake()
 	}
 }
 
-// Answered takes the partition's word. Whatever it refuses for, the batch is offered again.
+// Answered handles the partition's response. The batch is retried after any error.
 func (d *delivery) Answered(answer *mail.Message) {
 	w := d.reader.writer
 	d.asked, d.done, d.retryAt = false, answer.Code == 0, w.Shard.Now+refusedWait

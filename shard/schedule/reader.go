@@ -10,23 +10,23 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// refusalsMax is how often a device may refuse a read before that counts as damage. With waits
-// that grow by retryWait it takes five minutes.
+// refusalsMax is how many times a device may fail a read before the data counts as corrupt. With a
+// backoff that grows by retryWait, that takes five minutes.
 const refusalsMax = 250
 
-// reader reads the log for a part that asks in each step until it has its batches. It copies them,
-// so that it holds no slab and can be dropped at any time.
+// reader reads the log for a component that polls in each step until its batches are loaded. It
+// copies the batches, so it holds no slab and can be dropped at any time.
 type reader struct {
 	*writer
 	read       segment.Read
 	busy, done bool
-	batches    []byte      // empty where the log is damaged
-	next       core.Offset // behind them, or behind the damage
+	batches    []byte      // empty if the log is corrupt here
+	next       core.Offset // the offset after the batches or the corrupt range
 	retryAt    int64
 	refusals   int64
 }
 
-// load says whether the batches from an offset on are there; if not, a step follows.
+// load reports whether the batches at an offset are loaded. If not, another step will follow.
 func (r *reader) load(offset, limit core.Offset) bool {
 	if r.done = r.done && r.read.Offset == offset; r.done || r.busy {
 		return r.done
@@ -43,8 +43,8 @@ func (r *reader) load(offset, limit core.Offset) bool {
 	return r.done
 }
 
-// value is load for a record that the engine has written. It is nil when that is damaged, and good
-// until another is asked for.
+// value is like load, for a record that the engine wrote. The value is nil if the record is
+// corrupt, and is valid until another record is requested.
 func (r *reader) value(offset core.Offset) (value []byte, loaded bool) {
 	if !r.load(offset, offset+1) || len(r.batches) == 0 {
 		return nil, r.done
@@ -54,10 +54,10 @@ func (r *reader) value(offset core.Offset) (value []byte, loaded bool) {
 	return it.Record().Value, true
 }
 
-// release gives up what was read.
+// release frees the loaded batches.
 func (r *reader) release() { r.batches, r.done = nil, false }
 
-// ReadDone takes what was found.
+// ReadDone copies the batches that were read, or handles the error.
 func (r *reader) ReadDone(read *segment.Read) {
 	defer read.Release()
 	if r.busy = false; r.ended {
@@ -79,17 +79,17 @@ func (r *reader) ReadDone(read *segment.Read) {
 	}
 }
 
-// behindDamage is where to go on after a failed read: at the same offset, unless what lay there is
-// lost for good. One bad block must not stop all other messages.
+// behindDamage returns the offset to continue from after a failed read. That is the same offset,
+// unless its data is permanently lost: one bad block must not stop all other messages.
 func (r *reader) behindDamage() core.Offset {
 	err, offset := r.ReadError(&r.read), r.read.Offset
 	if start := r.Replica.LogStartOffset(); offset < start {
-		return start // consumed meanwhile, or by an op that damage has taken
+		return start // consumed in the meantime, or by an op lost to corruption
 	}
 	if err.Code != proto.CodeCorruptRecord {
 		return offset
 	}
-	// A read that the device has refused is told as damage too, and the next one may succeed.
+	// A device error is also reported as corruption, but the next read may succeed.
 	r.refusals++
 	certain := slices.ContainsFunc(r.Log.Damaged(), func(d segment.DamageRange) bool {
 		return d.Start <= offset && offset < d.Next && !errors.Is(d.Cause, format.ErrUnreadable)

@@ -11,7 +11,8 @@ import (
 // firedMax bounds the recurring messages of one stage, and so the ops of its frame.
 const firedMax = 256
 
-// parseJob reads a cron expression on a worker, since its zone may lie in a file.
+// parseJob parses a cron expression on a worker goroutine, since loading its time zone may read a
+// file.
 type parseJob struct {
 	text, zone string
 	parse      func(text, zone string) (*cron.Expression, error)
@@ -23,15 +24,16 @@ type parseJob struct {
 func (j *parseJob) Run()  { j.expression, j.err = j.parse(j.text, j.zone) }
 func (j *parseJob) Done() { j.done(j.expression, j.err) }
 
-// recurring makes the messages of recurring schedules. A schedule moves on in the frame that stages
-// its message, so each time has one, whoever leads.
+// recurring generates the messages of recurring schedules. A schedule advances in the same frame
+// that stages its message, so each occurrence yields one message, even across leader changes.
 type recurring struct {
 	*writer
-	// of the schedules that have been due; nil while it is parsed, and when that has failed
+	// expressions caches the schedules that have been due. An entry is nil while it is being
+	// parsed, or if parsing failed.
 	expressions map[*state.Recurring]*cron.Expression
 }
 
-// fire stages what is due, and returns the next time behind now.
+// fire stages the occurrences that are due, and returns the next due time after now.
 func (r *recurring) fire(to *stage, now int64) (next int64) {
 	next, fired := cron.Never, 0
 	for _, s := range r.table.Schedules {
@@ -53,7 +55,7 @@ func (r *recurring) fire(to *stage, now int64) (next int64) {
 			}
 			fired++
 		}
-		r.change.ops.Recur(&s.RecurringSchedule, due) // its commit brings the next step
+		r.change.ops.Recur(&s.RecurringSchedule, due) // committing this triggers the next step
 	}
 	return next
 }
@@ -83,7 +85,7 @@ func (r *recurring) expression(s *state.Recurring) *cron.Expression {
 	return nil
 }
 
-// occurrence is a schedule's message for one of its times.
+// occurrence returns a schedule's message for one due time.
 func occurrence(s *proto.RecurringSchedule, due int64) *content {
 	c := &content{proto.Record{Timestamp: due, Value: []byte{}}, int64(s.Message.Partition)}
 	if len(s.Message.Key) > 0 {

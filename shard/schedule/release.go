@@ -8,30 +8,31 @@ import (
 )
 
 const (
-	// outboxMax bounds the staged batches: then a partition that takes none stops the others.
+	// outboxMax bounds the staged batches. At this limit, a stuck partition blocks the others.
 	outboxMax = 4_096
-	// The others wait for such a partition at each stage, for a quarter of what it is late and
-	// within these milliseconds. A partition that is only slow then gets batches no faster than it
-	// takes them.
+	// Each stage waits for a lagging partition for a quarter of its lag, clamped to these bounds in
+	// milliseconds. A partition that is merely slow then gets batches no faster than it accepts
+	// them.
 	stageWaitMin, stageWaitMax = 50, 1_000
 )
 
-// releaser stages what is due, from memtable, runs and recurring schedules.
+// releaser stages due messages from the memtable, the runs and the recurring schedules.
 type releaser struct {
 	cursors
 	in        *intake
 	recurring *recurring
 	stage     stage
-	next      int64 // when the first message is due that it has seen and left
+	next      int64 // due time of the first message that was seen but not staged
 
-	// of the last stage
+	// The time, offset and fullness of the last stage.
 	lastAt     int64
 	lastOffset core.Offset
 	lastFull   bool // waiting would not have made it larger
 }
 
-// mayStage lets one stage be committed while the one before it is delivered. What falls due
-// meanwhile makes the next one larger, so the pace follows the disks.
+// mayStage reports whether a new stage may start. One stage can be committed while the previous one
+// is delivered. Messages that become due meanwhile make the next stage larger, so the pace adapts
+// to the disks.
 func (r *releaser) mayStage() bool {
 	outbox := r.table.Outbox
 	switch n := len(outbox); {
@@ -73,7 +74,7 @@ func (r *releaser) run(target *core.Topic) {
 	}
 }
 
-// take stages the messages up to a time, and returns the position of the last.
+// take stages the messages due up to a time, and returns the position of the last one.
 func (r *releaser) take(until int64) (last state.Position) {
 	last = state.Start
 	memtable := &r.in.memtable

@@ -10,15 +10,16 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// Scheduler lives on the partition of a schedule topic.
+// Scheduler manages the scheduled messages in the partition of a schedule topic.
 type Scheduler struct {
-	Table     state.Table // at the log's end
+	Table     state.Table // the state as of the end of the log
 	shared    *Shard
 	partition *port.Partition
 	engine    *engine // nil until Start; a follower has none
 }
 
-// NewScheduler returns nil for a partition of any other topic. It touches nothing that is shared.
+// NewScheduler returns a Scheduler for a schedule topic's partition, and nil for any other
+// partition. It does not touch shared state.
 func (s *Shard) NewScheduler(p *port.Partition) *Scheduler {
 	if _, ok := proto.ScheduledFor(p.Topic.Name); !ok {
 		return nil
@@ -26,11 +27,11 @@ func (s *Shard) NewScheduler(p *port.Partition) *Scheduler {
 	return &Scheduler{shared: s, partition: p}
 }
 
-// Start begins to serve, from a table whose frames are all committed.
+// Start starts the engine. All frames applied to the table must be committed.
 func (s *Scheduler) Start() { s.engine = newEngine(s.shared, s.partition, &s.Table) }
 
-// Admit checks a batch of scheduled messages that is about to be appended, and gives it its stored
-// form.
+// Admit validates a batch of scheduled messages before it is appended, and converts it to its
+// stored form.
 func (s *Scheduler) Admit(batch proto.Batch) *proto.Error {
 	if !batch.HasAttributes() {
 		return errScheduleTopic
@@ -39,8 +40,8 @@ func (s *Scheduler) Admit(batch proto.Batch) *proto.Error {
 	return s.engine.intake.admit(batch)
 }
 
-// Receive takes a request that is neither a produce nor a read. After an error it is still the
-// caller's.
+// Receive handles a request other than a produce or a read. If it returns an error, the caller must
+// respond to the request.
 func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
 	switch body := r.Body.(type) {
 	case *proto.CancelScheduledRequest:
@@ -56,11 +57,11 @@ func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
 	return errScheduleTopic
 }
 
-// errScheduleTopic refuses what only other topics take.
+// errScheduleTopic rejects requests that only ordinary topics accept.
 var errScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 	Text: "this internal topic accepts only scheduled messages; it does not support other messages, groups or trimming"}
 
-// Advance goes on with what the log has committed.
+// Advance processes newly committed entries.
 func (s *Scheduler) Advance() {
 	if s.engine == nil {
 		return
@@ -69,7 +70,7 @@ func (s *Scheduler) Advance() {
 	s.engine.wake()
 }
 
-// RollBack starts again from what a single broker's failed write has left of the log.
+// RollBack restarts from the part of the log that survived a failed write on a single broker.
 func (s *Scheduler) RollBack(err *proto.Error) {
 	e, stopped := s.engine, s.engine.ended
 	e.commit(s.partition.Replica.LastIndex())
@@ -80,14 +81,14 @@ func (s *Scheduler) RollBack(err *proto.Error) {
 	}
 }
 
-// End serves no more.
+// End stops the engine and fails its pending requests.
 func (s *Scheduler) End(err *proto.Error) {
 	if s.engine != nil {
 		s.engine.end(err)
 	}
 }
 
-// Stats says what waits.
+// Stats returns metrics about the pending messages.
 func (s *Scheduler) Stats() Stats {
 	stats := Stats{Cancels: s.Table.Cancels.Len(), Schedules: len(s.Table.Schedules)}
 	stats.Topic, _ = proto.ScheduledFor(s.partition.Topic.Name)

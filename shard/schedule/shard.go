@@ -2,16 +2,16 @@ package schedule
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Totals are those of a shard since its start.
+// Totals are a shard's counters since startup.
 type Totals struct {
 	ScheduledDelivered uint64 `metric:"pulsemq_scheduled_delivered_total Scheduled and recurring messages delivered to their topics."`
 	ScheduledRewritten uint64 `metric:"pulsemq_scheduled_rewritten_bytes_total Bytes of pending scheduled messages that were rewritten to sort them or to free space."`
 	ScheduledDamages   uint64 `metric:"pulsemq_scheduled_damages_total Reads of pending scheduled messages that found corruption that no replica could repair."`
 }
 
-// Stats say what waits in a schedule topic.
+// Stats describes the pending messages in a schedule topic.
 type Stats struct {
-	Topic     string // that it waits for
+	Topic     string // the destination topic
 	Messages  int64  `topic:"pulsemq_scheduled_messages Scheduled messages waiting for their delivery time. Canceled messages count until they are removed."`
 	Bytes     int64  `topic:"pulsemq_scheduled_bytes Approximate size of the pending scheduled messages."`
 	LateNanos int64  `topic:"pulsemq_scheduled_late_seconds How long the oldest undelivered scheduled message is overdue."`
@@ -21,7 +21,7 @@ type Stats struct {
 	MemoryBytes int64 `topic:"pulsemq_scheduled_memory_bytes Memory used to sort and read pending scheduled messages."`
 }
 
-// Shard is what the schedulers of a shard share.
+// Shard is the state shared by a shard's schedulers.
 type Shard struct {
 	Counts        Totals
 	runnable      core.Queue[*task]
@@ -29,7 +29,7 @@ type Shard struct {
 	blocks        blockCount
 }
 
-// blockCount is how many cursors there are, and what they hold.
+// blockCount is a number of cursors and the memory that they hold.
 type blockCount struct{ cursors, bytes int64 }
 
 // Run gives each scheduler that has something to do one step.
@@ -42,17 +42,17 @@ func (s *Shard) Run() {
 	}
 }
 
-// Busy says whether one waits for its step.
+// Busy reports whether any scheduler is waiting to run.
 func (s *Shard) Busy() bool { return s.runnable.Len() > 0 }
 
-// task is a scheduler's place in the turns of its shard.
+// task is a scheduler's entry in its shard's run queue.
 type task struct {
 	shared          *Shard
 	step            func()
 	runnable, ended bool
 }
 
-// wake asks for a step.
+// wake schedules a step.
 func (t *task) wake() {
 	if !t.runnable && !t.ended {
 		t.runnable = true
@@ -60,5 +60,5 @@ func (t *task) wake() {
 	}
 }
 
-// Expire is the end of a wait.
+// Expire schedules a step when the timer fires.
 func (t *task) Expire() { t.wake() }

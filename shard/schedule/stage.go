@@ -9,41 +9,42 @@ import (
 )
 
 const (
-	// A partition compares sequences on a circle of 2^31, and may get nothing for longer than half
-	// of that. So the scheduler becomes another producer after 2^sequenceBits messages.
+	// A partition compares sequence numbers modulo 2^31, and may receive nothing for more than half
+	// of that range. So the scheduler switches producer ID every 2^sequenceBits messages.
 	sequenceBits = 29
 	producerBits = 12
 	// The bits of a sequence from eraShift up are its era. Each era has its own producer IDs.
 	eraShift = sequenceBits + producerBits
 
-	// The ids of schedulers lie among those of the broker's own producers.
+	// Schedulers' IDs are within the range reserved for the broker's own producers.
 	producerFirst = core.DeadLetterProducerMin + 1<<(32+producerBits)
 	producerEnd   = producerFirst + 1<<(32+producerBits)
 
-	// A partition never forgets those of its scheduler, and has to have room for others.
+	// A partition never evicts its scheduler's producer IDs, and must have room for other
+	// producers.
 	_ = uint(core.ProducersPerPartitionMax/2 - 1<<producerBits)
 
 	stageBatchesMax = 256
 )
 
-// IsProducer says whether an id is that of a scheduler.
+// IsProducer reports whether a producer ID belongs to a scheduler.
 func IsProducer(id core.ProducerID) bool {
 	return id >= producerFirst && id < producerEnd
 }
 
-// Restored moves the sequence past those of a lost history, which partitions would take for
-// duplicates.
+// Restored moves the sequence past the numbers used in a lost history, which partitions would treat
+// as duplicates.
 func (s *Scheduler) Restored(era int64) { s.Table.Sequence = max(s.Table.Sequence, era<<eraShift) }
 
 // stage gathers due messages into a batch for each partition.
 type stage struct {
 	*writer
-	partitions uint32 // of the topic
+	partitions uint32 // the topic's partition count
 	batches    []stagedBatch
 	bytes      int
-	round      uint32 // chooses the partition of messages that may go anywhere
+	round      uint32 // selects the partition for messages without a partition, key or ID
 
-	due proto.ScheduledTransit // of the first and the last message of the newest stage
+	due proto.ScheduledTransit // due time range of the newest stage
 }
 
 type stagedBatch struct {
@@ -53,7 +54,7 @@ type stagedBatch struct {
 
 func (s *stage) full() bool { return s.bytes >= stepBytesMax || len(s.batches) >= stageBatchesMax }
 
-// partitionOf chooses as producers do.
+// partitionOf chooses a message's partition in the same way as producers do.
 func (s *stage) partitionOf(c *content) uint32 {
 	switch {
 	case c.partition != anyPartition:
@@ -91,8 +92,9 @@ func (s *stage) add(c *content) {
 
 func isAttribute(h proto.Header) bool { return proto.IsAttribute(string(h.Key)) }
 
-// close numbers the batches and adds them to the change. Once that is committed, every leader sends
-// the same bytes under the same sequence, and the partition stores them once.
+// close assigns sequence numbers to the batches and adds them to the change. Once that is
+// committed, every leader sends the same bytes with the same sequence, so the partition stores them
+// only once.
 func (s *stage) close() {
 	sequence := s.table.Sequence
 	for i := range s.batches {
@@ -116,8 +118,9 @@ func (s *stage) close() {
 	s.round++
 }
 
-// inTransit bounds the times of the batches that have not arrived; nil without any. Of a stage that
-// is not committed it covers each message, since another leader would batch them anew.
+// inTransit returns the due time range of the undelivered batches, or nil if there are none. For an
+// uncommitted stage the range covers every message, since another leader could batch them
+// differently.
 func (s *stage) inTransit() *proto.ScheduledTransit {
 	outbox, due := s.table.Outbox, s.due
 	switch n := len(outbox); {

@@ -8,35 +8,38 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// writer changes the table by appending to the log, and is what all parts of an engine share.
+// writer changes the table by appending to the log. All components of an engine share it.
 //
-// Ops take effect when they are appended. That is safe, since whatever follows from them lies
-// behind them in the same log; only answers and staged batches leave it, and wait for the commit.
+// Ops take effect as soon as they are appended. That is safe because their consequences come after
+// them in the same log. Only responses and staged batches leave the log, and they wait for the
+// commit.
 type writer struct {
 	*port.Partition
 	task
 	table *state.Table
-	// committed is the table without the frames, to return to when a single broker's write fails.
+	// committed is the table without the uncommitted frames. A single broker rolls back to it when
+	// a write fails.
 	committed *state.Table
 	frames    core.Queue[frame]
 	change    change
 
-	committedEnd   core.Offset // what lies below was made to count by a committed frame, if at all
+	// Records below this are covered by a committed frame, or never will be.
+	committedEnd   core.Offset
 	appendedBytes  int64
-	committedBytes int64 // of those
-	wakeAt         int64 // monotonic; when the next step is wanted at the latest
+	committedBytes int64 // the committed part of appendedBytes
+	wakeAt         int64 // deadline for the next step; monotonic
 	builder        proto.BatchBuilder
-	content        content // used by one call at a time
-	runID          int64   // the highest in use
+	content        content // scratch space, used by one call at a time
+	runID          int64   // the highest run ID in use
 }
 
-// frame is one with ops that is not committed yet.
+// frame is an appended frame of ops that is not committed yet.
 type frame struct {
 	index   core.Index
 	ops     state.Ops
 	end     core.Offset
 	bytes   int64
-	request *request // nil: nobody waits for it
+	request *request // nil if no request is waiting
 }
 
 type request struct {
@@ -54,8 +57,9 @@ func (r *request) answer(err *proto.Error) {
 	}
 }
 
-// change is records and the ops that make them count. Memory has moved on already, so it is tried
-// until the log takes it, and nothing is released, flushed or merged meanwhile.
+// change is a set of records and the ops that make them take effect. The in-memory state already
+// reflects it, so it is retried until the log accepts it, and nothing is released, flushed or
+// merged meanwhile.
 type change struct {
 	records []record
 	ops     state.Ops
@@ -64,7 +68,7 @@ type change struct {
 
 type record struct {
 	value  []byte
-	placed func(core.Offset) // adds the op that names it
+	placed func(core.Offset) // adds the op that refers to the record's offset
 }
 
 func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
@@ -79,7 +83,8 @@ func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
 	return w
 }
 
-// target is the topic that the messages wait for; nil while this node does not show both.
+// target returns the destination topic, or nil if this node's metadata lacks it or the schedule
+// topic.
 func (w *writer) target() *core.Topic {
 	view := w.Shard.Ports.View()
 	if view == nil || view.TopicByID(w.Topic.ID) == nil {
@@ -89,10 +94,10 @@ func (w *writer) target() *core.Topic {
 	return view.TopicByName(name)
 }
 
-// wakeIn asks for a step within some nanoseconds. Each step has to ask anew.
+// wakeIn requests a step within nanos. The request lasts only until the next step.
 func (w *writer) wakeIn(nanos int64) { w.wakeAt = min(w.wakeAt, w.Shard.Now+nanos) }
 
-// waits says that a message is neither released nor cancelled.
+// waits reports whether a message is neither released nor canceled.
 func (w *writer) waits(m message) bool {
 	if w.table.Released.Has(m.Position) {
 		return false
@@ -111,17 +116,17 @@ func (w *writer) newRun() int64 {
 
 func (w *writer) blockBytes() int64 { return w.Shard.Options.ScheduleBytes / blocksPerMemtable }
 
-// budgetBytes is what the memtables of a shard may take together, and its blocks once more: a
-// sixteenth of its part of memory.limit.
+// budgetBytes returns the memory budget for a shard's memtables: a sixteenth of the shard's share
+// of memory.limit. Its blocks have a separate budget of the same size.
 func (w *writer) budgetBytes() int64 { return w.Shard.Options.MemoryBytes / 4 }
 
-// mayAddBlock says that the disk keeps up; else a commit brings the next step.
+// mayAddBlock reports whether the disk is keeping up. If not, a commit triggers the next step.
 func (w *writer) mayAddBlock() bool {
 	return w.appendedBytes-w.committedBytes < uncommittedBytesMax
 }
 
-// addBlock adds a block to the change, unless it is empty. The builder must rest until that is
-// written.
+// addBlock adds a block to the change, unless it is empty. The builder must not be modified until
+// the change is written.
 func (w *writer) addBlock(run int64, b *blockBuilder) {
 	if block := b.Block; block.Count > 0 {
 		w.shared.Counts.ScheduledRewritten += uint64(block.Bytes)
@@ -132,7 +137,7 @@ func (w *writer) addBlock(run int64, b *blockBuilder) {
 	}
 }
 
-// write appends what is left of the change, and says whether that is done.
+// write appends the rest of the change, and reports whether all of it is now in the log.
 func (w *writer) write() bool {
 	c := &w.change
 	for ; len(c.records) > 0; c.records = c.records[1:] {
@@ -151,7 +156,7 @@ func (w *writer) write() bool {
 	return true
 }
 
-// appendRecord appends a batch without attributes, which tells it from those of producers.
+// appendRecord appends a batch without attributes, which distinguishes it from produced batches.
 func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	s := w.Shard
 	w.builder.Reset(proto.CodecNone)
@@ -177,7 +182,7 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	return at, nil
 }
 
-// appendOps appends a frame and applies it. The request, if any, is answered at its commit.
+// appendOps appends a frame and applies it. The request, if any, gets its response on commit.
 func (w *writer) appendOps(ops state.Ops, r *request) error {
 	index, err := w.Replica.AppendControl(ops, core.DurabilitySync)
 	if err != nil {
@@ -189,7 +194,7 @@ func (w *writer) appendOps(ops state.Ops, r *request) error {
 	return nil
 }
 
-// commit goes over the frames up to an index.
+// commit marks the frames up to an index as committed, and responds to their requests.
 func (w *writer) commit(index core.Index) {
 	for w.frames.Len() > 0 && w.frames.Front().index <= index {
 		f := w.frames.Pop()
@@ -203,7 +208,7 @@ func (w *writer) commit(index core.Index) {
 	}
 }
 
-// fail answers who waits for a frame.
+// fail fails the requests that are waiting for a frame.
 func (w *writer) fail(err *proto.Error) {
 	for i := range w.frames.Len() {
 		if f := w.frames.At(i); f.request != nil {
