@@ -1,8 +1,8 @@
-// Package cron says when a cron expression is due in a time zone.
+// Package cron computes when a cron expression is due in a time zone.
 //
-// When clocks change, an expression for every hour follows real time. One that names its hours is
-// due once for each time that it names: at the first of two that read alike, and for those that
-// are skipped when the gap ends.
+// Across a daylight saving change, an expression that matches every hour follows real time. An
+// expression with specific hours runs once for each time it names. A repeated time runs at its
+// first occurrence, and a skipped time runs when the gap ends.
 package cron
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Never is the next time of an expression that has none.
+// Never is the next due time of an expression that will never run again.
 const Never = math.MaxInt64
 
 const (
@@ -38,20 +38,20 @@ var notANumber = regexp.MustCompile(`^failed to parse int from (\S*): `)
 
 // Expression is a cron expression in its time zone. Times are Unix milliseconds.
 type Expression struct {
-	fields *robfig.SpecSchedule // asked in UTC only, as a calendar without changes of the clock
+	fields *robfig.SpecSchedule // evaluated only in UTC, as a calendar without clock changes
 	days   *monthDays           // nil without L and #
 	zone   *time.Location
 	every  int64 // the interval of @every, which has no fields; otherwise 0
 }
 
-// Parse reads an expression and the IANA name of a zone; "" is UTC. It may read a file.
+// Parse parses an expression and an IANA time zone name, where "" means UTC. It may read a file.
 // Use ParseNew for an expression that is not stored yet.
 func Parse(text, zone string) (*Expression, error) {
 	location, err := time.LoadLocation(zone)
-	if err != nil || zone == "Local" || zone == "localtime" { // which differ between nodes
+	if err != nil || zone == "Local" || zone == "localtime" { // local zones differ between nodes
 		return nil, unknownZone(zone)
 	}
-	// The library would take a zone from the text.
+	// Reject "=", or the library would take a time zone from the text.
 	if len(text) > expressionBytesMax || strings.Contains(text, "=") {
 		return nil, fmt.Errorf("invalid cron expression %s: %s", core.Quote(text), allowed)
 	}
@@ -71,7 +71,7 @@ func Parse(text, zone string) (*Expression, error) {
 	if days != nil {
 		days.takeOver(e.fields)
 	}
-	// A field of commas alone is empty, and the library would try every second of five years.
+	// A field of only commas is empty, and the library would try every second for five years.
 	if e.fields.Second == 0 || e.fields.Minute == 0 || e.Next(0) == Never {
 		return nil, fmt.Errorf("cron expression %s does not match any date", core.Quote(text))
 	}
@@ -97,12 +97,12 @@ func unknownZone(zone string) error {
 var (
 	weekdays = []string{"0", "1", "2", "3", "4", "5", "6", "7",
 		"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
-	// toSunday is a 7, or a range that ends with Sunday; its groups are the first day and the step.
+	// toSunday matches 7 or a range that ends with Sunday. It captures the first day and the step.
 	toSunday = regexp.MustCompile(`^(?:7|(\w+)-(?:7|sun))(?:/([1-9]\d?))?$`)
 )
 
-// withSundayZero spells out the weekdays that end a week with Sunday, which the library knows only
-// as day 0. What is malformed stays, for the library to refuse.
+// withSundayZero expands weekday items that end the week with Sunday, which the library knows only
+// as day 0. Malformed items are left for the library to reject.
 func withSundayZero(text string) string {
 	fields := strings.Fields(text)
 	if len(fields) < 5 {
@@ -114,7 +114,7 @@ func withSundayZero(text string) string {
 		if match != nil {
 			first = slices.Index(weekdays, cmp.Or(match[1], "7")) % 8
 		}
-		if first < 0 || first == 0 && strings.Contains(item, "-sun") { // which is one day
+		if first < 0 || first == 0 && strings.Contains(item, "-sun") { // sun-sun is a single day
 			days = append(days, item)
 			continue
 		}
@@ -127,7 +127,7 @@ func withSundayZero(text string) string {
 	return strings.Join(fields, " ")
 }
 
-// Next is the first time after a moment.
+// Next returns the first due time after the given time.
 func (e *Expression) Next(after int64) int64 {
 	if e.every != 0 {
 		return (after/e.every + 1) * e.every
@@ -137,17 +137,18 @@ func (e *Expression) Next(after int64) int64 {
 	passed := reading(at)
 	if start, _ := at.ZoneBounds(); namesHours && !start.IsZero() {
 		if before := reading(start.Add(-time.Second)); before.After(passed) {
-			passed = before // the clock was set back, and repeats what has had its turn
+			passed = before // the clock was set back; skip the repeated times
 		}
 	}
-	for { // over the stretches in which the zone keeps its offset
+	for { // iterate over the periods in which the zone's UTC offset is constant
 		next := e.nextReading(passed)
 		if next.IsZero() {
 			return Never
 		}
 		due := at.Add(max(0, next.Sub(reading(at))))
 		_, end := at.ZoneBounds()
-		// Beyond a zone's table the last day of a leap year lies behind its own stretch's end.
+		// Beyond a zone's transition table, the last day of a leap year falls after the reported
+		// end of its own period.
 		if !end.IsZero() && !end.After(at) {
 			end = at.Add(time.Hour).Truncate(time.Hour)
 		}
@@ -160,9 +161,9 @@ func (e *Expression) Next(after int64) int64 {
 	}
 }
 
-// Latest is the last time up to now. first is one of the expression's times, and not after now.
+// Latest returns the last due time at or before now. first must be a due time at or before now.
 func (e *Expression) Latest(first, now int64) int64 {
-	for end := now; e.Next(first) <= now; { // by halves: a downtime may hold millions
+	for end := now; e.Next(first) <= now; { // binary search: downtime may span millions
 		middle := first + (end-first)/2
 		if next := e.Next(middle); next <= now {
 			first = next
@@ -173,7 +174,7 @@ func (e *Expression) Latest(first, now int64) int64 {
 	return first
 }
 
-// reading is what a clock in the zone of t shows, as a time in UTC.
+// reading returns the wall clock time in t's zone, expressed as a UTC time.
 func reading(t time.Time) time.Time {
 	_, offset := t.Zone()
 	return t.UTC().Add(time.Duration(offset) * time.Second)
