@@ -8,10 +8,10 @@
 //	mq-topic      name of the topic that the record was consumed from
 //	mq-partition  its partition, decimal
 //	mq-offset     its offset there, decimal
-//	mq-timestamp  its time there, Unix milliseconds, decimal
-//	mq-group      name of the queue group that gave it up
+//	mq-timestamp  its timestamp there, Unix milliseconds, decimal
+//	mq-group      name of the queue group in which it failed
 //	mq-attempts   how often it was delivered to that group, decimal
-//	mq-reason     why: a word, or a word, ": " and what the member said
+//	mq-reason     one word, optionally followed by ": " and the worker's error text
 //
 // The headers mq-id and mq-priority are kept for a replay. They have no effect in the dead-letter
 // topic, because the batch is not marked as having attributes.
