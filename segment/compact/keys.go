@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// keyHash names a key in compaction. Two keys with one hash would cost a record,
-// and clients choose keys, so it is cut from a cryptographic hash.
+// keyHash identifies a key during compaction. A collision would lose a record, and clients choose
+// the keys, so it is a truncated cryptographic hash.
 type keyHash [16]byte
 
 func hashKey(key []byte) keyHash {
@@ -27,7 +27,7 @@ type keyTable struct {
 	hashes []keyHash
 	next   []core.Offset // the newest record's offset plus one; 0 is a free slot
 	used   int
-	max    int // slots may not pass this
+	max    int // the maximum number of slots
 }
 
 const keySlotsMin = 1 << 10
@@ -40,8 +40,8 @@ func newKeyTable(bytesMax int64) *keyTable {
 	return &keyTable{max: slots}
 }
 
-// add takes note of a record, or returns false when the table is full. With grow
-// it becomes larger than its budget instead.
+// add records a key's offset, or returns false if the table is full. If grow is set, the table
+// exceeds its budget instead.
 func (t *keyTable) add(h keyHash, offset core.Offset, grow bool) bool {
 	if 4*(t.used+1) > 3*len(t.hashes) {
 		slots := max(2*len(t.hashes), keySlotsMin)
@@ -64,7 +64,7 @@ func (t *keyTable) add(h keyHash, offset core.Offset, grow bool) bool {
 	return true
 }
 
-// newest is the offset of the key's newest record; false when it is not in the table.
+// newest returns the offset of the key's newest record, or false if the key is not in the table.
 func (t *keyTable) newest(h keyHash) (core.Offset, bool) {
 	if t.used == 0 {
 		return 0, false

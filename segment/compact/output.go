@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Output is one segment that a pass has written, durable but under a name
-// that recovery removes, until it is swapped in.
+// Output is a segment written by a pass. It is durable, but until it is swapped in, it has a name
+// that recovery deletes.
 type Output struct {
 	Header   format.FileHeader
 	Dir      string
@@ -20,7 +20,7 @@ type Output struct {
 	Replaces []Segment
 }
 
-// Segment is the output as an input of the next pass.
+// Segment returns the output as an input for the next pass.
 func (o *Output) Segment() Segment {
 	return Segment{Header: o.Header, End: o.End}
 }
@@ -31,9 +31,9 @@ func (o *Output) Path() string {
 		o.Header.Segment)+format.LogExtension)
 }
 
-// Swap makes the output part of the log, durably. It blocks: the engine has a
-// worker do it. What it replaces is removed after that; the removal need not be
-// durable, because SupersededSegments finds it again.
+// Swap durably makes the output part of the log. It blocks, so the engine runs it on a worker. The
+// replaced segments are removed afterward. Their removal need not be durable, because
+// SupersededSegments finds them again.
 func (o *Output) Swap(files core.FS) error {
 	if err := files.Rename(o.Path()+format.NewSuffix, o.Path()); err != nil {
 		return err
@@ -50,8 +50,8 @@ func (o *Output) discard(files core.FS) {
 const (
 	// writeBytes is about how much an output writes at a time.
 	writeBytes = 1 << 20
-	// markBytes is how far marks stand apart inside a write, so that a bad
-	// frame header does not cost the rest of it.
+	// markBytes is the distance between marks within a write, so that a corrupt frame header does
+	// not lose the rest of the write.
 	markBytes = 16 << 10
 )
 
@@ -61,17 +61,17 @@ const (
 type outputWriter struct {
 	file    core.File
 	header  *format.FileHeader
-	durable core.Index // of the partition: all inputs are
-	at      int64      // where buf goes
+	durable core.Index // the partition's; all inputs are durable
+	at      int64      // file position of buf
 	buf     []byte
-	marked  int // where in buf the last mark stands
+	marked  int // position of the last mark in buf
 	written int64
 
-	empty   format.FrameHeader // frames whose records are all gone, gathered
+	empty   format.FrameHeader // merged run of frames with no records left
 	gathers bool
 }
 
-// rewrite makes one output of a group of segments.
+// rewrite merges a group of segments into one output.
 func (c *Pass) rewrite(group []Segment, place core.SegmentNumber,
 	clean func() format.CleanPoints) (err error) {
 	first, last := &group[0], &group[len(group)-1]
@@ -146,7 +146,7 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 	return w.frame(&head, thin)
 }
 
-// gather takes a frame without records into the one that stands for its neighbours too.
+// gather merges a frame without records into the frame that also represents its neighbors.
 func (w *outputWriter) gather(h *format.FrameHeader) error {
 	if e := &w.empty; w.gathers && e.Term == h.Term && e.Generation == h.Generation &&
 		e.Next() == h.BaseOffset &&
@@ -211,8 +211,8 @@ func (w *outputWriter) flush() error {
 	return nil
 }
 
-// finish writes the header last, so that the clean point's time is not before
-// the work it stands for, and makes everything durable.
+// finish makes the output durable. It writes the header last, so that the clean point's time is not
+// earlier than the work it records.
 func (w *outputWriter) finish(clean format.CleanPoints) error {
 	if err := w.release(); err != nil {
 		return err
@@ -229,8 +229,8 @@ func (w *outputWriter) finish(clean format.CleanPoints) error {
 	return w.file.Sync()
 }
 
-// prove reads an output back: it must be whole and reach exactly as far as what
-// it replaces. The walk also makes its index.
+// prove reads an output back to verify that it is intact and covers exactly the range it replaces.
+// It also builds the output's index.
 func (c *Pass) prove(f core.File, o *Output, size int64,
 	end format.SealedPoint) error {
 	if err := c.scanner.Open(f, size, &o.Header); err != nil {

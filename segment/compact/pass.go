@@ -12,62 +12,57 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Pass keeps the newest record of each key. It is the only writer that
-// re-encodes batches, and it touches sealed segments alone: those whose frames
-// lie below the raft first index, and below the points of the two newest .state
-// files, so that no recovery ever replays what it changed.
+// Pass is a compaction pass, which keeps the newest record of each key. It is the only writer that
+// re-encodes batches. It touches only sealed segments whose frames are below the raft first index
+// and below the points of the two newest .state files, so recovery never replays changed data.
 //
-// What stays the same: every frame's base offset, span, term and place in the
-// order; every surviving record's bytes, offset, timestamp and leader epoch.
+// A pass preserves every frame's base offset, span, term and order, and every surviving record's
+// bytes, offset, timestamp and leader epoch.
 //
-// What may change: a batch holds fewer records and a smaller count. A batch
-// without records is dropped, unless it is its producer's last one here: then
-// its header stays with a count of 0, as Kafka keeps it, so that the producer's
-// sequence can still be told from the log. Clients see such a batch as one with
-// no records. A data frame whose batches are all gone keeps its place with an
-// empty payload; neighbours of one term and generation become one frame with the
-// index of the last and the span of all. Readers step over them.
+// A batch may lose records, which lowers its count. An empty batch is dropped unless it is its
+// producer's last batch here. In that case its header stays with a count of 0, as in Kafka, so that
+// the producer's sequence can still be recovered from the log. Clients see it as a batch with no
+// records. A data frame that loses all its batches remains with an empty payload. Adjacent empty
+// frames of the same term and generation merge into one frame with the last index and the combined
+// span. Readers skip such frames.
 //
-// Frames that only change the partition's state, such as offset commits, are
-// dropped: the .state files already contain their effect.
+// Frames that only change the partition's state, such as offset commits, are dropped: the .state
+// files already contain their effect.
 //
-// Records without a key are kept. A tombstone (a null value) is kept until all
-// older records of its key are gone and TombstoneRetention has passed since.
+// Records without a key are kept. A tombstone (a null value) is kept until all older records of its
+// key are gone and TombstoneRetention has passed since.
 //
-// One job is one pass: it learns the keys of the dirty part, which no pass has
-// seen, as far as MapBytes holds them, and rewrites all segments up to there.
-// Another pass goes on where this one ended: see CleanNext.
+// Each job runs one pass. It collects as many keys as fit in MapBytes from the dirty part, which no
+// pass has seen yet, and rewrites all segments up to that point. The next pass continues from
+// there; see CleanNext.
 //
-// The swap. Outputs are new segment files with new numbers under a name that
-// recovery removes, synced and read back by the job. The engine then takes them
-// in order, one at a time: Swap renames and syncs the folder, and when that has
-// completed the output takes the place of what it Replaces in the list of
-// segments, whose files are removed once no read uses them. After a
-// crash at any moment SupersededSegments tells which files are out: an output's
-// header says which range of frames it replaces, so each range is valid once,
-// before the rename through the old files and after it through the new one.
-// Outputs must become durable in order: a tombstone goes only where all older
-// outputs are in place. An output has a higher number than segments behind it, so
-// the order of a log's segments is that of their base index, not of their number.
-// Its .index file is written by the job; the .state files of what it replaces are
-// no longer usable, because their segment is gone.
+// Outputs are segment files with new numbers and with names that recovery deletes. The job syncs
+// and verifies them. The engine then swaps them in one at a time, in order: Swap renames the file
+// and syncs the directory, and the output then takes the place of the segments in Replaces, whose
+// files are removed once no read uses them. After a crash, SupersededSegments identifies the
+// obsolete files from the frame range in each output's header. Each range is thus valid exactly
+// once: in the old files before the rename, and in the new file after it. Outputs must become
+// durable in order, because a tombstone may be dropped only once all older outputs are in place. An
+// output has a higher number than the segments after it, so segments are ordered by base index, not
+// by number. The job writes the output's .index file. The .state files of the replaced segments
+// become unusable, because their segments are gone.
 type Pass struct {
 	Files core.FS
 	Clock core.Clock
-	Dir   string // the partition's folder
-	// Segments are all sealed ones that may be touched, in the log's order, from the first.
+	Dir   string // the partition's directory
+	// Segments are all the sealed segments that may be rewritten, in log order from the first.
 	Segments []Segment
 	// NumberNext is the first of len(Segments) segment numbers reserved for outputs.
 	NumberNext core.SegmentNumber
 	// Salt seeds the outputs' salts. It must be random.
 	Salt uint64
-	// LogStart: records below it are gone already.
+	// LogStart is the offset below which records are already deleted.
 	LogStart core.Offset
 	// SegmentBytes bounds the segments that are merged into one.
 	SegmentBytes int64
 	// MapBytes bounds the memory for keys.
 	MapBytes int64
-	// TrimOnly takes away nothing but what lies before LogStart, whatever the keys are.
+	// TrimOnly removes only the records before LogStart, regardless of their keys.
 	TrimOnly bool
 	// KeepState keeps the frames that only change state, and the segments that have nothing else.
 	// Release 0.2 can misread the order of segments once those are gone.
@@ -77,18 +72,18 @@ type Pass struct {
 	// Young, if not nil, reports whether a frame with this append time is too young to compact. The
 	// pass ends before the first such frame.
 	Young func(appendTime int64) bool
-	// Stopped, if not nil, is asked between frames whether to give up.
+	// Stopped, if not nil, is called between frames and reports whether to abort.
 	Stopped func() bool
 	// Ended is called on the shard.
 	Ended func(*Pass)
 
-	// Outputs are to be swapped in, in order. None: nothing had to change.
+	// Outputs must be swapped in, in order. It is empty if nothing had to change.
 	Outputs []*Output
 	// CleanNext is how far the log is clean once the outputs are in place.
 	CleanNext core.Offset
-	// Irregular are the numbers of segments that were left alone because they are
-	// damaged or hold frames that later ones replaced. While there are any, no
-	// tombstone is dropped: an older record may lie there for ever.
+	// Irregular lists the segments that were skipped because they are corrupt or contain frames
+	// that later ones replaced. While there are any, no tombstone is dropped, because an older
+	// record may remain in them indefinitely.
 	Irregular []core.SegmentNumber
 	// AppendLast is the append time of the last frame of each input that is not irregular.
 	AppendLast map[core.SegmentNumber]int64
@@ -96,7 +91,7 @@ type Pass struct {
 	Err        error
 
 	keys      *keyTable
-	droppable core.Offset // tombstones below it may go
+	droppable core.Offset // tombstones below this may be dropped
 	producers map[int64]core.Offset
 	irregular map[core.SegmentNumber]bool
 	scanner   format.Scanner
@@ -120,7 +115,7 @@ type Stats struct {
 }
 
 var (
-	// ErrStopped reports a job that was asked to give up; nothing has changed.
+	// ErrStopped reports a job that was aborted. Nothing has changed.
 	ErrStopped = errors.New("compaction: stopped")
 	// ErrGrows reports a frame that recompression made larger than a frame may be.
 	ErrGrows = errors.New("compaction: a recompressed frame exceeds the maximum frame size")
@@ -128,7 +123,7 @@ var (
 	errEnough = errors.New("enough")
 )
 
-// CleanNext is how far the segments' headers say that a log is clean.
+// CleanNext returns the offset up to which a log is compacted, according to its segment headers.
 func CleanNext(segments []Segment) core.Offset {
 	points := CleanPoints(segments)
 	return points.Next()
@@ -150,7 +145,7 @@ func (s *Segment) onlyState() bool {
 		s.End.Index >= s.Header.BaseIndex
 }
 
-// DirtyBytes is the size of what no pass has seen, and of all; for scheduling.
+// DirtyBytes returns the size of the uncompacted data and the total size, for scheduling.
 func DirtyBytes(segments []Segment, keepState bool) (dirty, all int64) {
 	clean := CleanNext(segments)
 	for i := range segments {
@@ -263,7 +258,7 @@ func (s *Segment) path(dir string) string {
 		s.Header.Segment)+format.LogExtension)
 }
 
-// inspect looks for what must not be rewritten, and for each producer's last batch.
+// inspect finds data that must not be rewritten, and each producer's last batch.
 func (c *Pass) inspect(s *Segment) error {
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
 	regular, appended := true, int64(0)
@@ -311,7 +306,7 @@ func (c *Pass) boundProducers() {
 	maps.DeleteFunc(c.producers, func(_ int64, o core.Offset) bool { return o < oldest })
 }
 
-// learn fills the table with the keys of the dirty part, as far as it holds them.
+// learn fills the table with as many keys of the dirty part as fit.
 func (c *Pass) learn(clean core.Offset) error {
 	c.keys = newKeyTable(c.MapBytes)
 	start := clean
@@ -331,8 +326,8 @@ func (c *Pass) learn(clean core.Offset) error {
 			if c.Young != nil && c.Young(h.AppendTime) {
 				return errEnough
 			}
-			// A frame that does not fit is left for the next pass. The first one must
-			// fit, or no pass would ever get on.
+			// A frame that does not fit is left for the next pass. The first frame must fit, or no
+			// pass would ever make progress.
 			first := c.CleanNext <= start
 			if h.Kind == format.FrameData && !c.learnFrame(payload, first) {
 				return errEnough
@@ -367,14 +362,13 @@ func (c *Pass) learnFrame(payload []byte, grow bool) bool {
 	return fits
 }
 
-// groups cuts the segments that lie below the clean point into runs that become
-// one segment each.
+// groups splits the segments below the clean point into runs that become one segment each.
 func (c *Pass) groups() [][]Segment {
 	var groups [][]Segment
 	open, size := false, int64(0)
 	for i := range c.Segments {
 		s := &c.Segments[i]
-		// Segments that do not follow each other seamlessly stay apart.
+		// Segments that are not contiguous are not merged.
 		open = open && s.Header.BaseIndex == c.Segments[i-1].End.Index+1 &&
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
 		unseen := s.Header.BaseOffset >= c.CleanNext &&
@@ -393,7 +387,7 @@ func (c *Pass) groups() [][]Segment {
 	return groups
 }
 
-// keep says whether a record stays.
+// keep reports whether a record survives compaction.
 func (c *Pass) keep(r *proto.Record) bool {
 	offset := core.Offset(r.Offset)
 	if offset < c.LogStart {
@@ -409,7 +403,7 @@ func (c *Pass) keep(r *proto.Record) bool {
 	return !ok || offset >= newest
 }
 
-// changes says whether a segment has anything to lose.
+// changes reports whether compaction would remove anything from a segment.
 func (c *Pass) changes(s *Segment) (bool, error) {
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 		if !c.KeepState && changesState(h) {
@@ -444,11 +438,11 @@ func (c *Pass) lastOfProducer(b proto.Batch) bool {
 	return ok && last == core.Offset(b.BaseOffset())
 }
 
-// thin makes the payload of a data frame without what goes.
+// thin builds a data frame's payload without the records that compaction removes.
 func (c *Pass) thin(payload []byte) ([]byte, error) {
 	c.payload = c.payload[:0]
 	err := format.EachBatch(payload, func(_ int, b proto.Batch) error {
-		if c.TrimOnly && core.Offset(b.NextOffset()) > c.LogStart { // as the producer built it
+		if c.TrimOnly && core.Offset(b.NextOffset()) > c.LogStart { // keep it unchanged
 			c.payload = append(c.payload, b...)
 			return nil
 		}
