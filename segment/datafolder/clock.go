@@ -11,11 +11,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The steady time of core.SteadyClock goes on over restarts by what meta/clock says. One shard
-// writes the file; a build that does not know it leaves it alone. Without it the wall clock of
-// the first reading is believed.
+// meta/clock lets the steady time of core.SteadyClock continue across restarts. One shard writes
+// the file, and builds that don't know it ignore it. If it is missing, the first wall clock reading
+// is trusted.
 //
-// Its body is
+// Its body is:
 //
 //	version u8 (1) | synced u8 | skipped i64 | for each era: from i64, to i64, ahead i64
 
@@ -56,7 +56,7 @@ func parseClock(b []byte) (p core.ClockPast, err error) {
 	return p, nil
 }
 
-// clockStart is what all shards' steady clocks begin with: one reading, so that they agree.
+// clockStart is the single reading that all shards' steady clocks start from, so that they agree.
 type clockStart struct {
 	known bool
 	past  core.ClockPast
@@ -64,7 +64,7 @@ type clockStart struct {
 	ahead atomic.Int64 // of the last era on disk
 }
 
-// SteadyClock begins the steady time of a shard.
+// SteadyClock starts a shard's steady clock.
 func (d *Folder) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock, gap,
 	counted int64) {
 	d.mu.Lock()
@@ -94,7 +94,7 @@ func ClockSynced(port core.Clock) bool {
 	return ok && c.Synced()
 }
 
-// SaveClock writes what is known of the clock, and its copy.
+// SaveClock writes the clock's history to meta/clock and its copy.
 func (d *Folder) SaveClock(past *core.ClockPast) error {
 	err := d.saveMeta(format.ClockPath, 0, appendClock(nil, past))
 	if err == nil {
@@ -103,6 +103,6 @@ func (d *Folder) SaveClock(past *core.ClockPast) error {
 	return err
 }
 
-// ClockAhead is by how much the wall clock was ahead of the steady time in the last era on disk.
-// Any thread may ask.
+// ClockAhead returns how far the wall clock was ahead of steady time in the last era on disk. It is
+// safe for concurrent use.
 func (d *Folder) ClockAhead() int64 { return d.clock.ahead.Load() }

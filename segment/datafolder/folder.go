@@ -18,13 +18,13 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// Options say how a data folder is made or changed at start-up.
+// Options control how a data directory is created or changed at startup.
 type Options struct {
 	// Shards is the number of shards that the node runs with.
 	Shards int
-	// JournalBytes is the size of one shard's journal, JournalFileBytes that of one of its files.
+	// JournalBytes is the size of one shard's journal. JournalFileBytes is the size of each file.
 	JournalBytes, JournalFileBytes int64
-	// Rand gives the identity and the salts; nil is crypto/rand.
+	// Rand generates the identity and the salts. If it is nil, crypto/rand is used.
 	Rand io.Reader
 	Log  *slog.Logger
 }
@@ -35,32 +35,31 @@ const (
 	JournalFilesDefault     = 4
 	// JournalFileBytesMin holds a header and a few groups with the largest gathered frame.
 	JournalFileBytesMin = 1 << 20
-	// journalFilesMin is one to write to, one that is being emptied, and one free.
+	// journalFilesMin allows for one file being written, one being emptied, and one free.
 	journalFilesMin = 3
 	// journalFilesMax bounds the list in meta/.
 	journalFilesMax = 1024
 )
 
-// Folder is a data folder that has been opened: its identity, the layout of its
-// shards, the list of their journal files.
+// Folder is an open data directory: its identity, its shard layout and the list of journal files.
 type Folder struct {
 	fs   core.FS
 	log  *slog.Logger
 	rand io.Reader
 
-	// Incarnation is random per data folder, so that a foreign or restored file is
-	// recognised. ClusterID is given at the first start.
+	// Incarnation is random per data directory, so that foreign or restored files are detected.
+	// ClusterID is assigned at the first startup.
 	Incarnation [16]byte
 	ClusterID   string
 
-	mu       sync.Mutex // shards open in parallel and may each list one more file
+	mu       sync.Mutex // shards open in parallel, and each may add a file
 	layout   uint32
 	shards   int
 	journals [][]format.JournalFile // per shard
 
 	clock clockStart // under mu
 
-	// how many each shard should have; a change of the shard count or cut starts can make more
+	// The target per shard. Changing the shard count or interrupting startup can create more.
 	JournalFiles int
 }
 
@@ -70,7 +69,7 @@ func (d *Folder) Shards() int { return d.shards }
 // Layout numbers the shard layout; it rises when the number of shards changes.
 func (d *Folder) Layout() uint32 { return d.layout }
 
-// Journal is where a shard's journal lies.
+// Journal returns the location of a shard's journal.
 func (d *Folder) Journal(shard core.ShardID) *replay.Place {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,9 +77,9 @@ func (d *Folder) Journal(shard core.ShardID) *replay.Place {
 		Listed: d.journals[shard]}
 }
 
-// Open opens a data folder, makes it on the first start, and moves the
-// journals when the number of shards changed. It blocks. Each step may be cut by
-// a crash and is repeated or finished by the next start.
+// Open opens a data directory, creating it at the first startup, and moves the journals if the
+// number of shards changed. It blocks. If a crash interrupts a step, the next startup repeats or
+// finishes it.
 func Open(files core.FS, o Options) (*Folder, error) {
 	if err := o.complete(); err != nil {
 		return nil, err
@@ -116,9 +115,9 @@ func Open(files core.FS, o Options) (*Folder, error) {
 	if err := d.repairMeta(); err != nil {
 		return nil, err
 	}
-	// The process before may have ended between giving these files their names and making the names
-	// durable: what follows from them, such as to remove another layout, must not become durable
-	// before.
+	// The previous process may have exited after renaming these files but before syncing the
+	// directory. Changes that depend on them, such as removing another layout, must not become
+	// durable first.
 	if err := files.SyncDir(format.MetaDir); err != nil {
 		return nil, err
 	}
@@ -168,8 +167,8 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// refuseUsed keeps a folder that lost its meta/ from being taken for a new one.
-// The layout is written last, and topics/ is made after it.
+// refuseUsed prevents a directory that lost its meta/ from being mistaken for a new one. The layout
+// is written last, and topics/ is created after it.
 func (d *Folder) refuseUsed(identity, layout bool) error {
 	if layout {
 		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",
@@ -186,8 +185,8 @@ func (d *Folder) refuseUsed(identity, layout bool) error {
 	return nil
 }
 
-// create makes a folder from nothing or from what an interrupted try left. The
-// layout file comes last: without it nothing was ever stored.
+// create initializes a directory that is empty or was left by an interrupted attempt. The layout
+// file is written last, so if it is missing, no data was ever stored.
 func (d *Folder) create(identity bool, o *Options) error {
 	if err := d.fs.MakeDir(format.MetaDir); err != nil {
 		return err
@@ -236,11 +235,11 @@ func (d *Folder) create(identity bool, o *Options) error {
 	return d.fs.SyncDir(".")
 }
 
-// journalDiskShare: new journals take at most this part of what is free.
+// journalDiskShare limits new journals to 1/journalDiskShare of the free disk space.
 const journalDiskShare = 4
 
-// fitJournal makes new journals smaller than was asked for where the disk is small: they
-// would leave no room for records. Their files are as many, so later starts find what they want.
+// fitJournal makes new journals smaller than requested on a small disk, to leave room for records.
+// The number of files stays the same, so later startups find as many as they expect.
 func (d *Folder) fitJournal(o *Options) error {
 	_, free, err := d.fs.Space()
 	if err != nil {
@@ -259,8 +258,8 @@ func (d *Folder) fitJournal(o *Options) error {
 	return nil
 }
 
-// createJournals makes a layout's folders and files durable. The first file of a
-// shard is written with zeros at once, the others in the background after the start.
+// createJournals durably creates a layout's directories and files. Each shard's first file is
+// zeroed immediately, and the others in the background after startup.
 func (d *Folder) createJournals(layout uint32, journals [][]format.JournalFile) error {
 	for shard := range journals {
 		dir := format.ShardDir(layout, core.ShardID(shard))
@@ -309,7 +308,7 @@ func (d *Folder) createJournal(layout uint32, shard core.ShardID, listed format.
 	return f.Sync()
 }
 
-// ZeroBytes is how much of zeros is written at a time.
+// ZeroBytes is the size of each write of zeros.
 const ZeroBytes = 1 << 20
 
 // zeroBuffer is aligned for direct I/O, and is never written to.
@@ -355,8 +354,8 @@ func (d *Folder) saveLayout() error {
 	return d.saveMeta(format.LayoutPath, l.Number, l.Body())
 }
 
-// removeOtherLayouts removes what an interrupted change of the shard count left:
-// a new layout that was not switched to, or an old one that was left behind.
+// removeOtherLayouts cleans up after an interrupted change of the shard count. It removes a new
+// layout that was never activated, or an old one that was left over.
 func (d *Folder) removeOtherLayouts() error {
 	entries, err := d.fs.List(".")
 	if err != nil {

@@ -10,27 +10,27 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The journal writes over blocks that it has, so that it goes on while the disk is
-// full: checkpoints, log starts and cursors always find room. Where a file system
-// moves what is written over, because a copy shares the blocks or because it always
-// does, that takes space, and a write that finds none ends the process.
+// The journal overwrites blocks that it already owns, so it keeps working on a full disk:
+// checkpoints, log starts and cursors always fit. A copy-on-write file system needs free space to
+// overwrite a block, either always or when a copy shares the block. A write that finds no space
+// terminates the process.
 
 // blockOwner is a file system that can give a file blocks of its own.
 type blockOwner interface {
-	// OwnBlocks wraps core.ErrDiskMoves where the file cannot have them.
+	// OwnBlocks returns an error wrapping core.ErrDiskMoves if the file can't own its blocks.
 	OwnBlocks(path string) error
 }
 
-// stayJournal has a new, empty journal file written where it is. What keeps it from that
-// is told when the shard opens it.
+// stayJournal arranges for a new, empty journal file to be overwritten in place. Failures are
+// reported when the shard opens the file.
 func (d *Folder) stayJournal(name string) {
 	if owner, ok := d.fs.(blockOwner); ok {
 		_ = owner.OwnBlocks(name)
 	}
 }
 
-// OwnJournal gives the journal files of a shard blocks of their own before anything is
-// written to them. What cannot be done is told, and the journal goes on as it is.
+// OwnJournal gives a shard's journal files their own blocks before anything is written to them.
+// Failures are logged, and the journal is then used as it is.
 func (d *Folder) OwnJournal(shard core.ShardID) {
 	owner, ok := d.fs.(blockOwner)
 	if !ok {
@@ -46,7 +46,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 		if errors.Is(err, core.ErrDiskMoves) {
 			err = d.replaceJournal(owner, name)
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // the replay says what is missing
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // replay reports missing files
 			refused = fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -56,7 +56,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 	}
 }
 
-// replaceJournal copies a journal file to one that stays where it is.
+// replaceJournal replaces a journal file with a copy that is overwritten in place.
 func (d *Folder) replaceJournal(owner blockOwner, name string) error {
 	old, err := d.fs.OpenRead(name)
 	if err != nil {
@@ -68,7 +68,7 @@ func (d *Folder) replaceJournal(owner blockOwner, name string) error {
 		return err
 	}
 	fresh := name + format.NewSuffix
-	if err := d.fs.RemoveAll(fresh); err != nil { // of an interrupted try
+	if err := d.fs.RemoveAll(fresh); err != nil { // left by an interrupted attempt
 		return err
 	}
 	if err := d.copyJournal(owner, old, fresh, size); err != nil {

@@ -5,7 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// AddJournal lists one more journal file of a shard.
+// AddJournal adds a file to a shard's list of journal files.
 func (d *Folder) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -14,7 +14,7 @@ func (d *Folder) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile
 		listed.Number = max(listed.Number, l.Number+1)
 	}
 	name := format.JournalPath(d.layout, shard, listed.Number)
-	if err := d.fs.RemoveAll(name); err != nil { // of an interrupted try: it was not listed
+	if err := d.fs.RemoveAll(name); err != nil { // unlisted leftover of an interrupted attempt
 		return listed, err
 	}
 	if err := d.createJournal(d.layout, shard, listed, true); err != nil {

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// The copy is written first, and each start makes the two the same again before it
-// uses what they say. So a copy that differs is of a change that was cut short: it
-// is newer than the file, and everything that it names was made durable before.
+// The copy is written first, and every startup reconciles the file and its copy before using them.
+// A copy that differs therefore comes from an interrupted change: it is newer than the file, and
+// everything it refers to is already durable.
 
 // saveMeta replaces a file of meta/ and its copy.
 func (d *Folder) saveMeta(name string, layout uint32, body []byte) error {
@@ -21,7 +21,8 @@ func (d *Folder) saveMeta(name string, layout uint32, body []byte) error {
 	return d.PutFile(name, b)
 }
 
-// RaiseLevel lets newer things stand in the folder. Older releases refuse it from then on.
+// RaiseLevel raises the directory's feature level, allowing newer formats. Older releases refuse to
+// open the directory afterward.
 func (d *Folder) RaiseLevel(level core.Level) error {
 	before, err := format.ReadLevel(d.fs)
 	if err != nil || before >= level {
@@ -30,7 +31,7 @@ func (d *Folder) RaiseLevel(level core.Level) error {
 	return d.saveMeta(format.LevelPath, 0, format.LevelBody(level))
 }
 
-// PutFile replaces a file as a whole: written aside, synced, moved.
+// PutFile replaces a file atomically: it writes a temporary file, syncs it and renames it.
 func (d *Folder) PutFile(name string, b []byte) error {
 	if err := format.WriteFile(d.fs, name+format.NewSuffix, b, true); err != nil {
 		return err
@@ -62,7 +63,7 @@ func (d *Folder) repairMeta() error {
 		d.log.Info("the copy of a file in meta/ is missing or differs; rewriting it",
 			"file", name+format.CopySuffix)
 		if err := d.PutFile(name+format.CopySuffix, b); err != nil {
-			// A whole one of another time must not stay: it would be taken for the truth.
+			// An intact but outdated copy must not remain, because it would be trusted.
 			if format.CheckMetaFile(copied) == nil || !errors.Is(err, core.ErrDiskFull) {
 				return err
 			}

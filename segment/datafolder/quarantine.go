@@ -11,18 +11,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// QuarantineDir keeps what belongs to no known partition.
+// QuarantineDir holds data that belongs to no known partition.
 const QuarantineDir = "quarantine"
 
-// QuarantinePath is the file that keeps frames of an unknown partition which only
-// the journal held. Its content is whole frames, one after the other.
+// QuarantinePath returns the file for frames of an unknown partition that existed only in the
+// journal. The file is a sequence of complete frames.
 func QuarantinePath(id core.PartitionID, sequence uint64) string {
 	return path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d.frames", id, sequence))
 }
 
-// QuarantineFolders moves the folders of unknown partitions below topics/ into
-// quarantine, by name. It is called once per data folder, after the metadata has
-// been replayed.
+// QuarantineFolders moves the directories of unknown partitions from topics/ into quarantine,
+// identifying them by name. It is called once per data directory, after metadata replay.
 func (d *Folder) QuarantineFolders(together core.Together, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
 	folders, err := d.partitionFolders()
@@ -33,7 +32,7 @@ func (d *Folder) QuarantineFolders(together core.Together, known func(topic core
 	together.Do(len(folders), func(i int) { ids[i] = d.partitionOf(folders[i].dir) })
 	for i, f := range folders {
 		n, err := strconv.ParseUint(path.Base(f.dir), 10, 32)
-		// One that is not written as PartitionDir writes it is never opened.
+		// A directory whose name is not in PartitionDir's format is never opened.
 		if err == nil && f.dir == format.PartitionDir(f.topic, core.PartitionNumber(n)) &&
 			known(f.topic, core.PartitionNumber(n), ids[i]) {
 			continue
@@ -49,7 +48,7 @@ func (d *Folder) QuarantineFolders(together core.Together, known func(topic core
 	return moved, nil
 }
 
-// partitionFolder is something that lies in the folder of a topic.
+// partitionFolder is an entry in a topic's directory.
 type partitionFolder struct {
 	topic core.TopicID
 	dir   string
@@ -79,7 +78,7 @@ func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
 	return folders, nil
 }
 
-// moveAside moves a folder into quarantine, durably.
+// moveAside durably moves a directory into quarantine.
 func (d *Folder) moveAside(dir, to string) error {
 	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
 		return err
@@ -95,7 +94,7 @@ func (d *Folder) moveAside(dir, to string) error {
 	return nil
 }
 
-// partitionOf reads the partition's id from a segment's header; 0 unknown.
+// partitionOf reads the partition ID from a segment header. It returns 0 if the ID is unknown.
 func (d *Folder) partitionOf(dir string) core.PartitionID {
 	entries, err := d.fs.List(dir)
 	if err != nil {

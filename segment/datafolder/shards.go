@@ -10,16 +10,14 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// changeShards moves the journals to a layout with another number of shards.
-// Everything that the old journals hold is copied, group by group, to the new
-// journals of the partitions' new shards: frames keep their generation, so the
-// copies are the same frames. The new layout is complete and synced before the
-// layout file is replaced; then the old one is removed. A crash at any point
-// leaves either layout whole, and the rest is repeated.
+// changeShards moves the journals to a layout with a different number of shards. It copies the old
+// journals, group by group, to the journals of the partitions' new shards. Frames keep their
+// generation, so the copies are identical. The new layout is complete and synced before the layout
+// file is replaced, and only then is the old layout removed. A crash at any point leaves one layout
+// intact, and the remaining steps are repeated.
 //
-// Frames are not sorted into segments here: they name partitions, not topics, and
-// which topic a partition belongs to is in the metadata log, which lies in one of
-// these journals.
+// Frames are not written to segments here. They identify partitions, not topics, and the mapping to
+// topics is in the metadata log, which is itself in one of these journals.
 func (d *Folder) changeShards(o *Options) error {
 	var sources []*replay.Journal
 	needed := make([]int64, o.Shards)
@@ -31,8 +29,8 @@ func (d *Folder) changeShards(o *Options) error {
 		}
 		for _, f := range r.Files {
 			if f.Unreadable != nil {
-				// What cannot be read now may be readable later. The old journals go once they are
-				// copied, and what was not copied with them.
+				// Data that is unreadable now may be readable later. The old journals are removed
+				// after the copy, so anything not copied would be lost.
 				return fmt.Errorf("the number of shards cannot change unless the whole journal is readable; start with %d shards as before: %w",
 					d.shards, f.Unreadable)
 			}
@@ -52,7 +50,7 @@ func (d *Folder) changeShards(o *Options) error {
 	journals := make([][]format.JournalFile, o.Shards)
 	for shard := range journals {
 		files := o.JournalBytes / o.JournalFileBytes
-		// A group's padding and the room that its last frame did not fit cost up to half.
+		// Group padding, and space too small for a group's last frame, can waste up to half.
 		for files < 2*needed[shard]/o.JournalFileBytes+journalFilesMin {
 			files++
 		}
@@ -82,7 +80,7 @@ func (d *Folder) changeShards(o *Options) error {
 type journalCopy struct {
 	folder   *Folder
 	shard    core.ShardID
-	at       int // file in the list
+	at       int // index of the current file in the list
 	file     core.File
 	header   format.FileHeader
 	position int64
@@ -109,8 +107,8 @@ func (d *Folder) fillJournals(old *Folder, sources []*replay.Journal, clean bool
 	return nil
 }
 
-// copyJournal hands what one old journal says to the new ones: each partition's
-// generations, values and frames, in the order in which they stood.
+// copyJournal copies one old journal to the new ones: each partition's generations, checkpoint
+// values and frames, in their original order.
 func copyJournal(old *Folder, shard core.ShardID, r *replay.Journal, copies []*journalCopy) error {
 	ids := make([]core.PartitionID, 0, len(r.Partitions))
 	for id := range r.Partitions {
@@ -165,7 +163,7 @@ func (c *journalCopy) groupBytesMax() int {
 		(c.folder.journals[c.shard][0].Bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1)))
 }
 
-// add takes a frame into the group being made.
+// add appends a frame to the current group.
 func (c *journalCopy) add(frame []byte) error {
 	if len(c.body) > 0 && format.GroupHeaderBytes+len(c.body)+len(frame) > c.groupBytesMax() {
 		if err := c.write(0); err != nil {
@@ -176,7 +174,7 @@ func (c *journalCopy) add(frame []byte) error {
 	return nil
 }
 
-// write ends the group.
+// write writes out the current group.
 func (c *journalCopy) write(flags format.GroupFlags) error {
 	n := format.AlignUp(int64(format.GroupHeaderBytes + len(c.body)))
 	list := c.folder.journals[c.shard]
@@ -207,7 +205,7 @@ func (c *journalCopy) write(flags format.GroupFlags) error {
 	return nil
 }
 
-// next goes on in the next file.
+// next switches to the next file.
 func (c *journalCopy) next() error {
 	if err := c.close(); err != nil {
 		return err
@@ -242,8 +240,8 @@ func (c *journalCopy) close() error {
 	return err
 }
 
-// finish ends the copy with a group of its own, which carries the clean mark when
-// all the old journals had one, and calls everything before it synced.
+// finish ends the copy with a separate group that records all earlier groups as synced. That group
+// has the clean mark if all the old journals had one.
 func (c *journalCopy) finish() error {
 	if len(c.body) > 0 {
 		if err := c.write(0); err != nil {
@@ -263,7 +261,7 @@ func (c *journalCopy) finish() error {
 	return c.close()
 }
 
-// sync syncs what was written without giving the file up.
+// sync syncs the written data without closing the file.
 func (c *journalCopy) sync() error {
 	if c.file == nil {
 		return nil
