@@ -6,43 +6,42 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Hit is the answer of a look-up by time.
+// Hit is the result of a lookup by timestamp.
 type Hit struct {
 	Offset    core.Offset
 	Timestamp int64
 	Epoch     core.LeaderEpoch // of the record's batch
-	// Inexact says that the batch could not be opened (damaged records, or more than
-	// the limit): Offset is its first one, so a reader sees too much, never too little.
+	// Inexact is set if the batch could not be decoded because it is corrupt or too large. Offset
+	// is then the batch's first offset, so a reader may see extra records but misses none.
 	Inexact bool
 }
 
-// Query is what a look-up asks for.
+// Query describes a lookup.
 type Query struct {
-	// Timestamp asks for the first record, by offset, with at least this timestamp.
-	// With Max the record with the greatest timestamp is asked for, and of several
-	// the one with the lowest offset, as Kafka answers.
+	// Timestamp selects the first record, by offset, with at least this timestamp. Max selects the
+	// record with the greatest timestamp instead. As in Kafka, the lowest offset wins a tie.
 	Timestamp int64
 	Max       bool
-	// Only records of [First, Limit) count: from the log start to what readers may see.
+	// Only records in [First, Limit) are searched: from the log start to the last readable offset.
 	First, Limit core.Offset
 }
 
-// Source is a part of a log to look through, in order of offsets: either a
-// copy of whole record batches, or a place in a segment file.
+// Source is a part of a log to search in offset order: either a copy of complete record batches, or
+// a range of a segment file.
 type Source struct {
 	// Batches are copies from memory that the job owns.
 	Batches []byte
-	// Path names a segment file, to be read from a place where a frame begins up to
-	// End (0: the file's end). Header is that of the file.
+	// Path is a segment file to read from a frame boundary up to End (0 means the end of the file).
+	// Header is the file's header.
 	Path   string
 	Header format.FileHeader
 	From   format.SealedPoint
 	End    int64
-	// Past is the first index that does not count in the file; 0 is none.
+	// Past is the first index to ignore in the file, or 0 for no limit.
 	Past core.Index
 }
 
-// Job is the worker job of a look-up by time.
+// Job is the worker job for a lookup by timestamp.
 type Job struct {
 	Files   core.FS
 	Query   Query
@@ -57,7 +56,7 @@ type Job struct {
 	finder timeFinder
 }
 
-// Run looks through the sources.
+// Run searches the sources.
 func (l *Job) Run() {
 	l.finder.reset(l.Query)
 	var s format.Scanner
@@ -106,8 +105,8 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	return s.Err()
 }
 
-// Find looks through batches that lie in memory. It decompresses, so it is
-// for workers and small tails.
+// Find searches batches in memory. It decompresses them, so use it only on workers or for small log
+// tails.
 func Find(batches []byte, q Query) (Hit, bool) {
 	var f timeFinder
 	f.reset(q)
@@ -129,14 +128,14 @@ func (f *timeFinder) batches(b []byte) {
 	for len(b) > 0 && !f.done {
 		batch, rest, err := proto.NextBatch(b)
 		if err != nil {
-			return // damaged: the frame's checksum was good, so it was stored like this
+			return // corrupt; the frame's checksum matched, so it was stored this way
 		}
 		f.batch(batch)
 		b = rest
 	}
 }
 
-// batch opens a batch only when its header says that the answer may be inside.
+// batch decodes a batch only if its header shows that it may contain the result.
 func (f *timeFinder) batch(b proto.Batch) {
 	q := &f.query
 	if core.Offset(b.BaseOffset()) >= q.Limit {
