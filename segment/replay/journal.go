@@ -22,34 +22,34 @@ type Frame struct {
 	Span       uint32
 	Bytes      uint32
 	Kind       format.FrameKind
-	Bad        bool // the header is good, the payload is not
-	Synced     bool // the group that held it is known to have been synced
-	repaired   bool // its header may be hurt where it stands
+	Bad        bool // the header is valid but the payload is corrupt
+	Synced     bool // its group is known to have been synced
+	repaired   bool // its header may be corrupt on disk
 	File       uint32
 	Position   int64  // of the frame in the file
-	Held       string // the file of held/ that it stands in; "": in the journal, or a segment
-	Raw        []byte // all of the frame, if the replay of the journal kept it
+	Held       string // its file in held/; "" if it is in the journal or a segment
+	Raw        []byte // the whole frame, if journal replay kept it in memory
 }
 
 func (f *Frame) Next() core.Offset { return f.Base + core.Offset(f.Span) }
 
-// Generation is the record that a generation begins at an index.
+// Generation records the index at which a generation begins.
 type Generation struct {
 	Generation core.Generation
 	Start      core.Index
 	Term       core.Term
 }
 
-// Partition is what a shard's journal says of one partition.
+// Partition is the state of one partition according to a shard's journal.
 type Partition struct {
 	Frames        []Frame // in the order of the journal
 	Generations   []Generation
 	Checkpoint    format.Checkpoint // the newest values over all entries
-	HasCheckpoint bool              // there was one
-	Records       []uint32          // files that hold records or checkpoint entries of it
+	HasCheckpoint bool              // a checkpoint was found
+	Records       []uint32          // files with its records or checkpoint entries
 	Unknown       error             // a frame of a kind that this build does not know
-	Journaled     bool              // the journal itself says something of it
-	Dropped       bool              // an earlier log of the partition was: nothing older counts
+	Journaled     bool              // the journal itself mentions the partition
+	Dropped       bool              // an earlier log was dropped; older data is void
 	Opened        bool
 	Refused       bool // it could not be opened
 }
@@ -58,22 +58,22 @@ type Partition struct {
 type Journal struct {
 	Partitions map[core.PartitionID]*Partition
 	Files      []*File // as listed
-	floor      uint64  // groups below are not needed
+	floor      uint64  // groups below this are not needed
 	Last       uint64  // the last group accepted
-	Synced     uint64  // the highest group that anything calls synced
+	Synced     uint64  // the highest group recorded as synced
 	Sequence   uint64  // the highest sequence seen, valid or not
 	Clean      bool
-	Boot       uint64 // of the machine, when replicated logs were last written; 0 unknown
-	Head       *File  // where writing goes on; nil: in a free file
+	Boot       uint64 // machine boot that last wrote replicated logs; 0 if unknown
+	Head       *File  // where writing resumes; nil means in a free file
 	HeadEnd    int64
 	Damages    int
-	Repaired   int // groups with a hurt header that could be restored
+	Repaired   int // groups whose corrupt header was repaired
 	TornGroups int
 
-	keepBytes int64 // how much of the newest groups is kept in memory for the logs
+	keepBytes int64 // bytes of the newest groups kept in memory
 }
 
-// Place says where a shard's journal lies.
+// Place describes where a shard's journal is stored.
 type Place struct {
 	Files       core.FS
 	Incarnation [16]byte
@@ -90,35 +90,34 @@ type File struct {
 	Header format.FileHeader
 	Bad    error // of the header
 	Size   int64
-	First  uint64 // of its accepted groups; 0: it holds nothing needed
+	First  uint64 // first accepted group; 0 if none is needed
 	Groups []Group
-	zeros  bool // nothing was ever written behind the header
+	zeros  bool // nothing was ever written after the header
 	MaxGen uint32
-	// Unreadable is why the device did not give all of it; nil when it did.
+	// Unreadable is the device error that prevented reading the whole file, or nil.
 	Unreadable error
 }
 
-// Group is a group found in a file, whole or only by its header.
+// Group is a group found in a file. Only its header may be intact.
 type Group struct {
 	format.GroupHeader
 	file     *File
 	Position int64
 	Whole    bool
-	repaired bool // a header of it was hurt and could be restored
-	Void     bool // a later restart does not know it
+	repaired bool // one of its headers was corrupt and was repaired
+	Void     bool // a later restart did not accept it
 
-	floor    uint64 // groups below are not needed, says a checkpoint in it; 0: none says so
-	floorErr error  // why a checkpoint in it says nothing
+	floor    uint64 // first needed group, from a checkpoint in it; 0 if none
+	floorErr error  // why a checkpoint in it could not be parsed
 }
 
 func (g *Group) End() int64 {
 	return format.AlignUp(g.Position + format.GroupHeaderBytes + int64(g.Bytes))
 }
 
-// Read reads all journal files of a shard: first the groups of each,
-// then, in order of their sequence, the frames of those that count. The newest keepBytes
-// of them stay in memory: the frames of thousands of partitions lie between each other,
-// and each would be a read of its own.
+// Read reads all journal files of a shard. It first finds the groups in each file, then reads the
+// frames of the accepted groups in sequence order. The newest keepBytes stay in memory, because the
+// frames of thousands of partitions are interleaved and each would otherwise need its own read.
 func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	r := &Journal{Partitions: make(map[core.PartitionID]*Partition), floor: 1,
 		keepBytes: keepBytes}
@@ -158,7 +157,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	return r, nil
 }
 
-// ReadFile finds the groups of one file. A missing file is loss.
+// ReadFile finds the groups in one file. A missing file is treated as data loss.
 func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	name := format.JournalPath(d.Layout, d.Shard, listed.Number)
 	file, err := d.Files.OpenRead(name)
@@ -188,7 +187,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	}
 	salted := f.Bad == nil
 	if !salted {
-		// The header is hurt: the newest group says which ones belong together.
+		// The header is corrupt, so use the newest group to tell which groups belong together.
 		f.Header.Salt, f.Header.FileGeneration, salted = format.NewestGroup(&w, d.Layout, d.Shard)
 	}
 	tries := repairTriesMax
@@ -249,10 +248,9 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	return f, nil
 }
 
-// readable refuses a journal of which the device did not give all. A group that was not
-// given looks like one that was torn, so an acknowledged one would be cut and its place
-// written over; the next start may well be given it. Files that recycling has freed
-// hold nothing that is needed.
+// readable rejects a journal that the device could not read completely. An unreadable group looks
+// like a torn one, so an acknowledged group would be truncated and overwritten, although the next
+// startup may be able to read it. Files freed by recycling contain nothing that is needed.
 func (r *Journal) readable() error {
 	for _, f := range r.Files {
 		if f.Unreadable == nil {
@@ -285,7 +283,7 @@ func (r *Journal) findFloor(all []Group) error {
 	return nil
 }
 
-// floorOf is the newest such record in a group.
+// floorOf returns the newest recycling floor recorded in a group.
 func floorOf(body []byte) (floor uint64, err error) {
 	err = format.EachFrame(body, func(_ int, h *format.FrameHeader, payload []byte,
 		err error) error {
@@ -331,8 +329,8 @@ func (r *Journal) eachGroup(d *Place, groups []Group,
 			repairBody(body, g.BodyCRC)
 		}
 		if g.Whole && w.Unreadable > 0 && proto.CRC(body) != g.BodyCRC {
-			// It was given a moment before. Without its frames the partitions would seem to end
-			// or to be damaged here, and what is not replayed is recycled.
+			// The group was readable a moment ago. Without its frames, partitions would appear to
+			// end or be corrupt here, and data that is not replayed gets recycled.
 			return fmt.Errorf("%s: %w: %w", g.file.Path, format.ErrUnreadable, w.Err)
 		}
 		if err := each(g, body); err != nil {
@@ -342,9 +340,9 @@ func (r *Journal) eachGroup(d *Place, groups []Group,
 	return nil
 }
 
-// VoidGroups marks the groups between a restart and the last one that its recovery
-// accepted: those behind a torn one may still lie in the file, whole. A restart
-// that a later one does not know is void itself.
+// VoidGroups marks as void the groups between a restart and the last group that its recovery
+// accepted. Groups after a torn one may still be intact in the file. A restart that a later restart
+// did not accept is itself void.
 func VoidGroups(all []Group) {
 	known := uint64(math.MaxUint64)
 	for i := len(all) - 1; i >= 0; i-- {
@@ -358,9 +356,9 @@ func VoidGroups(all []Group) {
 	}
 }
 
-// walk decides which groups count. A group counts when it follows the last one,
-// or opens a restart that names the last one. A missing or bad group is damage
-// when anything calls it synced; else it is where the journal ends.
+// walk decides which groups to accept. A group is accepted if it follows the last accepted group,
+// or begins a restart that refers to that group. A missing or invalid group is corruption if it is
+// recorded as synced anywhere. Otherwise it marks the end of the journal.
 func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
 	r.Last = r.floor - 1
 	var accepted []Group
@@ -373,7 +371,7 @@ func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
 		follows := g.Sequence == r.Last+1 ||
 			g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Whole
 		if !follows && r.Synced > r.Last && !torn {
-			// What is missing in between was durable, at least its beginning.
+			// At least the first of the missing groups was durable.
 			missing := min(r.Synced, g.Sequence-1)
 			r.Damages++
 			log.Error("the journal is damaged: groups that were synced are missing", "first",
@@ -414,8 +412,8 @@ func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
 		}
 	}
 	if r.Damages > 0 {
-		// Which frames the lost groups held nobody knows: offsets that may be used again
-		// carry a higher term.
+		// The frames in the lost groups are unknown, so offsets that may be reused must get a
+		// higher term.
 		r.Clean = false
 	}
 	if r.TornGroups > 0 {
@@ -425,8 +423,8 @@ func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
 	return r.collect(d, accepted)
 }
 
-// collect takes the frames of the groups that count. Of damaged ones the frames
-// that are still whole.
+// collect gathers the frames of the accepted groups. From corrupt groups, it takes the frames that
+// are still intact.
 func (r *Journal) collect(d *Place, accepted []Group) error {
 	known := accepted[:0:0]
 	for _, g := range accepted {
@@ -452,7 +450,7 @@ func (r *Journal) collect(d *Place, accepted []Group) error {
 			h, payload, err := format.ParseFrame(body[position:])
 			if err != nil && !errors.Is(err, format.ErrFrameUnknown) &&
 				!errors.Is(err, format.ErrFramePayload) {
-				break // without the header nothing says where the next one begins
+				break // without the header, the next frame can't be located
 			}
 			r.frame(g, &h, payload, at+int64(position), synced, err)
 			next := position + format.FrameHeaderBytes + int(h.Bytes)
@@ -494,7 +492,8 @@ func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int6
 	case errors.Is(err, format.ErrFrameUnknown):
 		p.Unknown = fmt.Errorf("%s at byte %d: %w (version or kind %d, flags %#x, index %d)", g.file.Path,
 			at, format.ErrFrameUnknown, h.Kind, h.Flags, h.Index)
-		// It stops the partition, and is set aside with the rest for a build that knows it.
+		// An unknown frame stops the partition. It is set aside with the other frames for a build
+		// that understands it.
 		p.Frames = append(p.Frames, Frame{Index: h.Index, Bytes: h.Bytes, Kind: h.Kind,
 			Bad: true, File: g.file.Listed.Number, Position: at})
 	case h.Kind == format.FrameGeneration:
@@ -512,7 +511,7 @@ func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int6
 	}
 }
 
-// Dead says whether a frame was discarded by a later generation.
+// Dead reports whether a frame was discarded by a later generation.
 func (p *Partition) Dead(index core.Index, generation core.Generation) bool {
 	for _, g := range p.Generations {
 		if g.Generation > generation && index >= g.Start {
@@ -522,11 +521,11 @@ func (p *Partition) Dead(index core.Index, generation core.Generation) bool {
 	return false
 }
 
-// Stands is how much of a mark is left that called everything up to an index durable while the log
-// was of a generation. A later one that begins at or below the index has cut what lay there: what
-// has those indexes since is another frame, of which the mark says nothing.
+// Stands returns how much of a durability mark is still valid. The mark declared everything up to
+// index durable in the given generation. A later generation that begins at or below index truncated
+// the log there, and the mark does not cover the frames that reuse those indexes.
 //
-// Only a replicated log cuts what is durable. The marks of others stand as they are.
+// Only replicated logs truncate durable frames. The marks of other logs remain valid.
 func (p *Partition) Stands(index core.Index, generation core.Generation) core.Index {
 	if p.Checkpoint.Flags&format.CheckpointReplicated == 0 || generation == 0 {
 		return index
@@ -546,8 +545,8 @@ func (p *Partition) note(file uint32) {
 	}
 }
 
-// Merge takes the newest of each value. Entries come in the journal's order, and
-// each stands for itself.
+// Merge keeps the newest of each checkpoint value. Entries arrive in journal order, and each is
+// self-contained.
 func (p *Partition) Merge(c *format.Checkpoint) {
 	if c.Flags&format.CheckpointDropped != 0 {
 		*p = Partition{Journaled: p.Journaled, Dropped: true}
@@ -557,7 +556,7 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 	old := p.Checkpoint
 	p.Checkpoint = *c
 	p.Checkpoint.LogStart = max(old.LogStart, c.LogStart)
-	if old.Term > c.Term && (old.Vote != 0 || c.Vote == 0) { // a vote is of its term
+	if old.Term > c.Term && (old.Vote != 0 || c.Vote == 0) { // votes are per term
 		p.Checkpoint.Term, p.Checkpoint.Vote = old.Term, old.Vote
 	}
 	if sealed := old.Sealed.Index; sealed > c.Sealed.Index &&
@@ -567,16 +566,16 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 	p.Checkpoint.Durable = max(p.Stands(old.Durable, old.Generation), c.Durable)
 }
 
-// KeepSynced has the checkpoint call durable what a damaged journal had synced. The
-// journal to which the frames are moved is whole: nothing in it would say that a frame
-// which is missing before them was lost, and the log would be cut there.
+// KeepSynced records in the checkpoint that the frames a corrupt journal had synced are durable.
+// The journal that the frames move to is intact, so it would not otherwise show that an earlier
+// missing frame was lost, and the log would be truncated there.
 func (p *Partition) KeepSynced(id core.PartitionID) {
 	p.Checkpoint.Durable = p.Stands(p.Checkpoint.Durable, p.Checkpoint.Generation)
 	for i := range p.Frames {
 		if f := &p.Frames[i]; f.Synced && !p.Dead(f.Index, f.Generation) &&
 			f.Index > p.Checkpoint.Durable {
 			p.Checkpoint.Partition, p.Checkpoint.Durable = id, f.Index
-			// of which Generations tell
+			// Generations are recorded in p.Generations instead.
 			p.Checkpoint.Generation, p.Checkpoint.GenerationStart = 0, 0
 			p.HasCheckpoint = true
 		}

@@ -8,22 +8,21 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// A flipped bit in a header of the journal would take with it everything that the
-// header describes. Its checksum tells which byte was changed: of all headers that
-// differ from this one in one byte, one has the stored checksum. Of garbage, one
-// block in 2^18 could be taken for a header so, and the checksum of the body, which
-// has to match as well, refuses that one. What cannot be restored is damage.
+// A flipped bit in a journal header would lose everything that the header describes. The checksum
+// identifies the changed byte: of all headers that differ from this one in one byte, one has the
+// stored checksum. One garbage block in 2^18 could be mistaken for a header this way, but the body
+// checksum must also match and rejects it. A header that can't be repaired is corruption.
 
-// repairTriesMax bounds the tries per file, each of which takes 16,000 checksums.
+// repairTriesMax limits repair attempts per file. Each attempt computes 16,000 checksums.
 const repairTriesMax = 64
 
-// repairHeader restores a 64-byte header of which one byte was changed. at is where its
-// checksum stands, sum makes it anew. On false the header is as it was.
+// repairHeader repairs a 64-byte header in which one byte was changed. at is the position of its
+// checksum, and sum recomputes it. If repairHeader returns false, the header is unchanged.
 func repairHeader(b []byte, at int, sum func([]byte) uint32) bool {
 	b = b[:format.FrameHeaderBytes]
 	stored, have := binary.BigEndian.Uint32(b[at:]), sum(b)
 	for shift := 0; shift < 32; shift += 8 {
-		if (stored^have)&^(0xff<<shift) == 0 { // only the checksum itself is hurt
+		if (stored^have)&^(0xff<<shift) == 0 { // only the checksum itself is corrupt
 			binary.BigEndian.PutUint32(b[at:], have)
 			return true
 		}
@@ -45,16 +44,16 @@ func repairHeader(b []byte, at int, sum func([]byte) uint32) bool {
 
 func groupHeaderCRC(b []byte) uint32 { return proto.CRC(b[:format.GroupHeaderBytes-4]) }
 
-// repairable says whether a hurt header may be that of a group of this file: of magic
-// and salt, one would be whole.
+// repairable reports whether a corrupt header may belong to a group of this file, in which case
+// either the magic number or the salt is intact.
 func repairable(b []byte, file *format.FileHeader) bool {
 	return len(b) >= format.GroupHeaderBytes &&
 		(binary.BigEndian.Uint32(b) == format.GroupMagic ||
 			binary.BigEndian.Uint64(b[40:]) == file.Salt)
 }
 
-// repairGroup restores the header of a group of this file. False: it is none, or
-// more than one byte of it is hurt.
+// repairGroup repairs the header of a group of this file. It returns false if the bytes are not
+// such a header, or if more than one byte is corrupt.
 func repairGroup(w *format.ScanWindow, at int64, file *format.FileHeader) (format.GroupHeader,
 	bool) {
 	var b [format.GroupHeaderBytes]byte
@@ -72,8 +71,8 @@ func repairGroup(w *format.ScanWindow, at int64, file *format.FileHeader) (forma
 	return h, len(body) == int(h.Bytes) && proto.CRC(body) == h.BodyCRC
 }
 
-// repairBody restores the frame headers in a group's body, in place; true when the
-// body is what its checksum says then.
+// repairBody repairs the frame headers in a group's body in place, and reports whether the body
+// then matches its checksum.
 func repairBody(body []byte, want uint32) bool {
 	for at := 0; at+format.FrameHeaderBytes <= len(body); {
 		h, err := format.ParseFrameHeader(body[at:])

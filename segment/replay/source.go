@@ -7,15 +7,15 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Source reads frames back from where they were located. It keeps its windows
-// from log to log: the journal holds the frames of many partitions side by side.
+// Source reads frames back from the locations where they were found. It reuses its windows across
+// logs, because the journal interleaves the frames of many partitions.
 type Source struct {
 	Place    *Place
 	journal  sourceFile
 	Segments sourceFile
 	file     uint32 // the number of a journal file, and its name
 	name     string
-	// that holds the frame of the last call; nil: its file could not be opened, or is not needed
+	// The window with the last call's frame; nil if its file failed to open or is not needed.
 	window *format.ScanWindow
 }
 
@@ -59,8 +59,8 @@ func (y *sourceFile) open(files core.FS, name string) error {
 	return nil
 }
 
-// Frame is a frame's header and all of it, verified. It stands in the file of a segment, or, with
-// "", where the replay found it. The bytes are good until the next call.
+// Frame returns a frame's header and complete bytes, verified. It reads from the given segment file
+// or, if segment is "", from where replay found the frame. The bytes are valid until the next call.
 func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, error) {
 	x.window = nil
 	if f.Raw != nil {
@@ -83,13 +83,13 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 	b := y.window.View(f.Position, format.FrameHeaderBytes+int(f.Bytes))
 	if f.repaired && len(b) >= format.FrameHeaderBytes {
 		if _, err := format.ParseFrameHeader(b); err != nil {
-			// in the window, so that copies of the frame are whole
+			// Repair it in the window, so that copies of the frame are intact.
 			repairHeader(b, 8, format.FrameHeaderCRC)
 		}
 	}
 	h, _, err := format.ParseFrame(b)
 	if err != nil && y.window.Unreadable > 0 {
-		// It was whole a moment before. The next try opens the file anew.
+		// The frame was intact a moment ago. The next attempt reopens the file.
 		defer y.Close()
 		return h, nil, fmt.Errorf("%s at byte %d: %w: %w", name, f.Position, format.ErrUnreadable,
 			y.window.Err)
@@ -100,8 +100,8 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 	return h, b, nil
 }
 
-// Raw is the frame's bytes as they stand in the file, good or bad; nil when the file could not be
-// opened.
+// Raw returns the frame's bytes as stored in the file, valid or not. It returns nil if the file
+// could not be opened.
 func (x *Source) Raw(f *Frame) ([]byte, error) {
 	_, b, err := x.Frame(f, "")
 	if err == nil || !f.Bad || x.window == nil {
