@@ -11,18 +11,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Job is the worker job that reads a stretch of a sealed segment again, so that
-// a disk that forgets is found out while there is still another copy: every frame,
-// the checksum of every batch in it, and with the last stretch the segment's index
-// and state. It reads at most about BytesMax and says where the next stretch
-// begins; how often stretches run is the budget's business.
+// Job is a worker job that rereads a stretch of a sealed segment, to detect disk corruption while
+// another copy still exists. It checks every frame and every batch checksum, and with the last
+// stretch also the segment's index and state files. It reads at most about BytesMax and reports
+// where the next stretch begins. Budget controls how often stretches run.
 type Job struct {
 	Files  core.FS
 	Path   string
 	Header format.FileHeader // of the segment
-	// Indexed says that the segment has ended, so that its index file should stand for it.
+	// Indexed is set if the segment has ended, so its index file should match it.
 	Indexed bool
-	// Anchors are where frames begin, of a segment without an index file; may be empty.
+	// Anchors are known frame positions in a segment without an index file. It may be empty.
 	Anchors []int64
 	// From is where to begin: the zero value is the first frame. End is the segment's sealed end.
 	From, End format.SealedPoint
@@ -30,28 +29,27 @@ type Job struct {
 	// Ended is called on the shard.
 	Ended func(*Job)
 
-	// Holes are the places that are damaged; below a sealed end every hole is.
+	// Holes are the corrupt ranges. Below a sealed end, every hole is corruption.
 	Holes []format.Hole
-	// Next is where the next stretch begins; Finished says that there is none.
+	// Next is where the next stretch begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
 	// BytesRead is what the stretch took from the budget.
 	BytesRead int64
-	// Err says that the file cannot be read as a segment at all: it is missing, its
-	// header is bad, or it belongs elsewhere.
+	// Err is set if the file can't be read as a segment at all: it is missing, its header is
+	// invalid, or it belongs elsewhere.
 	Err error
-	// HeaderErr says what was wrong with the segment's header; HeaderMended that it was
-	// written again.
+	// HeaderErr is the error in the segment's header. HeaderMended is set if it was rewritten.
 	HeaderErr    error
 	HeaderMended bool
-	// IndexErr and StateErr say what is wrong with the index and the state beside the
-	// segment; that there is none is not wrong.
+	// IndexErr and StateErr are the errors in the segment's index and state files. A missing file
+	// is not an error.
 	IndexErr, StateErr error
 
 	scanner format.Scanner // kept with its window for the next stretch
 }
 
-// Reset forgets the stretch. What the job has of memory is kept for the next one.
+// Reset clears the job for the next stretch and keeps its buffers.
 func (j *Job) Reset() {
 	*j = Job{Ended: j.Ended, Anchors: j.Anchors[:0], scanner: j.scanner}
 }
@@ -64,14 +62,14 @@ func (j *Job) Run() {
 	}
 }
 
-// uncached is a file that can be read past the system's cache. What the cache
-// still holds says nothing about the disk.
+// uncached is a file that can be read bypassing the page cache. Cached data proves nothing about
+// the disk.
 type uncached interface {
 	// Uncache drops a range from the cache.
 	Uncache(offset, length int64)
 }
 
-// readBeside checks the files that were made from the segment.
+// readBeside checks the files derived from the segment.
 func (j *Job) readBeside() {
 	stem := strings.TrimSuffix(j.Path, format.LogExtension)
 	if j.Indexed {
@@ -101,7 +99,7 @@ func (j *Job) readFrames() {
 		err = s.Open(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 	}
 	if errors.Is(err, format.ErrFileHeader) {
-		// Its frames are as good as they were, and the store knows what stood there.
+		// The frames are unaffected, and the store knows the header's correct content.
 		j.HeaderErr = err
 		j.HeaderMended = j.repairHeader() == nil
 		s.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
@@ -120,8 +118,8 @@ func (j *Job) readFrames() {
 	if !j.walk(f, s) || len(j.Holes) == 0 {
 		return
 	}
-	// What a bad frame header costs ends at the next write mark, or sooner where the
-	// index says that a frame begins: reads begin there, too.
+	// The data lost to a corrupt frame header ends at the next write mark, or earlier at a frame
+	// position from the index, because reads start there too.
 	var again format.Scanner
 	if anchors := j.anchors(); len(anchors) > 0 {
 		again.OpenAs(f, s.Window.Size, &j.Header)
@@ -134,7 +132,7 @@ func (j *Job) readFrames() {
 	}
 }
 
-// repairHeader writes the segment's header again, as a start would.
+// repairHeader rewrites the segment's header, as startup would.
 func (j *Job) repairHeader() error {
 	f, err := j.Files.Open(j.Path)
 	if err != nil {
@@ -148,7 +146,7 @@ func (j *Job) repairHeader() error {
 	return errors.Join(err, f.Close())
 }
 
-// anchors are where frames of the segment begin, by its index.
+// anchors returns the frame positions listed in the segment's index.
 func (j *Job) anchors() []int64 {
 	if !j.Indexed {
 		return j.Anchors
@@ -164,8 +162,8 @@ func (j *Job) anchors() []int64 {
 	return anchors
 }
 
-// walk reads frames from j.Next on. True: the stretch was read, to its end or that
-// of the segment.
+// walk reads frames starting at j.Next. It reports whether it reached the end of the stretch or of
+// the segment.
 func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	start := j.Next.Position
 	if u, ok := f.(uncached); ok {
@@ -180,7 +178,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 		if format.FrameIndexed(s.Frame.Kind) {
 			j.Next.Index, j.Next.NextOffset = s.Frame.Index, s.Frame.Next()
 		}
-		// A hole is left open until a frame behind it says what is missing.
+		// A hole stays open until a later frame shows what is missing.
 		if j.BytesRead = j.Next.Position - start; j.BytesRead >= j.BytesMax && !s.HoleOpen {
 			j.Holes = s.Holes
 			return true
@@ -193,9 +191,9 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	case s.Err() != nil && errors.Is(s.Err(), format.ErrFrameUnknown):
 		j.Err = fmt.Errorf("scrub %s: %w", j.Path, s.Err())
 	case j.Next.Index < j.End.Index || s.Torn && s.Tail.Start < format.AlignUp(j.Next.Position):
-		// Nothing valid stands behind it, but the segment was sealed further on, or it
-		// is the padding of the last write. Bytes behind that are what a failed write
-		// left: the segment was ended before them.
+		// Nothing valid follows, but either the segment was sealed at a later position or this is
+		// the last write's padding. Any bytes after that were left by a failed write, and the
+		// segment was ended before them.
 		h := s.Tail
 		if !s.Torn {
 			h = format.Hole{Start: format.AlignUp(j.Next.Position),
@@ -216,8 +214,8 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 // Done hands the outcome to the owner.
 func (j *Job) Done() { j.Ended(j) }
 
-// appendBadBatches checks the producers' own checksums inside a frame that is as it
-// was written: what was wrong before it got its frame is found only by them.
+// appendBadBatches verifies the producers' batch checksums inside an intact frame. Only they can
+// detect corruption that happened before the data was framed.
 func appendBadBatches(holes []format.Hole, s *format.Scanner) []format.Hole {
 	if s.Frame.Kind != format.FrameData {
 		return holes
@@ -242,8 +240,8 @@ func appendBadBatches(holes []format.Hole, s *format.Scanner) []format.Hole {
 	return holes
 }
 
-// Budget spreads scrubbing evenly over time: so many bytes per second, and
-// never more saved up than one second's worth or one stretch.
+// Budget spreads scrubbing evenly over time at a fixed number of bytes per second. It never
+// accumulates more than one second's worth or one stretch.
 type Budget struct {
 	BytesPerSecond int64
 	StretchBytes   int64
@@ -252,8 +250,8 @@ type Budget struct {
 	last  int64 // monotonic nanoseconds of the last call; 0 none
 }
 
-// Take says how many bytes the next stretch may read now: StretchBytes, or 0 for
-// not yet. What a stretch really read is given to Spend.
+// Take returns how many bytes the next stretch may read now: StretchBytes, or 0 if it must wait.
+// Pass the number of bytes actually read to Spend.
 func (b *Budget) Take(monotonic int64) int64 {
 	if b.last != 0 {
 		elapsed := float64(min(max(monotonic-b.last, 0), 1e9)) / 1e9
@@ -267,5 +265,5 @@ func (b *Budget) Take(monotonic int64) int64 {
 	return b.StretchBytes
 }
 
-// Spend takes what a stretch read from the budget, which may go below zero.
+// Spend subtracts the bytes that a stretch read from the budget, which may go negative.
 func (b *Budget) Spend(n int64) { b.saved -= n }
