@@ -1,6 +1,6 @@
-// Package transfer is what workers do when a replica is filled by a copy of another one: they read
-// pieces from the segments of the source, and write them to a folder beside the receiver's log.
+// Package transfer implements the worker jobs that fill a replica by copying another one. They read
+// pieces from the source's segments and write them to a directory alongside the receiver's log.
 //
-// A copy is a sequence of pieces with committed entries, as compaction has left them. The last one
-// has the derived state behind its entries. The source keeps nothing between two pieces.
+// A copy is a sequence of pieces that contain committed entries, as compaction left them. The last
+// piece also has the derived state after its entries. The source keeps no state between pieces.
 package transfer

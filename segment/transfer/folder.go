@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	// generation is that of all frames of a copy: nothing of the log before it counts.
+	// generation is the generation of every frame in a copy. The previous log is discarded.
 	generation = 1
-	// markBytes is how far write marks stand apart, and so what a bad frame header can cost.
+	// markBytes is the distance between write marks, which limits the loss from a corrupt header.
 	markBytes = 64 << 10
 )
 
-// Folder is a copy that is being written: segments and a state, as a log of this node has them. Its
+// Folder is a copy being written: segments and a state file, in the same form as a local log. Its
 // methods block.
 type Folder struct {
 	Files core.FS
 	Dir   string
-	// Header is that of the next segment, but for its base.
+	// Header is the next segment's header, except for its base.
 	Header       format.FileHeader
 	SegmentBytes int64
 
-	Next     Point // of the entry that is wanted; zero before the first piece
+	Next     Point // the next expected entry; zero before the first piece
 	Segments []Segment
 	Gaps     []Gap
 
 	index   *format.Index // of the last segment
 	pending []byte        // its next write
-	marked  int           // where the last mark stands in that
+	marked  int           // position of the last mark in pending
 }
 
 // Segment is a file of a copy.
@@ -40,10 +40,10 @@ type Segment struct {
 	End    format.SealedPoint
 }
 
-// Gap is what the source has lost to damage, [Start, Next).
+// Gap is a range [Start, Next) that the source lost to corruption.
 type Gap struct{ Start, Next Point }
 
-// Write adds the frames of a piece, and syncs them. After an error the copy is of no use.
+// Write appends the frames of a piece and syncs them. After an error, the copy is unusable.
 func (d *Folder) Write(p *Piece) error {
 	if p.First.Index != 0 {
 		d.Next, d.Segments, d.Gaps = p.First, nil, nil
@@ -72,7 +72,7 @@ func (d *Folder) stem(g *Segment) string {
 
 func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) error {
 	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
-		// Since the last piece the source has merged this frame with some that are here.
+		// Since the last piece, the source has merged this frame with frames already received.
 		h.BaseOffset, h.Span = d.Next.Offset, uint32(h.Next()-d.Next.Offset)
 	}
 	if d.Next.Index == 0 || h.Partition != d.Header.Partition || !format.FrameIndexed(h.Kind) ||
@@ -81,7 +81,7 @@ func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 			h.Kind, h.Partition, h.Index, h.BaseOffset, d.Next)
 	}
 	gap := !d.Next.follows(h, compacted)
-	if gap { // between two segments, where the scrubber finds it after a restart too
+	if gap { // put it between segments, so the scrubber also finds it after a restart
 		d.Gaps = append(d.Gaps, Gap{d.Next, Point{h.Index, h.BaseOffset}})
 		d.Next = Point{h.Index, h.BaseOffset}
 	}
@@ -132,7 +132,7 @@ func (d *Folder) roll() error {
 	return nil
 }
 
-// flush writes what has gathered, and the header, which says how far a compacted segment reaches.
+// flush writes the pending data and the header, which records the range of a compacted segment.
 func (d *Folder) flush() error {
 	if len(d.pending) == 0 {
 		return nil
@@ -154,7 +154,7 @@ func (d *Folder) flush() error {
 	return errors.Join(headerErr, err, f.Sync(), f.Close())
 }
 
-// Finish writes the state behind the last frame, and makes the folder durable with all its names.
+// Finish writes the state as of the last frame, and makes the directory and its entries durable.
 func (d *Folder) Finish(s *format.State) error {
 	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
 		return fmt.Errorf("%w: received a state at index %d, offset %d, but expected %+v", ErrPiece, s.Index,

@@ -10,18 +10,18 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Piece is a part of a copy. On a link it is, big-endian,
+// Piece is a part of a copy. Its encoding on a link is big-endian:
 //
 //	flags u8 | first index u64 | first offset i64 | frame bytes u32 | frames | state | crc u32
 //	state, with its flag: index u64 | next offset i64 | log start i64 | epoch table | owner's part
 type Piece struct {
 	// First, unless its index is 0, is where the source's log begins. Earlier pieces are void.
 	First Point
-	// Compacted frames may lack records, and one may stand for several indexes.
+	// Compacted frames may lack records, and one frame may represent several indexes.
 	Compacted bool
-	// Frames follow each other. Damage of the source shows as a gap before the first one.
+	// Frames are contiguous. Corruption at the source appears as a gap before the first frame.
 	Frames []byte
-	// State is that behind the frames, when the source has applied no more; else nil.
+	// State is the state after the frames if the source has applied nothing later, or else nil.
 	State *format.State
 }
 
@@ -31,7 +31,7 @@ type Point struct {
 	Offset core.Offset
 }
 
-// follows says whether a frame is the one at the point, or stands for it.
+// follows reports whether a frame is the one at p, or a compacted frame that covers it.
 func (p Point) follows(h *format.FrameHeader, compacted bool) bool {
 	return h.BaseOffset <= p.Offset && (compacted || h.Index == p.Index)
 }
@@ -44,7 +44,7 @@ const (
 	stateHeadBytes = 3 * 8
 )
 
-// ErrPiece reports bytes that no source sends.
+// ErrPiece reports a malformed piece.
 var ErrPiece = errors.New("invalid part of a replica copy")
 
 // Append appends the piece's encoding.
@@ -68,7 +68,7 @@ func (p *Piece) Append(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, proto.CRC(b[start:]))
 }
 
-// ParsePiece decodes a piece, which keeps views into b. Its frames are verified by who writes them.
+// ParsePiece decodes a piece, which keeps views into b. Its frames are verified when written.
 func ParsePiece(b []byte) (*Piece, error) {
 	end := len(b) - 4
 	if end < pieceHeadBytes || binary.BigEndian.Uint32(b[end:]) != proto.CRC(b[:end]) {
@@ -110,7 +110,7 @@ func parseState(b []byte) (s *format.State, err error) {
 	return s, nil
 }
 
-// Gap is how many indexes are missing between a point and the piece's frames.
+// Gap returns the number of indexes missing between a point and the piece's frames.
 func (p *Piece) Gap(at Point) core.Index {
 	h, err := format.ParseFrameHeader(p.Frames)
 	if err != nil || h.Index < at.Index || at.follows(&h, p.Compacted) {

@@ -7,21 +7,21 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Read takes the frames of a piece from a segment: the first whole one of the indexes [From, Past),
-// and those that follow it without a gap and fit BytesMax.
+// Read reads the frames of a piece from a segment: the first intact frame with an index in [From,
+// Past), and the contiguous frames after it that fit in BytesMax.
 type Read struct {
 	Files      core.FS
 	Path       string
 	Header     format.FileHeader
 	Entry      format.IndexEntry // where to begin; zero: at the first frame
-	End        int64             // of what is written
+	End        int64             // end of the written data
 	From, Past core.Index
 	BytesMax   int
 
 	Frames []byte
-	Last   core.Index    // of them
-	Holes  []format.Hole // that were met
-	// Err may come with frames: it says that the gap before them need not last.
+	Last   core.Index    // index of the last frame read
+	Holes  []format.Hole // holes found while reading
+	// Err may be set along with frames. It then means that the gap before them may be temporary.
 	Err error
 }
 
