@@ -1,7 +1,6 @@
-// Package disk opens a data folder with the best driver that the machine allows:
-// io_uring (disk/uring), else worker threads (disk/posix). A third, in memory and
-// able to fail in every way (disk/mem), is for tests and simulations. All pass one
-// suite (disk/disktest).
+// Package disk opens a data directory with the best driver that the machine allows: io_uring
+// (disk/uring), or else worker threads (disk/posix). An in-memory driver with fault injection
+// (disk/mem) serves tests and simulations. All three pass the same suite (disk/disktest).
 //
 //	folder, err := disk.Open(dir, core.DiskAuto)        // once per process: takes the lock
 //	folder.Choice()                                     // which driver, and why

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// Bounds says how large a shard's driver is. Zero fields take the defaults.
+// Bounds sets the limits of a shard's driver. Zero fields use the defaults.
 type Bounds struct {
 	// OpsMax is how many operations may be pending. A chain must fit.
 	OpsMax int
@@ -17,15 +17,15 @@ type Bounds struct {
 	Workers int
 }
 
-// Folder is an open data folder.
+// Folder is an open data directory.
 type Folder struct {
 	posix  *posix.Folder
 	wanted core.DiskChoice
 	choice Choice
 }
 
-// Open opens a data folder for a broker, making it when it is missing, and takes
-// its lock. It wraps posix.ErrLocked when another process has it.
+// Open opens and locks a broker's data directory, creating it if it is missing. The error wraps
+// posix.ErrLocked if another process holds the lock.
 func Open(dir string, wanted core.DiskChoice) (*Folder, error) {
 	choice, err := choose(wanted)
 	if err != nil {
@@ -39,7 +39,7 @@ func Open(dir string, wanted core.DiskChoice) (*Folder, error) {
 	return &Folder{posix: folder, wanted: wanted, choice: choice}, nil
 }
 
-// choose decides which driver a wanted one leads to.
+// choose selects the driver to use for the requested one.
 func choose(wanted core.DiskChoice) (Choice, error) {
 	switch wanted {
 	case core.DiskPosix:
@@ -58,19 +58,19 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 	panic("assertion failed: a disk driver is auto, uring or posix")
 }
 
-// Choice is the driver that shards get. It can still differ for one whose ring the
-// kernel refuses: Driver says what that one got.
+// Choice returns the driver that shards get. If the kernel refuses a shard's ring, that shard gets
+// a different driver, which Driver reports.
 func (f *Folder) Choice() Choice { return f.choice }
 
-// Cached is why files go through the page cache although io_uring should bypass it; nil otherwise.
+// Cached returns the reason files use the page cache although io_uring should bypass it, or nil.
 func (f *Folder) Cached() error { return f.posix.Cached() }
 
-// FS is the blocking view of the folder.
+// FS returns the blocking view of the directory.
 func (f *Folder) FS() core.FS { return f.posix.FS() }
 
-// Driver makes a driver for the calling thread, which must be locked to its
-// goroutine (runtime.LockOSThread) and make all later calls. The waker is the one
-// that this thread announces its sleep on.
+// Driver creates a driver for the calling thread, which must be locked to its goroutine
+// (runtime.LockOSThread) and make all later calls. waker is the one on which this thread announces
+// that it is going to sleep.
 func (f *Folder) Driver(waker core.Waker, bounds Bounds) (core.DiskDriver, Choice, error) {
 	bounds = bounds.withDefaults()
 	choice := f.choice
@@ -102,5 +102,5 @@ func (b Bounds) withDefaults() Bounds {
 	return b
 }
 
-// Close releases the lock. The drivers must be closed before.
+// Close releases the lock. The drivers must be closed first.
 func (f *Folder) Close() error { return f.posix.Close() }

@@ -6,13 +6,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// chainMax is above what any driver takes, so that a chain that bites its own tail
-// is found instead of followed for ever.
+// chainMax exceeds every driver's limit, so that a cyclic chain is detected, not followed forever.
 const chainMax = 1 << 16
 
-// Chain checks a chain of operations and returns how many there are. What it
-// asserts is the submitter's own code; what an operator or a disk can cause is an
-// error of the operation instead.
+// Chain validates a chain of operations and returns its length. It asserts only on bugs in the
+// submitter's code. Problems that an operator or a disk can cause are operation errors instead.
 func Chain(op *core.DiskOp) int {
 	count := 0
 	for ; op != nil; op = op.Next {

@@ -1,4 +1,4 @@
-// Package contract holds what every disk asserts about the operations it is given
-// and refuses in the paths it is given, so that a fault found with one of them
-// (usually the one in memory, under the simulator) is not accepted by another.
+// Package contract has the assertions on operations and the path checks that all disk drivers
+// share, so that a bug caught by one driver (usually the in-memory one, in the simulator) is not
+// accepted by another.
 package contract

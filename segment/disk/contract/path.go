@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// ErrPath reports a path that may not be used in a data folder.
+// ErrPath reports a path that is not allowed in a data directory.
 var ErrPath = errors.New("path is not allowed in a data directory")
 
-// Path checks a path relative to a data folder and returns it in the form that
-// the os package wants. The data folder itself is "" or ".".
+// Path validates a path relative to a data directory and returns it in the form that the os package
+// expects. The data directory itself is "" or ".".
 func Path(path string) (string, error) {
 	if path == "" {
 		return ".", nil
@@ -23,7 +23,7 @@ func Path(path string) (string, error) {
 	return path, nil
 }
 
-// FilePath is Path for something that cannot be the data folder itself.
+// FilePath is like Path, but rejects the data directory itself.
 func FilePath(path string) (string, error) {
 	clean, err := Path(path)
 	if err == nil && clean == "." {

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncAbove makes the names durable by which a folder is reached, up to the root of
-// its file system. What is synced inside of a folder is lost with it when the power
-// goes before its own name is on the disk. It is done at every start, because the
-// one that made the folder may have been killed before it came to this.
+// syncAbove syncs a directory's ancestors, up to the root of its file system. Data synced inside a
+// directory is lost in a power failure if the directory's own entry is not on disk. This runs at
+// every startup, because the process that created the directory may have been killed before
+// syncing.
 func syncAbove(dir string) error {
 	path, err := filepath.Abs(dir)
 	if err == nil {
@@ -30,7 +30,7 @@ func syncAbove(dir string) error {
 		err = syncFolder(parent)
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) ||
 			errors.Is(err, unix.EINVAL) {
-			// a folder in which this process can make nothing, or one that is not on a disk
+			// The directory is not writable by this process, or is not on a disk.
 			return nil
 		}
 		path = parent
@@ -38,7 +38,7 @@ func syncAbove(dir string) error {
 	return err
 }
 
-// oneDevice says whether two folders lie in one file system.
+// oneDevice reports whether two directories are on the same file system.
 func oneDevice(a, b string) (bool, error) {
 	var one, other unix.Stat_t
 	if err := unix.Stat(a, &one); err != nil {

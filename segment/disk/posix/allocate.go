@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// zeros is written where a file system cannot reserve space. It is aligned, for
-// files that bypass the page cache, and nobody writes to it.
+// zeros is written where a file system can't preallocate space. It is aligned for direct I/O and is
+// never modified.
 var zeros = func() []byte {
 	const size = 1 << 20
 	raw := make([]byte, size+core.DiskAlignment)
@@ -30,7 +30,7 @@ func writeZeros(file *File, offset, length int64) error {
 	return nil
 }
 
-// unsupported says that a file system does not know a call, rather than failed at it.
+// unsupported reports whether an error means that the file system does not support the call.
 func unsupported(err error) bool {
 	return err == unix.EOPNOTSUPP || err == unix.ENOSYS || err == unix.EINVAL || err == unix.ENOTSUP
 }

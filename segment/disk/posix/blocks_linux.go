@@ -17,10 +17,9 @@ const (
 	bcachefsMagic = 0xca451a4e
 )
 
-// OwnBlocks sees to it that writing over a file takes no new space. An empty file is
-// told to stay where it is; blocks that another one shares, as a copy by reflink or a
-// snapshot does, are separated. core.ErrDiskMoves says that a new file may do better,
-// or that none does.
+// OwnBlocks ensures that overwriting a file needs no new space. It disables copy-on-write for an
+// empty file, and unshares blocks shared with a reflink copy or a snapshot. core.ErrDiskMoves means
+// that this file can't be overwritten in place, although a new file might.
 func (s FS) OwnBlocks(path string) error {
 	file, err := s.folder.open(path, os.O_RDWR, false)
 	if err != nil {
@@ -42,7 +41,7 @@ func (s FS) OwnBlocks(path string) error {
 		return core.ErrDiskMoves
 	}
 	if size == 0 || !file.shared() {
-		// the call wants space for all of the range, also where nothing is shared
+		// The call needs free space for the whole range, even where nothing is shared.
 		return nil
 	}
 	err = retryInterrupted(func() error {
@@ -54,7 +53,7 @@ func (s FS) OwnBlocks(path string) error {
 	return operating(file.failed("unshare", err))
 }
 
-// stay has btrfs write a file's blocks where they are. It can be told that of an empty file alone.
+// stay makes btrfs overwrite a file's blocks in place. This can be set only on an empty file.
 func (f *File) stay(size int64) error {
 	flags, err := unix.IoctlGetInt(f.fd, unix.FS_IOC_GETFLAGS)
 	if err != nil {
@@ -90,7 +89,7 @@ const (
 	extentIsShared = 0x2000
 )
 
-// shared says whether another file has some of the file's blocks too.
+// shared reports whether the file shares any blocks with another file.
 func (f *File) shared() bool {
 	m := extentMap{}
 	for at := uint64(0); ; {

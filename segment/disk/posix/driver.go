@@ -19,14 +19,14 @@ type DriverOptions struct {
 	Workers int
 }
 
-// DriverDefaults is what a shard gets unless it asks for something else. Eight
-// workers keep an NVMe drive busy; more would only take the cores from others.
+// DriverDefaults are a shard's default options. Eight workers keep an NVMe drive busy, and more
+// would only take CPU from other work.
 var DriverDefaults = DriverOptions{OpsMax: 1024, FilesMax: 16384, Workers: 8}
 
 // Driver implements core.DiskDriver on worker threads.
 //
-// Invariant: every pending operation is in queue, with a worker, or in done, and
-// each of the channels has room for all of them, so no send ever waits.
+// Invariant: every pending operation is in queue, with a worker, or in done. Each channel has room
+// for all of them, so sends never block.
 type Driver struct {
 	folder  *Folder
 	waker   core.Waker
@@ -38,13 +38,13 @@ type Driver struct {
 	done    chan ended
 	workers sync.WaitGroup
 
-	// ready is how many are in done. It is an atomic beside the channel because Park
-	// looks at it after the sleep was announced: len(done) may be read before the
-	// announcement is visible, and a wake-up would be lost.
+	// ready counts the operations in done. It is a separate atomic because Park checks it after
+	// announcing its sleep: len(done) could be read before the announcement is visible, and a
+	// wakeup would be lost.
 	ready atomic.Int32
 }
 
-// ended is an operation on its way back, with the file that it opened.
+// ended is a completed operation, with the file that it opened.
 type ended struct {
 	op   *core.DiskOp
 	file *File
@@ -52,8 +52,8 @@ type ended struct {
 
 var _ core.DiskDriver = (*Driver)(nil)
 
-// NewDriver starts the workers. The waker is the one that the loop which calls
-// Park announces its sleep on.
+// NewDriver starts the workers. waker is the one on which the loop that calls Park announces that
+// it is going to sleep.
 func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")
@@ -71,7 +71,7 @@ func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver 
 	return d
 }
 
-// Submit takes a chain, or returns false when it does not fit.
+// Submit accepts a chain, or returns false if it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
 	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
@@ -80,7 +80,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 	}
 	for each := op; each != nil; each = each.Next {
 		if UsesFile(each.Kind) {
-			d.table.Get(each.File) // asserts that it is open, before anything is taken
+			d.table.Get(each.File) // asserts that the file is open, before any state changes
 		}
 	}
 	for each := op; each != nil; each = each.Next {
@@ -94,7 +94,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 	return true
 }
 
-// UsesFile says that an operation of this kind is on an open file.
+// UsesFile reports whether an operation of this kind acts on an open file.
 func UsesFile(kind core.DiskOpKind) bool {
 	switch kind {
 	case core.DiskClose, core.DiskRead, core.DiskWrite, core.DiskSync, core.DiskAllocate,
@@ -104,7 +104,7 @@ func UsesFile(kind core.DiskOpKind) bool {
 	return false
 }
 
-// OpensFile says that an operation of this kind opens a file.
+// OpensFile reports whether an operation of this kind opens a file.
 func OpensFile(kind core.DiskOpKind) bool {
 	return kind == core.DiskOpen || kind == core.DiskCreate
 }
@@ -136,7 +136,7 @@ func (d *Driver) work() {
 // Flush does nothing: a submitted chain is with the workers already.
 func (d *Driver) Flush() error { return nil }
 
-// Reap stores ended operations in out and returns how many.
+// Reap stores completed operations in out and returns their number.
 func (d *Driver) Reap(out []*core.DiskOp) int {
 	count := min(len(out), int(d.ready.Load()))
 	for i := range count {
@@ -151,7 +151,7 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 	return count
 }
 
-// settle keeps the file table, which belongs to the shard's thread.
+// settle updates the file table, which belongs to the shard's thread.
 func (d *Driver) settle(e ended) {
 	switch e.op.Kind {
 	case core.DiskOpen, core.DiskCreate:
@@ -182,7 +182,7 @@ func (d *Driver) Park(timeout int64) error {
 	return nil
 }
 
-// Close ends the workers and closes the files that are still open.
+// Close stops the workers and closes the files that are still open.
 func (d *Driver) Close() error {
 	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	close(d.queue)

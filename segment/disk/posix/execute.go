@@ -9,9 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Execute runs one operation to its end, blocking, and stores N and Err in it.
-// file is the open file that op.File names. For an open or a create op.File is the
-// id that was reserved, 0 when there was none, and the new file is returned.
+// Execute runs one operation to completion, blocking, and sets its N and Err. file is the open file
+// that op.File refers to. For an open or a create, op.File is the reserved ID (0 if none was
+// available), and Execute returns the new file.
 func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
 	var err error
 	op.N = 0
@@ -54,8 +54,7 @@ func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
 	return file
 }
 
-// Operating wraps an error of the system with what was tried. ErrDiskShort stays
-// as it is.
+// Operating wraps a system error with the attempted operation. ErrDiskShort is returned unchanged.
 func Operating(op *core.DiskOp, err error) error {
 	if err == nil || err == core.ErrDiskShort {
 		return err
@@ -66,19 +65,19 @@ func Operating(op *core.DiskOp, err error) error {
 	return fmt.Errorf("disk: %s file %d at %d: %w", op.Kind, op.File, op.Offset, operating(err))
 }
 
-// triesMax bounds the attempts at something that get nowhere, before the failure is believed.
+// triesMax limits the attempts that make no progress before an operation fails.
 const triesMax = 1000
 
 // attempt is pread or pwrite.
 type attempt func(fd int, buf []byte, offset int64) (int, error)
 
-// passes says whether an error of the system asks for another attempt.
+// passes reports whether a system error is transient and should be retried.
 func passes(err error, tries int) bool {
 	return (err == unix.EINTR || err == unix.EAGAIN) && tries < triesMax
 }
 
-// read fills buf as far as the file reaches. The system may return less in the
-// middle of a file; only a return of nothing is the end.
+// read fills buf, up to the end of the file. Short reads can happen in the middle of a file, so
+// only a zero-byte read means end of file.
 func read(pread attempt, fd int, buf []byte, offset int64) (int, error) {
 	done := 0
 	for tries := 0; done < len(buf); tries++ {
@@ -93,15 +92,15 @@ func read(pread attempt, fd int, buf []byte, offset int64) (int, error) {
 		}
 		done, tries = done+n, 0
 		if n%core.DiskAlignment != 0 {
-			// an unaligned rest is the file's end, and cannot be read on with O_DIRECT
+			// An unaligned remainder is the end of the file, and O_DIRECT can't read on from there.
 			return done, nil
 		}
 	}
 	return done, nil
 }
 
-// write stores all of buf. A write that was stored in part goes on behind the whole
-// pages of it, as it does with io_uring; why it was short shows then.
+// write writes all of buf. After a partial write it resumes after the last complete page, as the
+// io_uring driver does. The next attempt reveals why the write was short.
 func write(pwrite attempt, fd int, buf []byte, offset int64) (int, error) {
 	done, stored := 0, 0
 	for tries := 0; ; tries++ {

@@ -11,24 +11,24 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// File is an open file of a Folder. As a core.File it is used by one thread at a time,
-// or by several that only read.
+// File is an open file in a Folder. As a core.File, it is used by one thread at a time, or by
+// several that only read.
 //
-// It is not an os.File, which costs four objects on the heap each time that one is
-// opened: a broker under load opens one for every state that it writes.
+// It is not an os.File, which costs four heap allocations per open. A broker under load opens a
+// file for every state that it writes.
 type File struct {
 	folder *Folder
-	path   string   // below the folder, for errors
+	path   string   // relative to the data directory, for errors
 	fd     int      // -1 once it is closed
-	owner  *os.File // whose descriptor fd is, where os.Root has opened it; nil: the File's own
+	owner  *os.File // owns fd if os.Root opened it; nil if the File owns fd
 }
 
 var _ core.File = (*File)(nil)
 
-// FD is the descriptor, -1 of a file that is closed.
+// FD returns the descriptor, or -1 if the file is closed.
 func (f *File) FD() int { return f.fd }
 
-// ReadAt fills p; io.EOF says that the file ends before.
+// ReadAt fills p. It returns io.EOF if the file ends first.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 	done := 0
 	for done < len(p) {
@@ -85,7 +85,7 @@ func (f *File) Allocate(offset, length int64) error {
 	return operating(allocate(f, offset, length))
 }
 
-// Close gives the descriptor back. The File may become another one, later.
+// Close releases the descriptor. The File may later be reused for another file.
 func (f *File) Close() error { return operating(f.close()) }
 
 func (f *File) close() error {
@@ -96,7 +96,7 @@ func (f *File) close() error {
 	if f.owner != nil {
 		err = f.owner.Close()
 	} else if err = unix.Close(f.fd); err == unix.EINTR {
-		err = nil // the descriptor is gone, and what was written is not the worse for it
+		err = nil // the descriptor is closed, and written data is unaffected
 	}
 	err = f.failed("close", err)
 	f.fd, f.owner, f.path = -1, nil, ""
@@ -104,7 +104,7 @@ func (f *File) close() error {
 	return err
 }
 
-// failed says of what file an error is.
+// failed adds the file's path to an error.
 func (f *File) failed(what string, err error) error {
 	if err == nil || err == core.ErrDiskShort {
 		return err

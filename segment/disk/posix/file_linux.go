@@ -22,8 +22,8 @@ func setDirect(file *File) {
 // uncache drops the beginning of a file from the page cache.
 func uncache(file *File, length int64) { file.Uncache(0, length) }
 
-// directProblem says why files beside the given one cannot bypass the page cache, as far
-// as the kernel tells before it is tried.
+// directProblem returns the reason files alongside the given one can't use direct I/O, as far as
+// the kernel reports it in advance.
 func directProblem(file *os.File) error {
 	var stat unix.Statx_t
 	if err := unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN,
@@ -43,17 +43,16 @@ func coarse(stat *unix.Statx_t) error {
 	return nil
 }
 
-// syncData is fdatasync: it writes the data and what is needed to find it again,
-// such as the size, but not the times.
+// syncData is fdatasync. It flushes the data and the metadata needed to read it, such as the size,
+// but not the timestamps.
 func syncData(file *File) error {
 	return file.failed("fdatasync", retryInterrupted(func() error {
 		return unix.Fdatasync(file.fd)
 	}))
 }
 
-// allocate reserves a range that reads as zeros. Space beyond the file's end is
-// zeros by itself; inside the file it takes ZERO_RANGE, which not every file
-// system has.
+// allocate preallocates a range that reads as zeros. Space beyond the end of the file is zero
+// already. Inside the file it requires ZERO_RANGE, which not every file system supports.
 func allocate(file *File, offset, length int64) error {
 	size, err := file.size()
 	if err != nil {
@@ -80,7 +79,7 @@ func waitReadable(fd int, timeout int64) error {
 	}
 	_, err := unix.Ppoll(fds[:], limit, nil)
 	if err == unix.EINTR {
-		return nil // early, as Park may be
+		return nil // Park is allowed to return early
 	}
 	return err
 }
@@ -91,9 +90,9 @@ func (f *File) Uncache(offset, length int64) {
 	_ = unix.Fadvise(f.fd, offset, length, unix.FADV_DONTNEED)
 }
 
-// Extent is the first range at or behind a position, [start, end), that holds something;
-// empty, at the file's size, when nothing is left but what was reserved and never
-// written, which reads as zeros. A file system that cannot tell calls everything data.
+// Extent returns the first range [start, end) at or after a position that contains data. If only
+// preallocated, unwritten space remains, which reads as zeros, it returns an empty range at the end
+// of the file. A file system that can't distinguish the two reports everything as data.
 func (f *File) Extent(position int64) (start, end int64, err error) {
 	start, err = unix.Seek(f.fd, position, unix.SEEK_DATA)
 	if err == unix.ENXIO {
@@ -107,13 +106,12 @@ func (f *File) Extent(position int64) (start, end int64, err error) {
 	return start, end, err
 }
 
-// readAsAsked has the kernel read what is asked for and nothing ahead: who reads through
-// the blocking view asks for large pieces, and knows where a file ends. Zeros that were
-// only reserved and are read ahead would count as written from then on.
+// readAsAsked disables kernel readahead. Users of the blocking view read large pieces and know
+// where a file ends. Preallocated zeros that were read ahead would count as written from then on.
 func readAsAsked(file *File) { _ = unix.Fadvise(file.fd, 0, 0, unix.FADV_RANDOM) }
 
-// blockUnit is what Statfs counts blocks in. Bsize is the size that suits I/O, which network
-// and overlay file systems make larger.
+// blockUnit returns the unit of Statfs block counts. Bsize is the preferred I/O size, which is
+// larger on network and overlay file systems.
 func blockUnit(stat *unix.Statfs_t) int64 {
 	if stat.Frsize > 0 {
 		return int64(stat.Frsize)

@@ -13,17 +13,17 @@ const openFolder = unix.O_DIRECTORY
 // setDirect does nothing: there is no O_DIRECT here.
 func setDirect(*File) {}
 
-// uncache does nothing: without O_DIRECT the cache is in nobody's way.
+// uncache does nothing: without O_DIRECT, cached pages do no harm.
 func uncache(*File, int64) {}
 
-// directProblem finds none.
+// directProblem always returns nil.
 func directProblem(*os.File) error { return nil }
 
-// readAsAsked does nothing: there is no such advice everywhere.
+// readAsAsked does nothing: readahead advice is not portable.
 func readAsAsked(*File) {}
 
-// syncData asks the drive itself to write its cache: fsync alone does not do that
-// on macOS, and os.File.Sync knows it.
+// syncData also flushes the drive's cache. On macOS fsync alone does not, and os.File.Sync handles
+// that.
 func syncData(file *File) error { return file.owner.Sync() }
 
 // allocate writes the zeros: there is no call that both reserves and zeroes.
@@ -31,8 +31,8 @@ func allocate(file *File, offset, length int64) error {
 	return writeZeros(file, offset, length)
 }
 
-// waitReadable waits until fd is readable or the timeout passed. poll counts in
-// milliseconds; a wait is rather longer than shorter, or the loop would spin.
+// waitReadable waits until fd is readable or the timeout passes. poll takes milliseconds, so the
+// timeout is rounded up to keep the loop from spinning.
 func waitReadable(fd int, timeout int64) error {
 	fds := [1]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	limit := -1
@@ -41,10 +41,10 @@ func waitReadable(fd int, timeout int64) error {
 	}
 	_, err := unix.Poll(fds[:], limit)
 	if err == unix.EINTR {
-		return nil // early, as Park may be
+		return nil // Park is allowed to return early
 	}
 	return err
 }
 
-// blockUnit is what Statfs counts blocks in.
+// blockUnit returns the unit of Statfs block counts.
 func blockUnit(stat *unix.Statfs_t) int64 { return int64(stat.Bsize) }

@@ -11,39 +11,40 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// New files and folders are for the broker's own user and group.
+// New files and directories are accessible only to the broker's user and group.
 const (
 	fileMode   fs.FileMode = 0o640
 	folderMode fs.FileMode = 0o750
-	// dataFolderMode closes a new data folder to all others: it holds the verifiers of secrets.
+	// dataFolderMode closes a new data directory to all others, because it holds password
+	// verifiers.
 	dataFolderMode fs.FileMode = 0o700
 )
 
-// FolderOptions says how a data folder is opened.
+// FolderOptions controls how a data directory is opened.
 type FolderOptions struct {
-	// Create makes the folder, and the ones above it, when it is missing.
+	// Create creates the directory and its parents if they are missing.
 	Create bool
-	// Lock keeps other processes out. Offline tools that only read do without.
+	// Lock keeps other processes out. Read-only offline tools don't set it.
 	Lock bool
 	// Direct makes a Driver bypass the page cache where the file system can do it.
 	Direct bool
 }
 
-// Folder is an open data folder. Any thread may use it.
+// Folder is an open data directory. It is safe for concurrent use.
 type Folder struct {
 	dir    string
 	root   *os.Root
 	names  resolver
 	lock   *os.File // nil without FolderOptions.Lock
 	direct bool
-	cached error // why direct is not what was asked for
+	cached error // why direct I/O is off although it was requested
 	spares spares
 
 	reclaimer reclaimer
 }
 
-// OpenFolder opens a data folder and takes its lock. It wraps ErrLocked when
-// another process has it.
+// OpenFolder opens and locks a data directory. The error wraps ErrLocked if another process holds
+// the lock.
 func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	if options.Create {
 		if err := os.MkdirAll(dir, dataFolderMode); err != nil {
@@ -75,11 +76,10 @@ func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	return f, nil
 }
 
-// Cached says why files go through the page cache although a Driver should bypass it; nil: they do
-// not.
+// Cached returns the reason files use the page cache although a Driver should bypass it, or nil.
 func (f *Folder) Cached() error { return f.cached }
 
-// Dir is the folder's path as it was given.
+// Dir returns the directory's path as it was given.
 func (f *Folder) Dir() string { return f.dir }
 
 // Close releases the lock. Files that are still open stay usable.
@@ -87,16 +87,16 @@ func (f *Folder) Close() error {
 	f.reclaimer.close()
 	var err error
 	if f.lock != nil {
-		err = f.lock.Close() // the lock ends with its descriptor
+		err = f.lock.Close() // closing the descriptor releases the lock
 	}
 	return errors.Join(err, f.names.close(), f.root.Close())
 }
 
-// errIrregular reports a folder, a pipe or a device under the name of a file.
+// errIrregular reports a directory, pipe or device where a regular file was expected.
 var errIrregular = errors.New("not a regular file")
 
-// open opens a file; direct asks for I/O past the page cache, which a file system
-// may refuse: then the file works through the cache.
+// open opens a file. direct requests direct I/O. If the file system refuses it, the file uses the
+// page cache.
 func (f *Folder) open(path string, flag int, direct bool) (*File, error) {
 	path, err := contract.FilePath(path)
 	if err != nil {
@@ -144,11 +144,11 @@ func (f *Folder) remove(path string) error {
 	return f.unlink(path)
 }
 
-// unlink takes a name away. What a large file holds is given back little by little.
+// unlink removes a name. The space of a large file is freed gradually.
 func (f *Folder) unlink(path string) error {
 	file, err := f.open(path, os.O_RDWR, false)
 	if err != nil {
-		return f.names.remove(path) // it is no file, or there is none
+		return f.names.remove(path) // not a regular file, or it does not exist
 	}
 	size, err := file.size()
 	if err != nil || size <= reclaimStepBytes {
@@ -165,8 +165,8 @@ func (f *Folder) removeAll(path string) error {
 	if err != nil {
 		return err
 	}
-	// Each file by itself, and then what is left: the folders, what could not be removed, and a
-	// symbolic link, which a walk would follow.
+	// Remove each file individually, then the rest: directories, files that could not be removed,
+	// and a symbolic link, which a walk would follow.
 	if info, err := f.root.Lstat(path); err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 		return f.root.RemoveAll(path)
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// FS is the blocking view of a Folder. Any thread may use it.
+// FS is the blocking view of a Folder. It is safe for concurrent use.
 type FS struct{ folder *Folder }
 
 var _ core.FS = FS{}
 
-// FS returns the folder's blocking view.
+// FS returns the directory's blocking view.
 func (f *Folder) FS() FS { return FS{f} }
 
 // Open opens an existing file.
@@ -43,28 +43,27 @@ func (s FS) Create(path string) (core.File, error) {
 func (s FS) open(path string, flag int) (core.File, error) {
 	file, err := s.folder.open(path, flag, false)
 	if err != nil {
-		return nil, operating(err) // and no File, which would not be nil in the interface
+		return nil, operating(err) // a nil *File would be a non-nil interface
 	}
 	return file, nil
 }
 
-// MakeDir makes a folder and its missing parents.
+// MakeDir creates a directory and its missing parents.
 func (s FS) MakeDir(path string) error { return operating(s.folder.makeDir(path)) }
 
-// Remove removes a file or an empty folder.
+// Remove removes a file or an empty directory.
 func (s FS) Remove(path string) error { return operating(s.folder.remove(path)) }
 
-// RemoveAll removes path and what is below it.
+// RemoveAll removes path and everything under it.
 func (s FS) RemoveAll(path string) error { return operating(s.folder.removeAll(path)) }
 
 // Rename moves path to pathNew, replacing it.
 func (s FS) Rename(path, pathNew string) error { return operating(s.folder.rename(path, pathNew)) }
 
-// SyncDir makes the folder's entries durable.
+// SyncDir makes the directory's entries durable.
 func (s FS) SyncDir(path string) error { return operating(s.folder.syncDir(path)) }
 
-// List returns the folder's entries in ascending order of their names. What
-// vanishes while it looks is left out.
+// List returns the directory's entries sorted by name. Entries removed meanwhile are omitted.
 func (s FS) List(path string) ([]core.DirEntry, error) {
 	path, err := contract.Path(path)
 	if err != nil {
@@ -103,7 +102,7 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 	return entries, nil
 }
 
-// Space is the file system's size and what the broker's user may still take.
+// Space returns the file system's size and the space available to the broker's user.
 func (s FS) Space() (total, free int64, err error) {
 	var stat unix.Statfs_t
 	if err := retryInterrupted(func() error {
@@ -116,7 +115,7 @@ func (s FS) Space() (total, free int64, err error) {
 	return int64(stat.Blocks) * unit, int64(stat.Bavail) * unit, nil
 }
 
-// operating makes an error of the system one of the port's.
+// operating converts a system error to an error of the disk port.
 func operating(err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)

@@ -11,15 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockName is the file in the data folder whose lock means "a broker uses this
-// folder". FS.List does not show it.
+// lockName is the file that a broker locks while it uses the data directory. FS.List omits it.
 const lockName = "LOCK"
 
-// ErrLocked reports a data folder that another process uses.
+// ErrLocked reports a data directory that another process is using.
 var ErrLocked = errors.New("data folder is in use")
 
-// takeLock locks the folder. The lock belongs to the open file, so the kernel ends
-// it however the process ends; what the file says is only for the error message.
+// takeLock locks the directory. The lock belongs to the open file, so the kernel releases it
+// however the process exits. The file's contents are used only for the error message.
 func takeLock(root *os.Root, dir string) (*os.File, error) {
 	file, err := root.OpenFile(lockName, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
@@ -54,7 +53,7 @@ func takeLock(root *os.Root, dir string) (*os.File, error) {
 	return file, nil
 }
 
-// holder says which process wrote the lock file.
+// holder describes the process that wrote the lock file.
 func holder(file *os.File) string {
 	text, err := io.ReadAll(io.NewSectionReader(file, 0, 32))
 	pid, errNumber := strconv.Atoi(strings.TrimSpace(string(text)))

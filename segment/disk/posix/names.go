@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// resolver does the operations on names that come again and again under load. Its
-// paths were checked; it must not follow a symbolic link out of the folder.
+// resolver performs the path operations that are frequent under load. Its paths are already
+// validated. It must not follow a symbolic link out of the data directory.
 type resolver interface {
 	// open returns a descriptor, and its owner when that is not the caller.
 	open(path string, flag int) (fd int, owner *os.File, err error)
@@ -16,8 +16,8 @@ type resolver interface {
 	close() error
 }
 
-// rooted resolves names with os.Root: on every system, at the price of some objects
-// on the heap for each part of a path.
+// rooted resolves paths with os.Root. It works on every system, but makes a few heap allocations
+// per path component.
 type rooted struct{ root *os.Root }
 
 func (r rooted) open(path string, flag int) (int, *os.File, error) {

@@ -11,24 +11,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beneath resolves names below a descriptor of the data folder with openat2 and
-// RESOLVE_BENEATH: the kernel itself refuses a path that leads out of the folder, by
-// a symbolic link or by one that is put there meanwhile, which is what os.Root does
-// by opening every part of a path by itself.
+// beneath resolves paths relative to the data directory's descriptor with openat2 and
+// RESOLVE_BENEATH. The kernel rejects any path that escapes through a symbolic link, even one
+// created concurrently. os.Root achieves the same by opening each path component separately.
 //
-// The calls are made with bytes on the stack. Those of golang.org/x/sys/unix take
-// strings and make a copy of each on the heap for its NUL: a state file's names alone
-// were a dozen objects, for every 64 MiB that a partition takes.
+// The system calls use stack buffers. The wrappers in golang.org/x/sys/unix copy each string to the
+// heap to add a NUL, which would cost a dozen allocations for a state file's names, for every 64
+// MiB written to a partition.
 type beneath struct{ folder *os.File }
 
-// pathRoom is what the paths of a data folder fit in; a longer one goes to the heap.
+// pathRoom is the size of the stack buffer for paths. Longer paths are allocated on the heap.
 const pathRoom = 256
 
-// errEscapes reports a path that leads out of the data folder by a symbolic link.
+// errEscapes reports a path that escapes the data directory through a symbolic link.
 var errEscapes = errors.New("the path is outside the data directory")
 
-// newResolver tries openat2 on the folder itself. A kernel before Linux 5.6 does not
-// know it and a sandbox may refuse it; os.Root does the same then.
+// newResolver tries openat2 on the directory itself, and falls back to os.Root if the kernel is
+// older than Linux 5.6 or a sandbox refuses the call.
 func newResolver(root *os.Root) (resolver, error) {
 	folder, err := root.Open(".")
 	if err != nil {
@@ -46,7 +45,7 @@ func newResolver(root *os.Root) (resolver, error) {
 
 func (b *beneath) close() error { return b.folder.Close() }
 
-// openat opens a path, which the folder itself has as ".".
+// openat opens a path. The data directory itself is ".".
 func (b *beneath) openat(path string, flag int, mode uint64) (int, error) {
 	var room [pathRoom]byte
 	name := append(append(room[:0], path...), 0)
@@ -68,8 +67,7 @@ func (b *beneath) openat(path string, flag int, mode uint64) (int, error) {
 	}
 }
 
-// parent opens the folder in which path has its last name. It is the caller's to close
-// with release.
+// parent opens the directory that contains path. The caller must close it with release.
 func (b *beneath) parent(path string) (fd int, name string, err error) {
 	dir, name := splitPath(path)
 	if dir == "" {
@@ -88,7 +86,7 @@ func (b *beneath) open(path string, flag int) (int, *os.File, error) {
 	return fd, nil, pathFailed("openat", path, err)
 }
 
-// remove unlinks a file or an empty folder; the kernel has a call for each.
+// remove unlinks a file or an empty directory. The kernel has a separate call for each.
 func (b *beneath) remove(path string) error {
 	dir, name, err := b.parent(path)
 	if err != nil {
@@ -107,7 +105,7 @@ func (b *beneath) remove(path string) error {
 	return nil
 }
 
-// unlinkat follows no symbolic link: name is one name.
+// unlinkat follows no symbolic links, because name is a single path component.
 func unlinkat(dir int, name string, flags uintptr) syscall.Errno {
 	var room [pathRoom]byte
 	bytes := append(append(room[:0], name...), 0)
@@ -137,7 +135,7 @@ func (b *beneath) rename(path, pathNew string) error {
 	return nil
 }
 
-// renameat is the call with flags, none given: not every architecture has the other.
+// renameat uses renameat2 with no flags, because not every architecture has plain renameat.
 func renameat(from int, name string, to int, nameNew string) syscall.Errno {
 	var room, roomNew [pathRoom]byte
 	bytes := append(append(room[:0], name...), 0)
@@ -161,8 +159,7 @@ func (b *beneath) syncDir(path string) error {
 	return pathFailed("fsync", path, retryInterrupted(func() error { return unix.Fsync(fd) }))
 }
 
-// splitPath divides a path into the folder that holds its last name, "" when that is
-// the data folder itself, and that name.
+// splitPath splits a path into its parent ("" for the data directory) and its last component.
 func splitPath(path string) (dir, name string) {
 	if i := strings.LastIndexByte(path, '/'); i >= 0 {
 		return path[:i], path[i+1:]
@@ -170,7 +167,7 @@ func splitPath(path string) (dir, name string) {
 	return "", path
 }
 
-// pathFailed says of what path an error is.
+// pathFailed adds a path to an error.
 func pathFailed(what, path string, err error) error {
 	if err == nil {
 		return nil

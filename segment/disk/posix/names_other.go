@@ -4,5 +4,5 @@ package posix
 
 import "os"
 
-// newResolver knows os.Root alone: openat2 is Linux's.
+// newResolver always uses os.Root, because openat2 exists only on Linux.
 func newResolver(root *os.Root) (resolver, error) { return rooted{root}, nil }

@@ -11,54 +11,51 @@ import (
 )
 
 const (
-	// reclaimStepBytes is how much of a removed file is given back at a time. A smaller
-	// file goes as a whole.
+	// reclaimStepBytes is how much of a removed file is freed at a time. Smaller files are freed at
+	// once.
 	reclaimStepBytes = 4 << 20
 
-	// reclaimStepsMax is how many steps are taken as one when they fall behind.
+	// reclaimStepsMax is how many steps may be combined when reclaiming falls behind.
 	reclaimStepsMax = 64
 
-	// reclaimRateMin is how many bytes are given back in a second, unless all that waits
-	// would take longer than reclaimTime.
+	// reclaimRateMin is the number of bytes freed per second, unless the backlog would then take
+	// longer than reclaimTime.
 	reclaimRateMin = 256 << 20
 	reclaimTime    = 30 * time.Second
 
-	// reclaimFilesMax bounds the removed files that are held open. Those above it are
-	// given back at once.
+	// reclaimFilesMax limits the removed files held open. Any more are freed immediately.
 	reclaimFilesMax = 256
 )
 
-// reclaimer gives the space of removed files back little by little. A file system that is
-// mounted with discard tells the drive about all blocks of a removed file together, and
-// what is to be written and synced waits behind that: more than a second for eight
-// gigabytes that were deleted at once.
+// reclaimer frees the space of removed files gradually. A file system mounted with discard discards
+// all blocks of a removed file at once, which stalls writes and fsyncs: for more than a second when
+// eight gigabytes are deleted.
 //
-// The name is gone when Remove returns. The file lives on without one, cut shorter step by
-// step, until its last descriptor is closed here. After a crash the file system finds it
-// without a name and removes it as ever.
+// The name is gone when Remove returns. The unlinked file is truncated step by step until its last
+// descriptor is closed here. After a crash, the file system removes it like any orphaned file.
 //
-// Its goroutine lives while there is something to do. Any thread may use it.
+// Its goroutine runs only while there is work. It is safe for concurrent use.
 type reclaimer struct {
 	lock    sync.Mutex
 	queue   core.Queue[*File]
-	bytes   int64 // of all files that are not given back yet
-	rate    int64 // bytes a second, for as long as something waits
+	bytes   int64 // total not yet freed
+	rate    int64 // bytes per second, while there is a backlog
 	running bool
 	closed  bool
 }
 
-// take has a removed file given back, and closed.
+// take frees the space of a removed file and closes it.
 func (r *reclaimer) take(file *File) {
 	if !r.wants(file) {
 		_ = file.close()
 	}
 }
 
-// wants queues a file if it is to be given back in steps.
+// wants queues a file if it should be freed in steps.
 func (r *reclaimer) wants(file *File) bool {
 	var stat unix.Stat_t
 	if file.stat(&stat) != nil || stat.Nlink > 0 {
-		return false // a copy of the folder made of hard links has it too: its bytes stay
+		return false // it has another hard link, such as a backup, so keep its data
 	}
 	_, free, err := file.folder.FS().Space()
 	if err != nil {
@@ -80,8 +77,8 @@ func (r *reclaimer) wants(file *File) bool {
 	return true
 }
 
-// reclaimTimeFor is less than reclaimTime when more waits than is free. Under retention that time's
-// worth of writes waits for good, and would fill a small disk.
+// reclaimTimeFor returns less than reclaimTime if the backlog exceeds the free space. With
+// retention, that much time's worth of writes is always waiting, which would fill a small disk.
 func reclaimTimeFor(bytes, free int64) time.Duration {
 	if free >= bytes {
 		return reclaimTime
@@ -101,7 +98,7 @@ func (r *reclaimer) run() {
 			began := time.Now()
 			size -= step
 			if err = file.truncate(size); err == nil {
-				// Or the file system would gather steps, and let go of all of them together.
+				// Otherwise the file system would batch the steps and free them all at once.
 				err = file.Sync()
 			}
 			r.gone(step)
@@ -110,31 +107,31 @@ func (r *reclaimer) run() {
 			time.Sleep(rest - took)
 		}
 		r.gone(size)
-		_ = file.close() // after a failure too: the rest goes as it would have without steps
+		_ = file.close() // even after a failure; the rest is then freed at once
 	}
 }
 
-// stepAfter is the step that keeps the rate when the last one took longer than it should. On a
-// saturated disk each waits behind the writes, and retention has to keep up with those.
+// stepAfter returns the step size that maintains the rate after a slow step. On a saturated disk
+// each step waits for the writes, and retention has to keep up with them.
 func stepAfter(took, planned time.Duration) int64 {
 	return reclaimStepBytes * min(1+int64(took/planned), reclaimStepsMax)
 }
 
-// pause is how long a step may take, so that the disk is left to others in between.
+// pause returns the time allotted to a step, which leaves the disk to other work between steps.
 func (r *reclaimer) pause() (rest time.Duration, closed bool) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	return time.Duration(reclaimStepBytes * int64(time.Second) / r.rate), r.closed
 }
 
-// gone takes note of bytes that were given back.
+// gone records bytes that were freed.
 func (r *reclaimer) gone(bytes int64) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	r.bytes -= bytes
 }
 
-// next is the file to go on with, nil when there is none: the goroutine ends then.
+// next returns the file to work on, or nil if there is none, in which case the goroutine exits.
 func (r *reclaimer) next() *File {
 	r.lock.Lock()
 	defer r.lock.Unlock()
@@ -145,7 +142,7 @@ func (r *reclaimer) next() *File {
 	return r.queue.Pop()
 }
 
-// close has everything given back at once: nothing is written here that would wait for it.
+// close frees everything immediately, because no more writes can be delayed by it.
 func (r *reclaimer) close() {
 	r.lock.Lock()
 	r.closed = true

@@ -5,14 +5,12 @@ import "sync"
 const (
 	// sparesMax bounds how many closed Files are kept.
 	sparesMax = 64
-	// sparesResting is how many are left alone: the one that has been closed longest
-	// becomes another file only when so many were closed after it. Whoever uses a file
-	// right behind its end meets a closed one, and is told, rather than somebody
-	// else's.
+	// sparesResting is how many Files must be closed after a File before it is reused. Code that
+	// uses a File just after closing it then gets an error instead of accessing another file.
 	sparesResting = 32
 )
 
-// spares are Files without a descriptor, to be used again. Any thread may use it.
+// spares is a pool of closed Files for reuse. It is safe for concurrent use.
 type spares struct {
 	lock  sync.Mutex
 	list  [sparesMax]*File // a ring, by the time of closing
@@ -34,7 +32,7 @@ func (s *spares) get() *File {
 	return file
 }
 
-// put takes a closed File, or leaves it to the collector when there are enough.
+// put adds a closed File to the pool, or leaves it to the garbage collector if the pool is full.
 func (s *spares) put(file *File) {
 	s.lock.Lock()
 	defer s.lock.Unlock()

@@ -2,9 +2,8 @@ package posix
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Table gives open files their FileIDs. The shard's thread changes it; workers may
-// look up the files of operations that were submitted to them, which is why it
-// never moves.
+// Table assigns FileIDs to open files. Only the shard's thread modifies it. Workers may look up the
+// files of their submitted operations, so it is never reallocated.
 type Table struct {
 	files []*File // FileID-1 -> file
 	free  []core.FileID
@@ -17,9 +16,8 @@ func NewTable(filesMax int) *Table {
 	return &Table{files: make([]*File, filesMax)}
 }
 
-// Reserve takes an id for a file that is about to be opened, or 0 when the table is
-// full. It happens before the open, because an open that is refused must also stop
-// the operations chained behind it.
+// Reserve returns an ID for a file that is about to be opened, or 0 if the table is full. It is
+// called before the open, because a rejected open must also stop the operations chained after it.
 func (t *Table) Reserve() core.FileID {
 	if len(t.free) > 0 {
 		id := t.free[len(t.free)-1]
@@ -36,7 +34,7 @@ func (t *Table) Reserve() core.FileID {
 // Set stores the open file of a reserved id.
 func (t *Table) Set(id core.FileID, file *File) { t.files[id-1] = file }
 
-// Get is the open file that id names.
+// Get returns the open file with the given ID.
 func (t *Table) Get(id core.FileID) *File {
 	core.Assert(id > 0 && int(id) <= len(t.files), "a file ID must come from an open operation")
 	file := t.files[id-1]
@@ -50,7 +48,7 @@ func (t *Table) Remove(id core.FileID) {
 	t.free = append(t.free, id)
 }
 
-// Close closes what is still open.
+// Close closes the files that are still open.
 func (t *Table) Close() {
 	for i, file := range t.files[:t.used] {
 		if file != nil {

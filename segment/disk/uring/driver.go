@@ -25,12 +25,12 @@ type Options struct {
 	NameWorkers int
 }
 
-// Defaults is what a shard gets unless it asks for something else. Making a segment is a row of
-// syncs of folders, and those of several files share the file system's commits: 128 of them take a
-// second on two workers, beside a load.
+// Defaults are a shard's default options. Creating a segment takes several directory syncs, and
+// concurrent syncs share the file system's commits. With only two workers, 128 of them take a
+// second under load.
 var Defaults = Options{OpsMax: 1024, FilesMax: 16384, NameWorkers: 8}
 
-// opsLimit keeps the queues within what the kernel allows: 32768 submissions.
+// opsLimit keeps the queues within the kernel's limit of 32768 submissions.
 const opsLimit = 16384
 
 // wakerUser is the user data of the poll on the waker; slots are numbered from 0.
@@ -52,7 +52,7 @@ type Driver struct {
 	pending int // submitted and not reaped
 	native  int // completions of operations outstanding in the kernel
 	polling bool
-	broken  error // of an enter in Reap, which cannot return it; Flush and Park do
+	broken  error // from an enter in Reap; returned by Flush and Park
 
 	ended            []*core.DiskOp // a ring of operations to reap
 	endedMask        uint32
@@ -61,9 +61,8 @@ type Driver struct {
 
 var _ core.DiskDriver = (*Driver)(nil)
 
-// New makes a driver for the calling thread, which must be locked to its goroutine
-// and make all later calls. The waker is the one that the thread announces its
-// sleep on.
+// New creates a driver for the calling thread, which must be locked to its goroutine and make all
+// later calls. waker is the one on which the thread announces that it is going to sleep.
 func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")
@@ -85,7 +84,7 @@ func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, erro
 	}, nil
 }
 
-// Submit takes a chain, or returns false when it does not fit.
+// Submit accepts a chain, or returns false if it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
 	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
@@ -94,7 +93,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 	}
 	for each := op; each != nil; each = each.Next {
 		if posix.UsesFile(each.Kind) {
-			d.table.Get(each.File) // asserts that it is open, before anything is taken
+			d.table.Get(each.File) // asserts that the file is open, before any state changes
 		}
 	}
 	d.pending += count
@@ -130,9 +129,8 @@ func (d *Driver) Flush() error {
 	return d.enter(false, 0)
 }
 
-// enter calls the kernel. That a signal interrupted it, or that it has no memory
-// or too many completions right now, shows in what is still prepared; the loop
-// comes back.
+// enter calls the kernel. If a signal interrupts it, or the kernel is temporarily out of memory or
+// has too many completions, the entries stay prepared and the loop retries.
 func (d *Driver) enter(wait bool, timeout int64) error {
 	before := d.kernel.prepared()
 	errno := d.kernel.enter(wait, timeout)
@@ -149,7 +147,7 @@ func (d *Driver) enter(wait bool, timeout int64) error {
 	return fmt.Errorf("disk: io_uring_enter: %w", errno)
 }
 
-// Reap stores ended operations in out and returns how many.
+// Reap stores completed operations in out and returns their number.
 func (d *Driver) Reap(out []*core.DiskOp) int {
 	d.gather()
 	count := 0
@@ -163,8 +161,8 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 	return count
 }
 
-// gather moves what has ended from the kernel and the workers to ended, and starts
-// the runs that waited for it.
+// gather moves completed operations from the kernel and the workers to ended, and starts the runs
+// that were waiting for them.
 func (d *Driver) gather() {
 	k := d.kernel
 	if (d.native > 0 || d.polling) && k.completionsEmpty() && k.completionsWait() {
@@ -190,11 +188,11 @@ func (d *Driver) gather() {
 		d.settle(e)
 	}
 	if k.prepared() > 0 {
-		d.nudge() // runs that follow a run, without waiting for the loop's next turn
+		d.nudge() // submit follow-up runs without waiting for the next turn
 	}
 }
 
-// nudge is an enter whose error shows at the next Flush or Park.
+// nudge is an enter whose error is returned by the next Flush or Park.
 func (d *Driver) nudge() {
 	if err := d.enter(false, 0); err != nil {
 		d.broken = err
@@ -210,7 +208,7 @@ func (d *Driver) Park(timeout int64) error {
 		return d.broken
 	}
 	if !d.polling {
-		// A poll and not a read: a non-blocking eventfd answers a read at once.
+		// Poll instead of reading, because a read of a non-blocking eventfd returns immediately.
 		entry := d.kernel.prepare()
 		entry.PrepOperation(iouring.IORING_OP_POLL_ADD, int32(d.waker.FD()), 0, 0, 0)
 		entry.SetOpFlags(pollIn)
@@ -221,11 +219,11 @@ func (d *Driver) Park(timeout int64) error {
 	return d.enter(!ready && timeout != 0, timeout)
 }
 
-// pollIn is POLLIN as the poll operation takes it: the kernel reads the halves of
-// the word swapped on big-endian machines, of which the broker supports none.
+// pollIn is POLLIN for the poll operation. The kernel swaps the halves of the word on big-endian
+// machines, which the broker does not support.
 const pollIn = unix.POLLIN
 
-// Close ends the workers, releases the ring and closes the files still open.
+// Close stops the workers, releases the ring and closes the files that are still open.
 func (d *Driver) Close() error {
 	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
 	d.names.close()

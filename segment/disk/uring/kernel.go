@@ -16,7 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/blocking"
 )
 
-// longWaitNanos is longer than a shard parks that has worked lately.
+// longWaitNanos is longer than a recently active shard parks.
 const longWaitNanos = 5e6
 
 type (
@@ -44,13 +44,13 @@ type kernel struct {
 	cqes           []completion
 	cqHead, cqTail *uint32
 
-	// What enter points the kernel to. Fields, so that a call allocates nothing.
+	// Arguments that enter passes by pointer. They are fields so that a call allocates nothing.
 	arg     getEventsArg
 	timeout kernelTimespec
 }
 
-// setups are the ways to make a ring, the best first; a kernel that does not know
-// a flag answers EINVAL.
+// setups are the flag sets for creating a ring, best first. A kernel that does not know a flag
+// returns EINVAL.
 var setups = []uint32{
 	// Linux 6.1
 	setupSingleIssuer | setupDeferTaskrun | iouring.IORING_SETUP_TASKRUN_FLAG | iouring.IORING_SETUP_SUBMIT_ALL,
@@ -134,9 +134,8 @@ func (k *kernel) prepare() *submission {
 // prepared is how many entries are prepared and not submitted.
 func (k *kernel) prepared() int { return int(k.sqTail - atomic.LoadUint32(k.sqHead)) }
 
-// enter submits what is prepared and, when wait is set, waits until a completion is
-// there or the timeout passed (nanoseconds, negative without limit). It also lets
-// deferred completions appear.
+// enter submits the prepared entries. If wait is set, it waits for a completion or the timeout (in
+// nanoseconds; negative means no limit). It also makes deferred completions visible.
 func (k *kernel) enter(wait bool, timeout int64) syscall.Errno {
 	atomic.StoreUint32(k.sqTailShared, k.sqTail)
 	flags, least := uintptr(enterGetEvents), uintptr(0)
@@ -163,7 +162,7 @@ func (k *kernel) enter(wait bool, timeout int64) syscall.Errno {
 	return errno
 }
 
-// completionsWait says that an enter would make completions appear.
+// completionsWait reports whether an enter would make completions visible.
 func (k *kernel) completionsWait() bool {
 	return atomic.LoadUint32(k.sqFlags)&(sqTaskrun|sqCompletionOverflow) != 0
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// names runs the operations that are not reads, writes and syncs, on a few worker
-// threads. Both channels have room for every pending operation: no send waits.
+// names runs the operations other than reads, writes and syncs on a few worker threads. Both
+// channels have room for every pending operation, so sends never block.
 type names struct {
 	folder  *posix.Folder
 	waker   core.Waker
@@ -19,9 +19,9 @@ type names struct {
 	done    chan namesEnded
 	workers sync.WaitGroup
 
-	// ended is how many are in done. It is an atomic beside the channel because the
-	// shard looks at it between announcing its sleep and sleeping: len(done) may be
-	// read before the announcement is visible, and a wake-up would be lost.
+	// ended counts the operations in done. It is a separate atomic because the shard checks it
+	// between announcing its sleep and sleeping: len(done) could be read before the announcement is
+	// visible, and a wakeup would be lost.
 	ended atomic.Int32
 }
 
@@ -31,7 +31,7 @@ type namesTask struct {
 	file *posix.File
 }
 
-// namesEnded is an operation on its way back, with the file that it opened.
+// namesEnded is a completed operation, with the file that it opened.
 type namesEnded struct {
 	slot int32
 	file *posix.File

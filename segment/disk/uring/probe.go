@@ -13,9 +13,8 @@ import (
 	iouring "github.com/iceber/iouring-go/syscall"
 )
 
-// Probe says whether io_uring can be used here: nil, or an error that names who
-// refuses it. It makes a small ring and runs one operation through it, because
-// some sandboxes refuse only at that point.
+// Probe returns nil if io_uring is usable, or an error that identifies what blocks it. It creates a
+// small ring and runs one operation, because some sandboxes refuse only at that point.
 func Probe() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -41,8 +40,7 @@ func Probe() error {
 	}
 }
 
-// refusal says who refuses io_uring. disabled is the sysctl's value, empty where
-// there is none.
+// refusal explains why io_uring was refused. disabled is the sysctl's value, or empty if absent.
 func refusal(err error, disabled string) error {
 	switch {
 	case errors.Is(err, syscall.ENOSYS):

@@ -12,12 +12,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// triesMax bounds how often an operation is started again after EAGAIN, EINTR or a
-// write that stored nothing, before the failure is believed.
+// triesMax limits the retries after EAGAIN, EINTR or a zero-byte write before an operation fails.
 const triesMax = 1000
 
-// linkable operations share a run. A read ends a run of its own, because a short
-// one would break the link.
+// linkable operations can share a run. A read gets its own run, because a short read would break
+// the link.
 func linkable(kind core.DiskOpKind) bool { return kind == core.DiskWrite || kind == core.DiskSync }
 
 // start starts the run at the beginning of a chain.
@@ -34,7 +33,7 @@ func (d *Driver) start(number int32) {
 			entry := d.prepare(at)
 			c.running++
 			for joined := d.slots[at].joined; joined > 0; joined-- {
-				at = d.slots[at].next // waits until the entry has come back
+				at = d.slots[at].next // waits until the entry completes
 			}
 			if at = d.slots[at].next; at != slotNone && linkable(d.slots[at].op.Kind) {
 				entry.SetFlags(iouring.IOSQE_FLAGS_IO_LINK)
@@ -77,12 +76,12 @@ func (d *Driver) prepare(at int32) *submission {
 	return entry
 }
 
-// address of a buffer; its operation, which the slot holds, keeps it alive.
+// address returns a buffer's address. The buffer is kept alive by the operation in its slot.
 func address(p []byte) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(p)))) }
 
-// mend repairs a run that the kernel took only in part. It ends a chain of links
-// where a submission ends, so that the rest would start at once, before its
-// predecessors: the rest becomes no-ops, which start again in their turn.
+// mend repairs a run that the kernel accepted only in part. The kernel ends a chain of links at the
+// end of a submission, so the remaining entries would start before their predecessors. They are
+// turned into no-ops and restarted in order.
 func (d *Driver) mend() {
 	k := d.kernel
 	mask := uint32(len(k.sqes) - 1)
@@ -103,8 +102,7 @@ func (d *Driver) mend() {
 	}
 }
 
-// entryHead mirrors the first bytes of a submission entry, whose fields the
-// package that defines it does not let others read.
+// entryHead mirrors the first bytes of a submission entry, whose fields are unexported.
 type entryHead struct {
 	opcode, flags uint8
 	_             [30]byte
@@ -117,7 +115,7 @@ func linked(entry *submission) bool {
 
 func userOf(entry *submission) uint64 { return (*entryHead)(unsafe.Pointer(entry)).user }
 
-// complete takes the kernel's answer to one entry.
+// complete handles the completion of one entry.
 func (d *Driver) complete(at int32, result int32) {
 	s := &d.slots[at]
 	op := s.op
@@ -142,7 +140,8 @@ func (d *Driver) complete(at int32, result int32) {
 		op.N = s.done
 		s.state = slotSucceeded
 		if result > 0 && s.done < len(op.Buf) && s.done%core.DiskAlignment == 0 {
-			// less than the file may have; only nothing, or an odd rest, is its end
+			// The file may have more. Only a zero-byte read or an unaligned remainder means end of
+			// file.
 			s.state = slotAgain
 			s.tries = 0
 		}
@@ -152,10 +151,9 @@ func (d *Driver) complete(at int32, result int32) {
 	d.advance(number)
 }
 
-// writeOn goes on with a write that was stored in part: behind the whole pages of
-// it, since no other place may be written with O_DIRECT. Why it was short shows
-// then, such as that the disk is full. The kernel has broken the links behind it,
-// so the rest of the run starts again with it.
+// writeOn resumes a partial write after its last complete page, because O_DIRECT requires
+// alignment. The retry reveals why the write was short, such as a full disk. The kernel has broken
+// the links after the write, so the rest of the run restarts with it.
 func (d *Driver) writeOn(s *slot) {
 	done := s.op.N &^ (core.DiskAlignment - 1)
 	if done > s.done {
@@ -168,8 +166,8 @@ func (d *Driver) writeOn(s *slot) {
 	}
 }
 
-// advance ends the operations at the beginning of a chain that have succeeded.
-// When the run is over it cancels the rest, starts again, or starts the next run.
+// advance completes the successful operations at the front of a chain. When the run is over, it
+// cancels the rest of the chain, restarts the run, or starts the next run.
 func (d *Driver) advance(number int32) {
 	c := &d.chains[number]
 	for c.first != slotNone && d.slots[c.first].state == slotSucceeded {
@@ -200,7 +198,7 @@ func (d *Driver) advance(number int32) {
 	d.giveChain(number)
 }
 
-// settle takes a worker's answer to an operation on names.
+// settle handles a worker's result for an operation on names.
 func (d *Driver) settle(e namesEnded) {
 	s := &d.slots[e.slot]
 	op := s.op
@@ -220,7 +218,7 @@ func (d *Driver) settle(e namesEnded) {
 	d.advance(s.chain)
 }
 
-// unreserve gives back the id of a file that was not opened.
+// unreserve releases the ID of a file that was not opened.
 func (d *Driver) unreserve(op *core.DiskOp) {
 	if op.File != 0 {
 		d.table.Remove(op.File)

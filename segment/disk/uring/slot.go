@@ -10,27 +10,27 @@ import (
 // slotNone ends a list of slots.
 const slotNone = -1
 
-// slotState is how far an operation has come.
+// slotState is the progress of an operation.
 type slotState uint8
 
 const (
 	slotWaits     slotState = iota // an earlier operation of its chain has not succeeded yet
 	slotRuns                       // with the kernel or a worker
-	slotSucceeded                  // ended well; an earlier one of its run has not ended yet
-	slotFailed                     // ended badly
-	// not done, for a reason that is not the operation's: to be started again
+	slotSucceeded                  // succeeded; an earlier one in its run is still pending
+	slotFailed                     // failed
+	// not done, through no fault of its own; to be restarted
 	slotAgain
 )
 
-// slot is a place for one pending operation. All are made with the driver.
+// slot holds one pending operation. All slots are allocated with the driver.
 type slot struct {
 	op     *core.DiskOp
 	file   *posix.File // what op.File named when it was submitted
 	next   int32       // next of its chain, or next free
-	chain  int32       // its chain's place
+	chain  int32       // index of its chain
 	state  slotState
 	split  bool  // was made a no-op because its run was submitted only in part
-	joined int32 // writes behind it in the chain that its entry makes too
+	joined int32 // later writes in the chain that share its entry
 	done   int   // bytes read or written so far
 	tries  int32 // times that it was started
 }
@@ -42,7 +42,7 @@ type slot struct {
 type chain struct {
 	first   int32
 	running int32 // completions outstanding
-	vector  int32 // of its room in places.vectors, used by the run
+	vector  int32 // how much of its space in places.vectors the run uses
 	next    int32 // next free chain
 }
 

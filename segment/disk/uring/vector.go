@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// vectorMax bounds the writes of a chain that one entry makes.
+	// vectorMax limits how many writes of a chain are combined in one entry.
 	vectorMax = 8
 
-	// vectorBytesMax bounds their bytes, so that a sync of another file does not wait long
-	// behind them. One write alone may be larger.
+	// vectorBytesMax limits the bytes of combined writes, so that a sync of another file does not
+	// wait long for them. A single write may be larger.
 	vectorBytesMax = 2 << 20
 )
 
@@ -21,10 +21,10 @@ const (
 // alive.
 type iovec struct{ base, bytes uint64 }
 
-// join takes the writes behind the one at a slot that go on in its file where it ends: one entry
-// makes them all, since a disk takes a large write in little more time than a small one, and the
-// links would have each wait for the one before. It returns nil when there is only the one. The
-// kernel copies the vector when the entry is submitted.
+// join combines the write in a slot with the following writes that are contiguous in the same file,
+// so that one entry performs them all. A large write takes little longer than a small one, and
+// linked writes would each wait for the previous one. It returns nil if there is nothing to
+// combine. The kernel copies the vector when the entry is submitted.
 func (d *Driver) join(at int32) []iovec {
 	s := &d.slots[at]
 	from, to := int(s.chain)*vectorMax+int(d.chains[s.chain].vector), (int(s.chain)+1)*vectorMax
