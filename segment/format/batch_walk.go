@@ -12,12 +12,12 @@ import (
 // ErrBatch reports a data frame whose payload is not whole record batches.
 var ErrBatch = errors.New("data frame: payload does not consist of complete record batches")
 
-// RecordBytesMax bounds what one batch may decompress to where its records are looked at: by a
-// look-up by time or a compaction. A batch that would be larger is not opened.
+// RecordBytesMax limits the decompressed size of a batch that a timestamp lookup or compaction
+// decodes. Larger batches are not decoded.
 const RecordBytesMax = 64 << 20
 
-// EachBatch calls each for every batch of a data frame's payload, as a view. An
-// empty payload holds none: compaction left only the frame's place.
+// EachBatch calls each with a view of every batch in a data frame's payload. The payload is empty
+// if compaction removed all of the frame's batches.
 func EachBatch(payload []byte, each func(position int, batch proto.Batch) error) error {
 	for rest := payload; len(rest) > 0; {
 		batch, behind, err := proto.NextBatch(rest)
@@ -32,9 +32,9 @@ func EachBatch(payload []byte, each func(position int, batch proto.Batch) error)
 	return nil
 }
 
-// PayloadMaxTimestamp is the greatest timestamp of a data frame's records;
-// TimestampNone when it holds none. A batch whose records compaction removed
-// keeps its max timestamp, which makes it an upper bound.
+// PayloadMaxTimestamp returns the greatest timestamp of a data frame's records, or TimestampNone if
+// it has none. A batch keeps its max timestamp when compaction removes records, so the result is an
+// upper bound.
 func PayloadMaxTimestamp(payload []byte) int64 {
 	most := TimestampNone
 	for len(payload) > 0 {

@@ -14,8 +14,8 @@ import (
 //	56 sealed index u64 | 64 sealed next offset u64 | 72 durable index u64
 const CheckpointEntryBytes = 80
 
-// SealedPoint is a place in a partition's segments below which everything is
-// durable in segments: recovery reads from there.
+// SealedPoint is a position in a partition's segments below which everything is durable in
+// segments. Recovery starts reading there.
 type SealedPoint struct {
 	Segment    core.SegmentNumber // 0: no segment yet
 	Position   int64              // in the segment's file, 4 KiB aligned
@@ -23,40 +23,40 @@ type SealedPoint struct {
 	NextOffset core.Offset        // after that frame
 }
 
-// CheckpointJournal is the partition id of the journal's own entry. Its Commit is
-// the first group that is needed: those below it were freed by recycling, and
-// what is left of them in a file must not be replayed.
+// CheckpointJournal is the partition ID of the journal's own entry. Its Commit is the first group
+// that is still needed. Earlier groups were freed by recycling, and their remains must not be
+// replayed.
 const CheckpointJournal core.PartitionID = 0
 
-// JournalCheckpoint is the journal's own entry. Its Durable tells the boot of the machine in which
-// replicated logs were written, 0 when none were.
+// JournalCheckpoint returns the journal's own entry. Its Durable field identifies the machine boot
+// during which replicated logs were written, or is 0 if none were.
 func JournalCheckpoint(floor, boot uint64) *Checkpoint {
 	return &Checkpoint{Partition: CheckpointJournal, Commit: core.Index(floor),
 		Durable: core.Index(boot)}
 }
 
-// CheckpointFlags are set by nodes of a cluster only.
+// CheckpointFlags are set only by cluster nodes.
 type CheckpointFlags uint8
 
 const (
-	// CheckpointReplicated says that entries behind Commit may be taken back, durable ones too.
+	// CheckpointReplicated means that entries after Commit may be truncated, even durable ones.
 	CheckpointReplicated CheckpointFlags = 1 << iota
-	// CheckpointSuspect says that the log may lack entries that it has acknowledged.
+	// CheckpointSuspect means that the log may be missing entries that it acknowledged.
 	CheckpointSuspect
-	// CheckpointDropped voids what the journal has said of the partition before. While it is the
-	// partition's last entry, the folder is void too.
+	// CheckpointDropped voids the partition's earlier journal contents. While it is the partition's
+	// last entry, the partition's directory is void too.
 	CheckpointDropped
-	// CheckpointCopied comes with CheckpointDropped: a finished copy takes the folder's place.
+	// CheckpointCopied accompanies CheckpointDropped when a finished copy replaces the directory.
 	CheckpointCopied
-	// CheckpointSetAside says that a leader contradicted entries that the log had committed, so the
-	// log must not be overwritten. It needs core.LevelSafeguards.
+	// CheckpointSetAside means that a leader contradicted entries that the log had committed, so
+	// the log must not be overwritten. It requires core.LevelSafeguards.
 	CheckpointSetAside
 )
 
 const checkpointCommitMask = 1<<56 - 1
 
-// Checkpoint repeats what the journal knows of one partition, so that the file
-// in which it stood can be recycled. Each entry stands for itself.
+// Checkpoint restates the journal's state for one partition, so that the file that held that state
+// can be recycled. Each entry is self-contained.
 type Checkpoint struct {
 	Partition       core.PartitionID
 	Term            core.Term

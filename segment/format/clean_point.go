@@ -2,21 +2,20 @@ package format
 
 import "github.com/pulsemq/pulsemq/core"
 
-// CleanPoint says that at Time (steady time, nanoseconds) a compaction had been
-// made durable after which no record below Next had an older one of its key
-// below it. A reader that started later never saw those older records. So a
-// tombstone below Next may go when tombstones are kept for less time than has
-// passed since: nobody who read on meanwhile can have missed it.
+// CleanPoint records that at Time (steady time, in nanoseconds) a durable compaction had left at
+// most one record per key below Next. A reader that started later never saw the removed records. A
+// tombstone below Next may therefore be dropped once the tombstone retention has passed since Time:
+// no reader that kept reading can have missed it.
 //
-// The point counts from the compaction and not from the tombstone's own age: a
-// reader may meet the old value until the moment it is compacted away.
+// Retention counts from the compaction, not from the tombstone's own timestamp, because a reader
+// can see the old value until it is compacted away.
 type CleanPoint struct {
 	Next core.Offset
 	Time int64
 }
 
-// CleanPoints is the history of a partition's compactions, oldest first, unused
-// ones zero. Next and Time rise. The last used one is how far the log is clean.
+// CleanPoints is the history of a partition's compactions, oldest first. Unused entries are zero.
+// Next and Time increase, and the last used entry shows how far the log is compacted.
 type CleanPoints [8]CleanPoint
 
 func (c *CleanPoints) used() int {
@@ -46,10 +45,9 @@ func (c *CleanPoints) Droppable(now, retention int64) core.Offset {
 	return next
 }
 
-// Add returns the history with one more compaction. Points younger than the
-// retention stand at least a sixth of it apart: a point too close to the one
-// before the last takes the last one's place. That keeps a tombstone at most
-// that much longer, never shorter.
+// Add returns the history with one more compaction. Points younger than the retention are kept at
+// least a sixth of it apart: a point too close to the second-to-last replaces the last. This may
+// keep a tombstone up to that much longer, but never drops one early.
 func (c CleanPoints) Add(next core.Offset, now, retention int64) CleanPoints {
 	n := c.used()
 	if n > 0 {
@@ -61,7 +59,7 @@ func (c CleanPoints) Add(next core.Offset, now, retention int64) CleanPoints {
 			return c
 		}
 	}
-	// Of those old enough, only the newest says anything.
+	// Of the points that are old enough, only the newest matters.
 	for n > 1 && now-c[1].Time >= retention {
 		copy(c[:], c[1:n])
 		c[n-1] = CleanPoint{}

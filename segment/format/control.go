@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ControlKind says what a control frame changes.
+// ControlKind identifies the change that a control frame makes.
 type ControlKind uint8
 
 // ControlLogStart moves the partition's log start offset forward.
@@ -21,7 +21,7 @@ func AppendLogStart(b []byte, start core.Offset) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(start))
 }
 
-// ParseLogStart decodes such a payload.
+// ParseLogStart decodes a payload written by AppendLogStart.
 func ParseLogStart(payload []byte) (core.Offset, error) {
 	if len(payload) != ControlLogStartBytes || ControlKind(payload[0]) != ControlLogStart {
 		return 0, fmt.Errorf("control frame: payload of %d bytes is not a valid log start", len(payload))

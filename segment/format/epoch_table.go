@@ -9,30 +9,31 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// EpochStart is where a leader epoch begins in a partition's log.
+// EpochStart records where a leader epoch begins in a partition's log.
 type EpochStart struct {
 	Term   core.Term
 	Index  core.Index  // of its first frame
 	Offset core.Offset // the next offset at that frame
 }
 
-// EpochTableMax bounds the table. Each unclean start adds an epoch, so thousands
-// are years of crashes; when it is full the two oldest become one, which makes a
-// reader of the very oldest records reset rather than continue.
+// EpochTableMax limits the table's size. Each unclean startup adds an epoch, so this covers years
+// of crashes. When the table is full, the two oldest epochs are merged, which makes a reader of the
+// very oldest records reset instead of continuing.
 const EpochTableMax = 4096
 
 const EpochStartBytes = 20
 
-// EpochTable is the list of a partition's leader epochs, which tells a reader
-// whose epoch is past where its log and ours parted.
+// EpochTable lists a partition's leader epochs. It lets a reader with an old epoch find where its
+// log diverged from this one.
 //
-// Invariants: Term and Index rise strictly, Offset never falls; at most EpochTableMax entries.
+// Invariants: Term and Index strictly increase, Offset never decreases, and there are at most
+// EpochTableMax entries.
 type EpochTable struct {
 	Starts []EpochStart
 }
 
-// Add takes note of the first frame of a term, and of nothing else: later frames
-// of a known term change nothing. It says whether the table grew.
+// Add records the first frame of a term and ignores later frames of a known term. It reports
+// whether the table grew.
 func (t *EpochTable) Add(term core.Term, index core.Index, offset core.Offset) bool {
 	if n := len(t.Starts); n > 0 {
 		last := &t.Starts[n-1]
@@ -42,15 +43,15 @@ func (t *EpochTable) Add(term core.Term, index core.Index, offset core.Offset) b
 		core.Assert(index > last.Index && offset >= last.Offset, "an epoch must not start before the previous epoch")
 	}
 	if len(t.Starts) >= EpochTableMax {
-		// The older of the two keeps its start; offsets of the younger now answer
-		// with the older term, so a reader that knows better is told to look.
+		// The older epoch keeps its start. Offsets of the newer epoch now map to the older term, so
+		// a reader that saw the newer term has to recheck its position.
 		t.Starts = append(t.Starts[:1], t.Starts[2:]...)
 	}
 	t.Starts = append(t.Starts, EpochStart{Term: term, Index: index, Offset: offset})
 	return true
 }
 
-// Last is the newest epoch; false when the log never had a frame.
+// Last returns the newest epoch, or false if the log never had a frame.
 func (t *EpochTable) Last() (EpochStart, bool) {
 	if len(t.Starts) == 0 {
 		return EpochStart{}, false
@@ -58,8 +59,7 @@ func (t *EpochTable) Last() (EpochStart, bool) {
 	return t.Starts[len(t.Starts)-1], true
 }
 
-// TermAt is the term of the frame that holds an offset; false when the offset
-// lies before the table.
+// TermAt returns the term of the frame that contains offset, or false if offset precedes the table.
 func (t *EpochTable) TermAt(offset core.Offset) (core.Term, bool) {
 	i := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Offset > offset })
 	if i == 0 {
@@ -68,11 +68,10 @@ func (t *EpochTable) TermAt(offset core.Offset) (core.Term, bool) {
 	return t.Starts[i-1].Term, true
 }
 
-// End answers a reader whose last record had the given term: the greatest term at
-// or below it that this log holds, and the offset at which that term ends here.
-// logEnd is the log's end, where the newest term ends. A reader whose position
-// lies beyond the returned offset has read what this log no longer has. False:
-// this log holds nothing so old, or the reader is of a term it never saw.
+// End takes the term of a reader's last record. It returns this log's greatest term at or below
+// that term, and the offset at which it ends. The newest term ends at logEnd. A reader positioned
+// beyond the returned offset has read records that this log no longer has. End returns false if the
+// log has nothing that old, or if the reader's term is newer than any the log has seen.
 func (t *EpochTable) End(term core.Term, logEnd core.Offset) (core.Term, core.Offset, bool) {
 	i := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Term > term })
 	if i == 0 {
@@ -85,15 +84,14 @@ func (t *EpochTable) End(term core.Term, logEnd core.Offset) (core.Term, core.Of
 	return t.Starts[i-1].Term, end, true
 }
 
-// Truncate forgets the epochs that begin at or behind a frame's index, when the
-// log's frames from there on are gone.
+// Truncate removes the epochs that begin at or after index, when the log is truncated there.
 func (t *EpochTable) Truncate(index core.Index) {
 	i := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Index >= index })
 	t.Starts = t.Starts[:i]
 }
 
-// Trim forgets epochs that end at or before the log's start. The one in which
-// the log starts stays, as does the newest.
+// Trim removes the epochs that end at or before logStart. It keeps the epoch in which the log
+// starts, and the newest epoch.
 func (t *EpochTable) Trim(logStart core.Offset) {
 	n := 0
 	for n+1 < len(t.Starts) && t.Starts[n+1].Offset <= logStart {
@@ -104,7 +102,7 @@ func (t *EpochTable) Trim(logStart core.Offset) {
 	}
 }
 
-// TrimIndex forgets epochs that end before a frame's index.
+// TrimIndex removes the epochs that end before index.
 func (t *EpochTable) TrimIndex(index core.Index) {
 	n := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Index > index })
 	t.Starts = append(t.Starts[:0], t.Starts[max(n-1, 0):]...)
@@ -115,7 +113,7 @@ func (t *EpochTable) Clone() EpochTable {
 	return EpochTable{Starts: append([]EpochStart(nil), t.Starts...)}
 }
 
-// ErrEpochTable reports an encoded table whose entries make no sense.
+// ErrEpochTable reports an encoded table with inconsistent entries.
 var ErrEpochTable = errors.New("epoch table: entries out of order")
 
 // AppendEpochTable appends count u32 and the entries: term u32, index u64, offset u64.
@@ -129,7 +127,7 @@ func AppendEpochTable(b []byte, t *EpochTable) []byte {
 	return b
 }
 
-// ParseEpochTable decodes a table at the start of b and returns what follows it.
+// ParseEpochTable decodes a table at the start of b and also returns the remaining bytes.
 func ParseEpochTable(b []byte) (EpochTable, []byte, error) {
 	var t EpochTable
 	if len(b) < 4 {

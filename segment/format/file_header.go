@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// FileKind says what a file of the data folder holds.
+// FileKind identifies the contents of a file in the data directory.
 type FileKind uint8
 
 const (
@@ -24,7 +24,7 @@ const (
 	FileState FileKind = 4
 	// FileMeta is a file of meta/.
 	FileMeta FileKind = 5
-	// FileHeld is what the journal held of a partition that could not be opened.
+	// FileHeld is the journal data of a partition that could not be opened.
 	FileHeld FileKind = 6
 )
 
@@ -50,7 +50,7 @@ var ErrFileHeader = errors.New("file header: bad magic or checksum")
 //	104 clean points, 8 of next offset i64 and time i64 | 4092 crc u32
 type FileHeader struct {
 	Kind           FileKind
-	Incarnation    [16]byte // of the data folder: a foreign file is refused by it
+	Incarnation    [16]byte // of the data directory; used to reject foreign files
 	Topic          core.TopicID
 	Partition      core.PartitionID
 	Number         core.PartitionNumber
@@ -63,10 +63,10 @@ type FileHeader struct {
 	FileGeneration uint32
 	Salt           uint64
 
-	// ReplacesNext is set in a segment that compaction wrote: it stands for all older
-	// segments that begin at an index of [BaseIndex, ReplacesNext). Zero otherwise.
+	// ReplacesNext is zero unless compaction wrote the segment. Such a segment replaces all older
+	// segments whose base index is in [BaseIndex, ReplacesNext).
 	ReplacesNext core.Index
-	// Clean is how far compaction has come, and since when; see CleanPoint.
+	// Clean records how far compaction got, and when. See CleanPoint.
 	Clean CleanPoints
 }
 
@@ -159,20 +159,18 @@ func (k FileKind) String() string {
 	return fmt.Sprintf("kind-%d", uint8(k))
 }
 
-// SegmentsOverlap says whether a segment claims frames of the next one, by base
-// index, in a way that no run of this broker leaves behind. Numbers rise with base
-// indexes: a later segment never begins at an earlier index, unless compaction made
-// it. A file in between with a higher number would cut off the frames of the one
-// before and put its own in their place.
+// SegmentsOverlap reports whether a segment claims frames of the next one, by base index, in a way
+// that the broker never produces. Segment numbers increase with base indexes: a later segment
+// begins at an earlier index only if compaction wrote it. Any other file in between with a higher
+// number would cut off the previous segment's frames and substitute its own.
 func SegmentsOverlap(a, b *FileHeader) bool {
 	return a.Segment == b.Segment || a.BaseOffset > b.BaseOffset ||
 		a.Segment > b.Segment && a.ReplacesNext == 0
 }
 
-// SupersededSegments is the rule that recovery applies to the headers of a
-// partition's segment files: it says of each whether a compacted segment stands
-// for it, so that its files are to be removed and not read. Files that
-// IsUnfinished names are removed before.
+// SupersededSegments reports, for each of a partition's segment headers, whether a compacted
+// segment replaces that segment. Recovery removes such segments without reading them. Files matched
+// by IsUnfinished are removed beforehand.
 func SupersededSegments(headers []FileHeader) []bool {
 	out := make([]bool, len(headers))
 	for i := range headers {

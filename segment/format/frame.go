@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// FrameKind says what a frame's payload is. Numbers are never reused.
+// FrameKind identifies the type of a frame's payload. Numbers are never reused.
 type FrameKind uint8
 
 const (
@@ -19,11 +19,11 @@ const (
 	FrameNoop FrameKind = 2
 	// FrameMembership opens a leader's epoch in a replicated log. See AppendOpening.
 	FrameMembership FrameKind = 3
-	// FrameCursor holds consumer progress, and in the groups' topic the groups.
+	// FrameCursor holds consumer progress and, in the groups topic, the state of groups.
 	FrameCursor FrameKind = 4
 	// FrameControl holds a change of the partition itself: its log start, its configuration.
 	FrameControl FrameKind = 5
-	// FrameGeneration says from which index on a generation is valid. Local to the replica.
+	// FrameGeneration records the index at which a generation begins. It is local to the replica.
 	FrameGeneration FrameKind = 6
 	// FrameWriteMark opens every segment write. Its index is the highest index of
 	// the partition known durable when the write was issued. Local to the replica.
@@ -32,7 +32,7 @@ const (
 	// only.
 	FrameCheckpoint FrameKind = 8
 
-	// 16..19 are kept for scheduled data, transaction marker, tiered range and encryption.
+	// 16..19 are reserved for scheduled data, transaction markers, tiered ranges and encryption.
 )
 
 // String returns the kind's name as the dump tool prints it.
@@ -66,20 +66,20 @@ const (
 	frameVersion uint8  = 1
 )
 
-// Castagnoli is the checksum of every format of this package.
+// Castagnoli is the CRC table for every checksum in this package.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrFrameShort reports bytes that end before the frame does.
 	ErrFrameShort = errors.New("frame: truncated")
-	// ErrFrameMagic reports bytes that are no frame at all (zeros, padding, garbage).
+	// ErrFrameMagic reports bytes that are not a frame (zeros, padding or garbage).
 	ErrFrameMagic = errors.New("frame: wrong magic number")
 	// ErrFrameHeader reports a header whose checksum does not match.
 	ErrFrameHeader = errors.New("frame: header checksum mismatch")
 	// ErrFramePayload reports a payload whose checksum does not match.
 	ErrFramePayload = errors.New("frame: payload checksum mismatch")
-	// ErrFrameUnknown reports a valid header of a version, kind or flag that this
-	// build does not know; recovery of that partition stops there and names it.
+	// ErrFrameUnknown reports a valid header with a version, kind or flag that this build does not
+	// know. Recovery of that partition stops there and reports it.
 	ErrFrameUnknown = errors.New("frame: unknown version, kind or flag")
 )
 
@@ -93,7 +93,7 @@ type FrameHeader struct {
 	Term       core.Term
 	Generation core.Generation
 	BaseOffset core.Offset // of the first record; for other kinds the next offset at that point
-	Span       uint32      // offsets taken; only data has one
+	Span       uint32      // number of offsets; only data frames have any
 	Bytes      uint32      // payload bytes
 	AppendTime int64       // wall clock, nanoseconds since the Unix epoch
 }
@@ -120,13 +120,13 @@ func (h *FrameHeader) Put(b []byte) {
 	binary.BigEndian.PutUint32(b[8:], FrameHeaderCRC(b))
 }
 
-// NextOffsetOf is the offset behind the records of a frame that is known to be whole.
+// NextOffsetOf returns the offset after the last record of a frame that is known to be intact.
 func NextOffsetOf(frame []byte) core.Offset {
 	return core.Offset(binary.BigEndian.Uint64(frame[40:])) +
 		core.Offset(binary.BigEndian.Uint32(frame[48:]))
 }
 
-// FrameHeaderCRC covers the header but for the checksum itself.
+// FrameHeaderCRC returns the checksum of a header, excluding the checksum field.
 func FrameHeaderCRC(b []byte) uint32 {
 	crc := crc32.Update(0, Castagnoli, b[:8])
 	return crc32.Update(crc, Castagnoli, b[12:FrameHeaderBytes])

@@ -12,18 +12,18 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// HeldDir keeps what belongs to partitions that could not be opened.
+// HeldDir holds the data of partitions that could not be opened.
 const HeldDir = "held"
 
-// HeldPath is one file of a partition.
+// HeldPath returns the path of one of a partition's held files.
 func HeldPath(id core.PartitionID, number uint64) string {
 	return path.Join(HeldDir, fmt.Sprintf("partition-%d-%d%s", id, number, HeldExtension))
 }
 
-// HeldWholeBytesMax is the largest file that the offline tools look at: they read it as a whole.
+// HeldWholeBytesMax is the largest held file that the offline tools inspect. They read it at once.
 const HeldWholeBytesMax = 1 << 30
 
-// HeldFrames checks a whole file and gives its frames.
+// HeldFrames verifies a complete held file and returns its frames.
 func HeldFrames(b []byte) ([]byte, error) {
 	end := len(b) - HeldEndBytes
 	if end < FileHeaderBytes || binary.BigEndian.Uint64(b[end:]) != uint64(end) ||
@@ -33,10 +33,10 @@ func HeldFrames(b []byte) ([]byte, error) {
 	return b[FileHeaderBytes:end], nil
 }
 
-// ErrHeld reports a file of held/ that is not what was written.
+// ErrHeld reports a corrupt file in held/.
 var ErrHeld = errors.New("set-aside journal data is corrupt")
 
-// ParseHeldName reads what HeldPath made.
+// ParseHeldName parses a file name produced by HeldPath.
 func ParseHeldName(name string) (id core.PartitionID, number uint64, ok bool) {
 	stem, found := strings.CutSuffix(name, HeldExtension)
 	stem, prefixed := strings.CutPrefix(stem, "partition-")

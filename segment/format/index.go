@@ -9,13 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// IndexEntry is one line of a sparse index: a frame and where it stands.
+// IndexEntry is one entry of a sparse index: a frame and its position.
 type IndexEntry struct {
 	Offset   core.Offset // the frame's base offset
 	Index    core.Index
 	Position int64 // of the frame in the segment's file
-	// MaxTimestamp is the greatest record timestamp of the segment before this
-	// frame, so it never falls from entry to entry although timestamps may.
+	// MaxTimestamp is the greatest record timestamp in the segment before this frame. It never
+	// decreases from entry to entry, although timestamps may.
 	MaxTimestamp int64
 	Term         core.Term
 }
@@ -23,32 +23,32 @@ type IndexEntry struct {
 // TimestampNone is the running maximum before any record.
 const TimestampNone int64 = math.MinInt64
 
-// Index is the sparse index of one segment, in memory. It is a cache: whatever it
-// says can be told from the segment, and it is rebuilt when it does not match.
+// Index is the in-memory sparse index of one segment. It is a cache: it can be derived entirely
+// from the segment, and is rebuilt if it does not match.
 //
-// Invariants: Entries rise strictly in Position and Index, and never fall in
-// Offset and MaxTimestamp. The first entry is the segment's first frame.
+// Invariants: in Entries, Position and Index strictly increase, and Offset and MaxTimestamp never
+// decrease. The first entry is the segment's first frame.
 type Index struct {
 	Entries []IndexEntry
 
-	// End is the position behind the last frame that was added, NextOffset and
-	// LastIndex what that frame says.
+	// End is the position after the last frame added. NextOffset and LastIndex come from that
+	// frame.
 	End        int64
 	NextOffset core.Offset
 	LastIndex  core.Index
 
-	// MaxTimestamp is the greatest of the whole segment, TimestampNone without
-	// records; MaxTimestampOffset is the base offset of the first frame that holds
-	// it, -1 when a cut made that unknown.
+	// MaxTimestamp is the greatest timestamp in the segment, or TimestampNone if it has no records.
+	// MaxTimestampOffset is the base offset of the first frame with that timestamp, or -1 if
+	// truncation made it unknown.
 	MaxTimestamp       int64
 	MaxTimestampOffset core.Offset
 
-	// AppendTimeLast is the wall clock of the youngest frame, for retention by age; 0 unknown.
+	// AppendTimeLast is the newest frame's wall clock time, for retention by age. 0 means unknown.
 	AppendTimeLast int64
 
-	// CursorBytes is what cursor frames take, each with what lies between it and the frame
-	// before it: a write of its own is padded to the disk's unit. Retention by size counts
-	// records, not who reads them.
+	// CursorBytes is the space used by cursor frames, including the padding between each and the
+	// previous frame: a separate write is padded to the disk block size. Retention by size counts
+	// records, not consumer progress.
 	CursorBytes int64
 
 	LastEntry int64 // position of the last entry
@@ -56,15 +56,15 @@ type Index struct {
 }
 
 const (
-	// indexEntriesLeast is the room that an index begins with.
+	// indexEntriesLeast is the initial capacity of an index.
 	indexEntriesLeast = 16
-	// indexEntriesSteep is up to where its room becomes four times as large each time
-	// that it is full, and behind that twice: partitions that fill up evenly grow at
-	// the same time, and append would have each of them grow for every few requests.
+	// indexEntriesSteep is the capacity up to which a full index grows fourfold. Beyond it, the
+	// index doubles. Partitions that fill evenly grow at the same time, and with append's growth
+	// each would reallocate every few requests.
 	indexEntriesSteep = 1024
 )
 
-// indexGrowth is how many entries more than n there is to be room for.
+// indexGrowth returns how much capacity to add to an index of n entries.
 func indexGrowth(n int) int {
 	if n < indexEntriesSteep {
 		return max(3*n, indexEntriesLeast)
@@ -88,9 +88,9 @@ func (x *Index) Reset(base core.Offset, index core.Index) {
 	}
 }
 
-// Add takes note of a frame at a position. maxTimestamp is that of its records,
-// TimestampNone for frames without. Frames that are local to the file (marks,
-// generations) only move the end. Frames must be added in order of position.
+// Add records a frame at a position. maxTimestamp is the greatest timestamp of its records, or
+// TimestampNone if it has none. Frames that are local to the file (marks and generations) only
+// advance End. Frames must be added in order of position.
 func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 	core.Assert(position >= x.End, "frames are indexed in the order of their positions")
 	x.End = position + FrameHeaderBytes + int64(h.Bytes)
@@ -122,11 +122,11 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 	}
 }
 
-// Find returns the entry from which a scan meets the frame that holds the
-// offset: the last one at or below it. False: the offset lies before the segment.
+// Find returns the entry from which to scan for the frame that contains offset: the last entry at
+// or below it. It returns false if offset precedes the segment.
 func (x *Index) Find(offset core.Offset) (IndexEntry, bool) {
-	// Entries with equal offsets are frames without a span and what follows them:
-	// the last of them may be the data frame itself.
+	// Entries with equal offsets are frames without a span and the frame after them. The last of
+	// these may be the data frame itself.
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].Offset > offset })
 	if i == 0 {
 		return IndexEntry{}, false
@@ -143,22 +143,22 @@ func (x *Index) FindIndex(index core.Index) (IndexEntry, bool) {
 	return x.Entries[i-1], true
 }
 
-// FindTime returns the entry from which a scan meets the first record with a
-// timestamp of at least t. False: the segment holds none.
+// FindTime returns the entry from which to scan for the first record with a timestamp of at least
+// t. It returns false if the segment has no such record.
 func (x *Index) FindTime(t int64) (IndexEntry, bool) {
 	if len(x.Entries) == 0 || x.MaxTimestamp < t || x.MaxTimestamp == TimestampNone {
 		return IndexEntry{}, false
 	}
-	// Before the first entry whose running maximum reaches t there is such a record;
-	// the entry before that one is where to begin.
+	// A matching record precedes the first entry whose running maximum reaches t, so start at the
+	// previous entry.
 	i := sort.Search(len(x.Entries), func(i int) bool { return x.Entries[i].MaxTimestamp >= t })
 	return x.Entries[max(i-1, 0)], true
 }
 
-// Cut forgets what stands at and behind a point, after a failed write ended the
-// segment there. MaxTimestamp stays as an upper bound: a search may then begin
-// here in vain and goes on to the next segment, but misses nothing. So does
-// CursorBytes, as far as the segment reaches: retention may keep a little more.
+// Cut drops everything at and after p, when a failed write has ended the segment there.
+// MaxTimestamp remains as an upper bound, so a search may start here needlessly and continue in the
+// next segment, but misses nothing. CursorBytes also remains, capped by the segment's size, so
+// retention may keep slightly more.
 func (x *Index) Cut(p SealedPoint) {
 	i := sort.Search(len(x.Entries), func(i int) bool {
 		return x.Entries[i].Position >= p.Position
@@ -178,11 +178,11 @@ func (x *Index) Cut(p SealedPoint) {
 	}
 }
 
-// ErrIndexStale reports an index that does not describe the segment as it is.
+// ErrIndexStale reports an index that does not match its segment.
 var ErrIndexStale = errors.New("index: does not match its segment")
 
-// RebuildIndex makes the index of an opened scanner's segment from its frames.
-// Holes are left out: what lies behind them is indexed.
+// RebuildIndex builds the index of an open scanner's segment from its frames. It skips holes and
+// indexes the frames after them.
 func RebuildIndex(s *Scanner, x *Index) error {
 	x.Reset(s.Header.BaseOffset, s.Header.BaseIndex)
 	for s.Next() {
@@ -195,7 +195,7 @@ func RebuildIndex(s *Scanner, x *Index) error {
 	return s.Err()
 }
 
-// Prepend puts the index of a segment's beginning before that of its rest.
+// Prepend adds the index of a segment's first part to the front of x, which covers the rest.
 func (x *Index) Prepend(before *Index) {
 	for i := range x.Entries {
 		x.Entries[i].MaxTimestamp = max(x.Entries[i].MaxTimestamp, before.MaxTimestamp)

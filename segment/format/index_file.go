@@ -12,28 +12,27 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The file of an index: a file header that carries the segment's ids and its
-// salt, then
+// An index file is a file header with the segment's IDs and salt, followed by
 //
 //	0 entries u32 | 4 cursor bytes u32 | 8 end i64 | 16 next offset i64 | 24 last index u64 |
 //	32 max timestamp i64 | 40 max timestamp offset i64 | 48 last append time i64 |
 //	56 entries... | crc u32 over the file header and all of this
 //
-// with an entry as
+// where each entry is
 //
 //	0 offset i64 | 8 index u64 | 16 position i64 | 24 max timestamp i64 | 32 term u32
 //
-// More cursor bytes than an u32 holds are stored as its greatest value; files of builds
-// that did not count them hold zero, and retention takes those bytes for records'.
+// The cursor byte count saturates at the maximum u32. Builds that did not count cursor bytes wrote
+// zero, and retention treats those bytes as record data.
 //
-// The salt ties it to one segment file: an index that was left behind by another
-// file of the same name does not match.
+// The salt ties the index to one segment file, so an index left over from another file with the
+// same name does not match.
 const (
 	indexHeadBytes  = 56
 	indexEntryBytes = 36
 )
 
-// ErrIndexFile reports an index file that is cut short, flipped or inconsistent.
+// ErrIndexFile reports an index file that is truncated, corrupt or inconsistent.
 var ErrIndexFile = errors.New("index file: corrupt")
 
 // AppendIndexFile appends the file of a segment's index to b. segment is the
@@ -111,7 +110,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 			MaxTimestamp: int64(binary.BigEndian.Uint64(p[24:])),
 			Term:         core.Term(binary.BigEndian.Uint32(p[32:])),
 		}
-		// A checksum says what was written, not that it makes sense.
+		// A valid checksum does not prove that the contents are consistent.
 		if e.Position <= last.Position || e.Position >= x.End || e.Offset < last.Offset ||
 			e.MaxTimestamp < last.MaxTimestamp {
 			return h, nil, fmt.Errorf("%w: entry %d is out of order", ErrIndexFile, i)
@@ -127,9 +126,9 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 	return h, x, nil
 }
 
-// LoadIndex reads a segment's index file and compares it with the segment: the
-// header of the segment's file and the point up to which the segment is known to
-// be written. Any error means: rebuild, for this segment alone.
+// LoadIndex reads a segment's index file and checks it against the segment's header and the point
+// up to which the segment is known to be written. After any error, the caller should rebuild this
+// segment's index only.
 func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoint) (*Index,
 	error) {
 	b, err := ReadFile(files, path, IndexFileBytesMax)
@@ -146,7 +145,7 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 	if h.Salt != segment.Salt || h.BaseOffset != segment.BaseOffset {
 		return nil, fmt.Errorf("%w: it was built for a different segment file with the same name", ErrIndexStale)
 	}
-	// The file may go on with frames that were taken back.
+	// The file may continue with frames that were truncated from the log.
 	if AlignUp(x.End) > AlignUp(sealed.Position) || x.LastIndex != sealed.Index ||
 		x.NextOffset != sealed.NextOffset {
 		return nil, fmt.Errorf("%w: it ends at position %d, index %d, offset %d, but the segment ends at position %d, index %d, offset %d",
@@ -156,10 +155,9 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 	return x, nil
 }
 
-// OpenIndex loads the index of a sealed segment, or rebuilds it from the segment
-// and writes it anew. rebuilt says which; the segment's damage, if it was
-// scanned, is in scanner.Holes. A failure to write the file is returned beside a
-// good index: the next start rebuilds it again.
+// OpenIndex loads the index of a sealed segment, or rebuilds and saves it and sets rebuilt. If the
+// segment was scanned, its corrupt ranges are in scanner.Holes. If saving fails, OpenIndex returns
+// the error along with a valid index, and the next startup rebuilds it again.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
 	scanner *Scanner) (x *Index, rebuilt bool, err error) {
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
@@ -190,13 +188,13 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 	return x, true, SaveIndex(files, stem+IndexExtension, segment, x)
 }
 
-// SaveIndex replaces a segment's index file. It is synced before it gets its name,
-// so that a power cut leaves the old one or the new one; its name is not.
+// SaveIndex replaces a segment's index file. The file is synced before the rename, so a power
+// failure leaves either the old or the new file. The directory is not synced.
 func SaveIndex(files core.FS, path string, segment *FileHeader, x *Index) error {
 	return WriteIndexFile(files, path+NewSuffix, AppendIndexFile(nil, segment, x))
 }
 
-// WriteIndexFile writes an index file under its fresh name first.
+// WriteIndexFile writes an index file, first under its temporary name, fresh.
 func WriteIndexFile(files core.FS, fresh string, b []byte) error {
 	if err := WriteFile(files, fresh, b, true); err != nil {
 		return err
@@ -212,6 +210,6 @@ func SegmentUnreadable(err error) error {
 	return fmt.Errorf("%w: %w", ErrSegmentUnreadable, err)
 }
 
-// ErrSegmentUnreadable says that a segment's bytes could not be read, so that nobody knows
-// where its records are. It is not that the file could not be opened, which passes.
+// ErrSegmentUnreadable reports that a segment's bytes could not be read, so the positions of its
+// records are unknown. It does not cover a failure to open the file, which is transient.
 var ErrSegmentUnreadable = errors.New("the segment cannot be read")

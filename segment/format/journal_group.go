@@ -17,7 +17,7 @@ const (
 )
 
 var (
-	// ErrGroupMagic reports bytes that are no group.
+	// ErrGroupMagic reports bytes that are not a group.
 	ErrGroupMagic = errors.New("journal group: wrong magic number")
 	// ErrGroupHeader reports a group header whose checksum does not match.
 	ErrGroupHeader = errors.New("journal group: header checksum mismatch")
@@ -27,15 +27,15 @@ var (
 	ErrGroupUnknown = errors.New("journal group: unknown version")
 )
 
-// GroupFlags say what is special about a group.
+// GroupFlags mark special journal groups.
 type GroupFlags uint8
 
 const (
-	// GroupRestart marks the first group after a start. Its sequence may be any above
-	// its Synced, which is the last group that recovery accepted: what stands between
-	// the two was cut and must never be replayed.
+	// GroupRestart marks the first group after startup. Its sequence may be any value above its
+	// Synced, which is the last group that recovery accepted. Groups between the two were truncated
+	// and must never be replayed.
 	GroupRestart GroupFlags = 1 << iota
-	// GroupClean marks the last group of a clean stop: all before it is synced.
+	// GroupClean marks the last group of a clean shutdown. All earlier groups are synced.
 	GroupClean
 )
 
@@ -53,7 +53,7 @@ type GroupHeader struct {
 	Synced         uint64 // the highest sequence known durable when this group was issued
 	Bytes          uint32 // of the body: whole frames, without the padding to 4 KiB
 	BodyCRC        uint32
-	Salt           uint64 // the file header's
+	Salt           uint64 // copied from the file header
 }
 
 // Put encodes the header into the first 64 bytes of b.

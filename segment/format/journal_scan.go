@@ -9,17 +9,17 @@ import (
 )
 
 var (
-	// ErrGroupStale reports a group of an earlier life of a recycled file, or of another file.
+	// ErrGroupStale reports a group from an earlier use of a recycled file, or from another file.
 	ErrGroupStale = errors.New("journal group: left over from an earlier use of the file")
 	// ErrGroupSequence reports a valid group whose sequence does not follow.
 	ErrGroupSequence = errors.New("journal group: unexpected sequence number")
 )
 
-// JournalHole is a place of a journal file where groups are missing that a later
-// group calls synced: damage, never a torn tail.
+// JournalHole is a range of a journal file that is missing groups which a later group records as
+// synced. It is always corruption, never a torn tail.
 type JournalHole struct {
 	Start, End int64  // positions, [Start, End)
-	First      uint64 // sequences that are missing, [First, Next); First 0 is not known
+	First      uint64 // missing sequences, [First, Next); First is 0 if unknown
 	Next       uint64
 	Cause      error
 }
@@ -29,41 +29,41 @@ func (h JournalHole) String() string {
 		h.Next, h.Cause)
 }
 
-// JournalScanner walks the groups of one journal file. Only groups with the
-// file's own generation and salt count: older ones are what recycling left, and
-// bytes that clients sent never carry the salt.
+// JournalScanner iterates over the groups of one journal file. It accepts only groups with the
+// file's own generation and salt: older groups are left over from recycling, and client data never
+// contains the salt.
 //
 //	for js.Next() { use js.Group, js.Body, js.Position; EachFrame(js.Body, ...) }
 //
-// The verdict about the last group crosses files: when the next file's first
-// group calls js.Expected synced, what looks like a torn or clean end here is damage.
+// The status of the last group depends on the next file. If that file's first group records
+// js.Expected as synced, an end that looks torn or clean here is corruption.
 type JournalScanner struct {
 	Header FileHeader
 
-	// Group, Body and Position describe the group found by the last Next. Body is a
-	// view into the window, good until the next call.
+	// Group, Body and Position describe the group found by the last call to Next. Body is a view
+	// into the window and is valid until the next call.
 	Group    GroupHeader
 	Body     []byte
 	Position int64
 
-	// Holes are places of damage, each with a valid group behind it.
+	// Holes are the corrupt ranges, each followed by a valid group.
 	Holes []JournalHole
 
-	// After Next returned false: End is the boundary behind the last group that was
-	// returned, Expected the sequence that would follow (0: the file holds none).
+	// Once Next has returned false, End is the boundary after the last group returned, and Expected
+	// is the next sequence (0 if the file has no groups).
 	End      int64
 	Expected uint64
-	// Torn says that behind End something was written that is no whole group. It
-	// was never called synced by anything in this file.
+	// Torn is set if the data after End is not a complete group. Nothing in this file records that
+	// data as synced.
 	Torn      bool
 	TornCause error
-	// Beyond counts valid groups behind the torn one: issued before it was known to
-	// be written, so never acked, and dropped with it.
+	// Beyond counts the valid groups after the torn one. They were issued before it was known to be
+	// written, so they were never acknowledged and are dropped with it.
 	Beyond int
 	// Cut counts whole groups that a restart declared void.
 	Cut int
-	// SyncedMax is the highest sequence that any valid group of the file, also one
-	// beyond the torn end, calls synced.
+	// SyncedMax is the highest sequence that any valid group in the file records as synced,
+	// including groups beyond the torn end.
 	SyncedMax uint64
 
 	window  ScanWindow
@@ -73,8 +73,8 @@ type JournalScanner struct {
 	done    bool
 }
 
-// Open begins a scan behind the file header. want, if not nil, says what the
-// file must be: incarnation, layout, shard and file number are compared.
+// Open starts a scan after the file header. If want is not nil, the file's incarnation, layout,
+// shard and file number must match it.
 func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	w := s.window
 	w.Reset(r, size)
@@ -106,8 +106,8 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 	return nil
 }
 
-// Salvage opens a journal file whose header is lost: its newest group says which
-// groups belong together. False: there is no group.
+// Salvage opens a journal file whose header is lost, using its newest group to tell which groups
+// belong together. It returns false if there is no group.
 func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bool {
 	w := s.window
 	w.Reset(r, size)
@@ -119,8 +119,7 @@ func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bo
 	return found
 }
 
-// Expect tells the sequence with which this file continues the journal, from the
-// file before it.
+// Expect sets the sequence at which this file should continue from the previous file.
 func (s *JournalScanner) Expect(sequence uint64) {
 	core.Assert(s.Position == 0, "the first sequence number must be set before the first journal group is read")
 	s.Expected, s.started = sequence, true
@@ -131,8 +130,8 @@ func (s *JournalScanner) fail(err error) error {
 	return err
 }
 
-// Err is what ended the scan before the end of the file: a group of an unknown
-// version, or a device that gives nothing.
+// Err returns the error that ended the scan early: a group of an unknown version, or an unreadable
+// device.
 func (s *JournalScanner) Err() error { return s.err }
 
 // Next finds the next group.
@@ -152,7 +151,7 @@ func (s *JournalScanner) Next() bool {
 			return false
 		}
 	}
-	// The look at what lies beyond a hole may have moved the window.
+	// Looking beyond a hole may have moved the window.
 	s.Body = s.window.View(at+GroupHeaderBytes, int(h.Bytes))
 	s.Group, s.Position, s.started = h, at, true
 	s.SyncedMax = max(s.SyncedMax, h.Synced)
@@ -162,8 +161,8 @@ func (s *JournalScanner) Next() bool {
 	return true
 }
 
-// restarts says whether a group opens a restart whose recovery accepted
-// everything up to the last group here, or less: what it did not accept is void.
+// restarts reports whether a group begins a restart whose recovery accepted groups up to the last
+// one here, or fewer. The groups that it did not accept are void.
 func (s *JournalScanner) restarts(h *GroupHeader) bool {
 	return h.Flags&GroupRestart != 0 && h.Sequence >= s.Expected && h.Synced < s.Expected
 }
@@ -193,10 +192,9 @@ func (s *JournalScanner) parse(at int64) (GroupHeader, error) {
 	return h, err
 }
 
-// resync looks at everything behind a place where the next group should stand.
-// A later group that calls the missing one synced makes it damage, one that
-// opens a restart says that recovery cut it: the scan goes on there. Otherwise
-// the log ends here.
+// resync searches the rest of the file when the next group is not where it should be. A later group
+// that records the missing one as synced indicates corruption, and a restart group indicates that
+// recovery truncated it. In both cases the scan continues there. Otherwise the log ends here.
 func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 	torn := !errors.Is(cause, errScanZeros) && !errors.Is(cause, ErrGroupStale)
 	var found GroupHeader
@@ -217,8 +215,8 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 		if foundAt < 0 {
 			found, foundAt = h, at
 		}
-		// When nothing says with which sequence the file begins, at least the one
-		// before the first group found is missing.
+		// If the file's first sequence is unknown, at least the group before the first one found is
+		// missing.
 		missing := max(found.Sequence-1, 1)
 		if s.started {
 			missing = s.Expected
@@ -255,12 +253,11 @@ func (s *JournalScanner) resync(cause error) (int64, GroupHeader, error) {
 	return 0, found, cause
 }
 
-// EachFrame calls each for the frames of a group's body, in order, with their
-// place in the body. A frame that this build does not know comes with
-// ErrFrameUnknown and no payload: it stops its own partition, not the others. One
-// whose payload is hurt comes with ErrFramePayload and none either: a group that a
-// change of the number of shards wrote is whole, also around frames that were
-// damaged before.
+// EachFrame calls each for every frame in a group's body, in order, with its position in the body.
+// A frame unknown to this build is passed with ErrFrameUnknown and no payload, and stops only its
+// own partition. A frame with a corrupt payload is passed with ErrFramePayload and no payload: a
+// group written by a change of the shard count is valid even if it contains frames that were
+// already corrupt.
 func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []byte,
 	err error) error) error {
 	for position := 0; position < len(body); {
@@ -279,8 +276,8 @@ func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []by
 	return nil
 }
 
-// NewestGroup is the salt and file generation of the group with the highest
-// sequence in a file. Groups of the file's earlier lives have lower ones.
+// NewestGroup returns the salt and file generation of the group with the highest sequence in a
+// file. Groups from earlier uses of the file have lower sequences.
 func NewestGroup(w *ScanWindow, layout uint32, shard core.ShardID) (salt uint64, generation uint32,
 	found bool) {
 	var sequence uint64

@@ -11,9 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A file of meta/ is a file header, a body, and the body's checksum. There is a
-// copy of each beside it, because without them nothing of the folder can be used:
-// one flipped bit must not cost that.
+// A file in meta/ consists of a file header, a body and the body's checksum. Each file has a copy,
+// because the data directory is unusable without these files and must survive a flipped bit.
 
 const (
 	IdentityPath = MetaDir + "/identity"
@@ -24,19 +23,19 @@ const (
 	MetaFileBytesMax = 16 << 20
 )
 
-// ErrLayout reports a data folder whose meta/ does not fit what is in it.
+// ErrLayout reports a data directory whose meta/ does not match its contents.
 var ErrLayout = errors.New("data directory")
 
-// JournalFile is a journal file as meta/layout lists it. One that is missing is
-// loss, never a fresh start.
+// JournalFile is a journal file as listed in meta/layout. A missing file is data loss, never a
+// fresh start.
 type JournalFile struct {
 	Number uint32
 	Bytes  int64
 }
 
-// Layout is how the journals of a node are shared out among its shards. In meta/layout it is the
-// number of shards u32, and for each the count u32 of its files, and for each of those number u32
-// and bytes u64.
+// Layout assigns a node's journal files to its shards. In meta/layout it is encoded as the number
+// of shards (u32), then each shard's file count (u32) followed by each file's number (u32) and size
+// (u64).
 type Layout struct {
 	// Number rises when the number of shards changes.
 	Number uint32
@@ -44,7 +43,7 @@ type Layout struct {
 	Journals [][]JournalFile
 }
 
-// Body is what meta/layout says, without its header and checksum.
+// Body returns the contents of meta/layout, without the header and checksum.
 func (l *Layout) Body() []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(len(l.Journals)))
 	for _, list := range l.Journals {
@@ -57,7 +56,7 @@ func (l *Layout) Body() []byte {
 	return b
 }
 
-// ReadIdentity reads which folder this is, and of which cluster.
+// ReadIdentity reads the data directory's incarnation and cluster ID.
 func ReadIdentity(files core.FS) (incarnation [16]byte, clusterID string, err error) {
 	h, body, err := LoadMetaFile(files, IdentityPath)
 	if err == nil && len(body) != 16 {
@@ -67,7 +66,7 @@ func ReadIdentity(files core.FS) (incarnation [16]byte, clusterID string, err er
 	return h.Incarnation, hex.EncodeToString(body), err
 }
 
-// ReadLayout reads the layout of a folder.
+// ReadLayout reads the layout of a data directory.
 func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 	h, b, err := LoadMetaFile(files, LayoutPath)
 	if err != nil {
@@ -110,7 +109,7 @@ func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 	return l, nil
 }
 
-// MakeMetaFile puts a file of meta/ around its body.
+// MakeMetaFile wraps a body in the header and checksum of a meta/ file.
 func MakeMetaFile(incarnation [16]byte, layout uint32, body []byte) []byte {
 	h := FileHeader{Kind: FileMeta, Incarnation: incarnation, Layout: layout}
 	b := make([]byte, FileHeaderBytes, FileHeaderBytes+len(body)+4)
@@ -119,7 +118,7 @@ func MakeMetaFile(incarnation [16]byte, layout uint32, body []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, proto.CRC(body))
 }
 
-// parseMetaFile decodes and verifies one.
+// parseMetaFile decodes and verifies a meta/ file.
 func parseMetaFile(b []byte) (FileHeader, []byte, error) {
 	h, err := ParseFileHeader(b)
 	if err != nil {
@@ -142,7 +141,7 @@ func CheckMetaFile(b []byte) error {
 	return err
 }
 
-// LoadMetaFile reads what a file of meta/ says.
+// LoadMetaFile returns the header and body of a meta/ file.
 func LoadMetaFile(files core.FS, name string) (FileHeader, []byte, error) {
 	b, _, err := ReadMetaFile(files, name)
 	if err != nil {
@@ -151,8 +150,9 @@ func LoadMetaFile(files core.FS, name string) (FileHeader, []byte, error) {
 	return parseMetaFile(b)
 }
 
-// ReadMetaFile reads a file of meta/, or its copy when the file is damaged: bad says how. A file
-// that is missing is not made up for: somebody has taken it away.
+// ReadMetaFile reads a meta/ file. If the file is corrupt, it reads the copy and describes the
+// corruption in bad. It does not fall back to the copy for a missing file, which someone must have
+// removed.
 func ReadMetaFile(files core.FS, name string) (b []byte, bad, err error) {
 	b, err = ReadFile(files, name, MetaFileBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,15 +9,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// LevelPath is the file that says what may stand in the folder: its finalized level, u16. Folders
-// that have never left core.LevelFirst do without it.
+// LevelPath is the file with the data directory's finalized feature level (u16), which determines
+// the formats it may contain. Directories that never left core.LevelFirst don't have it.
 const LevelPath = MetaDir + "/level"
 
-// ErrLevel reports a folder that a newer release has written for good.
+// ErrLevel reports a data directory that a newer release has permanently upgraded.
 var ErrLevel = errors.New("the data was written by a newer release")
 
-// ReadLevel reads the level of a folder, and refuses one that this build does not know. It comes
-// before everything else that is read.
+// ReadLevel reads a data directory's feature level and rejects a level that this build does not
+// know. It is called before anything else is read.
 func ReadLevel(files core.FS) (core.Level, error) {
 	_, body, err := LoadMetaFile(files, LevelPath)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +37,7 @@ func ReadLevel(files core.FS) (core.Level, error) {
 	return level, nil
 }
 
-// LevelBody is what LevelPath says, without its header and checksum.
+// LevelBody returns the contents of LevelPath, without the header and checksum.
 func LevelBody(level core.Level) []byte {
 	return binary.BigEndian.AppendUint16(nil, uint16(level))
 }

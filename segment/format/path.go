@@ -9,36 +9,36 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Names of files in the data folder. Names of topics never become paths.
+// File names in the data directory. Topic names are never used in paths.
 
-// MetaDir holds the folder's identity.
+// MetaDir holds the data directory's identity.
 const MetaDir = "meta"
 
-// TopicsDir holds a folder per topic.
+// TopicsDir holds a directory per topic.
 const TopicsDir = "topics"
 
-// LayoutDir is the folder of the journals of one shard layout.
+// LayoutDir returns the directory for the journals of one shard layout.
 func LayoutDir(layout uint32) string { return fmt.Sprintf("layout-%d", layout) }
 
-// ShardDir is the folder of one shard's journal files.
+// ShardDir returns the directory for one shard's journal files.
 func ShardDir(layout uint32, shard core.ShardID) string {
 	return path.Join(LayoutDir(layout), fmt.Sprintf("shard-%02d", shard))
 }
 
-// JournalPath is one file of a shard's journal.
+// JournalPath returns the path of one file of a shard's journal.
 func JournalPath(layout uint32, shard core.ShardID, number uint32) string {
 	return path.Join(ShardDir(layout, shard), fmt.Sprintf("journal-%04d.jnl", number))
 }
 
-// PartitionDir is the folder of a partition's segments.
+// PartitionDir returns the directory for a partition's segments.
 func PartitionDir(topic core.TopicID, number core.PartitionNumber) string {
 	return path.Join(TopicsDir, topic.String(), strconv.FormatUint(uint64(number), 10))
 }
 
-// CopiesDir holds the copies of other replicas that have not taken the place of their logs yet.
+// CopiesDir holds copies of other replicas that have not yet replaced the local logs.
 const CopiesDir = "copies"
 
-// CopyDir is the folder of one of them.
+// CopyDir returns the directory for a partition's copy.
 func CopyDir(id core.PartitionID) string {
 	return path.Join(CopiesDir, strconv.FormatUint(uint64(id), 10))
 }
@@ -49,14 +49,14 @@ func SegmentName(base core.Offset, segment core.SegmentNumber) string {
 	return string(AppendSegmentName(room[:0], base, segment))
 }
 
-// AppendSegmentName appends what SegmentName gives.
+// AppendSegmentName appends the result of SegmentName to b.
 func AppendSegmentName(b []byte, base core.Offset, segment core.SegmentNumber) []byte {
 	b = appendDigits(b, uint64(base), 20)
 	b = append(b, '-')
 	return appendDigits(b, uint64(segment), 10)
 }
 
-// appendDigits appends a number with zeros before it.
+// appendDigits appends a number padded with leading zeros.
 func appendDigits(b []byte, n uint64, width int) []byte {
 	start := len(b)
 	for range width {
@@ -76,7 +76,7 @@ const (
 	StateExtension = ".state"
 )
 
-// ParseSegmentName reads what SegmentName and an extension made.
+// ParseSegmentName parses a name made of SegmentName's result and an extension.
 func ParseSegmentName(name string) (base core.Offset, segment core.SegmentNumber, extension string,
 	ok bool) {
 	stem, extension, found := strings.Cut(name, ".")
@@ -94,7 +94,7 @@ func ParseSegmentName(name string) (base core.Offset, segment core.SegmentNumber
 	return core.Offset(b), core.SegmentNumber(n), "." + extension, true
 }
 
-// ScrubPlacePath is where a shard keeps how far its scrubber has come.
+// ScrubPlacePath returns the file in which a shard saves its scrubber's progress.
 func ScrubPlacePath(shard core.ShardID) string {
 	return fmt.Sprintf("%s/scrub-%02d", MetaDir, shard)
 }

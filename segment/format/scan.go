@@ -16,16 +16,16 @@ const (
 	// ScanWindowBytes is how much a scanner reads at a time.
 	ScanWindowBytes = 1 << 20
 
-	// FramePayloadBytesMax bounds a frame's payload: a frame leaves from one slab.
+	// FramePayloadBytesMax limits a frame's payload, because a frame is written from one slab.
 	FramePayloadBytesMax = core.SlabBytesMax
 
-	// ScanUnreadableMax is after how many unreadable blocks a scan gives up: each
-	// may take the device's own time-out.
+	// ScanUnreadableMax is the number of unreadable blocks after which a scan gives up. Each may
+	// take as long as the device's timeout.
 	ScanUnreadableMax = 256
 )
 
 var (
-	// ErrFileForeign reports a file of another data folder, partition or segment.
+	// ErrFileForeign reports a file from another data directory, partition or segment.
 	ErrFileForeign = errors.New("file belongs to another data directory, partition or segment")
 	// ErrFrameForeign reports a valid frame of another partition inside a segment.
 	ErrFrameForeign = errors.New("frame: belongs to another partition")
@@ -33,22 +33,21 @@ var (
 	ErrFrameBytes = errors.New("frame: exceeds the maximum frame size")
 	// ErrPadding reports bytes that are not zero between a write's end and the next 4 KiB boundary.
 	ErrPadding = errors.New("padding is not zero")
-	// ErrWriteMissing reports zeros where a write is missing, with a later one in place.
+	// ErrWriteMissing reports zeros where a write is missing although a later write is present.
 	ErrWriteMissing = errors.New("found zeros where a write is missing")
-	// ErrUnreadable reports a block that the device did not give.
+	// ErrUnreadable reports a block that the device could not read.
 	ErrUnreadable = errors.New("block cannot be read")
 )
 
-// Hole is a place of a segment that holds no valid frame although something
-// was, or should have been, written there.
+// Hole is a range of a segment that contains no valid frame, although data was or should have been
+// written there.
 type Hole struct {
 	Start, End int64 // positions in the file, [Start, End)
-	Cause      error // why the first bytes of the hole were refused
+	Cause      error // why the hole's first bytes were rejected
 
-	// [IndexFirst, IndexNext) and [OffsetFirst, OffsetNext) are the frames and
-	// offsets that stood there, told by the frames around it. Both are empty when
-	// only a mark or padding is hurt. In a Tail, IndexNext and OffsetNext are what the hole's own
-	// readable headers tell: a lower bound.
+	// [IndexFirst, IndexNext) and [OffsetFirst, OffsetNext) are the lost frames and offsets,
+	// inferred from the surrounding frames. Both are empty if only a mark or padding is corrupt. In
+	// a Tail, IndexNext and OffsetNext are lower bounds from the hole's readable headers.
 	IndexFirst, IndexNext   core.Index
 	OffsetFirst, OffsetNext core.Offset
 }
@@ -58,62 +57,61 @@ func (h Hole) String() string {
 		h.Start, h.End, h.Cause, h.IndexFirst, h.IndexNext, h.OffsetFirst, h.OffsetNext)
 }
 
-// Scanner walks the frames of one segment file from a position to its end. It
-// reports what is there and what is not; which hole is damage and which is a
-// torn tail is for recovery to say, because that takes the durable index over
-// all files of the partition.
+// Scanner iterates over the frames of one segment file, from a position to the end. It reports
+// frames and holes. Recovery decides whether a hole is corruption or a torn tail, because that
+// requires the durable index across all of the partition's files.
 //
 //	for sc.Next() { use sc.Frame, sc.Payload, sc.Position }
 //	if sc.Err() != nil { ... }
 //
-// A scanner may be opened again for the next file and keeps its window.
+// A scanner can be reopened for another file and keeps its window.
 type Scanner struct {
-	// Header is the file's.
+	// Header is the file's header.
 	Header FileHeader
 
-	// Frame, Payload and Position describe the frame found by the last Next.
-	// Payload is a view into the scanner's window, good until the next call.
+	// Frame, Payload and Position describe the frame found by the last call to Next. Payload is a
+	// view into the scanner's window and is valid until the next call.
 	Frame    FrameHeader
 	Payload  []byte
 	Position int64
 
-	// Holes are those with a valid frame behind them, in order.
+	// Holes are the holes that are followed by a valid frame, in order.
 	Holes []Hole
 
-	// End is the 4 KiB boundary behind the last valid frame; good after Next returned false.
+	// End is the 4 KiB boundary after the last valid frame. It is set once Next has returned false.
 	End int64
 
-	// Torn says that behind End there are bytes other than zeros, and Tail describes
-	// them. A tail whose Cause is ErrUnreadable must not be cut: nobody knows what it holds.
+	// Torn is set if there are nonzero bytes after End, and Tail describes them. A tail whose Cause
+	// is ErrUnreadable must not be truncated, because its contents are unknown.
 	Torn bool
 	Tail Hole
 
-	// Durable is the highest index that a write mark called durable.
+	// Durable is the highest index that a write mark recorded as durable.
 	Durable core.Index
 
-	// Anchors are positions, ascending, at which frames are known to begin: those of a
-	// verified index. Open forgets them.
+	// Anchors are known frame positions from a verified index, in ascending order. Open clears
+	// them.
 	Anchors []int64
 
-	// Past is the first index that does not count in the file, where the scan ends; 0 is none.
+	// Past is the first index to ignore in the file, where the scan ends. 0 means no limit.
 	Past core.Index
 
 	Window   ScanWindow
 	err      error
 	At       int64       // next position to look at
 	index    core.Index  // of the last frame accepted
-	next     core.Offset // after it
+	next     core.Offset // the offset after that frame
 	indexed  bool        // index and next are known
 	hole     Hole        // open while HoleOpen; its End is -1 until something valid follows
 	HoleOpen bool
 	Done     bool
 }
 
-// Open begins a scan behind the file header. want, if not nil, says what the file
-// must be: incarnation, topic, partition, number and segment are compared.
+// Open starts a scan after the file header. If want is not nil, the file's incarnation, topic,
+// partition, number and segment must match it.
 func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	s.reset(r, size)
-	s.Window.Sparse() // often a scan goes on far behind the header
+	s.Window.Sparse() // scans often resume far past the header
 	b := s.Window.View(0, FileHeaderBytes)
 	h, err := ParseFileHeader(b)
 	if err != nil {
@@ -132,7 +130,7 @@ func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	return nil
 }
 
-// OpenAs begins a scan of a file whose own header is damaged and known from elsewhere.
+// OpenAs starts a scan of a file whose header is corrupt, using h in its place.
 func (s *Scanner) OpenAs(r io.ReaderAt, size int64, h *FileHeader) {
 	s.reset(r, size)
 	s.begin(h)
@@ -156,8 +154,8 @@ func (s *Scanner) Seek(p SealedPoint) {
 	s.HoleOpen, s.Done = false, false
 }
 
-// SeekMark continues the scan at the first write that begins at or behind a position. Unlike
-// Seek it may be given any: record bytes that look like frames do not mislead it.
+// SeekMark continues the scan at the first write that begins at or after a position. Unlike Seek,
+// it accepts any position, and is not misled by record bytes that look like frames.
 func (s *Scanner) SeekMark(position int64) {
 	core.Assert(position >= FileHeaderBytes, "a scan must start after the file header")
 	s.At, s.indexed, s.HoleOpen, s.Done = position, false, false, false
@@ -186,8 +184,8 @@ func (s *Scanner) fail(err error) error {
 	return err
 }
 
-// Err is what ended the scan before the end of the file: an unknown frame
-// (ErrFrameUnknown), or a device that gives nothing.
+// Err returns the error that ended the scan early: an unknown frame (ErrFrameUnknown), or an
+// unreadable device.
 func (s *Scanner) Err() error { return s.err }
 
 // Next finds the next valid frame, write marks included.
@@ -207,8 +205,8 @@ func (s *Scanner) Next() bool {
 		case errors.Is(err, errScanZeros):
 			s.resync(ErrWriteMissing, s.At)
 		case errors.Is(err, ErrFramePayload):
-			// The header is good, so its length is: only this frame is lost, if
-			// something that makes sense follows it.
+			// The header is valid, so its length is too. If valid data follows, only this frame is
+			// lost.
 			behind := s.At + FrameHeaderBytes + int64(h.Bytes)
 			s.open(err, behind)
 			s.hole.IndexNext = max(s.hole.IndexNext, h.Index+1)
@@ -238,8 +236,8 @@ var (
 	errScanZeros   = errors.New("a block of zeros or the end of the file")
 )
 
-// parse looks at one position. Besides the frame errors it tells padding within
-// a block (errScanPadding) from a block that starts with zeros (errScanZeros).
+// parse examines one position. In addition to the frame errors, it distinguishes padding within a
+// block (errScanPadding) from a block that starts with zeros (errScanZeros).
 func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 	if at >= s.Window.Size {
 		return FrameHeader{}, nil, errScanZeros
@@ -277,8 +275,8 @@ func (s *Scanner) parse(at int64) (FrameHeader, []byte, error) {
 	return h, payload, nil
 }
 
-// markLost says that at a boundary only the mark is hurt: the frame that
-// follows it is good and is the next one.
+// markLost reports whether only the mark at a boundary is corrupt, meaning that the frame after it
+// is valid and is the expected one.
 func (s *Scanner) markLost() bool {
 	if s.At%core.DiskAlignment != 0 || !s.indexed {
 		return false
@@ -287,7 +285,7 @@ func (s *Scanner) markLost() bool {
 	return err == nil && FrameIndexed(h.Kind) && h.Index == s.index+1
 }
 
-// found accepts the frame at s.at.
+// found accepts the frame at s.At.
 func (s *Scanner) found(h FrameHeader, payload []byte) {
 	s.Frame, s.Payload, s.Position = h, payload, s.At
 	if s.HoleOpen && s.hole.End < 0 {
@@ -310,8 +308,8 @@ func (s *Scanner) found(h FrameHeader, payload []byte) {
 	s.index, s.next, s.indexed = h.Index, h.Next(), true
 }
 
-// open begins a hole at s.at, or widens the one that no frame has closed. What was refused
-// reaches up to end.
+// open starts a hole at s.At, or extends the hole that no frame has closed yet. The rejected bytes
+// reach up to end.
 func (s *Scanner) open(cause error, end int64) {
 	if s.HoleOpen {
 		s.hole.End = -1
@@ -325,14 +323,14 @@ func (s *Scanner) open(cause error, end int64) {
 	s.hole.IndexNext, s.hole.OffsetNext = s.hole.IndexFirst, s.hole.OffsetFirst
 }
 
-// resync looks for the next write mark of this file behind a place that makes
-// no sense, at any position: long writes may carry marks inside, too. A frame at an
-// anchor does as well. Without one of them the scan is over.
+// resync searches past invalid data for this file's next write mark. It tries every position,
+// because long writes may contain marks too. A frame at an anchor also works. If it finds neither,
+// the scan ends.
 func (s *Scanner) resync(cause error, from int64) {
 	dirty := cause != ErrWriteMissing
 	anchor := s.anchor(from)
 	for at := from + 1; at < s.Window.Size; {
-		// Chunks overlap by all but one byte of a header, so that none falls between two.
+		// Chunks overlap by one byte less than a header, so that no header is missed between two.
 		b := s.Window.View(at, int(AlignUp(at+resyncBytes+FrameHeaderBytes-1)-at))
 		if anchor >= 0 && anchor < at+resyncBytes {
 			if i := s.sealedMark(b, at); i < 0 || at+int64(i) > anchor {
@@ -342,7 +340,8 @@ func (s *Scanner) resync(cause error, from int64) {
 			}
 		}
 		if AllZero(b) {
-			// It goes on at a block that has not been read: one that was counts as written.
+			// Continue at a block that has not been read, because a block that was read counts as
+			// written.
 			if at += int64(len(b)); anchor < 0 {
 				at, _ = s.Window.extent(at)
 			}
@@ -372,8 +371,8 @@ func (s *Scanner) resync(cause error, from int64) {
 	}
 }
 
-// anchor is the first anchor behind a position at which a frame stands that follows
-// what has been read; -1: there is none.
+// anchor returns the first anchor after a position whose frame follows the frames read so far, or
+// -1 if there is none.
 func (s *Scanner) anchor(from int64) int64 {
 	i, _ := slices.BinarySearch(s.Anchors, from+1)
 	for ; i < len(s.Anchors); i++ {
@@ -389,7 +388,7 @@ func (s *Scanner) anchor(from int64) int64 {
 // resyncBytes is how much of a file is searched for a mark at a time.
 const resyncBytes = 64 << 10
 
-// sealedMark finds this file's first write mark in bytes that stand at a position.
+// sealedMark finds this file's first write mark in bytes read from the given position.
 func (s *Scanner) sealedMark(b []byte, position int64) int {
 	for from := 0; from+FrameHeaderBytes <= len(b); {
 		i := bytes.Index(b[from:], FrameMagicBytes)
@@ -409,13 +408,13 @@ func (s *Scanner) sealedMark(b []byte, position int64) int {
 
 var FrameMagicBytes = binary.BigEndian.AppendUint32(nil, FrameMagic)
 
-// FrameIndexed says whether frames of this kind take an index of the partition's
-// log, as opposed to those local to a file.
+// FrameIndexed reports whether frames of this kind use an index in the partition's log, as opposed
+// to being local to a file.
 func FrameIndexed(k FrameKind) bool {
 	return k != FrameWriteMark && k != FrameGeneration && k != FrameCheckpoint
 }
 
-// CheckOwner compares what a file says of itself with what it is found as.
+// CheckOwner checks a file's header against the expected owner.
 func CheckOwner(got, want *FileHeader) error {
 	switch {
 	case got.Incarnation != want.Incarnation:
@@ -436,15 +435,15 @@ func CheckOwner(got, want *FileHeader) error {
 	return nil
 }
 
-// AlignUp rounds up to the disk's unit.
+// AlignUp rounds up to the disk block size.
 func AlignUp(n int64) int64 {
 	return (n + core.DiskAlignment - 1) &^ (core.DiskAlignment - 1)
 }
 
-// ZeroBlock is one unit of the disk without anything in it.
+// ZeroBlock is one disk block of zeros.
 var ZeroBlock [core.DiskAlignment]byte
 
-// AllZero says whether b holds nothing but zeros.
+// AllZero reports whether b contains only zeros.
 func AllZero(b []byte) bool {
 	for len(b) > len(ZeroBlock) {
 		if !bytes.Equal(b[:len(ZeroBlock)], ZeroBlock[:]) {

@@ -8,23 +8,22 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ScanWindow reads a file through one reused buffer in large aligned reads. A
-// block that the device does not give reads as zeros and is remembered, so that
-// an error costs its own range only.
+// ScanWindow reads a file through one reused buffer in large aligned reads. An unreadable block is
+// recorded and reads as zeros, so that an error affects only its own range.
 type ScanWindow struct {
 	r          io.ReaderAt
 	Size       int64
 	buf        []byte // the window's memory
-	ahead      int    // how much the next read takes at least; 0: ScanWindowBytes
-	start      int64  // file position of buf[0], a multiple of the disk's unit
+	ahead      int    // minimum size of the next read; 0 means ScanWindowBytes
+	start      int64  // file position of buf[0], block aligned
 	have       int    // valid bytes of buf
 	Err        error  // the last read error
-	Unreadable int    // how many blocks were not given
+	Unreadable int    // number of unreadable blocks
 	badFirst   int64  // positions of the first and last such block
 	BadLast    int64
 }
 
-// Reset begins another file and keeps the memory.
+// Reset switches to another file and keeps the buffer.
 func (w *ScanWindow) Reset(r io.ReaderAt, size int64) {
 	*w = ScanWindow{r: r, Size: size, buf: w.buf, badFirst: -1, BadLast: -1}
 }
@@ -47,16 +46,15 @@ func (w *ScanWindow) Release() {
 	w.buf, w.have = nil, 0
 }
 
-// windowAheadMin is what a window that is read here and there begins with: the disk's unit.
-// Small frames of thousands of partitions lie between each other in the journal, and most
-// of what is read beside one would be read for nothing.
+// windowAheadMin is the initial read size for random access: one disk block. The journal
+// interleaves small frames of thousands of partitions, so most of a larger read would be wasted.
 const windowAheadMin = core.DiskAlignment
 
-// Sparse makes the reads small until they follow one another.
+// Sparse keeps reads small until they become sequential.
 func (w *ScanWindow) Sparse() { w.ahead = windowAheadMin }
 
-// View returns n bytes from a position, fewer at the file's end. The bytes are
-// good until the next call that leaves the window.
+// View returns n bytes from a position, or fewer at the end of the file. The bytes are valid until
+// the next call that moves the window.
 func (w *ScanWindow) View(at int64, n int) []byte {
 	if at >= w.Size || n <= 0 {
 		return nil
@@ -84,8 +82,7 @@ func (w *ScanWindow) fill(at int64, n int) {
 	asked := int(AlignUp(at+int64(n)) - start)
 	want := max(asked, min(least, int(min(AlignUp(w.Size-start), 1<<30))))
 	if want > asked {
-		// What was asked for is read whatever the file says of itself, but ahead only what was
-		// written.
+		// Always read the requested range, but read ahead only where the file has been written.
 		behind := start + int64(asked)
 		if from, to := w.extent(behind); from > behind {
 			want = asked
@@ -93,7 +90,7 @@ func (w *ScanWindow) fill(at int64, n int) {
 			want = max(asked, int(min(int64(want), AlignUp(to)-start)))
 		}
 	}
-	var kept []byte // of a frame whose beginning is in the window
+	var kept []byte // the start of a frame that is already in the window
 	if start >= w.start && start < w.start+int64(w.have) {
 		kept = w.buf[start-w.start : w.have]
 	}
@@ -109,7 +106,7 @@ func (w *ScanWindow) fill(at int64, n int) {
 	}
 }
 
-// refill reads block by block what one read did not give.
+// refill retries a failed read block by block.
 func (w *ScanWindow) refill(b []byte, got int, err error) {
 	for from := got &^ (core.DiskAlignment - 1); from < len(b); from += core.DiskAlignment {
 		block := b[from:min(from+core.DiskAlignment, len(b))]
@@ -136,20 +133,20 @@ func (w *ScanWindow) refill(b []byte, got int, err error) {
 	}
 }
 
-// isUnreadable says whether [at, end) reaches in among the blocks that were not given.
+// isUnreadable reports whether [at, end) overlaps the range of unreadable blocks.
 func (w *ScanWindow) isUnreadable(at, end int64) bool {
 	return w.badFirst >= 0 && end > w.badFirst && at < w.BadLast+core.DiskAlignment
 }
 
-// extentFile is a file that knows where something was written.
+// extentFile is a file that can report which ranges have been written.
 type extentFile interface {
-	// Extent is the first range at or behind a position, [start, end), that may hold
-	// something else than zeros; empty, at the file's size, when there is none.
+	// Extent returns the first range [start, end) at or after a position that may contain nonzero
+	// data. If there is none, it returns an empty range at the end of the file.
 	Extent(position int64) (start, end int64, err error)
 }
 
-// extent is such a range: what was reserved and never written need not be read to know
-// that it is zeros.
+// extent is a range returned by Extent. Space that was preallocated but never written is known to
+// be zeros without being read.
 func (w *ScanWindow) extent(at int64) (start, end int64) {
 	f, ok := w.r.(extentFile)
 	if !ok || at >= w.Size {

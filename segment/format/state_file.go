@@ -13,15 +13,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The file of a partition's derived state: a file header with the partition's
-// ids and the segment, then
+// A state file holds a partition's derived state. It is a file header with the partition's IDs and
+// the segment, followed by
 //
 //	0 index u64 | 8 term u32 | 12 generation u32 | 16 position i64 | 24 next offset i64 |
 //	32 log start i64 | 40 epoch table | owner bytes u32 | owner... | crc u32 over the file header and all of this
 //
-// A state may stand for any point of its segment. There is one file per segment,
-// replaced as a whole, so the newest state of the partition is in the file of
-// the highest point and an older one remains in the segment before.
+// A state may describe any point in its segment. Each segment has one state file, which is replaced
+// atomically. The partition's newest state is in the file with the highest point, and an older
+// state remains with the previous segment.
 const (
 	StateHeadBytes = 40
 
@@ -30,17 +30,17 @@ const (
 )
 
 var (
-	// ErrStateFile reports a state file that is cut short, flipped or inconsistent.
+	// ErrStateFile reports a state file that is truncated, corrupt or inconsistent.
 	ErrStateFile = errors.New("state file: corrupt")
-	// ErrStateReadBack reports that a state file did not come back as it was written.
+	// ErrStateReadBack reports a state file that did not read back as written.
 	ErrStateReadBack = errors.New("state file: the data read back differs from the data written")
-	// ErrStateUnusable reports state files of which none will do. Unless the log still
-	// reaches back to its first frame, the partition must not start.
+	// ErrStateUnusable reports that none of the state files is usable. The partition must not start
+	// unless its log still reaches back to its first frame.
 	ErrStateUnusable = errors.New("no usable state file")
 )
 
-// State is a partition's derived state at one point of its log: everything that
-// the frames before that point said.
+// State is a partition's derived state at one point in its log: the result of applying all earlier
+// frames.
 type State struct {
 	Index      core.Index // of the last frame that is part of the state
 	Term       core.Term  // of that frame
@@ -53,7 +53,7 @@ type State struct {
 	Owner      []byte // what LogOwner.Snapshot wrote: producers, and later cursors and queues
 }
 
-// Sealed is the state's point as a place to scan from.
+// Sealed returns the state's point as a position to scan from.
 func (s *State) Sealed() SealedPoint {
 	return SealedPoint{Segment: s.Segment, Position: s.Position, Index: s.Index,
 		NextOffset: s.NextOffset}
@@ -124,34 +124,34 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 	return h, s, nil
 }
 
-// StateWrite is the worker job that makes a state durable: written under a name
-// of its own, synced, read back, moved into place, and the folder synced. Only
-// then may what it replaces, in the journal or in segments, be removed.
+// StateWrite is the worker job that makes a state durable. It writes a temporary file, syncs it,
+// reads it back, renames it and syncs the directory. Only then may the journal or segment data that
+// the state replaces be removed.
 type StateWrite struct {
 	Files   core.FS
-	Fresh   string     // what StateFresh makes: under this name it is written first
-	Segment FileHeader // of the segment in which the state's point lies
+	Fresh   string     // the temporary name, from StateFresh
+	Segment FileHeader // of the segment that contains the state's point
 	State   State      // Owner and Epochs are copies
 
 	Err error // the outcome
 
-	Room []byte // of the file, and behind it of what comes back; kept for the next one
+	Room []byte // reusable buffer for the file and its read-back copy
 }
 
-// StateFresh is the name under which the state file of a segment is written: the
-// segment's path without its extension, and what says that it is not complete.
+// StateFresh returns the temporary name of a segment's state file: the segment's path without its
+// extension, plus a suffix that marks the file as incomplete.
 func StateFresh(stem string) string { return stem + StateExtension + NewSuffix }
 
 // Path is the file that the job writes.
 func (w *StateWrite) Path() string { return strings.TrimSuffix(w.Fresh, NewSuffix) }
 
-// Run writes the file. The old one stays whole until the new one is proved.
+// Run writes the file. The old file stays intact until the new one is verified.
 func (w *StateWrite) Run() {
 	size := stateFileBytes(&w.State)
 	w.Room = AppendStateFile(slices.Grow(w.Room[:0], 2*size), &w.Segment, &w.State)
 	b, room := w.Room, w.Room[size:2*size]
 	name, fresh := w.Path(), w.Fresh
-	// The proof is read from the fresh name, before it replaces anything.
+	// Verify the file under its temporary name, before it replaces anything.
 	if w.Err = writeProved(w.Files, fresh, b, room); w.Err != nil {
 		w.Err = errors.Join(w.Err, RemoveIfThere(w.Files, fresh))
 		return
@@ -161,14 +161,13 @@ func (w *StateWrite) Run() {
 	}
 }
 
-// stateFileBytes is how long the file of a state is.
+// stateFileBytes returns the size of a state's file.
 func stateFileBytes(s *State) int {
 	return FileHeaderBytes + StateHeadBytes + 4 + len(s.Epochs.Starts)*EpochStartBytes + 4 +
 		len(s.Owner) + 4
 }
 
-// writeProved writes and syncs a file and compares what comes back. room is as long as
-// the file.
+// writeProved writes and syncs a file, then reads it back and compares. room has the file's length.
 func writeProved(files core.FS, name string, b, room []byte) error {
 	if err := WriteFile(files, name, b, true); err != nil {
 		return err
@@ -183,16 +182,16 @@ func writeProved(files core.FS, name string, b, room []byte) error {
 	return nil
 }
 
-// StateCandidate is one state file found in a partition's folder.
+// StateCandidate is a state file found in a partition's directory.
 type StateCandidate struct {
 	Name  string
 	State *State // nil when Err is set
 	Err   error
 }
 
-// ListStates reads the state files of a partition's folder, best first: valid
-// ones by falling index, then those that are bad, with the reason. want names the
-// partition; its Segment is not compared.
+// ListStates reads the state files in a partition's directory. It returns the valid ones by
+// descending index, followed by the invalid ones with their errors. want identifies the partition;
+// its Segment is not compared.
 func ListStates(files core.FS, dir string, want *FileHeader) ([]StateCandidate, error) {
 	entries, err := files.List(dir)
 	if err != nil {
@@ -223,7 +222,7 @@ func ListStates(files core.FS, dir string, want *FileHeader) ([]StateCandidate, 
 	return found, nil
 }
 
-// LoadState reads one state file and checks that it is of the segment that is wanted.
+// LoadState reads one state file and checks that it belongs to the expected segment.
 func LoadState(files core.FS, name string, want *FileHeader, base core.Offset) (*State, error) {
 	b, err := ReadFile(files, name, StateFileBytesMax)
 	if err != nil {
@@ -243,12 +242,10 @@ func LoadState(files core.FS, name string, want *FileHeader, base core.Offset) (
 	return s, nil
 }
 
-// LatestValidState returns the newest valid state for which usable holds, and
-// falls back to those before it. bad are the files that were passed over because
-// they are damaged. usable says whether the state's base still exists: its
-// segment is there, its frames were not discarded by a later generation. Nil
-// without error means that no state was ever written; ErrStateUnusable that there
-// are files and none will do.
+// LatestValidState returns the newest valid state that usable accepts. usable reports whether the
+// state's base still exists: its segment is present, and no later generation discarded its frames.
+// bad lists the files skipped because they are corrupt. A nil state without an error means that no
+// state was ever written. ErrStateUnusable means that files exist but none is usable.
 func LatestValidState(files core.FS, dir string, want *FileHeader,
 	usable func(*State) bool) (state *State, bad []StateCandidate, err error) {
 	found, err := ListStates(files, dir, want)
@@ -269,6 +266,6 @@ func LatestValidState(files core.FS, dir string, want *FileHeader,
 	return state, bad, nil
 }
 
-// IsUnfinished says whether a name is that of a file whose writer did not get to
-// move it into place; recovery removes it.
+// IsUnfinished reports whether name is a temporary file that was never renamed into place. Recovery
+// removes such files.
 func IsUnfinished(name string) bool { return strings.HasSuffix(name, NewSuffix) }

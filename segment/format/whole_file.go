@@ -70,7 +70,7 @@ func readWhole(f core.File, path string, b []byte) ([]byte, error) {
 // NewSuffix names a file that is not complete yet; recovery removes such files.
 const NewSuffix = ".new"
 
-// RemoveIfThere takes away what a failed try left.
+// RemoveIfThere removes a file left by a failed attempt, if it exists.
 func RemoveIfThere(files core.FS, name string) error {
 	if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -78,7 +78,7 @@ func RemoveIfThere(files core.FS, name string) error {
 	return nil
 }
 
-// WriteFile makes a file anew, replacing what an earlier try left under its name.
+// WriteFile creates a file, replacing any file that an earlier attempt left under the same name.
 func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 	f, err := files.Create(name)
 	if errors.Is(err, fs.ErrExist) {
@@ -103,7 +103,7 @@ func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 	return nil
 }
 
-// FileExists says whether a file is there.
+// FileExists reports whether a file exists.
 func FileExists(files core.FS, name string) (bool, error) {
 	f, err := files.OpenRead(name)
 	if errors.Is(err, fs.ErrNotExist) {

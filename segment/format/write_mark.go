@@ -7,14 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A write mark opens every segment write, so it is what the scanner looks for
-// behind a damaged place. A long write may carry more of them between its
-// frames, at any position: what one bad frame header costs ends at the next
-// mark. Record batches are opaque bytes that a client chose: a
-// batch may hold a copy of a segment file, marks and frames with good checksums
-// included. A mark is therefore sealed with its file's random salt and its own
-// position. A forged mark, one copied from another file and one written to the
-// wrong place do not match.
+// Every segment write starts with a write mark, so the scanner searches for one after corrupt data.
+// A long write may have more marks between its frames, at any position, so the loss from a corrupt
+// frame header ends at the next mark. Record batches are opaque client data and may contain a copy
+// of a segment file, including marks and frames with valid checksums. Each mark is therefore sealed
+// with its file's random salt and its own position. A mark that is forged, copied from another file
+// or written to the wrong position does not match.
 
 // ErrMarkSeal reports a write mark that was made for another file or position.
 var ErrMarkSeal = errors.New("write mark: belongs to another file or position")
@@ -29,7 +27,7 @@ type WriteMark struct {
 	// Term and Generation are those in force when the write was issued.
 	Term       core.Term
 	Generation core.Generation
-	// Salt is that of the segment's file header, Position where in the file the mark stands.
+	// Salt comes from the segment's file header. Position is the mark's position in the file.
 	Salt     uint64
 	Position int64
 }
@@ -44,13 +42,13 @@ func (m *WriteMark) Put(b []byte) {
 	h.Put(b)
 }
 
-// MarkSeal stands in the header field of the append time, which a mark does not have.
+// MarkSeal returns a mark's seal. It is stored in the append time field, which marks don't use.
 func MarkSeal(salt uint64, position int64) int64 {
 	// Positions are far below 2^56, so two positions of a file never share a seal.
 	return int64(salt ^ uint64(position)*0x9e3779b97f4a7c15)
 }
 
-// CheckMark tells whether a mark belongs to this place of this file.
+// CheckMark checks that a mark belongs at this position in this file.
 func CheckMark(h *FrameHeader, salt uint64, position int64) error {
 	if h.Bytes != 0 || h.Span != 0 || h.AppendTime != MarkSeal(salt, position) {
 		return ErrMarkSeal
