@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Dump reports everything that one file of a data folder holds: segment, index,
-// state, journal, or a file of meta/. It only reads, needs nothing but that file, and
-// goes on behind damage. The error is about reading; damage is in the report.
+// Dump reports the full contents of one file in a data directory: a segment, index, state, journal
+// or meta/ file. It is read-only, needs only that file, and continues past corruption. It returns
+// read errors; corruption goes in the report.
 func Dump(files core.FS, name string, r *Report) error {
 	f, err := files.OpenRead(name)
 	if err != nil {
@@ -99,7 +99,7 @@ func kindOfName(name string) format.FileKind {
 func dumpSegment(f core.File, size int64, name string, headless bool, r *Report) {
 	var s format.Scanner
 	if headless {
-		// A write mark gives back what a lost header said of partition and salt.
+		// A write mark supplies the partition and salt when the header is lost.
 		if !s.Salvage(f, size) {
 			r.damaged(name,
 				"no write mark at position %d, so the partition and the salt are unknown",
@@ -127,7 +127,7 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 	case s.Err() != nil:
 		r.damaged(name, "%v", s.Err())
 	case s.Torn:
-		// Frames that a mark of this very file calls durable are no torn tail.
+		// Frames that a mark in this same file records as durable are not a torn tail.
 		torn := s.Durable < s.Tail.IndexFirst && !errors.Is(s.Tail.Cause, format.ErrUnreadable)
 		r.damage(holeLine(name, s.Tail, s.Header.Partition, torn))
 	}
@@ -140,12 +140,12 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 		return
 	}
 	shown := 0
-	// last is the newest frame of each partition; what is missing behind it when the
-	// next one comes, with a hole between them, is what the hole took.
+	// last is each partition's newest frame. If a hole separates it from the partition's next
+	// frame, the frames missing between them were lost in the hole.
 	type point struct {
 		index  core.Index
 		next   core.Offset
-		behind int // holes shown when it was met
+		behind int // number of holes reported before it
 	}
 	last := map[core.PartitionID]point{}
 	holes := func() {
@@ -206,7 +206,7 @@ func journalHoleText(h format.JournalHole) string {
 		h.First, h.Next, h.Cause)
 }
 
-// journalTail is the line of a journal file's torn end.
+// journalTail builds the report line for a journal file's torn end.
 func journalTail(name string, size int64, s *format.JournalScanner) DamageLine {
 	what := fmt.Sprintf("journal group %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {

@@ -13,8 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Report writes what the offline readers find, one line each: as text for people,
-// or as JSON lines, where the field "line" says what a line is.
+// Report writes the findings of the offline readers, one per line, as human-readable text or as
+// JSON lines. In JSON, the "line" field gives each line's type.
 type Report struct {
 	out  *bufio.Writer
 	json bool
@@ -57,7 +57,7 @@ func (r *Report) add(line reportLine) {
 	}
 }
 
-// damage reports bytes that are not what was stored.
+// damage reports bytes that differ from those stored.
 func (r *Report) damage(l DamageLine) {
 	l.Line = "damage"
 	if l.Torn {
@@ -68,12 +68,12 @@ func (r *Report) damage(l DamageLine) {
 	r.add(&l)
 }
 
-// damaged reports damage of a file as a whole.
+// damaged reports corruption of a whole file.
 func (r *Report) damaged(file string, format string, args ...any) {
 	r.damage(DamageLine{File: file, What: fmt.Sprintf(format, args...)})
 }
 
-// warn reports what is odd and loses nothing.
+// warn reports an anomaly that loses no data.
 func (r *Report) warn(file string, format string, args ...any) {
 	r.Warnings++
 	r.add(&WarningLine{Line: "warning", File: file, What: fmt.Sprintf(format, args...)})
@@ -146,7 +146,7 @@ type FrameLine struct {
 	NextOffset core.Offset      `json:"next_offset"` // [base, next)
 	Bytes      uint32           `json:"bytes"`       // of the payload
 	AppendTime string           `json:"append_time,omitempty"`
-	Detail     string           `json:"detail,omitempty"` // what a control, mark or checkpoint says
+	Detail     string           `json:"detail,omitempty"` // of a control, mark or checkpoint
 	Batches    []BatchLine      `json:"batches,omitempty"`
 }
 
@@ -158,7 +158,7 @@ type BatchLine struct {
 	Records    int32  `json:"records"`
 	Codec      string `json:"codec"`
 	Bytes      int    `json:"bytes"`
-	// whose clock: the broker's at append, else the producer's
+	// The timestamp's source: the broker's clock at append, or else the producer's.
 	AppendTime    bool   `json:"append_time"`
 	BaseTimestamp int64  `json:"base_timestamp"`
 	MaxTimestamp  int64  `json:"max_timestamp"`
@@ -210,8 +210,8 @@ type GroupLine struct {
 	Sequence uint64 `json:"sequence"`
 	Synced   uint64 `json:"synced"`
 	Bytes    uint32 `json:"bytes"`
-	Restart  bool   `json:"restart,omitempty"` // the first after a start
-	Clean    bool   `json:"clean,omitempty"`   // the last of a clean stop
+	Restart  bool   `json:"restart,omitempty"` // first group after startup
+	Clean    bool   `json:"clean,omitempty"`   // last of a clean shutdown
 }
 
 func newGroupLine(name string, position int64, h *format.GroupHeader) *GroupLine {
@@ -275,7 +275,7 @@ func (l *IndexLine) text() string {
 		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.CursorBytes)
 }
 
-// StateLine is what a state file holds.
+// StateLine describes the contents of a state file.
 type StateLine struct {
 	Line       string          `json:"line"` // "state"
 	File       string          `json:"file"`
@@ -310,12 +310,12 @@ func (l *StateLine) text() string {
 	return b.String()
 }
 
-// DamageLine is a place that does not hold what was stored there. Torn says that
-// it was never known durable: a crash cut it, and recovery cuts it off.
+// DamageLine describes a range that does not contain the data stored there. Torn means that the
+// data was never known to be durable: a crash interrupted the write, and recovery truncates it.
 type DamageLine struct {
 	Line string `json:"line"` // "damage"
 	File string `json:"file"`
-	// positions [start, end); both 0: the file as a whole
+	// The positions [start, end). Both are 0 for the whole file.
 	Start       int64            `json:"start"`
 	End         int64            `json:"end"`
 	Torn        bool             `json:"torn"`
@@ -363,7 +363,7 @@ func holeLine(file string, h format.Hole, partition core.PartitionID, torn bool)
 	return l
 }
 
-// WarningLine is something odd that loses nothing.
+// WarningLine describes an anomaly that loses no data.
 type WarningLine struct {
 	Line string `json:"line"` // "warning"
 	File string `json:"file"`

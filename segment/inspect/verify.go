@@ -14,10 +14,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// VerifySummary counts what Verify looked at and found.
+// VerifySummary counts the items that Verify checked and the problems it found.
 type VerifySummary struct {
 	Line string `json:"line"` // "summary"
-	// with a folder, or with frames in the journal
+	// Partitions that have a directory or frames in the journal.
 	Partitions    int   `json:"partitions"`
 	Unwritten     int   `json:"journal_only_partitions"` // of them, those without a segment
 	Segments      int   `json:"segments"`
@@ -36,7 +36,7 @@ type VerifySummary struct {
 	Warnings      int   `json:"warnings"`
 }
 
-// Sound says that nothing that was durable is missing or changed.
+// Sound reports whether all durable data is present and unchanged.
 func (s *VerifySummary) Sound() bool { return s.Damages == 0 }
 
 func (s *VerifySummary) text() string {
@@ -51,19 +51,18 @@ func (s *VerifySummary) text() string {
 		s.Bytes, s.Discarded, s.Torn, s.Warnings)
 }
 
-// Verify reads a whole data folder and reports every damage: checksums of all
-// frames, groups, batches, headers, indexes and states; offsets and indexes
-// that do not follow; files that are missing, overlap or belong elsewhere; states
-// and indexes that do not fit their segments. It changes nothing.
+// Verify reads a whole data directory and reports all corruption. It checks the checksums of all
+// frames, groups, batches, headers, indexes and states. It also finds offsets and indexes that are
+// out of sequence, files that are missing, overlap or belong elsewhere, and states and indexes that
+// don't match their segments. It changes nothing.
 //
-// It must not read while a broker writes: what is half written would look
-// damaged. The caller holds the data folder's lock, or was told to go ahead, in
-// which case only what is sealed can be judged. Bytes that no write, group or
-// checkpoint calls durable and that are not whole are torn, not damaged: that is
-// what a crash leaves and what recovery cuts. The last group of a journal that
-// was damaged cannot be told from a torn one.
+// Verify must not run while a broker is writing, because partial writes would look corrupt. The
+// caller either holds the directory's lock or was told to proceed without it, in which case only
+// sealed data can be judged. Incomplete data that no write, group or checkpoint records as durable
+// is torn, not corrupt: a crash leaves such data, and recovery truncates it. A journal's corrupt
+// last group can't be distinguished from a torn one.
 //
-// The error is about reading the folder at all; damage is in the report and summary.
+// Verify returns an error if it can't read the directory. Corruption is in the report and summary.
 func Verify(files core.FS, r *Report) (VerifySummary, error) {
 	v := &verifier{files: files, report: r, journal: map[core.PartitionID]*journaled{},
 		hurt: map[core.ShardID]bool{}, floors: map[core.ShardID]uint64{}}
@@ -85,16 +84,16 @@ type verifier struct {
 	sum         VerifySummary
 	incarnation [16]byte
 	layoutOf    uint32 // of the journals
-	known       bool   // the incarnation is
+	known       bool   // whether the incarnation is known
 	journal     map[core.PartitionID]*journaled
-	floors      map[core.ShardID]uint64 // groups below are not needed any more
-	hurt        map[core.ShardID]bool   // groups that were synced are missing from the journal
+	floors      map[core.ShardID]uint64 // groups below these are no longer needed
+	hurt        map[core.ShardID]bool   // the journal is missing synced groups
 	scanner     format.Scanner
 	journals    format.JournalScanner
 	index       format.Index
 }
 
-// journaled is what the journals say of one partition.
+// journaled is the state of one partition according to the journals.
 type journaled struct {
 	durable  core.Index
 	sealed   core.Index // up to here everything is synced in segments
@@ -102,7 +101,7 @@ type journaled struct {
 	starts   map[core.Generation]core.Index
 	runs     []frameRun
 	shard    core.ShardID
-	foldered bool // the partition has a folder, which is judged with it
+	foldered bool // it has a directory, which is checked along with it
 	// flags are those of its last checkpoint.
 	flags format.CheckpointFlags
 }
@@ -116,15 +115,15 @@ func (v *verifier) of(id core.PartitionID) *journaled {
 	return j
 }
 
-// begins takes note that a generation begins at an index, or before it.
+// begins records that a generation begins at or before an index.
 func (j *journaled) begins(g core.Generation, at core.Index) {
 	if was, ok := j.starts[g]; !ok || at < was {
 		j.starts[g] = at
 	}
 }
 
-// stands is what is left of a mark that called an index durable in a generation: a replicated log
-// may have cut it since.
+// stands returns how much is still valid of a mark that declared an index durable in a generation.
+// A replicated log may have been truncated since.
 func (j *journaled) stands(index core.Index, generation core.Generation) core.Index {
 	if j.flags&format.CheckpointReplicated != 0 {
 		for g, at := range j.starts {
@@ -174,8 +173,8 @@ func (v *verifier) run() error {
 	return nil
 }
 
-// held reads what was set aside of partitions that could not be opened, as if the
-// journal had it.
+// held reads the data set aside for partitions that could not be opened, treating it as journal
+// data.
 func (v *verifier) held() error {
 	entries, err := v.files.List(format.HeldDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -205,7 +204,7 @@ func (v *verifier) held() error {
 				v.report.warn(name,
 					"contains journal data for partition id %d, which the last startup could not open",
 					h.Partition)
-				shard := core.ShardID(0) // only the journal's own entries are told apart by it
+				shard := core.ShardID(0) // only matters for the journal's own entries
 				err = format.EachFrame(frames, func(_ int, h *format.FrameHeader, payload []byte,
 					err error) error {
 					v.journalFrame(shard, name, h, payload, err)
@@ -220,10 +219,9 @@ func (v *verifier) held() error {
 	return nil
 }
 
-// unwritten counts the partitions that only the journal holds, because nothing of
-// them has been written to a segment yet, and judges their frames. The journal also
-// keeps frames of deleted partitions for a while, so what is missing from them is
-// damage only where the journal itself is damaged.
+// unwritten counts the partitions that exist only in the journal because they have no segment yet,
+// and checks their frames. The journal also keeps frames of deleted partitions for a while, so
+// missing frames count as corruption only if the journal itself is corrupt.
 func (v *verifier) unwritten() {
 	for _, id := range slices.Sorted(maps.Keys(v.journal)) {
 		j := v.journal[id]
@@ -240,7 +238,7 @@ func (v *verifier) unwritten() {
 	}
 }
 
-// meta checks the files of meta/ and learns the folder's incarnation.
+// meta checks the files in meta/ and reads the data directory's incarnation.
 func (v *verifier) meta() error {
 	entries, err := v.files.List(format.MetaDir)
 	if err != nil {
@@ -283,7 +281,7 @@ func (v *verifier) meta() error {
 	return nil
 }
 
-// isMetaFile says whether the broker writes a file of this name to meta/.
+// isMetaFile reports whether the broker writes a file with this name to meta/.
 func isMetaFile(name string) bool {
 	name = strings.TrimSuffix(name, format.CopySuffix)
 	var shard core.ShardID
@@ -292,8 +290,7 @@ func isMetaFile(name string) bool {
 		name == format.LevelPath || err == nil && name == format.ScrubPlacePath(shard)
 }
 
-// listed looks for the journal files that must be there. A list that is damaged
-// has been reported.
+// listed checks that the listed journal files exist. A corrupt list has already been reported.
 func (v *verifier) listed() {
 	incarnation, _, err := format.ReadIdentity(v.files)
 	if err != nil {
@@ -313,7 +310,7 @@ func (v *verifier) listed() {
 	}
 }
 
-// owned compares a file's incarnation with the folder's.
+// owned compares a file's incarnation with the data directory's.
 func (v *verifier) owned(name string, h *format.FileHeader) bool {
 	if !v.known {
 		v.incarnation, v.known = h.Incarnation, true
@@ -327,7 +324,7 @@ func (v *verifier) owned(name string, h *format.FileHeader) bool {
 	return true
 }
 
-// ParseLayoutDir reads the number of a layout from the name of its folder.
+// ParseLayoutDir parses a layout's number from the name of its directory.
 func ParseLayoutDir(name string) (uint32, bool) {
 	var n uint32
 	if _, err := fmt.Sscanf(name, "layout-%d", &n); err != nil || format.LayoutDir(n) != name {
@@ -356,14 +353,14 @@ func (v *verifier) layout(dir string, layout uint32) error {
 	return nil
 }
 
-// journalEnds is what joins one journal file to the next.
+// journalEnds holds the information needed to join one journal file to the next.
 type journalEnds struct {
 	name     string
 	size     int64
 	first    format.GroupHeader
 	expected uint64
-	torn     *DamageLine // said only when no later file turns it into damage
-	headless *DamageLine // its header is bad: torn when the file was just recycled
+	torn     *DamageLine // reported only if no later file shows it is corruption
+	headless *DamageLine // invalid header; torn if the file was just recycled
 	synced   uint64
 }
 
@@ -389,8 +386,8 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 			return err
 		}
 	}
-	// A file is recycled when nothing in it is needed any more, so what a cut during
-	// the writing of its new header leaves is no loss.
+	// A file is recycled only when nothing in it is needed, so a crash while writing its new header
+	// loses nothing.
 	ends = slices.DeleteFunc(ends, func(e journalEnds) bool {
 		freed := e.expected <= v.floors[shard]
 		if e.headless != nil {
@@ -427,8 +424,8 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 	return nil
 }
 
-// sortJournal puts the files of a journal in the order in which they were written, since a
-// checkpoint may void what stands before it. What cannot be read is reported when it is checked.
+// sortJournal sorts a journal's files in the order they were written, because a checkpoint may void
+// earlier data. Unreadable files are reported later, when they are checked.
 func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
 	first := map[string]uint64{}
 	for _, e := range entries {
@@ -523,7 +520,7 @@ func (v *verifier) journalFrame(shard core.ShardID, name string, h *format.Frame
 			}
 			j := v.of(c.Partition)
 			if j.flags = c.Flags; c.Flags&format.CheckpointReplicated != 0 {
-				j.durable, j.sealed = 0, 0 // it may have been cut since the checkpoint before
+				j.durable, j.sealed = 0, 0 // may have been truncated since the previous checkpoint
 			}
 			j.durable = max(j.durable, c.Durable, c.Sealed.Index)
 			j.sealed = max(j.sealed, c.Sealed.Index)
@@ -545,7 +542,7 @@ func (v *verifier) journalFrame(shard core.ShardID, name string, h *format.Frame
 	}
 }
 
-// control follows the log start.
+// control tracks the log start.
 func (j *journaled) control(h *format.FrameHeader, payload []byte) {
 	if h.Kind == format.FrameControl {
 		if start, err := format.ParseLogStart(payload); err == nil {
@@ -554,7 +551,7 @@ func (j *journaled) control(h *format.FrameHeader, payload []byte) {
 	}
 }
 
-// topic checks the partitions of a topic's folder.
+// topic checks the partitions in a topic's directory.
 func (v *verifier) topic(dir string, topic core.TopicID) error {
 	entries, err := v.files.List(dir)
 	if err != nil {
@@ -580,17 +577,16 @@ func (v *verifier) topic(dir string, topic core.TopicID) error {
 	return nil
 }
 
-// frameRun is a row of frames that follow each other in index and offset.
+// frameRun is a sequence of frames with contiguous indexes and offsets.
 type frameRun struct {
 	generation  core.Generation
 	first, next core.Index  // [first, next)
-	base, end   core.Offset // [base, end); end is not known, -1, when the run was cut
+	base, end   core.Offset // [base, end); end is -1 (unknown) if the run was truncated
 	file        string
 }
 
-// addToRuns adds a frame to the last run or begins one. The frame stands for the
-// indexes from first on: its own alone, but in compacted segments also those of
-// frames before it that were emptied.
+// addToRuns adds a frame to the last run or starts a new run. The frame covers the indexes from
+// first up to its own. In compacted segments, this includes earlier frames that were emptied.
 func addToRuns(runs []frameRun, h *format.FrameHeader, first core.Index, file string) []frameRun {
 	if n := len(runs); n > 0 {
 		r := &runs[n-1]
@@ -603,7 +599,7 @@ func addToRuns(runs []frameRun, h *format.FrameHeader, first core.Index, file st
 	return append(runs, frameRun{h.Generation, first, h.Index + 1, h.BaseOffset, h.Next(), file})
 }
 
-// liveRuns takes away what later generations made void, and sorts what is left.
+// liveRuns removes the frames that later generations voided, and sorts the remaining runs.
 func liveRuns(runs []frameRun, starts map[core.Generation]core.Index) (live []frameRun,
 	discarded int64) {
 	for _, r := range runs {

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// partitionVerifier checks one partition's folder.
+// partitionVerifier checks one partition's directory.
 type partitionVerifier struct {
 	*verifier
 	dir  string
@@ -88,7 +88,7 @@ func (p *partitionVerifier) run() error {
 	return nil
 }
 
-// header reads a segment's header and refuses what does not belong here.
+// header reads a segment's header and rejects a file that does not belong here.
 func (p *partitionVerifier) header(name string, base core.Offset, number core.SegmentNumber,
 	size int64) error {
 	p.sum.Segments++
@@ -105,8 +105,8 @@ func (p *partitionVerifier) header(name string, base core.Offset, number core.Se
 	h, err := format.ParseFileHeader(b)
 	s := verifiedSegment{name: name, size: size, header: h}
 	if err != nil {
-		// A file without a single write behind its header never held anything: its
-		// creation was cut short, and recovery removes it.
+		// A file with no write after its header never held data. Its creation was interrupted, and
+		// recovery removes it.
 		var w format.ScanWindow
 		w.Reset(f, size)
 		unborn := format.AllZero(w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)) &&
@@ -140,7 +140,7 @@ func (p *partitionVerifier) header(name string, base core.Offset, number core.Se
 	return nil
 }
 
-// supersede leaves out what a compacted segment stands for, and sorts the rest.
+// supersede drops the segments that a compacted segment replaces, and sorts the rest.
 func (p *partitionVerifier) supersede() {
 	headers := make([]format.FileHeader, len(p.segments))
 	for i := range p.segments {
@@ -298,7 +298,7 @@ func (p *partitionVerifier) batches(name string, s *format.Scanner) {
 		p.sum.Batches++
 		p.sum.Records += int64(b.Count())
 		base := core.Offset(b.BaseOffset())
-		// Compaction leaves gaps between the batches of a frame, and none overlaps.
+		// Compaction may leave gaps between a frame's batches, but never overlaps.
 		if base < next || core.Offset(b.NextOffset()) > h.Next() ||
 			b.LeaderEpoch() != int32(h.Term) {
 			damage("a batch's offsets or epoch do not match its frame")
@@ -311,8 +311,8 @@ func (p *partitionVerifier) batches(name string, s *format.Scanner) {
 	}
 }
 
-// judgeIndex compares a segment's index file with the one just made. An index is
-// a cache that is never synced, so a bad one is worth a warning only.
+// judgeIndex compares a segment's index file with the index just built. The index is only a cache,
+// so a bad one is just a warning.
 func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 	name := v.name[:len(v.name)-len(format.LogExtension)] + format.IndexExtension
 	b, err := format.ReadFile(p.files, name, format.IndexFileBytesMax)
@@ -334,7 +334,7 @@ func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 		return
 	}
 	if len(v.holes) > 0 || v.torn {
-		return // the index may well know what the segment has lost
+		return // the index may still describe data that the segment lost
 	}
 	same := h.Salt == v.header.Salt && len(x.Entries) <= len(p.index.Entries) &&
 		slices.Equal(x.Entries, p.index.Entries[:len(x.Entries)])
@@ -352,15 +352,15 @@ func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 	}
 }
 
-// judgeHoles says of each hole whether it is damage. It is a torn write when
-// nothing calls what stood there durable, or when the journal still holds it: a
-// segment is synced later than the journal, and recovery writes it anew from
-// there. Below the sealed point the segment itself was synced.
+// judgeHoles decides whether each hole is corruption or a torn write. A hole is a torn write if its
+// data was never recorded as durable, or if the journal still has the data: segments are synced
+// later than the journal, and recovery rewrites them from it. Below the sealed point, the segment
+// itself was synced.
 func (p *partitionVerifier) judgeHoles() {
 	for i := range p.segments {
 		v := &p.segments[i]
-		// From the next segment's base on nothing in this one counts: recovery ends a
-		// segment where a cut frame left something in its last block.
+		// Ignore everything from the next segment's base onward. Recovery ends a segment if a
+		// truncated frame left data in its last block.
 		left := func(h *format.Hole) bool {
 			return i+1 < len(p.segments) && h.IndexFirst >= p.segments[i+1].header.BaseIndex
 		}
@@ -397,8 +397,8 @@ func (p *partitionVerifier) isTorn(h *format.Hole) bool {
 	return true
 }
 
-// covered is the index up to which frames from the given one on stand in another
-// place: in the journal, or in a later segment that was written instead.
+// covered returns the index up to which the frames from the given one onward exist elsewhere: in
+// the journal, or in a later segment that was written instead.
 func (p *partitionVerifier) covered(index core.Index) core.Index {
 	next := index
 	for _, runs := range [][]frameRun{p.journaled.runs, p.runs} {
@@ -411,11 +411,11 @@ func (p *partitionVerifier) covered(index core.Index) core.Index {
 	return next
 }
 
-// judgeRuns looks for frames that are missing, doubled or do not follow.
+// judgeRuns looks for frames that are missing, duplicated or out of sequence.
 func (p *partitionVerifier) judgeRuns() {
 	all := slices.Clone(p.runs)
 	if len(p.segments) > 0 {
-		// What the journal still holds of removed segments does not count.
+		// Ignore journal frames that belong to removed segments.
 		lowest := p.segments[0].header.BaseIndex
 		for _, r := range p.journaled.runs {
 			if r.next > lowest {
@@ -463,10 +463,10 @@ func (p *partitionVerifier) judgeRuns() {
 	}
 }
 
-// gap reports frames that are nowhere, unless a hole has been reported for them.
+// gap reports frames that are missing everywhere, unless a hole was already reported for them.
 func (p *partitionVerifier) gap(first, next core.Index, base, end core.Offset, file string) {
 	if end >= 0 && end <= p.journaled.logStart {
-		// segments before the log start are removed side by side, and the process ended meanwhile
+		// Segments before the log start are removed concurrently, and the process exited partway.
 		return
 	}
 	for i := range p.segments {
@@ -477,8 +477,8 @@ func (p *partitionVerifier) gap(first, next core.Index, base, end core.Offset, f
 			}
 		}
 	}
-	// A frame that was written after a synced group that is lost, and stands: what is
-	// missing before it was durable, too.
+	// This frame survived and was written after a lost synced group, so the data missing before it
+	// was durable too.
 	lost := p.hurt[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,
