@@ -56,7 +56,7 @@ func testReadPastEnd(f *fixture) {
 	}
 }
 
-// Operations of a chain see what the ones before them did, and end in their order.
+// Operations in a chain see the effects of earlier ones, and complete in order.
 func testChainOrder(f *fixture) {
 	file := f.create("a")
 	f.ended = nil
@@ -83,7 +83,7 @@ func testChainOrder(f *fixture) {
 	}
 }
 
-// After a failure, wherever in the chain and of whatever kind, nothing more is done.
+// After a failure of any kind, anywhere in the chain, no later operation runs.
 func testChainStops(f *fixture) {
 	file := f.create("a")
 	f.must(write(file, 0, filled(page, 1)))
@@ -117,8 +117,8 @@ func testChainStops(f *fixture) {
 	}
 }
 
-// The same when the failure comes from the device's side of the chain: no later
-// write and no sync of it may happen, however they were handed over.
+// The same applies when the device reports the failure: no later write or sync in the chain may
+// happen, however they were submitted.
 func testChainStopsAtWrite(f *fixture) {
 	const beyond = math.MaxInt64 - 2*page + 1 // no file reaches this far
 	file := f.create("a")
@@ -152,8 +152,7 @@ func testChainStopsAtWrite(f *fixture) {
 	}
 }
 
-// Reading past the end is no failure, also in a chain, where io_uring would break
-// the link.
+// Reading past the end is not a failure, even in a chain, where io_uring would break the link.
 func testShortReadInChain(f *fixture) {
 	file := f.create("a")
 	short, after := read(file, 0, page), write(file, 0, filled(page, 5))
@@ -251,7 +250,7 @@ func testLongestChain(f *fixture) {
 	}
 }
 
-// A full disk takes nothing of a chain, and has room again after a Reap.
+// A full driver rejects the whole chain, and has room again after a Reap.
 func testSubmitFull(f *fixture) {
 	file := f.create("a")
 	f.ended = nil
@@ -279,7 +278,7 @@ func testSubmitFull(f *fixture) {
 	}
 }
 
-// An operation used again does not carry the results of its last use.
+// A reused operation does not keep the results of its previous use.
 func testResultsAreFresh(f *fixture) {
 	file := f.create("a")
 	op := read(file, 0, page)
@@ -294,7 +293,7 @@ func testResultsAreFresh(f *fixture) {
 	}
 }
 
-// What only our own code can do wrong stops the process.
+// Errors that only a bug in our own code can cause stop the process.
 func testContract(f *fixture) {
 	file := f.create("a")
 	odd := Buffer(2 * page)[1 : page+1]
@@ -381,7 +380,7 @@ func testFilesMax(f *fixture) {
 		f.Errorf("open above the bound: %v, then %v", one.Err, after.Err)
 	}
 	f.close(files[3])
-	f.do(named(core.DiskOpen, "missing")) // an open that fails must not use the place up
+	f.do(named(core.DiskOpen, "missing")) // a failed open must not use up a file slot
 	if again := f.must(named(core.DiskOpen, "0")); again.File == 0 {
 		f.Error("no file id")
 	}

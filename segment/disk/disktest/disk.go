@@ -14,16 +14,16 @@ const (
 	FilesMax = 8
 )
 
-// Disk is a disk under test: a driver and the blocking view of the same folder.
-// It is opened on the thread that uses it.
+// Disk is a disk under test: a driver and the blocking view of the same directory. It is opened on
+// the thread that uses it.
 type Disk struct {
 	Driver core.DiskDriver
 	FS     core.FS
 	Waker  core.Waker // the driver's
 }
 
-// Run runs the suite. Open opens a fresh disk on an empty folder with OpsMax and
-// FilesMax; it registers its own clean-up.
+// Run runs the suite. The open function must open a fresh disk on an empty directory with OpsMax
+// and FilesMax, and register its own cleanup.
 func Run(t *testing.T, open func(testing.TB) Disk) {
 	for _, test := range []struct {
 		name string
@@ -63,14 +63,14 @@ type fixture struct {
 	*testing.T
 	Disk
 	ended []*core.DiskOp
-	out   [5]*core.DiskOp // smaller than what may be ready, to see it come in parts
+	out   [5]*core.DiskOp // small, so that completions arrive over several Reaps
 }
 
 func newFixture(t *testing.T, open func(testing.TB) Disk) *fixture {
 	return &fixture{T: t, Disk: open(t)}
 }
 
-// Complete gathers the operations in the order in which they ended.
+// Complete collects the operations in order of completion.
 func (f *fixture) Complete(op *core.DiskOp) { f.ended = append(f.ended, op) }
 
 // chain links operations and makes the fixture their owner.
@@ -113,7 +113,7 @@ func (f *fixture) turn() {
 	f.Waker.Retract()
 }
 
-// drain turns until nothing is pending.
+// drain runs turns until nothing is pending.
 func (f *fixture) drain() {
 	f.Helper()
 	deadline := time.Now().Add(30 * time.Second)
@@ -132,7 +132,7 @@ func (f *fixture) do(ops ...*core.DiskOp) {
 	f.drain()
 }
 
-// must runs one operation that succeeds.
+// must runs one operation that must succeed.
 func (f *fixture) must(op *core.DiskOp) *core.DiskOp {
 	f.Helper()
 	if f.do(op); op.Err != nil {
@@ -174,7 +174,7 @@ func filled(length int, value byte) []byte {
 	return buf
 }
 
-// The operations in short.
+// Shorthand constructors for operations.
 
 func write(file core.FileID, offset int64, buf []byte) *core.DiskOp {
 	return &core.DiskOp{Kind: core.DiskWrite, File: file, Offset: offset, Buf: buf}

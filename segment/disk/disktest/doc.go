@@ -1,4 +1,3 @@
-// Package disktest is the one test suite that every disk passes: what the port
-// core.DiskDriver promises, held by the disk in memory, the one on worker threads
-// and the one on io_uring alike. A machine tested on one of them may run on all.
+// Package disktest is the conformance suite for core.DiskDriver. The in-memory, worker-thread and
+// io_uring drivers all pass it, so code tested on one of them can run on any.
 package disktest

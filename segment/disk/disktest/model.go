@@ -50,8 +50,8 @@ func testModel(f *fixture) {
 		}
 		stamp := byte(0)
 
-		// step draws a file operation, does it to the model, and says how to check
-		// what it read.
+		// step picks a random file operation, applies it to the model, and returns a check for its
+		// read.
 		step := func(id core.FileID, m *modelFile) (*core.DiskOp, []byte) {
 			switch rapid.IntRange(0, 5).Draw(t, "kind") {
 			case 0, 1:
@@ -117,8 +117,8 @@ func testModel(f *fixture) {
 				delete(open, id)
 			},
 			"chains": func(t *rapid.T) {
-				// At once, but each on a file of its own: what one chain reads does not
-				// depend on how far another is.
+				// Run the chains concurrently, each on its own file, so that one chain's reads
+				// don't depend on another's progress.
 				type expected struct {
 					op   *core.DiskOp
 					want []byte

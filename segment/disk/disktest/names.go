@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// fails runs one operation and returns its error, which must be there.
+// fails runs one operation that must fail, and returns its error.
 func (f *fixture) fails(op *core.DiskOp) error {
 	f.Helper()
 	if f.do(op); op.Err == nil {
@@ -71,7 +71,7 @@ func testNames(f *fixture) {
 	}
 }
 
-// Nothing outside the data folder can be named.
+// Paths outside the data directory are rejected.
 func testPaths(f *fixture) {
 	for _, path := range []string{"..", "../a", "a/../../b", "/etc/passwd", "a//b", "a/", "./a",
 		"a\x00b", "a\\b", "a/./b"} {
@@ -110,7 +110,7 @@ func testRename(f *fixture) {
 	if got := f.names("."); got != "b" {
 		f.Errorf("the folder holds %q", got)
 	}
-	// An open file keeps its content, whatever its name became.
+	// An open file keeps its content after it is renamed or removed.
 	if got := f.read(a, 0, page); got[0] != 1 {
 		f.Errorf("the renamed file holds %d", got[0])
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A kick from another thread ends a park that has no limit.
+// A kick from another thread ends a park that has no timeout.
 func testWaker(f *fixture) {
 	for range 20 {
 		kicked := make(chan struct{})
@@ -46,7 +46,7 @@ func testParkTimeout(f *fixture) {
 	f.Waker.Retract()
 }
 
-// A park without limit and without a kick ends when an operation does.
+// A park with no timeout and no kick ends when an operation completes.
 func testParkCompletion(f *fixture) {
 	file := f.create("a")
 	for i := range 20 {

@@ -9,34 +9,34 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Fate says what a power cut does to what is not durable.
+// Fate controls what a power failure does to data that is not durable.
 type Fate uint8
 
 const (
-	// FateRandom keeps and drops piece by piece.
+	// FateRandom keeps or drops each piece at random.
 	FateRandom Fate = iota
-	// FateDrop loses all of it.
+	// FateDrop loses all unsynced data.
 	FateDrop
-	// FateKeep loses nothing of it.
+	// FateKeep keeps all unsynced data.
 	FateKeep
 )
 
-// CrashOptions says how a power cut treats what is not durable.
+// CrashOptions controls how a power failure treats data that is not durable.
 type CrashOptions struct {
 	// Data is the fate of written and not synced content.
 	Data Fate
 	// Entries is the fate of creates, renames and unlinks without a SyncDir.
 	Entries Fate
-	// InFlight is the fate of operations that were submitted and not reaped: kept
-	// means that they were done without the answer.
+	// InFlight is the fate of operations that were submitted but not reaped. A kept operation takes
+	// effect without reporting its completion.
 	InFlight Fate
-	// SectorBytes is what the disk writes as a whole, 512 or 4096; zero is 512.
+	// SectorBytes is the disk's atomic write size, 512 or 4096. Zero means 512.
 	SectorBytes int
 }
 
-// Crash returns the file system as after a power cut. Seed decides what FateRandom
-// leaves open. The original is not changed, so one state can be crashed many ways.
-// Faults and the limits of capacity and file size are not taken over.
+// Crash returns a copy of the file system as it would be after a power failure. The seed drives
+// FateRandom. The original is unchanged, so one state can be crashed in many ways. Faults and the
+// limits on capacity and file size are not copied.
 func (s *FS) Crash(seed uint64, options CrashOptions) *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,9 +58,9 @@ func (s *FS) Crash(seed uint64, options CrashOptions) *FS {
 	return c.FS
 }
 
-// Kill returns the file system as after kill -9: what was written is there, synced
-// or not. Operations in flight end as the seed says. A later Crash of the copy
-// still loses what is not durable.
+// Kill returns a copy of the file system as it would be after kill -9: all written data is present,
+// synced or not. The seed decides the outcome of operations in flight. A later Crash of the copy
+// still loses data that is not durable.
 func (s *FS) Kill(seed uint64) *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +71,8 @@ func (s *FS) Kill(seed uint64) *FS {
 	return c.FS
 }
 
-// dice draws decisions. The odds are drawn too, once per crash: with even odds for
-// every sector a state that is lost or kept almost whole would never be seen.
+// dice makes random decisions. The odds are also random, chosen once per crash: with even odds for
+// every sector, states that are almost entirely lost or kept would never occur.
 type dice struct {
 	random *rand.Rand
 	odds   float64
@@ -87,11 +87,11 @@ func (d *dice) keep(fate Fate) bool {
 	return fate == FateKeep || (fate == FateRandom && d.random.Float64() < d.odds)
 }
 
-// cloned is a copy of a file system, and where each node of the original went.
+// cloned is a copy of a file system, with a mapping from the original nodes to their copies.
 type cloned struct {
 	*FS
 	nodes map[*node]*node
-	order []*node // the copies, in an order that is the same for every run
+	order []*node // the copies, in a deterministic order
 }
 
 func (s *FS) clone() *cloned {
@@ -146,7 +146,7 @@ func (c *cloned) eachNode(visit func(*node)) {
 	}
 }
 
-// land lets the operations in flight happen: of each chain a beginning.
+// land applies a prefix of each chain in flight.
 func (c *cloned) land(s *FS, dice *dice, fate Fate) {
 	for _, d := range s.drivers {
 		for _, chain := range d.chains {
@@ -157,7 +157,7 @@ func (c *cloned) land(s *FS, dice *dice, fate Fate) {
 				if !dice.keep(fate) {
 					break
 				}
-				op := flying.copy // the owner sees nothing of it
+				op := flying.copy // the owner's operation is not modified
 				if op.Kind == core.DiskRead {
 					continue
 				}
@@ -180,11 +180,11 @@ func (c *cloned) land(s *FS, dice *dice, fate Fate) {
 			}
 		}
 	}
-	c.order = c.order[:0] // nodes made just now are part of it
+	c.order = c.order[:0] // include the nodes just created
 	c.collect(c.root, map[*node]bool{})
 }
 
-// collect lists every node that a name leads to, now, durably or by a change.
+// collect lists every node reachable through a current entry, a durable entry or a pending change.
 func (c *cloned) collect(root *node, seen map[*node]bool) {
 	var visit func(n *node)
 	visit = func(n *node) {
@@ -211,7 +211,7 @@ func (c *cloned) collect(root *node, seen map[*node]bool) {
 	}
 }
 
-// loseEntries makes the durable names, with the changes that are kept, the only ones.
+// loseEntries reduces the directory entries to the durable ones plus the surviving changes.
 func (c *cloned) loseEntries(dice *dice, fate Fate) {
 	for _, change := range c.changes {
 		if dice.keep(fate) {
@@ -226,12 +226,11 @@ func (c *cloned) loseEntries(dice *dice, fate Fate) {
 		}
 	})
 	c.order = c.order[:0]
-	c.collect(c.root, map[*node]bool{}) // what no name leads to is gone
+	c.collect(c.root, map[*node]bool{}) // unreachable nodes are gone
 	c.eachNode(func(n *node) { n.linked = true })
 }
 
-// recount makes used what the files with a name take; the others are not open any
-// more.
+// recount recomputes used from the files that have a name. The others are no longer open.
 func (c *cloned) recount() {
 	c.used = 0
 	c.eachNode(func(n *node) {
@@ -241,7 +240,7 @@ func (c *cloned) recount() {
 	})
 }
 
-// lose makes what survives of a file's content the only content.
+// lose replaces a file's content with the part that survives the crash.
 func (f *fileData) lose(dice *dice, options CrashOptions) {
 	size := f.sizeDurable
 	if len(f.sizeUnsynced) > 0 && dice.keep(options.Data) {

@@ -1,8 +1,8 @@
-// Package mem is a file system in memory that forgets what a real one may forget.
-// The simulator and every crash test run on it: one FS, the blocking view, and a
-// Driver per shard over the same state, deterministic for a seed.
+// Package mem is an in-memory file system that can lose the same data as a real one. The simulator
+// and every crash test run on it. It has one FS, the blocking view, and a Driver per shard over the
+// same state, and is deterministic for a given seed.
 //
-// What a power cut may do is kept beside what the programs see:
+// It tracks durable state alongside the state that programs see:
 //
 //	file    pages      what a read returns
 //	        durable    what the last sync made safe
@@ -11,15 +11,15 @@
 //	        durable    what SyncDir made safe
 //	        changes    creates, renames and unlinks since then, in their order
 //
-// Crash makes a copy of the file system as after a power cut: of everything
-// unsynced it keeps, drops or tears what its seed says, sector by sector and entry
-// by entry. Kill makes one as after the death of the process alone: the caches
-// survive. In both, operations in flight may have happened or not.
+// Crash copies the file system as it would be after a power failure. Depending on the seed, it
+// keeps, drops or tears unsynced data, sector by sector and entry by entry. Kill simulates a crash
+// of the process alone, where the caches survive. In both cases, operations in flight may or may
+// not have taken effect.
 //
-// Faults are rules (fault.go): the nth operation of a kind on a path fails, is
-// delayed, stores too little, or flips a bit. Each counts what it did, so that a
-// test can require that every injected fault has surfaced.
+// Faults are rules (fault.go): the nth operation of a kind on a path fails, is delayed, writes too
+// little, or flips a bit. Each rule counts its hits, so that a test can require that every injected
+// fault has surfaced.
 //
-// The driver enforces the port's contract: alignment, no reuse of an operation in
-// flight, no change of a buffer while it is being written, no close of a file in use.
+// The driver enforces the port's contract: alignment, no reuse of an operation in flight, no change
+// of a buffer while it is being written, no close of a file in use.
 package mem

@@ -10,28 +10,28 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// DriverOptions says how a Driver behaves. The zero value is a disk that ends
-// operations at the next Reap, in the order of their submission.
+// DriverOptions controls a Driver's behavior. With the zero value, operations complete at the next
+// Reap, in submission order.
 type DriverOptions struct {
 	// OpsMax bounds the pending operations; zero is 1024.
 	OpsMax int
 	// FilesMax bounds the open files; zero is 16384.
 	FilesMax int
-	// Reorder lets independent chains overtake each other, and a Reap return fewer
-	// operations than it could, as Seed says.
+	// Reorder lets independent chains overtake each other, and lets Reap return fewer operations
+	// than it could. Seed drives these choices.
 	Reorder bool
 	Seed    uint64
 	// Clock is the driver's time. Without one, time is the number of Reaps.
 	Clock core.Clock
 	// LatencyMin and LatencyMax bound the time that each operation takes.
 	LatencyMin, LatencyMax int64
-	// Waker is waited for by Park when nothing is pending. Without one Park returns
-	// at once, as a simulation wants it.
+	// Park waits on Waker when nothing is pending. If Waker is nil, Park returns immediately, which
+	// suits simulations.
 	Waker core.Waker
 }
 
-// Driver implements core.DiskDriver over an FS. Operations happen in Reap, not in
-// Submit: until then a crash finds them not done, or done without the answer.
+// Driver implements core.DiskDriver over an FS. Operations run in Reap, not in Submit. A crash
+// before then may or may not apply them, and never reports their completion.
 type Driver struct {
 	fs      *FS
 	options DriverOptions
@@ -45,7 +45,7 @@ type Driver struct {
 
 // handle is an open file of a driver.
 type handle struct {
-	node *node // nil is free
+	node *node // nil if the handle is free
 	path string
 	uses int // operations in flight
 }
@@ -72,7 +72,7 @@ func (s *FS) Driver(options DriverOptions) *Driver {
 	return d
 }
 
-// Submit takes a chain, or returns false when it does not fit.
+// Submit accepts a chain, or returns false if it does not fit.
 func (d *Driver) Submit(op *core.DiskOp) bool {
 	count := contract.Chain(op)
 	core.Assert(count <= d.options.OpsMax, "a chain of operations must fit in the disk queue")
@@ -111,7 +111,7 @@ func (d *Driver) handle(id core.FileID) *handle {
 	return h
 }
 
-// Flush does nothing: what was submitted is in flight.
+// Flush does nothing, because submitted operations are already in flight.
 func (d *Driver) Flush() error { return nil }
 
 // now is the driver's time.
@@ -122,7 +122,7 @@ func (d *Driver) now() int64 {
 	return d.reaps
 }
 
-// Reap ends operations that are due and stores them in out.
+// Reap completes the operations that are due and stores them in out.
 func (d *Driver) Reap(out []*core.DiskOp) int {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
@@ -161,8 +161,8 @@ func (d *Driver) choose() *flight {
 	return due[d.random.IntN(len(due))]
 }
 
-// dueAt is when a chain's first operation may end. Its time is drawn when it
-// becomes the first.
+// dueAt returns when a chain's first operation may complete. Its latency is chosen when it becomes
+// the first.
 func (d *Driver) dueAt(chain *flight, now int64) int64 {
 	if !chain.timed {
 		chain.timed = true
@@ -178,8 +178,8 @@ func (d *Driver) dueAt(chain *flight, now int64) int64 {
 	return chain.due
 }
 
-// Due is the earliest time at which a pending operation may end, so that a
-// simulator knows how far to move its clock.
+// Due returns the earliest time at which a pending operation may complete, so that a simulator
+// knows how far to advance its clock.
 func (d *Driver) Due() (at int64, pending bool) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
@@ -199,7 +199,7 @@ func (d *Driver) pathOf(op *core.DiskOp) string {
 	return op.Path
 }
 
-// end does the chain's first operation.
+// end runs the chain's first operation.
 func (d *Driver) end(chain *flight) *core.DiskOp {
 	flying := &chain.ops[0]
 	op := flying.op
@@ -261,8 +261,7 @@ func (d *Driver) open(op *core.DiskOp) error {
 // Pending is the number of operations submitted and not yet reaped.
 func (d *Driver) Pending() int { return d.pending }
 
-// Park waits for the waker when nothing is pending; otherwise the next Reap may
-// have something.
+// Park waits for the waker if nothing is pending. Otherwise it returns so that Reap can run.
 func (d *Driver) Park(timeout int64) error {
 	if d.pending > 0 || d.options.Waker == nil {
 		return nil

@@ -7,28 +7,27 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// FaultAction says what a fault does to an operation.
+// FaultAction is the effect of a fault on an operation.
 type FaultAction uint8
 
 const (
-	// FaultFail answers Err; nothing is done. After a failed sync of a file its
+	// FaultFail returns Err without running the operation. After a failed sync of a file, its
 	// unsynced content is lost in a crash even if a later sync succeeds.
 	FaultFail FaultAction = iota
 	// FaultDelay holds the operation back for Delay; driver only.
 	FaultDelay
-	// FaultShort stores the first Bytes of a write and answers ErrDiskShort.
+	// FaultShort stores the first Bytes of a write and returns ErrDiskShort.
 	FaultShort
-	// FaultTear stores the first Bytes of a write and answers Err.
+	// FaultTear stores the first Bytes of a write and returns Err.
 	FaultTear
 	// FaultFlip flips bit number Bit (modulo the length) of what a read returns, or
 	// of what a write stores; the operation succeeds.
 	FaultFlip
-	// FaultLie answers success to a sync of a file or a folder that was not done.
+	// FaultLie reports success for a file or directory sync without performing it.
 	FaultLie
 )
 
-// Fault is a rule: it hits the operations that match it, after Skip of them and
-// for Count of them.
+// Fault is a rule that skips the first Skip matching operations and hits the next Count.
 type Fault struct {
 	// Kind is the kind that it hits; zero is every kind.
 	Kind core.DiskOpKind
@@ -37,7 +36,7 @@ type Fault struct {
 	Path string
 	// Skip is how many matching operations pass before the first hit.
 	Skip int
-	// Count is how many are hit; zero is one, negative is all.
+	// Count is the number of operations to hit. Zero means one, and negative means all.
 	Count int
 
 	Action FaultAction
@@ -52,7 +51,7 @@ type Fault struct {
 // Hits is how many operations the rule has hit.
 func (f *Fault) Hits() int { return f.hits }
 
-// Inject adds a rule. The first rule that hits an operation is the only one.
+// Inject adds a rule. Only the first rule that hits an operation applies.
 func (s *FS) Inject(f *Fault) *Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,8 +76,8 @@ func (s *FS) Injected() (counts [FaultLie + 1]int) {
 	return counts
 }
 
-// match finds the rule that hits an operation now, and counts it. Delays are
-// matched apart, when an operation reaches the driver.
+// match finds the rule that hits an operation now, and counts the hit. Delays are matched
+// separately, when an operation reaches the driver.
 func (s *FS) match(kind core.DiskOpKind, path string) *Fault {
 	for _, f := range s.faults {
 		if f.Action != FaultDelay && f.fits(kind) && f.hit(kind, path) {
@@ -98,8 +97,8 @@ func (s *FS) delay(kind core.DiskOpKind, path string) int64 {
 	return 0
 }
 
-// fits says whether the action means something for the kind, so that a rule for
-// every kind does not count hits that nobody could notice.
+// fits reports whether the action has an effect on this kind of operation, so that a rule for all
+// kinds does not count unobservable hits.
 func (f *Fault) fits(kind core.DiskOpKind) bool {
 	switch f.Action {
 	case FaultShort, FaultTear:

@@ -31,9 +31,9 @@ type fileData struct {
 	unsynced     map[int64][]page
 	sizeUnsynced []int64 // sizes since the last sync, oldest first
 
-	// forsaken are unsynced pages that a failed sync has dropped from what the next
-	// one writes: the kernel marks them clean and still shows them to readers. A
-	// program that syncs again and believes it loses them in a crash.
+	// forsaken are the unsynced pages that a failed sync dropped, so that the next sync skips them.
+	// The kernel marks such pages clean and still serves them to readers. A program that retries
+	// the sync and trusts the result loses them in a crash.
 	forsaken map[int64]bool
 }
 
@@ -50,8 +50,8 @@ func (f *fileData) setPage(number int64, content page) {
 	f.remember(number, content)
 }
 
-// onlyZeros is the versions of most unsynced pages, which were just allocated. It has no spare
-// capacity, so appending to it copies it.
+// onlyZeros is the shared version list of newly allocated pages, which most unsynced pages are. It
+// has no spare capacity, so appending to it makes a copy.
 var onlyZeros = []page{nil}
 
 func (f *fileData) remember(number int64, content page) {
@@ -81,7 +81,7 @@ func (f *fileData) setSize(size int64) {
 	}
 }
 
-// readAt copies what there is from offset on and returns how many bytes.
+// readAt copies the available data at offset and returns the number of bytes copied.
 func (f *fileData) readAt(p []byte, offset int64) int {
 	if offset >= f.size {
 		return 0
@@ -174,7 +174,7 @@ func (f *fileData) truncate(size int64) int64 {
 	return freed
 }
 
-// sync makes what the file holds now safe, except what a failed sync has forsaken.
+// sync makes the file's content durable, except for the pages that a failed sync dropped.
 func (f *fileData) sync() {
 	for number := range f.unsynced {
 		if f.forsaken[number] {
@@ -196,7 +196,7 @@ func (f *fileData) sync() {
 	f.sizeUnsynced = nil
 }
 
-// failSync is a sync that the device refused.
+// failSync simulates a sync that fails at the device.
 func (f *fileData) failSync() {
 	for number := range f.unsynced {
 		f.forsaken[number] = true

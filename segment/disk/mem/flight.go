@@ -8,15 +8,15 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// flight is a chain in flight. ops are those not ended yet; the first is next.
+// flight is a chain in flight. ops are its pending operations, and the first one runs next.
 type flight struct {
 	ops    []flyingOp
-	due    int64 // when the first may end; set when it becomes the first
+	due    int64 // when ops[0] may complete; set when it becomes first
 	timed  bool
 	failed bool
 }
 
-// flyingOp is an operation as it was submitted, to notice changes.
+// flyingOp is a snapshot of an operation at submission, used to detect changes.
 type flyingOp struct {
 	op       *core.DiskOp
 	copy     core.DiskOp
@@ -31,7 +31,7 @@ func newFlyingOp(op *core.DiskOp) flyingOp {
 	return flying
 }
 
-// check asserts that the owner kept its hands off the operation.
+// check asserts that the owner has not modified the operation.
 func (f *flyingOp) check() {
 	now, then := f.op, &f.copy
 	core.Assert(now.Kind == then.Kind && now.File == then.File && now.Path == then.Path &&

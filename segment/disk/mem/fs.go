@@ -14,13 +14,13 @@ import (
 
 // FS is the file system and its blocking view.
 //
-// Its methods take a lock, because worker jobs of a broker under test may run
-// beside the shard. A simulation uses it from one goroutine and stays
-// deterministic; the lock is then never contended.
+// Its methods take a lock, because a broker under test may run worker jobs concurrently with the
+// shard. A simulation uses it from one goroutine, so it stays deterministic and the lock is never
+// contended.
 type FS struct {
 	mu        sync.Mutex
 	root      *node
-	changes   []change // namespace operations that are not safe yet, in their order
+	changes   []change // namespace operations that are not yet durable, in order
 	fileBytes int64    // how large a file may become
 	capacity  int64
 	used      int64
@@ -36,23 +36,23 @@ const capacityDefault = math.MaxInt64 / 2
 // New returns an empty file system.
 func New() *FS { return &FS{root: newFolder(), capacity: capacityDefault, fileBytes: fileBytesMax} }
 
-// SetFileBytes lets no file be written or reserved beyond a size, as RLIMIT_FSIZE
-// does: not in place either, when it is larger already.
+// SetFileBytes prevents writes and preallocation beyond a file size, like RLIMIT_FSIZE. This also
+// applies to overwrites in a file that is already larger.
 func (s *FS) SetFileBytes(limit int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fileBytes = min(limit, fileBytesMax)
 }
 
-// SetCapacity makes the file system hold at most bytes, in pages of 4 KiB. What is
-// stored already stays: a capacity below it is a full disk.
+// SetCapacity limits the file system to the given bytes, in pages of 4 KiB. Existing data is kept,
+// so a capacity below the current usage simulates a full disk.
 func (s *FS) SetCapacity(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.capacity = bytes
 }
 
-// Space is the capacity and what is free of it.
+// Space returns the capacity and the free space.
 func (s *FS) Space() (total, free int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *FS) open(kind core.DiskOpKind, path string, writable bool) (core.File, 
 	return &openFile{fs: s, node: n, path: path, writable: writable}, nil
 }
 
-// openOp is an open or a create as both views do it; the node has one open more.
+// openOp implements open and create for both views. It increments the node's open count.
 func (s *FS) openOp(kind core.DiskOpKind, path string) (*node, error) {
 	clean, err := cleanPath(path, true)
 	if err != nil {
@@ -100,16 +100,16 @@ func (s *FS) openOp(kind core.DiskOpKind, path string) (*node, error) {
 	return n, nil
 }
 
-// MakeDir makes a folder and its missing parents.
+// MakeDir creates a directory and its missing parents.
 func (s *FS) MakeDir(path string) error { return s.pathOp(core.DiskMakeDir, path, "") }
 
-// Remove removes a file or an empty folder.
+// Remove removes a file or an empty directory.
 func (s *FS) Remove(path string) error { return s.pathOp(core.DiskRemove, path, "") }
 
 // Rename moves path to pathNew, replacing it.
 func (s *FS) Rename(path, pathNew string) error { return s.pathOp(core.DiskRename, path, pathNew) }
 
-// SyncDir makes the folder's entries durable.
+// SyncDir makes the directory's entries durable.
 func (s *FS) SyncDir(path string) error { return s.pathOp(core.DiskSyncDir, path, "") }
 
 func (s *FS) pathOp(kind core.DiskOpKind, path, pathNew string) error {
@@ -118,7 +118,7 @@ func (s *FS) pathOp(kind core.DiskOpKind, path, pathNew string) error {
 	return operating(s.namespace(kind, path, pathNew))
 }
 
-// namespace is an operation on names as both views do it.
+// namespace implements the operations on names for both views.
 func (s *FS) namespace(kind core.DiskOpKind, path, pathNew string) error {
 	clean, err := cleanPath(path, kind == core.DiskRemove || kind == core.DiskRename)
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *FS) namespace(kind core.DiskOpKind, path, pathNew string) error {
 	return pathError(kind.String(), path, err)
 }
 
-// RemoveAll removes path and what is below it.
+// RemoveAll removes path and everything under it.
 func (s *FS) RemoveAll(path string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +162,7 @@ func (s *FS) RemoveAll(path string) error {
 	return pathError("remove", path, s.removeAll(clean))
 }
 
-// List returns the folder's entries in ascending order of their names.
+// List returns the directory's entries sorted by name.
 func (s *FS) List(path string) ([]core.DirEntry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,7 +190,7 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 
 func namesOf(entries map[string]*node) []string { return slices.Sorted(maps.Keys(entries)) }
 
-// operating makes an error one of the port's.
+// operating converts an error to an error of the disk port.
 func operating(err error) error {
 	if isFull(err) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)

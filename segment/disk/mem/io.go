@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// fileBytesMax is how large a file can become, as ext4 has it with 4 KiB blocks.
+// fileBytesMax is the maximum file size, the same as on ext4 with 4 KiB blocks.
 const fileBytesMax = 16 << 40
 
-// The operations on open files, as both views do them. The caller holds the lock.
+// Operations on open files, shared by both views. The caller holds the lock.
 
 func (s *FS) read(n *node, path string, p []byte, offset int64) (int, error) {
 	if offset < 0 {
@@ -36,7 +36,7 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 		return 0, syscall.EFBIG
 	}
 	if fits := max(0, s.fileBytes-offset); fits < int64(len(p)) {
-		// as the system does: what fits is written
+		// Like the kernel, write the part that fits.
 		if fits == 0 {
 			return 0, syscall.EFBIG
 		}
@@ -117,12 +117,12 @@ func (s *FS) truncate(n *node, path string, size int64) error {
 
 func (s *FS) closeNode(n *node, path string) error {
 	err := s.fail(core.DiskClose, path)
-	n.opens-- // a close that fails closes all the same
+	n.opens-- // a failed close still closes the file
 	s.reclaim(n)
 	return err
 }
 
-// take reserves the space of a range, or says that the disk is full.
+// take reserves space for a range, or reports that the disk is full.
 func (s *FS) take(n *node, offset, length int64) error {
 	bytes := n.file.pagesNew(offset, length) * pageBytes
 	if bytes > 0 && s.used+bytes > s.capacity {
@@ -155,7 +155,7 @@ func (s *FS) onFile(op *core.DiskOp, n *node, path string) (err error) {
 	return err
 }
 
-// wrap says what was tried, as the other disks do.
+// wrap adds the attempted operation to an error, as the other drivers do.
 func wrap(op *core.DiskOp, err error) error {
 	if err == nil || err == core.ErrDiskShort {
 		return err

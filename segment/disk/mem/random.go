@@ -8,19 +8,19 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// FaultMix says what RandomFaults may draw.
+// FaultMix describes the faults that RandomFaults may generate.
 type FaultMix struct {
 	Count   int               // rules
 	Paths   []string          // patterns
 	Kinds   []core.DiskOpKind // kinds of operations
-	Actions []FaultAction     // an action that means nothing for its kind becomes FaultFail
+	Actions []FaultAction     // an action that doesn't apply to its kind becomes FaultFail
 	SkipMax int               // operations that may pass before a hit
 	// DelayMax bounds FaultDelay, in the driver's time; zero is 100.
 	DelayMax int64
 }
 
-// InjectedError is what the rules of RandomFaults answer: the error of the disk, and
-// which rule it was, so that a test can look for it where errors come to light.
+// InjectedError is the error returned by rules from RandomFaults. It wraps the disk error and
+// identifies the rule, so that a test can check that the error was reported.
 type InjectedError struct {
 	Rule  int
 	Cause error
@@ -30,11 +30,11 @@ func (e *InjectedError) Error() string {
 	return fmt.Sprintf("injected fault #%d: %v", e.Rule, e.Cause)
 }
 
-// Unwrap gives the disk's error.
+// Unwrap returns the disk error.
 func (e *InjectedError) Unwrap() error { return e.Cause }
 
-// RandomFaults draws a bounded set of rules that is the same for a seed. Each hits
-// once and answers an error of its own.
+// RandomFaults generates a bounded set of rules, deterministically for a seed. Each rule hits once
+// and returns a distinct error.
 func RandomFaults(seed uint64, mix FaultMix) []*Fault {
 	random := rand.New(rand.NewPCG(seed, 0x6661756c74))
 	if mix.DelayMax == 0 {

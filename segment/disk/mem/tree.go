@@ -8,16 +8,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// node is a file or a folder. Names are in the folders, so a node can be renamed,
-// and lives on without a name while it is open or a crash may bring its name back.
+// node is a file or a directory. Names are stored in directories, so a node can be renamed. It
+// survives without a name while it is open or while a crash could restore its name.
 type node struct {
-	file   *fileData // nil for a folder
+	file   *fileData // nil for a directory
 	folder *folder   // nil for a file
 	opens  int       // open handles of a file
 	linked bool      // it has a name now
 }
 
-// folder is a folder's entries, now and as the last SyncDir left them.
+// folder holds a directory's entries, both current and as of the last SyncDir.
 type folder struct {
 	entries map[string]*node
 	durable map[string]*node
@@ -30,11 +30,11 @@ func newFolder() *node {
 		linked: true}
 }
 
-// change is one namespace operation that no SyncDir has made safe yet. All its
-// edits happen in a crash, or none: a rename is atomic.
+// change is a namespace operation that no SyncDir has made durable yet. A crash keeps all of its
+// edits or none, so a rename is atomic.
 type change struct{ edits []edit }
 
-// edit gives a name in a folder a new meaning; a nil node removes it.
+// edit points a name in a directory at a node. A nil node removes the name.
 type edit struct {
 	folder *node
 	name   string
@@ -60,7 +60,7 @@ func (s *FS) find(path string) (*node, error) {
 	return at, nil
 }
 
-// parent finds the folder that path is in, and the last name of path.
+// parent returns the directory that contains path, and the last component of path.
 func (s *FS) parent(path string) (*node, string, error) {
 	above, name := ".", path
 	if i := strings.LastIndexByte(path, '/'); i >= 0 {
@@ -73,7 +73,7 @@ func (s *FS) parent(path string) (*node, string, error) {
 	return at, name, err
 }
 
-// apply makes a change visible, and remembers it as not yet safe.
+// apply makes a change visible and records it as not yet durable.
 func (s *FS) apply(c change) {
 	for _, e := range c.edits {
 		if e.node == nil {
@@ -148,8 +148,7 @@ func (s *FS) remove(path string) error {
 	return nil
 }
 
-// removeAll removes from the leaves up, as the system does it: a crash may find
-// any part of it done.
+// removeAll removes from the leaves up, like the real call, so a crash may leave it partly done.
 func (s *FS) removeAll(path string) error {
 	n, err := s.find(path)
 	if err == syscall.ENOENT {
@@ -185,7 +184,7 @@ func (s *FS) rename(path, pathNew string) error {
 		return nil
 	}
 	if strings.HasPrefix(pathNew, path+"/") {
-		return syscall.EINVAL // a folder cannot move below itself
+		return syscall.EINVAL // a directory can't be moved into itself
 	}
 	replaced := aboveNew.folder.entries[nameNew]
 	if replaced != nil {
@@ -205,8 +204,8 @@ func (s *FS) rename(path, pathNew string) error {
 	return nil
 }
 
-// syncDir makes the folder's entries safe. A rename that touches it becomes safe
-// as a whole, as in a journaling file system.
+// syncDir makes the directory's entries durable. A rename that involves the directory becomes
+// durable as a whole, as in a journaling file system.
 func (s *FS) syncDir(path string) error {
 	n, err := s.find(path)
 	if err != nil {
@@ -242,7 +241,7 @@ func (c change) makeDurable() {
 	}
 }
 
-// unlink takes the name from a node; its space is free when nobody has it open.
+// unlink removes a node's name. Its space is freed once it is no longer open.
 func (s *FS) unlink(n *node) {
 	n.linked = false
 	s.reclaim(n)

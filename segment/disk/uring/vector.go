@@ -53,8 +53,8 @@ func (d *Driver) join(at int32) []iovec {
 // vectorAddress is where the kernel reads a vector, which is a part of Driver.vectors.
 func vectorAddress(v []iovec) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(v)))) }
 
-// stored shares out among its operations what a write has stored, in their order. The first that
-// lacks something goes on there, and those behind it start again with it.
+// stored distributes the bytes written among a combined write's operations, in order. The first
+// incomplete operation resumes where the write ended, and the later ones restart with it.
 func (d *Driver) stored(at int32, bytes int) {
 	for n := d.slots[at].joined; n >= 0; n-- {
 		s := &d.slots[at]
