@@ -71,7 +71,7 @@ func (t *EpochTable) TermAt(offset core.Offset) (core.Term, bool) {
 // End takes the term of a reader's last record. It returns this log's greatest term at or below
 // that term, and the offset at which it ends. The newest term ends at logEnd. A reader positioned
 // beyond the returned offset has read records that this log no longer has. End returns false if the
-// log has nothing that old, or if the reader's term is newer than any the log has seen.
+// log has no term that old.
 func (t *EpochTable) End(term core.Term, logEnd core.Offset) (core.Term, core.Offset, bool) {
 	i := sort.Search(len(t.Starts), func(i int) bool { return t.Starts[i].Term > term })
 	if i == 0 {

@@ -2,6 +2,6 @@ package formattest
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// EveryCodec are the ways in which a batch may be compressed.
+// EveryCodec lists the compression codecs that a batch may use.
 var EveryCodec = []proto.Codec{proto.CodecNone, proto.CodecGzip, proto.CodecSnappy, proto.CodecLZ4,
 	proto.CodecZstd}

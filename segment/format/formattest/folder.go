@@ -15,17 +15,17 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// PartitionDir is the folder of a partition.
+// PartitionDir is the directory of a partition.
 const PartitionDir = "topics/x/3"
 
-// Folder is a core.FS in memory that knows what a power cut leaves: of a file
-// what was synced, of a folder the entries that were synced.
+// Folder is an in-memory core.FS that models a power failure: only synced file data and synced
+// directory entries survive.
 type Folder struct {
 	mu      sync.Mutex
 	Live    map[string]*folderFile
 	Durable map[string]*folderFile
 	Dirs    map[string]bool
-	// Steps counts changing operations; at FailAt every one from there on fails.
+	// Steps counts mutating operations. Every operation from step FailAt onward fails.
 	Steps, FailAt int
 	Reads         int
 	Garble        bool // reads come back with a bit changed
@@ -42,7 +42,7 @@ func NewFolder() *Folder {
 		Dirs: map[string]bool{}}
 }
 
-// Cut returns what a power cut leaves.
+// Cut returns the state that survives a power failure.
 func (f *Folder) Cut() *Folder {
 	c := NewFolder()
 	maps.Copy(c.Dirs, f.Dirs)
@@ -53,7 +53,7 @@ func (f *Folder) Cut() *Folder {
 	return c
 }
 
-// Put makes a file, durable at once.
+// Put creates a file that is immediately durable.
 func (f *Folder) Put(name string, b []byte) {
 	file := &folderFile{data: slices.Clone(b), synced: slices.Clone(b)}
 	f.Live[name], f.Durable[name] = file, file

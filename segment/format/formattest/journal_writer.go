@@ -70,7 +70,7 @@ func (w *JournalWriter) Over(old []byte) []byte {
 	return b
 }
 
-// FrameBytes encodes a frame whose payload's checksum is to be worked out.
+// FrameBytes encodes a frame and computes its payload checksum.
 func FrameBytes(h *format.FrameHeader, payload []byte) []byte {
 	h.Bytes, h.PayloadCRC = uint32(len(payload)), proto.CRC(payload)
 	b := make([]byte, format.FrameHeaderBytes)

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// scanned is what one scan gave.
+// Scanned is the result of one scan.
 type scanned struct {
 	Frames []FramePlace
 	Holes  []format.Hole

@@ -86,7 +86,7 @@ func (w *SegmentWriter) Frame(kind format.FrameKind, span uint32, payload []byte
 	w.Next += core.Offset(span)
 }
 
-// Batch makes a batch at the next offset plus what was taken already.
+// Batch builds a batch at the next offset plus the number of offsets already used.
 func (w *SegmentWriter) Batch(base core.Offset, codec proto.Codec,
 	records ...proto.Record) proto.Batch {
 	w.built.Reset(codec)
@@ -114,7 +114,7 @@ func Record(timestamp int64, key, value string) proto.Record {
 	return proto.Record{Timestamp: timestamp, Key: []byte(key), Value: []byte(value)}
 }
 
-// SmallSegment has three writes of several frames, and preallocated zeros behind them.
+// SmallSegment has three writes of several frames, followed by preallocated zeros.
 func SmallSegment(t testing.TB) *SegmentWriter {
 	w := NewSegmentWriter(t, SegmentHeader(4, 100, 50))
 	w.Write(49, func() {
