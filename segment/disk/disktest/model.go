@@ -50,8 +50,8 @@ func testModel(f *fixture) {
 		}
 		stamp := byte(0)
 
-		// step picks a random file operation, applies it to the model, and returns a check for its
-		// read.
+		// step picks a random file operation and applies it to the model. For a read, it also
+		// returns the expected bytes.
 		step := func(id core.FileID, m *modelFile) (*core.DiskOp, []byte) {
 			switch rapid.IntRange(0, 5).Draw(t, "kind") {
 			case 0, 1:

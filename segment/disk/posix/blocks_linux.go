@@ -41,7 +41,8 @@ func (s FS) OwnBlocks(path string) error {
 		return core.ErrDiskMoves
 	}
 	if size == 0 || !file.shared() {
-		// The call needs free space for the whole range, even where nothing is shared.
+		// Skip the unshare call: it needs free space for the whole range, even where nothing is
+		// shared.
 		return nil
 	}
 	err = retryInterrupted(func() error {
