@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Scanned is the result of one scan.
+// scanned is the result of one scan.
 type scanned struct {
 	Frames []FramePlace
 	Holes  []format.Hole

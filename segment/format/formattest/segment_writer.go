@@ -86,7 +86,7 @@ func (w *SegmentWriter) Frame(kind format.FrameKind, span uint32, payload []byte
 	w.Next += core.Offset(span)
 }
 
-// Batch builds a batch at the next offset plus the number of offsets already used.
+// Batch builds a batch with the given base offset.
 func (w *SegmentWriter) Batch(base core.Offset, codec proto.Codec,
 	records ...proto.Record) proto.Batch {
 	w.built.Reset(codec)
