@@ -4,6 +4,6 @@
 //
 //	folder, err := disk.Open(dir, core.DiskAuto)        // once per process: takes the lock
 //	folder.Choice()                                     // which driver, and why
-//	folder.FS()                                         // blocking view: start-up, workers, tools
+//	folder.FS()                                         // blocking view: startup, workers, tools
 //	driver, choice, err := folder.Driver(waker, bounds) // once per shard, on its pinned thread
 package disk

@@ -7,7 +7,7 @@ import (
 )
 
 // AppendOpening appends the payload of a FrameMembership: the IDs of the epoch's voters, u32 each.
-// A restored frame, which needs core.LevelSafeguards, has the ID 0 before them. It says that the log
+// A restored frame, which needs core.LevelSafeguards, has the ID 0 before them. It means the log
 // may have lost committed entries just before this frame.
 func AppendOpening(b []byte, voters []core.NodeID, restored bool) []byte {
 	if restored {

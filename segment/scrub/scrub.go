@@ -34,7 +34,7 @@ type Job struct {
 	// Next is where the next stretch begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
-	// BytesRead is what the stretch took from the budget.
+	// BytesRead is the number of bytes to charge to the budget.
 	BytesRead int64
 	// Err is set if the file can't be read as a segment at all: it is missing, its header is
 	// invalid, or it belongs elsewhere.

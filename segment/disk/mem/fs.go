@@ -30,7 +30,7 @@ type FS struct {
 
 var _ core.FS = (*FS)(nil)
 
-// capacityDefault is what an FS can hold unless SetCapacity says otherwise.
+// capacityDefault is the capacity of an FS until SetCapacity is called.
 const capacityDefault = math.MaxInt64 / 2
 
 // New returns an empty file system.

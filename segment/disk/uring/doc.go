@@ -3,7 +3,7 @@
 //
 //	Submit ──> slots ──> submission queue ──enter──> kernel
 //	Reap  <── ended  <── completion queue <─────────────┘
-//	                 <── names: opens, renames, folder syncs, from two workers
+//	                 <── names: opens, renames, directory syncs, from the workers
 //	Park = one enter that submits, waits for a completion, the waker or the timeout
 //
 // # Chains
