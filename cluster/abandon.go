@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// What an operator forces when a majority is lost for good (ADR 37). Those who were lost may have
-// counted on without the survivors, and clients remember that, so numbers go on behind a gap.
+// An operator can force recovery after a majority is permanently lost (ADR 37). The lost nodes may
+// have issued epochs and IDs that clients still remember, so numbering resumes after a gap.
 const (
 	leaderEpochGap = core.LeaderEpochGap
 	metadataGap    = 1 << 20
@@ -21,8 +21,8 @@ const (
 	producerIDsSince     = 1_767_225_600
 )
 
-// SkipAhead leaves out the epochs and ids that a lost majority may have given. The time keeps
-// producer IDs apart if two nodes are forced from the same metadata, one after the other.
+// SkipAhead skips the epochs and IDs that a lost majority may have issued. The time keeps producer
+// IDs apart if two nodes are forced from the same metadata, one after the other.
 func (m *Metadata) SkipAhead(now time.Time) {
 	m.epoch += metadataGap
 	m.partitionNext += metadataGap
@@ -31,9 +31,9 @@ func (m *Metadata) SkipAhead(now time.Time) {
 	m.view = nil
 }
 
-// planAbandon gives up the data folders of nodes, also where a partition has no majority without
-// them. The moves are those partitions. The commands are applied one after the other; after any of
-// them the same request plans the rest.
+// planAbandon abandons the data directories of nodes, even if that costs a partition its majority.
+// The returned moves list those partitions. The commands are applied in order. After any of them,
+// the same request plans the remainder.
 func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, *proto.Error) {
 	lost, err := m.lostNodes(nodes, rules)
 	if err != nil {
@@ -49,8 +49,8 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	if err != nil {
 		return nil, nil, err
 	}
-	// An epoch that is called active makes its voters the base. Nobody has opened it, so the
-	// controller holds an election among them.
+	// Marking an epoch active makes its voters the base. No leader has opened it, so the controller
+	// holds an election among them.
 	plan, appoint, active := &PartitionsPlan{}, &PartitionsAppoint{}, &PartitionsActive{}
 	for _, move := range p.moves {
 		id, epoch := move.Partition(), move.Epoch+leaderEpochGap
@@ -107,9 +107,9 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf(
 			"partition %d of topic %s also has a replica on node %d, which is down: start that node, or list it too if it is lost",
 			move.Number, core.Quote(move.Topic.Name), absent[0])
-	case holds(move.Base): // a move is called off
+	case holds(move.Base): // cancel the move
 		move.To = move.Base
-	case up == nil: // it begins again, empty
+	case up == nil: // the partition starts over, empty
 		if move.To = p.ids(choose(p.nodes, nil, 1)); move.To == nil {
 			return proto.CodeInvalidRequest.Errorf(
 				"no node can accept partition %d of topic %s: add a node, or undo a drain",
@@ -117,8 +117,8 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 				core.Quote(move.Topic.Name))
 		}
 	default:
-		// Any survivor may have the newest log. From three on a majority is fewer than all of
-		// them, unless lost nodes still count.
+		// Any survivor may have the newest log. With three or more survivors, a majority would not
+		// include all of them unless lost nodes still count as voters.
 		to := append(up, gone[:min(max(0, len(up)-2), len(gone))]...)
 		move.To = slices.Sorted(slices.Values(to[:min(len(to), core.ReplicasMax)]))
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// AccessAlter changes users, roles, grants and quotas. It says who asked and when, so the history
-// of rights is replicated with them.
+// AccessAlter changes users, roles, grants and quotas. It records who made the change and when, so
+// the history of permissions is replicated too.
 //
 //	by | at u64 | key 32 bytes | the payload of a request of ALTER_ACCESS, as a text
 type AccessAlter struct{ access.Alteration }
@@ -31,16 +31,17 @@ func (c *AccessAlter) decode(r *reader) {
 	var request proto.AlterAccessRequest
 	payload := r.text()
 	err := request.Decode([]byte(payload))
-	// The wire skips tags that it does not know. Here that would be a change half understood.
+	// The wire decoder skips unknown tags. Here that would apply only part of a change.
 	if c.Changes = request.Changes; err != nil || c.changes() != payload {
 		r.short = true
 	}
 }
 
-// accessAlterBytesMax keeps the command within what one message between nodes carries.
+// accessAlterBytesMax keeps the command small enough for one message between nodes.
 const accessAlterBytesMax = 512 << 10
 
-// PlanAccess is PlanCreate for users and grants. It also says whether the first user is made.
+// PlanAccess is like PlanCreate, for users and grants. It also reports whether the change creates
+// the first user.
 func (m *Metadata) PlanAccess(a *access.Alteration) (c *AccessAlter, firstUser bool,
 	err *proto.Error) {
 	c = &AccessAlter{*a}
@@ -70,11 +71,11 @@ func (m *Metadata) accessAlter(c *AccessAlter) *proto.Error {
 	return err
 }
 
-// Access is what access.Of finds.
+// Access returns the view's policy, for access.Of.
 func (v *view) Access() *access.Policy { return v.access }
 
-// otherTopic is how a refusal names a topic that its request has not named. Where there are grants
-// the one who asks may have no right to know of it.
+// otherTopic returns how an error refers to a topic that the request did not name. If there are
+// grants, the client may lack permission to see that topic.
 func (m *Metadata) otherTopic(name string) string {
 	if m.access != access.Empty {
 		return "another topic"

@@ -8,30 +8,29 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Appointment is the metadata's word on the replicas of a partition. Epochs only rise.
+// Appointment is the metadata's record of a partition's leader and replicas. Epochs only rise.
 type Appointment struct {
-	// Epoch is -1 of a partition that a single node has made: its log knows it.
+	// Epoch is -1 for a partition created by a standalone broker, whose log has the epoch.
 	Epoch  core.LeaderEpoch
 	Leader core.NodeID
 	Voters []core.NodeID // ascending
-	// Base are the voters of the last active epoch: they hold everything that was committed.
+	// Base lists the voters of the last active epoch. They have every committed entry.
 	Base []core.NodeID
-	// Active says that a majority of Voters holds the epoch's first entry. They are the next
-	// epoch's Base then.
+	// Active means that a majority of Voters has the epoch's first entry. Voters then becomes the
+	// next epoch's Base.
 	Active bool
-	// Target are the voters that are planned; nil: as they are.
+	// Target lists the planned voters, or is nil if no change is planned.
 	Target []core.NodeID
 }
 
-// unsettled is what an appointment has beside the partition of its topic, while its epoch is not
-// active or others are planned as voters. Of most partitions there is none.
+// unsettled holds the extra state of an appointment whose epoch is not active or whose voters are
+// planned to change. Most partitions have none.
 type unsettled struct {
 	base   []core.NodeID // nil: the epoch is active
 	target []core.NodeID
 }
 
-// PartitionsAppoint begins the next epoch of partitions: after the end of a node, for all that it
-// led.
+// PartitionsAppoint starts the next epoch of some partitions, such as all that a failed node led.
 type PartitionsAppoint struct {
 	Items []Appoint
 }
@@ -41,10 +40,10 @@ type Appoint struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
 	Leader    core.NodeID
-	Voters    []core.NodeID // ascending; none leaves them as they are
+	Voters    []core.NodeID // ascending; empty leaves them unchanged
 }
 
-// PartitionsActive says that a majority of the voters holds the first entry of an epoch.
+// PartitionsActive records that a majority of the voters has the first entry of an epoch.
 type PartitionsActive struct {
 	Items []Active
 }
@@ -55,7 +54,7 @@ type Active struct {
 	Epoch     core.LeaderEpoch
 }
 
-// PartitionsPlan says which voters partitions are to have once those have been filled.
+// PartitionsPlan sets the voters that partitions will have once the new replicas catch up.
 type PartitionsPlan struct {
 	Items []Plan
 }
@@ -63,7 +62,7 @@ type PartitionsPlan struct {
 // Plan is the plan of one partition.
 type Plan struct {
 	Partition core.PartitionID
-	Target    []core.NodeID // ascending; none gives the plan up
+	Target    []core.NodeID // ascending; empty cancels the plan
 }
 
 func (*PartitionsAppoint) kind() uint8 { return kindPartitionsAppoint }
@@ -135,7 +134,7 @@ func (r *reader) nodes() (nodes []core.NodeID) {
 	return nodes
 }
 
-// Appointment says who has and leads a partition; false: there is no such partition.
+// Appointment returns a partition's leader and replicas, or false if it does not exist.
 func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 	topic, number, state := m.Partition(id)
 	if state != PartitionLive || topic == nil {
@@ -144,11 +143,11 @@ func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 	return m.appointment(&topic.Partitions[number]), true
 }
 
-// Settled says that all epochs are active, and no other voters are planned.
+// Settled reports whether all epochs are active and no change of voters is planned.
 func (m *Metadata) Settled() bool { return m.unsettled.size == 0 }
 
-// Appointments calls each for every partition, until it returns false. The appointment is good for
-// the call alone.
+// Appointments calls each for every partition until it returns false. The appointment is valid only
+// during the call.
 func (m *Metadata) Appointments(each func(*core.Topic, core.PartitionID, *Appointment) bool) {
 	var a Appointment
 	m.byName.all(func(_ string, topic *core.Topic) bool {
@@ -194,8 +193,7 @@ func (a *Appointment) holders(each func(core.NodeID)) {
 	}
 }
 
-// count adds a partition to the load of its nodes, or takes it off. The list of nodes is the
-// caller's own.
+// count adds a partition to the load of its nodes, or subtracts it. m.nodes must not be shared.
 func (m *Metadata) count(p *core.TopicPartition, by int) {
 	a := m.appointment(p)
 	a.holders(func(node core.NodeID) {
@@ -208,7 +206,7 @@ func (m *Metadata) count(p *core.TopicPartition, by int) {
 	}
 }
 
-// settle keeps what an appointment has beside its topic.
+// settle stores the parts of an appointment that are not kept in its topic.
 func (m *Metadata) settle(id core.PartitionID, base, target []core.NodeID) {
 	if base == nil && target == nil {
 		m.unsettled = m.unsettled.without(id)
@@ -217,8 +215,8 @@ func (m *Metadata) settle(id core.PartitionID, base, target []core.NodeID) {
 	}
 }
 
-// partitionsChange changes partitions of any topics. Each topic is copied once, however many of
-// its partitions change. A change that no longer holds says false and is left out.
+// partitionsChange changes partitions of any topics. Each topic is copied once, however many of its
+// partitions change. A rule returns false to skip a change that is no longer valid.
 type partitionsChange struct {
 	m      *Metadata
 	topics map[core.TopicID]*core.Topic
@@ -325,7 +323,7 @@ func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Erro
 	return nil
 }
 
-// known says whether a list of replicas can be one: registered nodes, ascending, each once.
+// known reports whether a replica list is valid: non-empty, registered, ascending and unique.
 func (m *Metadata) known(nodes []core.NodeID) bool {
 	for i, node := range nodes {
 		if m.Node(node) == nil || i > 0 && nodes[i-1] >= node {

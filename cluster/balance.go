@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// BalanceSet begins to spread replicas and leaders evenly, or says that they are. Replicas move for
-// balance only in between, so that what an operator has placed stays until a node joins.
+// BalanceSet starts or ends the balancing of replicas and leaders. Replicas move for balance only
+// while it is on, so an operator's placement stays until a node joins.
 type BalanceSet struct {
 	On bool
 }
@@ -17,14 +17,15 @@ func (*BalanceSet) kind() uint8              { return kindBalanceSet }
 func (c *BalanceSet) append(b []byte) []byte { return appendBool(b, c.On) }
 func (c *BalanceSet) decode(r *reader)       { c.On = r.bool() }
 
-// Balancing says whether replicas and leaders are being spread.
+// Balancing reports whether replicas and leaders are being balanced.
 func (m *Metadata) Balancing() bool { return m.balancing }
 
-// gain is how much more the node that gives has than the one that takes: of one topic, and of all.
-// A topic is evened out first, since topics differ in load and their partitions mostly do not.
+// gain is how much more load a move's source node has than its destination, for one topic and in
+// total. Each topic is balanced first, because load varies more between topics than within one.
 type gain struct{ racks, topic, total int }
 
-// worthwhile says whether a move makes things more even. None undoes another, so balancing ends.
+// worthwhile reports whether a move improves the balance. No move undoes another, so balancing
+// terminates.
 func (g gain) worthwhile(totals bool) bool {
 	return g.racks > 0 || g.racks == 0 && (g.topic > 1 || totals && g.topic == 1 && g.total > 1)
 }
@@ -64,11 +65,11 @@ func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 	}
 }
 
-// bestMove is the exchange of one replica that gains most.
+// bestMove returns the replica move with the highest gain.
 func (p *planner) bestMove(has, counts []int) (giver, taker int, best gain) {
 	for _, from := range has {
 		if !p.fit(p.nodes[from].ID) {
-			return 0, 0, gain{} // it lacks a replica as it is
+			return 0, 0, gain{} // the partition is already missing a replica
 		}
 		rest := without(has, from)
 		for to := range p.nodes {
@@ -90,8 +91,8 @@ func (p *planner) bestMove(has, counts []int) (giver, taker int, best gain) {
 	return giver, taker, best
 }
 
-// Transfers lists the leaders that are to change: those on drained nodes, and with even those that
-// spread leaders evenly. Only nodes that are fit get any.
+// Transfers lists the leaderships to transfer: those on draining nodes and, if even is set, those
+// that balance the leaders. Only nodes that pass fit receive any.
 func (m *Metadata) Transfers(fit func(core.NodeID) bool, even bool) []Move {
 	p := m.planner(fit)
 	p.topics(func(t *core.Topic) { p.spreadLeaders(t, even, false) })

@@ -21,7 +21,7 @@ const (
 	kindNodeRegister    = 5
 	kindFeatureFinalize = 6
 
-	// From here on they need LevelCluster.
+	// The following kinds need LevelCluster.
 	kindNodeStart         = 7
 	kindNodeDrain         = 8
 	kindNodeRemove        = 9
@@ -36,8 +36,8 @@ const (
 	kindFactorSet         = 21
 	kindBalanceSet        = 22
 
-	// FeatureFinalize above LevelFirst. Release 0.1 would pass over any level of the kind that it
-	// knows; this one stops its start.
+	// FeatureFinalize above LevelFirst. Release 0.1 would accept any level in kindFeatureFinalize,
+	// but this kind stops it from starting.
 	kindFeatureFinalizeLater = 23
 
 	kindNodeStartHistory = 24 // NodeStart with a history; needs LevelSafeguards
@@ -50,10 +50,10 @@ const (
 )
 
 var (
-	// ErrCommandUnknown reports a command of a version or kind that this build does
-	// not know: it was written by a newer one. The replay must not go on behind it.
+	// ErrCommandUnknown reports a command whose version or kind comes from a newer build. Replay
+	// must not continue past it.
 	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer build, so start that build")
-	// ErrCommandMalformed reports bytes that are no command.
+	// ErrCommandMalformed reports bytes that are not a valid command.
 	ErrCommandMalformed = errors.New("metadata command is malformed")
 )
 
@@ -71,7 +71,7 @@ type Setting struct {
 	Key, Value string
 }
 
-// TopicCreate makes a topic. Ids of its partitions are given out by Apply.
+// TopicCreate creates a topic. Apply assigns its partition IDs.
 type TopicCreate struct {
 	Topic      core.TopicID
 	Name       string
@@ -92,24 +92,24 @@ type TopicAlter struct {
 	Topic      core.TopicID
 	Set        []Setting
 	Unset      []string
-	Partitions uint32 // the new count; 0 leaves it
+	Partitions uint32 // the new count; 0 leaves it unchanged
 	Leader     core.NodeID
 	Placement  Placement // of the partitions that are added; nil without a cluster
 }
 
-// ProducerReserve takes a block of producer ids for a node.
+// ProducerReserve reserves a block of producer IDs for a node.
 type ProducerReserve struct {
 	Node  core.NodeID
 	Count uint32
 }
 
-// NodeRegister binds a node id to the incarnation of its data folder.
+// NodeRegister binds a node ID to the incarnation of its data directory.
 type NodeRegister struct {
 	Node        core.NodeID
 	Incarnation [16]byte
 }
 
-// FeatureFinalize raises the feature level: from then on nodes may write what it allows.
+// FeatureFinalize raises the feature level, which lets nodes write that level's formats.
 type FeatureFinalize struct {
 	Level core.Level
 }
@@ -299,8 +299,8 @@ func appendSettings(b []byte, settings []Setting) []byte {
 	return b
 }
 
-// reader takes fields off the front of rest. After it has come up short every
-// field is zero and short stays set, so that callers check once at the end.
+// reader consumes fields from the front of rest. After a short read, every field is zero and short
+// stays set, so callers check only once at the end.
 type reader struct {
 	rest  []byte
 	short bool
@@ -351,8 +351,8 @@ func (r *reader) text() string {
 	return string(r.take(int(n)))
 }
 
-// count reads a number of items of at least itemBytes each, so that a corrupt
-// count cannot make the caller allocate what is not there.
+// count reads a count of items of at least itemBytes each. It checks the count against the
+// remaining input, so that a corrupt count cannot cause a huge allocation.
 func (r *reader) count(itemBytes int) int {
 	n := r.u32()
 	if uint64(n)*uint64(itemBytes) > uint64(len(r.rest)) {

@@ -7,17 +7,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// What holds between a topic and its dead-letter topic, at every moment: the
-// dead-letter topic exists, so that a record that is given up has a place to go;
-// it keeps every record and takes those without keys, so it is not compacted; and
-// no path of dead letters comes back to where it began.
+// Invariants: a topic's dead-letter topic exists, so failed jobs have a destination. It is not
+// compacted, so it keeps every message and accepts those without keys. Chains of dead-letter topics
+// have no cycles.
 
-// deadLetterPathMax bounds the topics on a path of dead letters.
+// deadLetterPathMax limits the length of a chain of dead-letter topics.
 const deadLetterPathMax = 8
 
-// deadLetterProblem says what keeps a topic of that name from having the
-// configuration after, or "". before is the one that it has; a new topic has none.
-// What does not change is not looked at again.
+// deadLetterProblem returns the reason why the named topic cannot change its configuration from
+// before to after, or nil. before is zero for a new topic. Unchanged settings are not rechecked.
 func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.Fault {
 	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
 		m.deadLetterOf(name) > 0 {
@@ -61,8 +59,8 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	return nil
 }
 
-// deadLetterAllowed is deadLetterProblem for a command that is applied: what held
-// when it was planned need not hold any more.
+// deadLetterAllowed runs deadLetterProblem when a command is applied, because the state may have
+// changed since it was planned.
 func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig) *proto.Error {
 	if fault := m.deadLetterProblem(name, before, after); fault != nil {
 		return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(name),
@@ -71,8 +69,8 @@ func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig
 	return nil
 }
 
-// deadLetterFree refuses to delete a topic that others name as their dead-letter
-// topic: records of theirs may be on their way.
+// deadLetterFree rejects the deletion of another topic's dead-letter topic, because messages for it
+// may be in flight.
 func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
 	if m.deadLetterOf(topic.Name) == 0 {
 		return nil
@@ -82,13 +80,13 @@ func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
 		core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 }
 
-// deadLetterOf is how many topics have the one of that name as dead-letter topic.
+// deadLetterOf returns how many topics use the named topic as their dead-letter topic.
 func (m *Metadata) deadLetterOf(name string) int {
 	count, _ := m.deadLetters.get(name)
 	return count
 }
 
-// deadLetterMoved keeps the counts when a topic's dead-letter topic becomes another; "" is none.
+// deadLetterMoved updates the counts when a topic's dead-letter topic changes. "" means none.
 func (m *Metadata) deadLetterMoved(before, after string) {
 	if before == after {
 		return
@@ -103,8 +101,7 @@ func (m *Metadata) deadLetterMoved(before, after string) {
 	}
 }
 
-// deadLetterSources names a topic that has the one of that name as dead-letter
-// topic, and how many others there are.
+// deadLetterSources names one topic that dead-letters to the named topic, and counts the others.
 func (m *Metadata) deadLetterSources(name string) (sources string) {
 	m.byName.all(func(source string, topic *core.Topic) bool {
 		if topic.Config.Queue.DeadLetterTopic == name {

@@ -9,13 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// retiredMax bounds the data folders that are remembered as given up; the oldest are forgotten.
+// retiredMax limits how many retired data directories are remembered. The oldest are forgotten.
 const retiredMax = 1024
 
-// NextFolder in a NodeReplace stands for whichever empty data folder starts next under the id.
+// NextFolder in a NodeReplace stands for the next empty data directory to start with the node's ID.
 var NextFolder = [16]byte(bytes.Repeat([]byte{0xff}, 16))
 
-// NodeDecommission drains a node, and has the controller remove it when it holds nothing.
+// NodeDecommission drains a node. The controller removes the node once it has no replicas.
 type NodeDecommission struct {
 	Node core.NodeID
 }
@@ -28,8 +28,8 @@ func (c *NodeDecommission) append(b []byte) []byte {
 
 func (c *NodeDecommission) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
 
-// nodeDecommission never costs a topic a replica: that is for an operator to say. Only the groups'
-// topic, which nobody can alter, follows the number of nodes.
+// nodeDecommission never lowers a topic's replica count, which is an operator's decision. Only the
+// groups topic, which cannot be altered, follows the number of nodes.
 func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	n, err := m.nodeChange(c.Node)
 	if err != nil || n.Decommissioning {
@@ -54,13 +54,13 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	return err
 }
 
-// Leaves says whether the node gives up what it has.
+// Leaves reports whether the node is being drained or replaced.
 func (n *Node) Leaves() bool { return n.Draining || n.Replacement != [16]byte{} }
 
-// Vacant says that nothing counts on the node any more, and that it waits for a new data folder.
+// Vacant reports whether no partition depends on the node and it awaits a new data directory.
 func (n *Node) Vacant() bool { return n.Incarnation == NextFolder }
 
-// retire keeps a data folder from joining again: its process may still run, or be started by habit.
+// retire bars a data directory from rejoining. Its process may still be running, or be restarted.
 func (m *Metadata) retire(incarnation [16]byte) {
 	if incarnation != NextFolder {
 		m.retired = append(slices.Clone(m.retired[max(0, len(m.retired)+1-retiredMax):]),
@@ -68,7 +68,7 @@ func (m *Metadata) retire(incarnation [16]byte) {
 	}
 }
 
-// Retired refuses the data folder of a node that was decommissioned or replaced.
+// Retired returns an error for the data directory of a decommissioned or replaced node.
 func (m *Metadata) Retired(node core.NodeID, incarnation [16]byte) *proto.Error {
 	if !slices.Contains(m.retired, incarnation) {
 		return nil

@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// DefaultsSet makes the topics' defaults those of the cluster. Until then each node takes its own,
-// and a topic's durability would change with its leader.
+// DefaultsSet sets cluster-wide topic defaults. Without them each node uses its own, so a topic's
+// durability could change with its leader.
 type DefaultsSet struct {
 	Settings []Setting // one for each topic key, in ascending order
 }
@@ -14,7 +14,7 @@ func (*DefaultsSet) kind() uint8              { return kindDefaultsSet }
 func (c *DefaultsSet) append(b []byte) []byte { return appendSettings(b, c.Settings) }
 func (c *DefaultsSet) decode(r *reader)       { c.Settings = r.settings() }
 
-// PlanDefaults is the command that gives the cluster a node's defaults.
+// PlanDefaults returns the command that makes a node's defaults cluster-wide.
 func PlanDefaults(defaults core.TopicConfig) *DefaultsSet {
 	c := &DefaultsSet{}
 	for _, s := range defaults.List(nil) {
@@ -27,7 +27,7 @@ func PlanDefaults(defaults core.TopicConfig) *DefaultsSet {
 	return c
 }
 
-// Defaults hold for topics that do not say otherwise.
+// Defaults returns the settings that apply unless a topic overrides them.
 func (m *Metadata) Defaults() core.TopicConfig {
 	if m.defaults != nil {
 		return m.defaults.config
@@ -48,7 +48,7 @@ func (m *Metadata) defaultsSet(c *DefaultsSet, change *Change) {
 	change.Defaults = true
 }
 
-// configure works out the configuration of every topic anew.
+// configure recomputes the configuration of every topic.
 func (m *Metadata) configure() {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		after := *topic
@@ -58,8 +58,8 @@ func (m *Metadata) configure() {
 	})
 }
 
-// readDefaults takes what this build knows, over defaults that no node's configuration has changed:
-// all have to come to the same.
+// readDefaults applies the settings that this build knows on top of the built-in defaults. It
+// ignores the node's configuration, because all nodes must get the same result.
 func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	base := builtDefaults()
 	values := make(map[string]string, len(settings))
@@ -69,7 +69,7 @@ func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, base)}
 }
 
-// builtDefaults are what the program brings, on any machine.
+// builtDefaults returns the built-in defaults, which are the same on every machine.
 func builtDefaults() core.TopicConfig {
 	c := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
 	return c.TopicDefaults()

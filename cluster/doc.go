@@ -1,6 +1,6 @@
-// Package cluster holds what all brokers agree on: topics with their
-// partitions, who leads and keeps each of them, nodes with their data folders,
-// the topics' defaults, blocks of producer ids and the finalized feature level.
+// Package cluster holds the metadata that all brokers agree on: topics, partitions with their
+// leaders and replicas, nodes with their data directories, topic defaults, blocks of producer IDs
+// and the finalized feature level.
 //
 // Metadata is a pure state machine over versioned commands. The commands are
 // the values of records in ordinary data frames of the metadata partition
@@ -8,37 +8,34 @@
 //
 //	request ──> Plan (validate.go) ──> Command ──> append, fdatasync ──> Apply ──> View
 //
-// Apply depends on the commands and their order alone. Several commands may be
-// on their way to the disk at once, so a command that was allowed when it was
-// planned can meet another state when it is applied: Apply then refuses it with
-// the same error that Plan would have given, and changes nothing. Replay meets
-// the same refusals and ignores them.
+// Apply depends only on the commands and their order. Several commands may be in flight at once, so
+// a command that was valid when planned can be invalid when applied. Apply then rejects it with the
+// error that Plan would have returned, and changes nothing. Replay gets the same errors and ignores
+// them.
 //
-// A command of a version or kind that this build does not know stops the
-// replay with ErrCommandUnknown: to skip it would let this node disagree with
-// the others about everything after it.
+// A command of an unknown version or kind stops the replay with ErrCommandUnknown. Skipping it
+// would make this node diverge from the others.
 //
 // # Partition ids and deletions
 //
-// Ids of partitions are given out densely, from core.PartitionIDFirst up, and
-// never again. An id below the next one that belongs to no topic is therefore
-// the id of a deleted partition: its frames and folders may be removed. An id at
-// or above the next one was never given out as far as this log knows, so what is
-// found under it is quarantined. No list of deletions has to be kept for that.
+// Partition IDs are assigned consecutively from core.PartitionIDFirst and never reused. An ID below
+// the next one that belongs to no topic is therefore a deleted partition, whose frames and
+// directories may be removed. Any higher ID was never assigned according to this log, so data found
+// under it is quarantined. No list of deletions is needed.
 //
 // # Several nodes
 //
-// Commands for several nodes need core.LevelCluster to be finalized (level.go): until then nothing
-// is written that the first release cannot read. After it
+// Cluster commands require core.LevelCluster to be finalized (level.go). Until then, nothing is
+// written that the first release cannot read. From that level on:
 //
-//   - each node says at every start who it is and what it can do (NodeStart);
-//   - the topics' defaults are the cluster's (DefaultsSet);
-//   - new partitions are placed by whoever plans the command, and the placement is written out in
-//     it (placement.go);
+//   - each node records its identity and capabilities at every startup (NodeStart);
+//   - topic defaults are cluster-wide (DefaultsSet);
+//   - the node that plans a command places new partitions, and stores the placement in the command
+//     (placement.go);
 //   - partitions have appointments (appointment.go). An epoch begins with PartitionsAppoint and is
 //     active when its leader has reported that a majority of the voters holds its first entry;
-//   - operators say what they want (operation.go), and what has to move follows from the state
-//     (moves.go, balance.go).
+//   - operators declare the desired state (operation.go), and the necessary moves are derived from
+//     it (moves.go, balance.go).
 //
 // # Snapshot
 //

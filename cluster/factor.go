@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// FactorSet changes how many replicas a topic wishes for. The controller adds and drops them.
+// FactorSet changes a topic's replication factor. The controller adds or removes the replicas.
 type FactorSet struct {
 	Topic    core.TopicID
 	Replicas uint16
@@ -36,13 +36,14 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	return nil
 }
 
-// ReplicasWished is how many replicas a topic's partitions are to have with the nodes that stay.
+// ReplicasWished returns how many replicas a topic's partitions should have, given the nodes that
+// are not being decommissioned.
 func (m *Metadata) ReplicasWished(topic *core.Topic) int {
 	nodes := m.NodesStaying()
 	return max(1, min(topic.Factor(nodes), nodes, core.ReplicasMax))
 }
 
-// NodesStaying is how many nodes there are when those that are decommissioned have gone.
+// NodesStaying returns the number of nodes that are not being decommissioned.
 func (m *Metadata) NodesStaying() (nodes int) {
 	for i := range m.nodes {
 		if !m.nodes[i].Decommissioning {
@@ -63,7 +64,7 @@ func (m *Metadata) VotersWanted() int {
 	return core.VotersWanted(m.FeatureLevel(), racks)
 }
 
-// factorDefault is what a topic wishes for that was not told. Release 0.1 knows no auto.
+// factorDefault returns the default replication factor. Release 0.1 does not support auto.
 func (m *Metadata) factorDefault(rules Rules) uint16 {
 	if m.featureLevel < core.LevelCluster {
 		return max(1, rules.ReplicasDefault)

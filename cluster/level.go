@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// levelOf is the lowest level at which a command may be written.
+// levelOf returns the lowest feature level at which a command may be written.
 func levelOf(c Command) core.Level {
 	if c.kind() == kindNodeStartHistory || c.kind() == kindGuarded {
 		return core.LevelSafeguards
@@ -30,8 +30,8 @@ func levelOf(c Command) core.Level {
 	return core.LevelFirst
 }
 
-// Allowed refuses a command that older builds, which may still be started on this data, cannot
-// read. It has to be asked before a command is written: afterwards it is too late.
+// Allowed rejects a command that is unreadable for older builds that may still start on this data.
+// It must be called before the command is written.
 func (m *Metadata) Allowed(c Command) *proto.Error {
 	finalized := m.FeatureLevel()
 	if level := levelOf(c); level > finalized {
@@ -42,7 +42,7 @@ func (m *Metadata) Allowed(c Command) *proto.Error {
 	return nil
 }
 
-// Readable refuses a state whose finalized level this build does not know.
+// Readable returns an error if this build does not support the finalized feature level.
 func (m *Metadata) Readable() error {
 	if m.featureLevel > core.LevelNewest {
 		return fmt.Errorf("this data is at feature %v, but pulsemq %s supports levels up to %d: start a newer version",
@@ -51,7 +51,7 @@ func (m *Metadata) Readable() error {
 	return nil
 }
 
-// featureFinalize raises the level. Nobody may be left behind that cannot read it.
+// featureFinalize raises the feature level, provided that every node supports it.
 func (m *Metadata) featureFinalize(level core.Level) *proto.Error {
 	for _, n := range m.nodes {
 		if n.Level != 0 && n.Level < level {

@@ -11,17 +11,16 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Options are what a broker brings to the metadata. They are this node's own and
-// never part of the replicated state: a changed default reaches every topic that
-// has no setting of its own.
+// Options are local to this node and never replicated. A changed default affects every topic that
+// does not override it.
 type Options struct {
 	ClusterID string
-	// Defaults hold for topics that do not say otherwise.
+	// Defaults apply unless a topic overrides them.
 	Defaults core.TopicConfig
 }
 
-// Metadata is the state that the commands make. It is not safe for concurrent
-// use; Views of it are.
+// Metadata is the state built by applying commands. It is not safe for concurrent use, but its
+// Views are.
 //
 // Invariants: every topic is in byName and byID; ranges are those of the topics'
 // partitions, disjoint, and below partitionNext; partitions is their number;
@@ -43,7 +42,7 @@ type Metadata struct {
 	producerNext  core.ProducerID
 	nodes         []Node // ascending ids; copied on change
 	featureLevel  core.Level
-	retired       [][16]byte // data folders, the oldest first; copied on change
+	retired       [][16]byte // data directories, oldest first; copied on change
 	balancing     bool
 	guards        *guardTable // nil until the first guarded command
 	footprint     footprint
@@ -59,23 +58,23 @@ type partitionRange struct {
 	count uint32
 }
 
-// Change says what a command did.
+// Change describes the effect of a command.
 type Change struct {
 	// Epoch is the metadata epoch after the command.
 	Epoch uint64
-	// Topic is the topic after the command; of a deletion it is the topic as it was.
+	// Topic is the topic after the command or, for a deletion, before it.
 	Topic *core.Topic
 	// PartitionsBefore is how many of the topic's partitions existed before.
 	PartitionsBefore int
-	// Deleted says that the topic is gone.
+	// Deleted means that the topic was deleted.
 	Deleted bool
-	// ScheduleTopic is that of a deleted topic, which is gone with it; nil when it had none.
+	// ScheduleTopic is the schedule topic that was deleted along with Topic, or nil.
 	ScheduleTopic *core.Topic
-	// Configured says that the topic's effective configuration may have changed.
+	// Configured means that the topic's effective configuration may have changed.
 	Configured bool
-	// Defaults says that the configuration of every topic may have changed.
+	// Defaults means that the configuration of every topic may have changed.
 	Defaults bool
-	// Partitions are those with another leader, other voters or another plan.
+	// Partitions lists the partitions whose leader, voters or plan changed.
 	Partitions []core.PartitionID
 	// ProducerFirst and ProducerCount are the block that was reserved.
 	ProducerFirst core.ProducerID
@@ -120,15 +119,15 @@ func (m *Metadata) Unused() bool {
 // Nodes are the registered nodes in ascending order of ids. The slice is read-only.
 func (m *Metadata) Nodes() []Node { return m.nodes }
 
-// Faults are settings of stored topics that this build or this broker's defaults
-// do not allow any more. The rest of such a topic's settings hold.
+// Faults returns the stored topic settings that this build or this broker's defaults no longer
+// allow. The other settings of such a topic still apply.
 func (m *Metadata) Faults() core.Faults { return m.faults }
 
-// PartitionState says what the metadata knows of a partition id.
+// PartitionState is the status of a partition ID in the metadata.
 type PartitionState uint8
 
 const (
-	// PartitionUnknown was never given out: what is found under it is kept aside.
+	// PartitionUnknown was never assigned. Data found under it is quarantined.
 	PartitionUnknown PartitionState = iota
 	// PartitionLive belongs to a topic.
 	PartitionLive
@@ -154,8 +153,7 @@ func (m *Metadata) Partition(id core.PartitionID) (*core.Topic, core.PartitionNu
 	return topic, run.first + core.PartitionNumber(id-first), PartitionLive
 }
 
-// Apply changes the state by one command. A *proto.Error says why a command was
-// refused; it then changed nothing but the epoch.
+// Apply applies one command. A rejected command returns an error and changes only the epoch.
 func (m *Metadata) Apply(c Command) (Change, *proto.Error) {
 	m.epoch++
 	m.view = nil
@@ -225,7 +223,7 @@ func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
 			return topicUnknown(target, core.TopicID{})
 		}
 	}
-	// Others may have been created since this was planned.
+	// Other partitions may have been created since this command was planned.
 	if err := m.partitionsAllowed(c.Name, c.Partitions, 0, c.Placement); err != nil {
 		return err
 	}
@@ -314,8 +312,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 	return nil
 }
 
-// topicPut makes topic the current one of its name and id; deadLetter is the
-// dead-letter topic that it had before.
+// topicPut stores topic under its name and ID. deadLetter is its previous dead-letter topic.
 func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	m.deadLetterMoved(deadLetter, topic.Config.Queue.DeadLetterTopic)
 	if before, ok := m.byID.get(topic.ID); ok {
@@ -325,8 +322,8 @@ func (m *Metadata) topicPut(topic *core.Topic, deadLetter string) {
 	m.byName, m.byID = m.byName.with(topic.Name, topic), m.byID.with(topic.ID, topic)
 }
 
-// partitionsAdd gives count new partitions to a topic that is not shared yet. Without a placement
-// the leader has them alone, and its log knows their epoch.
+// partitionsAdd adds count partitions to a topic that is not shared yet. Without a placement, the
+// leader has the only replica, and the epoch comes from its log.
 func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeID, to Placement) {
 	number := len(topic.Partitions)
 	partitions := append(make([]core.TopicPartition, 0, number+count), topic.Partitions...)
@@ -348,8 +345,8 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 	m.partitions += count
 }
 
-// rangePut adds a run of ids, joined to the run before it when it goes on there,
-// so that what runs finds always begins where a range begins or lies inside one.
+// rangePut adds a run of IDs, merging it with the previous run if they are contiguous. As a result,
+// every run returned by runs lies within one range.
 func (m *Metadata) rangePut(first core.PartitionID, run partitionRange) {
 	if run.count == 0 {
 		return
@@ -391,9 +388,9 @@ func (m *Metadata) config(topic *core.Topic) core.TopicConfig {
 	return m.allowedConfig("topic "+topic.Name, topic.Overrides, defaults)
 }
 
-// allowedConfig puts stored settings over defaults. They were valid when they were
-// given; another build or other defaults may refuse them now. Then those that are
-// still allowed hold, for dropping all could silently lower a topic's durability.
+// allowedConfig applies stored settings on top of defaults. The settings were valid when set, but
+// another build or other defaults may reject them now. The valid ones then still apply, because
+// dropping them all could silently lower a topic's durability.
 func (m *Metadata) allowedConfig(source string, given map[string]string,
 	defaults core.TopicConfig) core.TopicConfig {
 	config, faults := core.ParseTopicConfig(given, defaults)
@@ -418,8 +415,7 @@ func (m *Metadata) allowedConfig(source string, given map[string]string,
 	return config
 }
 
-// Clone returns a second state machine in the same state. It copies next to
-// nothing: the trees are shared and never changed.
+// Clone returns an independent copy. It is cheap, because the trees are immutable and shared.
 func (m *Metadata) Clone() *Metadata {
 	c := *m
 	c.faults = slices.Clip(c.faults)

@@ -7,28 +7,28 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Move is a partition that is to get other voters, or another leader.
+// Move is a planned change of a partition's voters or leader.
 type Move struct {
 	Topic  *core.Topic
 	Number core.PartitionNumber
 	Appointment
-	// To are the voters that it is to have. The present ones give a plan up.
+	// To lists the new voters. If they equal the current voters, the move cancels a plan.
 	To []core.NodeID
-	// Successor is the voter that is to lead; 0: it is replicas that move.
+	// Successor is the new leader, or 0 for a move of replicas.
 	Successor core.NodeID
 }
 
 // Partition is the id of the partition.
 func (m *Move) Partition() core.PartitionID { return m.Topic.Partitions[m.Number].ID }
 
-// planner works out moves from the state alone, so that a dry run shows what the controller will
-// do, and the next controller goes on where the last one has stopped.
+// planner derives moves from the state alone, so a dry run shows what the controller will do, and a
+// new controller resumes where the previous one stopped.
 type planner struct {
 	m     *Metadata
 	fit   func(core.NodeID) bool
-	nodes []Node // with their load after the moves so far; Draining: it gets nothing
+	nodes []Node // with the load after the moves so far; Draining marks ineligible nodes
 	moves []Move
-	moved map[core.PartitionID]int // places in moves
+	moved map[core.PartitionID]int // indexes into moves
 }
 
 func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
@@ -39,9 +39,9 @@ func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
 	return p
 }
 
-// Moves lists the replicas that are to move, whether they have begun or not: what partitions lack
-// or have too many, what nodes give up, and while the cluster is Balancing what evens it out. Only
-// nodes that are fit get any.
+// Moves lists all replica moves, started or not: those that correct a replica count, those that
+// empty a node and, while Balancing, those that even out the load. Only nodes that pass fit receive
+// replicas.
 func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
 	p := m.planner(fit)
 	m.unsettled.all(func(id core.PartitionID, _ unsettled) bool {
@@ -73,7 +73,7 @@ func (p *planner) topics(each func(*core.Topic)) {
 	})
 }
 
-// at is the place of a node that has replicas, and is therefore registered.
+// at returns the index of a node that has replicas, and is therefore registered.
 func (p *planner) at(node core.NodeID) int {
 	at, known := p.m.nodeAt(node)
 	core.Assert(known, "a node that has replicas must not be removed")
@@ -93,7 +93,7 @@ func (p *planner) add(move Move) {
 	p.moves = append(p.moves, move)
 }
 
-// repair gives each partition as many replicas as its topic wishes, on nodes that stay.
+// repair gives each partition its desired number of replicas, on nodes that are not leaving.
 func (p *planner) repair(topic *core.Topic) {
 	wished := p.m.ReplicasWished(topic)
 	leaves := func(node core.NodeID) bool { return p.m.Node(node).Leaves() }
@@ -102,7 +102,7 @@ func (p *planner) repair(topic *core.Topic) {
 	})
 	for i := range topic.Partitions {
 		if calm && len(topic.Partitions[i].Voters) == wished {
-			continue // the controller comes by every second
+			continue // fast path: the controller runs this every second
 		}
 		a := p.m.appointment(&topic.Partitions[i])
 		if a.Target == nil && len(a.Voters) == wished && !slices.ContainsFunc(a.Voters, leaves) {
@@ -118,7 +118,7 @@ func (p *planner) repair(topic *core.Topic) {
 	}
 }
 
-// feasible says whether a partition has a plan that is still wanted and can be carried out.
+// feasible reports whether a partition has a plan that is still wanted and can be carried out.
 func (p *planner) feasible(a *Appointment, wished int) bool {
 	return min(wished, len(a.Voters)) <= len(a.Target) && len(a.Target) <= wished &&
 		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
@@ -127,8 +127,8 @@ func (p *planner) feasible(a *Appointment, wished int) bool {
 		})
 }
 
-// improve chooses the best voters that can be had now. A node that is drained keeps a replica that
-// no other one can take.
+// improve chooses the best voters available now. A draining node keeps a replica that no other node
+// can accept.
 func (p *planner) improve(a *Appointment, wished int) []core.NodeID {
 	var stay, leave []int
 	for _, node := range a.Voters {
@@ -148,7 +148,7 @@ func (p *planner) improve(a *Appointment, wished int) []core.NodeID {
 	return p.ids(append(chosen, leave...))
 }
 
-// spare is the replica that is missed least.
+// spare returns the replica that is best to remove.
 func (p *planner) spare(among []int, leader core.NodeID) int {
 	rank := func(at int) int {
 		switch n := &p.nodes[at]; {
@@ -166,7 +166,7 @@ func (p *planner) spare(among []int, leader core.NodeID) int {
 	})
 }
 
-// ids are the nodes at places of the list, ascending.
+// ids returns the sorted IDs of the nodes at the given indexes.
 func (p *planner) ids(places []int) (ids []core.NodeID) {
 	for _, at := range places {
 		ids = append(ids, p.nodes[at].ID)

@@ -9,28 +9,28 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Node is a registered broker and the data folder that it owns.
+// Node is a registered broker and its data directory.
 type Node struct {
 	ID          core.NodeID
-	Incarnation [16]byte // of its data folder, drawn when that was made
-	// Start counts the starts of the folder. One that is behind is an older copy.
+	Incarnation [16]byte // random ID of its data directory
+	// Start counts the directory's startups. A directory with a lower count is an old copy.
 	Start uint64
 	// Token is the newest one that the node has registered, from core.LevelSafeguards on.
 	Token core.StartToken
-	// Level is the newest feature level that the node reads; 0: it has never said so.
+	// Level is the newest feature level that the node supports, or 0 if it never reported one.
 	Level     core.Level
 	Rack      string
 	Listeners []core.Listener // in ascending order of names
-	// Shards is how many it has, which says where on the node a partition lives.
+	// Shards is the node's shard count, which determines the shard of each partition.
 	Shards uint16
-	// ReplicasMax is how many replicas it takes; 0: it has never said so.
+	// ReplicasMax is the node's replica limit, or 0 if it never reported one.
 	ReplicasMax uint32
-	// Draining nodes get no new replicas and give up what they have.
+	// Draining nodes get no new replicas, and their replicas are moved away.
 	Draining bool
 	// Decommissioning nodes are draining, and are removed when they have nothing left.
 	Decommissioning bool
-	// Replacement is the data folder that will be the node's once nothing counts on the former
-	// one; zero: none.
+	// Replacement is the data directory that the node will get once no partition depends on the old
+	// one, or zero.
 	Replacement [16]byte
 
 	// Replicas and Leaders are how many partitions have a replica on the node or will have one,
@@ -38,8 +38,8 @@ type Node struct {
 	Replicas, Leaders int
 }
 
-// NodeStart registers a node, or says that a known one has started again, with what may have
-// changed since. It is written at each start, before the node takes part.
+// NodeStart registers a node, or records the restart and current properties of a known one. It is
+// written at each startup, before the node takes part in the cluster.
 type NodeStart struct {
 	Node        core.NodeID
 	Incarnation [16]byte
@@ -54,7 +54,7 @@ type NodeStart struct {
 	History *core.History
 }
 
-// NodeDrain begins to empty a node, or ends that.
+// NodeDrain starts or stops draining a node.
 type NodeDrain struct {
 	Node  core.NodeID
 	Drain bool
@@ -65,9 +65,10 @@ type NodeRemove struct {
 	Node core.NodeID
 }
 
-// NodeReplace gives a node id to a new, empty data folder. First it only says so, and whatever
-// counts on the former folder is taken from the node; then it is written again to bind the new one.
-// A node that has forgotten what it promised must have no vote, in partitions and in the metadata.
+// NodeReplace assigns a node ID to a new, empty data directory in two steps. The first command
+// announces the replacement, and every replica that depends on the old directory is moved away. The
+// second binds the new directory. A node that has lost its promises must not vote, in partitions or
+// in the metadata.
 type NodeReplace struct {
 	Node        core.NodeID
 	Incarnation [16]byte
@@ -159,7 +160,7 @@ func (r *reader) u8() uint8 {
 	return 0
 }
 
-// bool takes one encoding of each value, so that what was read is written alike.
+// bool accepts only 0 and 1, so that decoding and encoding again yields the same bytes.
 func (r *reader) bool() bool {
 	v := r.u8()
 	if v > 1 {
@@ -168,13 +169,13 @@ func (r *reader) bool() bool {
 	return v == 1
 }
 
-// Clustered says whether the nodes run as a cluster, be it of one. A broker that is alone never
+// Clustered reports whether the nodes run as a cluster, even of one node. A standalone broker never
 // writes a NodeStart.
 func (m *Metadata) Clustered() bool {
 	return slices.ContainsFunc(m.nodes, func(n Node) bool { return n.Start > 0 })
 }
 
-// Node finds a registered node; nil: there is none.
+// Node returns a registered node, or nil.
 func (m *Metadata) Node(id core.NodeID) *Node {
 	if at, known := m.nodeAt(id); known {
 		return &m.nodes[at]
@@ -187,7 +188,7 @@ func (m *Metadata) nodeAt(id core.NodeID) (at int, known bool) {
 		func(n Node, id core.NodeID) int { return cmp.Compare(n.ID, id) })
 }
 
-// nodeChange gives the node of an id to change, in a list that nobody else has.
+// nodeChange copies the node list and returns a node that is safe to modify.
 func (m *Metadata) nodeChange(id core.NodeID) (*Node, *proto.Error) {
 	at, known := m.nodeAt(id)
 	if !known {
@@ -210,7 +211,7 @@ func (m *Metadata) nodeRegister(c *NodeRegister) *proto.Error {
 	return nil
 }
 
-// recount finds out what every node has. Changes keep the counts from then on.
+// recount recomputes every node's replica and leader counts. Later changes keep them current.
 func (m *Metadata) recount() {
 	m.nodes = slices.Clone(m.nodes)
 	for i := range m.nodes {
@@ -320,8 +321,8 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	return nil
 }
 
-// votes is how many partitions count on a replica of the node: as a voter, or as one of those
-// before them, of whom a majority is asked when a leader is appointed. alone have no other voter.
+// votes counts the partitions that depend on the node, as a voter or as part of the base, whose
+// majority is consulted when a leader is appointed. alone counts those with no other voter.
 func (m *Metadata) votes(node core.NodeID) (votes, alone int) {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {

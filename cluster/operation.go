@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// PlanOperation checks what an operator asks for. It returns the commands that carry it out and
-// the moves that are to be expected then. There is no command when nothing has to be done, and for
-// the transfer of a leader, which is the one move and a matter of the partition's leader.
+// PlanOperation validates an operator's request, and returns the commands that carry it out and the
+// expected moves. There is no command if nothing needs to change, or for a leader transfer, which
+// is a single move that the partition's leader performs.
 func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]Command, []Move,
 	*proto.Error) {
 	switch r.Action {
@@ -37,7 +37,7 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]C
 	return []Command{command}, moves, nil
 }
 
-// refills are the replicas of a node that no move takes elsewhere: its next folder gets them.
+// refills lists the replicas that stay on a node and must be copied to its next data directory.
 func (m *Metadata) refills(node core.NodeID, moves []Move) (list []Move) {
 	moved := map[core.PartitionID]bool{}
 	for _, move := range moves {
@@ -57,7 +57,7 @@ func (m *Metadata) refills(node core.NodeID, moves []Move) (list []Move) {
 	return list
 }
 
-// Pending lists the moves of replicas and of leaders that operators' orders still call for.
+// Pending lists the replica and leader moves that admin commands still require.
 func (m *Metadata) Pending(fit func(core.NodeID) bool) []Move {
 	return append(m.Moves(fit), m.Transfers(fit, m.balancing)...)
 }
@@ -96,7 +96,7 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 		uint8(proto.ClusterActionAbandon))
 }
 
-// dispensable refuses to give up a node without which a partition has no majority.
+// dispensable returns an error if a partition would have no majority without the node.
 func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error) {
 	m.Appointments(func(topic *core.Topic, _ core.PartitionID, a *Appointment) bool {
 		if !slices.Contains(a.Voters, node) {
@@ -189,7 +189,7 @@ func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Mo
 	return []Move{move}, m.available(move.Successor, rules)
 }
 
-// partitionNamed finds the partition of a request, also of the broker's own topics.
+// partitionNamed finds the partition that a request names, including those of internal topics.
 func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Error) {
 	topic, ok := m.byName.get(r.Topic)
 	if !ok {
@@ -207,7 +207,7 @@ func (m *Metadata) partitionNamed(r *proto.AlterClusterRequest) (Move, *proto.Er
 		Appointment: m.appointment(&topic.Partitions[r.Partition])}, nil
 }
 
-// available refuses a node that cannot be given work.
+// available returns an error if a node cannot accept replicas or leaderships.
 func (m *Metadata) available(node core.NodeID, rules Rules) *proto.Error {
 	switch n := m.Node(node); {
 	case n == nil:

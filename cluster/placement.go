@@ -9,9 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Placement is where the replicas of new partitions go, by partition. It is computed once, by the
-// leader of the metadata, and written out in the command, so that builds that place differently
-// agree.
+// Placement lists the replicas of new partitions. The metadata leader computes it once and stores
+// it in the command, so that builds with different placement algorithms agree.
 type Placement []Replicas
 
 // Replicas are the nodes of one partition.
@@ -38,7 +37,7 @@ func (r *reader) placement() Placement {
 	return p
 }
 
-// place is Place where placements may be written, and there is something to place.
+// place calls Place, but returns nil on a standalone broker or if there are no new partitions.
 func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placement, *proto.Error) {
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
@@ -46,18 +45,18 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 	return m.Place(partitions, m.ReplicasWished(topic), rules.Up)
 }
 
-// Place chooses nodes for a number of new partitions: the least loaded first, one replica in each
-// rack while racks last, and as leader the one that leads least of them, and then of all. Where
-// there are fewer nodes than replicas are wished, each gets one. Nodes that are down or drained get
-// only what the others cannot take: two replicas of three go on without either, two of two would
-// not.
+// Place chooses nodes for new partitions: least loaded first, and one replica per rack where
+// possible. The leader is the node that leads the fewest of the new partitions, and then the fewest
+// overall. With fewer nodes than replicas, each node gets one. Nodes that are down or draining get
+// only the replicas that others cannot accept. They are used because a partition with three
+// replicas tolerates the loss of one, and a partition with two does not.
 func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (Placement,
 	*proto.Error) {
 	nodes, reserve := m.planner(up).nodes, slices.Clone(m.nodes)
 	for i := range reserve {
 		reserve[i].Draining = reserve[i].Decommissioning
 	}
-	leads := make([]int, len(nodes)) // of the new partitions
+	leads := make([]int, len(nodes)) // leaderships among the new partitions
 	placed := make(Placement, partitions)
 	for i := range placed {
 		chosen := choose(nodes, nil, replicas)
@@ -86,8 +85,7 @@ func (m *Metadata) Place(partitions, replicas int, up func(core.NodeID) bool) (P
 	return placed, nil
 }
 
-// choose adds nodes to those that have a replica until there are enough, and returns their places
-// in the list, in ascending order.
+// choose adds nodes to have until there are enough replicas, and returns their sorted indexes.
 func choose(nodes []Node, have []int, replicas int) []int {
 	chosen := slices.Clone(have)
 	for len(chosen) < replicas {
@@ -107,7 +105,7 @@ func choose(nodes []Node, have []int, replicas int) []int {
 	return chosen
 }
 
-// better says whether a node is to be preferred to another one with a lower id.
+// better reports whether a node is preferable to another one with a lower ID.
 func better(nodes []Node, chosen []int, at, than int) bool {
 	mine, other := rackTaken(nodes, chosen, at), rackTaken(nodes, chosen, than)
 	if mine != other {
@@ -116,14 +114,15 @@ func better(nodes []Node, chosen []int, at, than int) bool {
 	return nodes[at].Replicas < nodes[than].Replicas
 }
 
-// rackTaken says whether a replica is in the node's rack. A node without one is a rack of its own.
+// rackTaken reports whether the node's rack already has a replica. A node without a rack counts as
+// its own rack.
 func rackTaken(nodes []Node, chosen []int, at int) bool {
 	return nodes[at].Rack != "" && slices.ContainsFunc(chosen, func(c int) bool {
 		return nodes[c].Rack == nodes[at].Rack
 	})
 }
 
-// takes says whether the node may get another replica.
+// takes reports whether the node can accept another replica.
 func (n *Node) takes() bool {
 	return !n.Leaves() && n.Replicas < n.replicasMax()
 }
@@ -135,8 +134,8 @@ func (n *Node) replicasMax() int {
 	return int(min(n.ReplicasMax, core.PartitionsPerNodeMax))
 }
 
-// placementAllowed checks a placement against the state that it meets: nodes may have gone or been
-// filled since it was planned.
+// placementAllowed checks a placement against the current state. Nodes may have left or filled up
+// since it was planned.
 func (m *Metadata) placementAllowed(p Placement, partitions int) *proto.Error {
 	if len(p) != partitions {
 		return proto.CodeInvalidRequest.Errorf("%d partitions were placed, but %d were requested",

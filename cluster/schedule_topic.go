@@ -5,15 +5,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// scheduleSettings are those of a schedule topic. Its scheduler moves the log start, delays count
-// from the broker's time, and producers wait for it rather than being refused.
+// scheduleSettings configure a schedule topic. Its scheduler advances the log start, delays are
+// measured from the broker's time, and producers are delayed instead of rejected on overload.
 var scheduleSettings = []Setting{{"durability", "sync"}, {"message.timestamp.type", "append"},
 	{"producer.overload", "delay"}, {"retention.bytes", "unlimited"}, {"retention.ms", "unlimited"},
 	{"segment.bytes", "32MB"}}
 
-// PlanNamed is PlanCreate for a topic that is made because somebody has asked for its name. That is
-// the only way to a schedule topic, which has the replication factor of its topic and is deleted
-// with it.
+// PlanNamed is like PlanCreate, for a topic that is auto-created when a client names it. This is
+// the only way to create a schedule topic, which shares its topic's replication factor and is
+// deleted with it.
 func (m *Metadata) PlanNamed(name string, id core.TopicID, rules Rules) (*TopicCreate,
 	*proto.Error) {
 	target, ok := proto.ScheduledFor(name)

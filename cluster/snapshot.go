@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Versions of the layout drawn in doc.go. Each is written from its feature level on.
+// Versions of the layout shown in doc.go. Each is written from its feature level on.
 const (
 	snapshotVersion           = 1
 	snapshotVersionCluster    = 2
@@ -60,7 +60,7 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	return b
 }
 
-// appendCluster appends what a single node does not have.
+// appendCluster appends the state that a standalone broker does not have.
 func (m *Metadata) appendCluster(b []byte) []byte {
 	for i := range m.nodes {
 		n := &m.nodes[i]
@@ -167,7 +167,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	return nil
 }
 
-// restoreCluster reads what appendCluster wrote. Nobody else has the topics yet.
+// restoreCluster reads what appendCluster wrote. The topics are not shared yet.
 func (m *Metadata) restoreCluster(r *reader) error {
 	for i := range m.nodes {
 		n, c := &m.nodes[i], NodeStart{}

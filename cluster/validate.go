@@ -9,22 +9,22 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Rules are what a broker allows beyond what the state itself does.
+// Rules are the broker's own inputs to planning, in addition to the replicated state.
 type Rules struct {
 	// Node is the broker that places partitions.
 	Node core.NodeID
-	// PartitionsDefault and ReplicasDefault stand for a count of 0.
+	// PartitionsDefault and ReplicasDefault are used when a request gives 0.
 	PartitionsDefault uint32
 	ReplicasDefault   uint16 // 0 is auto
-	// Down says that another node is not heard; nil: all are.
+	// Down reports whether another node is unreachable. If it is nil, all nodes are up.
 	Down func(core.NodeID) bool
 }
 
-// Up says whether a node lives, as far as this one knows.
+// Up reports whether a node is alive, as far as this node knows.
 func (r Rules) Up(node core.NodeID) bool { return node == r.Node || r.Down == nil || !r.Down(node) }
 
-// PlanCreate checks a request against the state and returns the command that
-// carries it out. Everything that is wrong in the settings is reported at once.
+// PlanCreate validates a request against the state and returns the command that carries it out. All
+// invalid settings are reported at once.
 func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	rules Rules) (*TopicCreate, *proto.Error) {
 	if problem := core.TopicNameProblem(r.Name); problem != "" {
@@ -40,7 +40,7 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if err := m.partitionsAllowed(r.Name, partitions, 0, nil); err != nil {
 		return nil, err
 	}
-	// A default is a wish, which the topic keeps while there are fewer brokers.
+	// Only an explicit factor is checked. A topic keeps the default even with too few brokers.
 	if err := m.factorAllowed(r.Name, r.Replicas); err != nil {
 		return nil, err
 	}
@@ -59,8 +59,8 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	}, nil
 }
 
-// PlanGroups is PlanCreate for the topic that keeps the consumer groups. Its log holds the
-// records of groups and no data: old segments go as soon as a state stands for them.
+// PlanGroups is like PlanCreate, for the topic that stores groups. Its log holds group records and
+// no messages. Old segments are deleted as soon as a state snapshot covers them.
 func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *proto.Error) {
 	if err := m.topicFree(core.GroupsTopic); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *prot
 	}, nil
 }
 
-// PlanDelete is PlanCreate for a deletion.
+// PlanDelete is like PlanCreate, for a deletion.
 func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto.Error) {
 	topic, err := m.topicNamed(r.Name, r.TopicID)
 	if err != nil {
@@ -94,7 +94,7 @@ func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto
 	return &TopicDelete{Topic: topic.ID}, nil
 }
 
-// PlanAlter is PlanCreate for a change. It also returns the topic as it is.
+// PlanAlter is like PlanCreate, for a change. It also returns the topic before the change.
 func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlter, *core.Topic,
 	*proto.Error) {
 	topic, err := m.topicNamed(r.Name, r.TopicID)
@@ -140,8 +140,8 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 		Partitions: r.Partitions, Leader: rules.Node, Placement: placement}, topic, nil
 }
 
-// PlanRegister says which command binds the node to its data folder, or nil when
-// it is bound already.
+// PlanRegister returns the command that binds the node to its data directory, or nil if it is
+// already bound.
 func (m *Metadata) PlanRegister(node core.NodeID, incarnation [16]byte) (*NodeRegister, error) {
 	for _, n := range m.nodes {
 		if n.ID == node && n.Incarnation == incarnation {
@@ -154,7 +154,7 @@ func (m *Metadata) PlanRegister(node core.NodeID, incarnation [16]byte) (*NodeRe
 	return &NodeRegister{Node: node, Incarnation: incarnation}, nil
 }
 
-// nodeAllowed refuses two folders under one id and two ids for one folder.
+// nodeAllowed rejects two data directories with one node ID, and two IDs for one directory.
 func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Error {
 	for _, n := range m.nodes {
 		if n.ID == node && n.Incarnation != incarnation && !n.Vacant() {
@@ -207,8 +207,8 @@ func topicUnknown(name string, id core.TopicID) *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("there is no topic with the ID %v", id)
 }
 
-// partitionsAllowed checks a topic's new count against the limits of topic and broker. In a cluster
-// each node has its own limit, which binds the placement of the new partitions.
+// partitionsAllowed checks a topic's new partition count against the topic and broker limits. In a
+// cluster, each node has its own limit, which constrains the placement.
 func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	to Placement) *proto.Error {
 	if count < 1 || count > core.PartitionsPerTopicMax {
@@ -233,8 +233,8 @@ func (m *Metadata) partitionsAllowed(name string, count uint32, before int,
 	return nil
 }
 
-// keepsDedupWindow says that a topic has a window of its own, which a change does not mention. The
-// default one does not count: every topic has it, also those that never see an id.
+// keepsDedupWindow reports whether a topic sets its own deduplication window and the change does
+// not mention it. The default window does not count, because even topics without IDs have it.
 func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 	const key = proto.TopicConfigDedupWindowMs
 	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
@@ -310,8 +310,8 @@ func didYouMean(key string, names []string) string {
 	return ""
 }
 
-// configAllowed reports every fault of a topic's settings in one error. before is
-// the configuration that the topic has.
+// configAllowed reports all invalid settings of a topic in one error. before is the topic's current
+// configuration.
 func (m *Metadata) configAllowed(name string, given map[string]string, before core.TopicConfig,
 	faults core.Faults) *proto.Error {
 	after, more := core.ParseTopicConfig(given, m.Defaults())
@@ -350,8 +350,7 @@ func settingsOf(given map[string]string) []Setting {
 	return settings
 }
 
-// sortSettings puts settings into the order of their keys, so that no order of a
-// map reaches a command or a snapshot.
+// sortSettings sorts by key, so that map iteration order never affects a command or a snapshot.
 func sortSettings(settings []Setting) {
 	slices.SortFunc(settings, func(a, b Setting) int { return cmp.Compare(a.Key, b.Key) })
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// view is a core.View: the trees of one moment. Trees are persistent, so it
-// shares all that did not change with the views before and after it.
+// view implements core.View as an immutable snapshot. The trees are persistent, so views share all
+// unchanged data.
 type view struct {
 	epoch     uint64
 	clusterID string
@@ -25,8 +25,8 @@ type view struct {
 	deadLetters tree[string, int]
 }
 
-// View returns the picture of the current state. It is made once per change, by the
-// first call: threads may share a Metadata that does not change once that was made.
+// View returns a snapshot of the current state. The first call after a change builds it. After that
+// call, threads may share a Metadata that no longer changes.
 func (m *Metadata) View() core.View {
 	if m.view == nil {
 		v := &view{epoch: m.epoch, clusterID: m.options.ClusterID, byName: m.byName, byID: m.byID,
@@ -80,5 +80,5 @@ func (v *view) TopicsAfter(name string, each func(*core.Topic) bool) {
 	v.byName.after(name, visit)
 }
 
-// Retired says whether a data folder was given up.
+// Retired reports whether a data directory was decommissioned or replaced.
 func (v *view) Retired(incarnation [16]byte) bool { return slices.Contains(v.retired, incarnation) }
