@@ -10,12 +10,12 @@ import (
 const (
 	// ChangesMax bounds the changes of one Alteration.
 	ChangesMax = 1_000
-	// SecretsMax is how many secrets of a user are valid at one time.
+	// SecretsMax is how many passwords a user can have at once.
 	SecretsMax = 2
 
 	principalsMax = 10_000
-	grantsMax     = 1_000 // of one principal
-	rolesMax      = 32    // of one principal
+	grantsMax     = 1_000 // per principal
+	rolesMax      = 32    // per principal
 	// policyBytesMax leaves most of a state file to the topics.
 	policyBytesMax = 5 << 20
 
@@ -24,14 +24,14 @@ const (
 	quotaBytesMax = 1 << 40
 )
 
-// Alteration is changes that are made together, with who asked for them and when.
+// Alteration is a set of changes applied atomically, with their author and time.
 type Alteration struct {
 	By      string
 	AtMs    uint64
-	Key     Key // random; that of the first alteration becomes the cluster's
+	Key     Key // random; the first alteration's key becomes the cluster's
 	Changes []proto.AccessChange
 
-	MetadataEpoch uint64 // that the client has seen; it is not stored
+	MetadataEpoch uint64 // the epoch that the client has seen; not stored
 }
 
 // Level returns the feature level that is needed to store the alteration.
@@ -50,7 +50,7 @@ func (a *Alteration) Level() core.Level {
 
 var invalid = proto.CodeInvalidRequest.Errorf
 
-// Apply returns the policy after all changes, or says why one of them cannot be made.
+// Apply returns the policy after all changes, or an error if any of them is invalid.
 func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	if n := len(a.Changes); n == 0 || n > ChangesMax {
 		return nil, invalid("the request has %d changes, but must have 1 to %d", n, ChangesMax)
@@ -83,16 +83,16 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	return &next, nil
 }
 
-// draft is a policy while it is changed. Entries are shared with the one before until they are
-// copied; bytes does not count the copies.
+// draft is a policy being changed. Entries are shared with the previous policy until they are
+// copied. bytes does not count the copies.
 type draft struct {
 	Policy
 	alteration *Alteration
 	copied     map[*Entry]bool
 }
 
-// MustBeCreated says whether a principal exists only when it was created. A misspelt name of that
-// kind is refused instead of being given rights.
+// MustBeCreated reports whether a principal must be created explicitly. A misspelled name of such a
+// kind is rejected instead of being granted permissions.
 func MustBeCreated(name string) bool { return Kind(name) == User || Kind(name) == Role }
 
 func saysNothing(e *Entry) bool {
@@ -100,7 +100,7 @@ func saysNothing(e *Entry) bool {
 		e.Quota == proto.AccessQuota{}
 }
 
-// edit returns the entry of a principal so that it may be changed.
+// edit returns a principal's entry, copied so that it is safe to modify.
 func (d *draft) edit(name string) *Entry {
 	i, found := d.find(name)
 	if !found {
@@ -114,14 +114,14 @@ func (d *draft) edit(name string) *Entry {
 	return d.entries[i]
 }
 
-// remove takes out what edit has returned.
+// remove deletes an entry that edit returned.
 func (d *draft) remove(e *Entry) {
 	i, _ := d.find(e.Name)
 	d.entries = slices.Delete(d.entries, i, i+1)
 	delete(d.copied, e)
 }
 
-// allowed checks what all changes have in common.
+// allowed runs the checks that are common to all changes.
 func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 	name := c.Principal
 	if problem := NameProblem(name); problem != "" {
@@ -200,7 +200,7 @@ func (d *draft) changeGrant(e *Entry, c *proto.AccessChange) *proto.Error {
 	i := IndexOfGrant(e.Grants, &g)
 	switch {
 	case c.Op == proto.AccessOpRevoke && i < 0:
-		// To succeed here would let somebody believe that a right is gone.
+		// Succeeding here would wrongly suggest that the permission is gone.
 		return invalid("%s has no direct grant of %s; pulsectl access explain shows where a permission comes from",
 			e.Name, GrantText(&g))
 	case c.Op == proto.AccessOpRevoke:

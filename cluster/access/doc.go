@@ -1,10 +1,10 @@
-// Package access says who may do what. It is the part of the metadata that holds users, roles,
-// grants and quotas, as values that never change, and knows no protocol's sessions and no sockets.
+// Package access implements authorization. It is the part of the metadata that holds users, roles,
+// grants and quotas, as immutable values. It knows nothing of sessions or sockets.
 //
 //	Policy       all that is said of principals; Apply makes the next one
 //	Identity     who somebody has proved to be: names, never rights
 //	Permissions  what a Policy gives an Identity, ready to be asked
 //
-// Nothing is allowed that is not granted, and nothing can be denied, so the order of grants means
-// nothing.
+// Everything is denied unless it is granted. There are no deny rules, so the order of grants does
+// not matter.
 package access

@@ -8,13 +8,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Grant is a right on a name, or on a prefix of names.
+// Grant is a permission on a name or a name prefix.
 type Grant = proto.AccessGrant
 
-// Rights is a set of rights.
+// Rights is a set of permissions.
 type Rights uint8
 
-// Has says whether a right is in the set. proto.RightNone is in none.
+// Has reports whether a permission is in the set. proto.RightNone never is.
 func (s Rights) Has(right proto.Right) bool { return s&(1<<right) != 0 }
 
 const (
@@ -27,14 +27,14 @@ const (
 	secure  Rights = 1 << proto.RightSecure
 )
 
-// grantable are the rights that there are on each resource.
+// grantable lists the permissions that exist for each kind of resource.
 var grantable = [...]Rights{
 	proto.ResourceTopic:   see | produce | consume | manage,
 	proto.ResourceGroup:   see | join | manage,
 	proto.ResourceCluster: operate | manage | secure,
 }
 
-// GrantProblem says why a grant makes no sense, or "".
+// GrantProblem returns the reason why a grant is invalid, or "".
 func GrantProblem(g *Grant) string {
 	switch {
 	case !g.Resource.Valid() || !grantable[g.Resource].Has(g.Right):
@@ -50,7 +50,7 @@ func GrantProblem(g *Grant) string {
 	return core.TopicNameProblem(g.Name)
 }
 
-// IndexOfGrant finds a grant, whoever gave it; -1 when it is not there.
+// IndexOfGrant returns the index of a grant, ignoring who granted it, or -1.
 func IndexOfGrant(grants []Grant, g *Grant) int {
 	return slices.IndexFunc(grants, func(has Grant) bool {
 		return has.Right == g.Right && has.Resource == g.Resource && has.Name == g.Name &&
@@ -58,7 +58,7 @@ func IndexOfGrant(grants []Grant, g *Grant) int {
 	})
 }
 
-// The roles that every cluster has.
+// The built-in roles.
 const (
 	RoleAdmin    = Role + "admin"
 	RoleOperator = Role + "operator"
@@ -71,12 +71,12 @@ var builtIn = []*Entry{
 	{Name: RoleViewer, Grants: onAll(operate)},
 }
 
-// BuiltIn says whether a role is one that cannot be changed.
+// BuiltIn reports whether name is a built-in role, which cannot be changed.
 func BuiltIn(name string) bool {
 	return name == RoleAdmin || name == RoleOperator || name == RoleViewer
 }
 
-// onAll grants rights on everything that has them.
+// onAll grants the permissions on every resource to which they apply.
 func onAll(rights Rights) (grants []Grant) {
 	for i, possible := range grantable {
 		resource := proto.Resource(i)

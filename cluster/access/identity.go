@@ -7,19 +7,19 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Identity is who somebody has proved to be. It never changes.
+// Identity is an authenticated principal. It is immutable.
 type Identity struct {
-	Name   string   // of a principal, with its kind
-	Groups []string // of a token, as principals, sorted
-	Via    string   // how it was proved, for the audit log
+	Name   string   // the principal's name, including its kind
+	Groups []string // a token's groups, as sorted principal names
+	Via    string   // the authentication method, for the audit log
 
-	// Expires is the end of the token or certificate; zero for others.
+	// Expires is when the token or certificate expires, or zero for other methods.
 	Expires time.Time
-	// StoredKey tells which of a user's secrets was used: the login ends with that one.
+	// StoredKey identifies the password that was used. The login is valid as long as that password.
 	StoredKey []byte
 }
 
-// Ended says why a login holds no longer, or "" while it does.
+// Ended returns the reason why a login is no longer valid, or "" if it still is.
 func (p *Policy) Ended(id *Identity, now time.Time) string {
 	e := p.Entry(id.Name)
 	switch {
@@ -40,8 +40,8 @@ func (p *Policy) Ended(id *Identity, now time.Time) string {
 	return ""
 }
 
-// Sources are the entries whose grants an identity has: its own, those of its groups, and those of
-// the roles of both. They are in the order of their names.
+// Sources returns the entries whose grants apply to an identity, sorted by name: its own, its
+// groups', and the roles of both.
 func (p *Policy) Sources(id *Identity) []*Entry {
 	var sources []*Entry
 	for _, name := range append([]string{id.Name}, id.Groups...) {
@@ -60,7 +60,7 @@ func (p *Policy) Sources(id *Identity) []*Entry {
 	return slices.Compact(sources)
 }
 
-// Permissions are what an identity may do.
+// Permissions returns the effective permissions of an identity.
 func (p *Policy) Permissions(id *Identity) *Permissions {
 	permissions := new(Permissions)
 	for _, e := range p.Sources(id) {

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The kinds of principals, as their names begin. They never mix: a certificate for "billing" is
-// not the user billing.
+// Name prefixes for the kinds of principals. Kinds are distinct: a certificate for "billing" is not
+// the user billing.
 const (
 	User  = "user:"
 	Cert  = "cert:"
@@ -21,11 +21,11 @@ const (
 // nameBytesMax bounds the names of users and roles.
 const nameBytesMax = 128
 
-// Kind is how a principal's name begins, with the colon; "" when it has none.
+// Kind returns the prefix of a principal's name, including the colon, or "" if it has none.
 func Kind(principal string) string { return principal[:strings.IndexByte(principal, ':')+1] }
 
-// NameProblem says why a text is no name of a principal, or "". It does not repeat the text, which
-// may be a secret in the wrong place.
+// NameProblem returns the reason why a principal name is invalid, or "". It does not echo the name,
+// which could be a misplaced password.
 func NameProblem(principal string) string {
 	kind := Kind(principal)
 	name := principal[len(kind):]
@@ -39,7 +39,7 @@ func NameProblem(principal string) string {
 			return fmt.Sprintf("a user or role name must be 1 to %d characters from A-Z a-z 0-9 . _ - @",
 				nameBytesMax)
 		}
-	case kind == Cert || kind == Token || kind == Group: // others choose these
+	case kind == Cert || kind == Token || kind == Group: // external names
 		if core.GroupNameProblem(name) != "" {
 			return fmt.Sprintf("the name must be 1 to %d bytes of UTF-8 without control characters",
 				core.GroupNameBytesMax)
@@ -55,5 +55,5 @@ func notInName(c rune) bool {
 		strings.ContainsRune("._-@", c))
 }
 
-// logsIn says whether connections can be a principal of this kind.
+// logsIn reports whether a connection can authenticate as a principal of this kind.
 func logsIn(kind string) bool { return kind == User || kind == Cert || kind == Token }

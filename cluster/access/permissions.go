@@ -7,13 +7,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Permissions are the rights of one identity under one policy. They never change, so any thread may
-// ask them. The zero value allows nothing.
+// Permissions are the permissions of one identity under one policy. They are immutable and safe for
+// concurrent use. The zero value allows nothing.
 type Permissions struct {
 	on [len(grantable)]names // by resource
 }
 
-// names are the rights on one kind of resource.
+// names holds the permissions on one kind of resource.
 type names struct {
 	exact    map[string]Rights
 	prefixes []prefix
@@ -26,14 +26,14 @@ type prefix struct {
 }
 
 var (
-	// Everything is for whoever can open the data folder.
+	// Everything applies to anyone with direct access to the data directory.
 	Everything = NewPermissions(onAll(^Rights(0))...)
-	// Unguarded is for everybody where no login is required. It lacks secure: a stranger must not
-	// make the first administrator and lock the owner out.
+	// Unguarded applies to everyone when authentication is off. It lacks secure, so that an
+	// unauthenticated client cannot create the first administrator and lock out the owner.
 	Unguarded = NewPermissions(onAll(^secure)...)
 )
 
-// NewPermissions returns what some valid grants allow.
+// NewPermissions returns the permissions given by grants, which must be valid.
 func NewPermissions(grants ...Grant) *Permissions {
 	p := new(Permissions)
 	p.add(grants)
@@ -62,7 +62,7 @@ func (n *names) add(name string, isPrefix bool, rights Rights) {
 	n.exact[name] |= rights
 }
 
-// below are the rights on every name that begins with a text.
+// below returns the permissions that apply to every name with the given prefix.
 func (n *names) below(text string) (rights Rights) {
 	for _, p := range n.prefixes {
 		if strings.HasPrefix(text, p.text) {
@@ -72,29 +72,29 @@ func (n *names) below(text string) (rights Rights) {
 	return rights
 }
 
-// On are the rights on a topic or group, or on the cluster, whose name is empty.
+// On returns the permissions on a topic, a group or the cluster, whose name is empty.
 func (p *Permissions) On(resource proto.Resource, name string) Rights {
 	if resource == proto.ResourceTopic {
-		name, _ = proto.ScheduledFor(name) // a schedule topic has the rights of its topic
+		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
 	}
 	n := &p.on[resource]
 	rights := n.exact[name] | n.below(name)
 	if resource == proto.ResourceTopic && name == core.GroupsTopic {
-		rights |= see // members find their coordinator by it
+		rights |= see // consumers need it to find their coordinator
 	}
 	return rights
 }
 
-// SeesGroup says whether a group may be listed.
+// SeesGroup reports whether a group may be listed.
 func (p *Permissions) SeesGroup(name string) bool {
 	return p.On(proto.ResourceGroup, name)&see != 0
 }
 
-// OnAnyTopic are the rights on at least one topic.
+// OnAnyTopic returns the permissions that apply to at least one topic.
 func (p *Permissions) OnAnyTopic() Rights { return p.on[proto.ResourceTopic].anywhere }
 
-// KeepsReading says whether p allows every consume and join that was allowed before. Those are the
-// rights whose use outlasts a request.
+// KeepsReading reports whether p includes every consume and join permission in before. These are
+// the permissions whose use outlasts a request.
 func (p *Permissions) KeepsReading(before *Permissions) bool {
 	const reading = consume | join
 	for i := range p.on {

@@ -11,13 +11,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Entry is a principal with all that is said of it. Those of a Policy are read-only.
+// Entry is a principal with its credentials, roles, grants and quota. A Policy's entries are
+// read-only.
 type Entry = proto.AccessPrincipal
 
-// Policy is the users, roles, grants and quotas of a cluster at one moment. It never changes.
+// Policy is an immutable snapshot of a cluster's users, roles, grants and quotas.
 //
-// Invariants: entries are in the order of their names; every role that one has is among them;
-// bytes is the sum of their sizes, without the built-in roles.
+// Invariants: entries are sorted by name; every assigned role has an entry; bytes is the sum of
+// their sizes, excluding the built-in roles.
 type Policy struct {
 	entries []*Entry
 	bytes   int
@@ -25,17 +26,17 @@ type Policy struct {
 	key     Key
 }
 
-// Key is a secret of the cluster, from which it makes up the salts of users that do not exist.
+// Key is a cluster secret from which fake salts are derived for users that do not exist.
 type Key = [32]byte
 
 // Empty is the policy before the first change.
 var Empty = &Policy{entries: builtIn}
 
-// Of is the policy in a view of the metadata. It is no method of core.View because core knows
-// nothing of this package.
+// Of returns the policy in a metadata view. It is not a method of core.View because core does not
+// import this package.
 func Of(view core.View) *Policy { return view.(interface{ Access() *Policy }).Access() }
 
-// NewPolicy makes one of entries that a broker has listed, to be asked as that broker would.
+// NewPolicy builds a policy from entries that a broker listed. It decides as that broker would.
 func NewPolicy(entries []Entry) (*Policy, error) {
 	p := &Policy{entries: slices.Clone(builtIn)}
 	for i := range entries {
@@ -55,20 +56,20 @@ func NewPolicy(entries []Entry) (*Policy, error) {
 	return p, nil
 }
 
-// Bytes is about what the policy takes in a snapshot.
+// Bytes returns the approximate size of the policy in a snapshot.
 func (p *Policy) Bytes() int { return p.bytes }
 
-// HadUser says whether a user was ever created. It stays so, or deleting the last user would open
-// the cluster to everybody.
+// HadUser reports whether a user was ever created. It stays true, because deleting the last user
+// would otherwise open the cluster to everyone.
 func (p *Policy) HadUser() bool { return p.hadUser }
 
-// Key is zero before the first change.
+// Key returns the cluster's key, which is zero before the first change.
 func (p *Policy) Key() Key { return p.key }
 
-// Entries are all principals in the order of their names.
+// Entries returns all principals, sorted by name.
 func (p *Policy) Entries() []*Entry { return p.entries }
 
-// Entry is nil when nothing is said of the principal.
+// Entry returns a principal's entry, or nil if it has none.
 func (p *Policy) Entry(name string) *Entry {
 	if i, ok := p.find(name); ok {
 		return p.entries[i]
@@ -82,7 +83,7 @@ func (p *Policy) find(name string) (int, bool) {
 
 func compareName(e *Entry, name string) int { return strings.Compare(e.Name, name) }
 
-// HasAdministrator says whether somebody who is not disabled has the role admin.
+// HasAdministrator reports whether an enabled principal has the admin role.
 func (p *Policy) HasAdministrator() bool {
 	return slices.ContainsFunc(p.entries, func(e *Entry) bool {
 		return !e.Disabled && slices.Contains(e.Roles, RoleAdmin)
@@ -98,7 +99,7 @@ func (p *Policy) Manageable() bool {
 	})
 }
 
-// size is about what an entry takes in a snapshot.
+// size returns the approximate size of an entry in a snapshot.
 func size(e *Entry) int {
 	return (&proto.DescribeAccessResponse{Principals: []Entry{*e}}).Size()
 }
@@ -106,7 +107,7 @@ func size(e *Entry) int {
 // pageBytes is the size at which a page is full.
 const pageBytes = 256 << 10
 
-// Page returns copies of the entries behind a name that fit one answer, without their verifiers.
+// Page returns copies of as many entries after a name as fit in one response, without their keys.
 func Page(entries []*Entry, after string) (page []Entry, more bool) {
 	first, found := slices.BinarySearchFunc(entries, after, compareName)
 	if found {
@@ -128,8 +129,8 @@ func Page(entries []*Entry, after string) (page []Entry, more bool) {
 	return page, false
 }
 
-// Append appends the policy as it is stored; Empty takes no bytes. The entries have the layout of
-// the wire, which never changes either.
+// Append appends the stored form of the policy, which is no bytes for Empty. Entries use the wire
+// layout, which is just as stable.
 //
 //	key 32 bytes | had a user u8 | the payload of an answer to DESCRIBE_ACCESS, with verifiers
 func (p *Policy) Append(b []byte) []byte {

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Object names what a right is on, as in topic:orders.
+// Object formats the resource of a permission, as in topic:orders.
 func Object(resource proto.Resource, name string) string {
 	if resource == proto.ResourceCluster {
 		return resource.String()
@@ -18,7 +18,7 @@ func Object(resource proto.Resource, name string) string {
 	return resource.String() + ":" + name
 }
 
-// GrantText is a grant for people, as in "produce on topic:orders.*".
+// GrantText formats a grant for people, as in "produce on topic:orders.*".
 func GrantText(g *Grant) string {
 	text := g.Right.String() + " on " + Object(g.Resource, g.Name)
 	switch {
@@ -44,7 +44,7 @@ func ParseGrant(text string) (*Grant, error) {
 	return NewGrant(right, resource, name, exact)
 }
 
-// NewGrant makes a valid grant of words. A * at the end of the name makes a prefix, unless exact.
+// NewGrant builds and validates a grant. A trailing * makes the name a prefix, unless exact is set.
 func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
 	g := &Grant{Name: name}
 	if !exact {
@@ -69,7 +69,7 @@ func NewGrant(right, resource, name string, exact bool) (*Grant, error) {
 	return g, nil
 }
 
-// ChangeText says what a change does to its principal, without any part of a verifier.
+// ChangeText describes a change to a principal, without revealing any part of a verifier.
 func ChangeText(c *proto.AccessChange) string {
 	text := c.Op.String()
 	switch c.Op {
