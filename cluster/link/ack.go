@@ -14,17 +14,17 @@ const (
 	AcksMax = 4096
 )
 
-// Ack says what a node has done with of what a shard has sent to it on one connection.
+// Ack reports how much of a shard's traffic on one connection the receiver has finished with.
 type Ack struct {
-	From core.ShardID // who has sent
-	// Released is how many bytes of batches and messages are given back in all, since the
-	// connection began. It is for a Credit that is kept beside the session's.
+	From core.ShardID // the sending shard
+	// Released is the total credit returned since the connection opened, in bytes. It is for a
+	// Credit that the shard keeps in addition to the session's.
 	Released uint64
-	// Sequences are batches that were not acked before, in any order.
+	// Sequences lists the newly acknowledged batches, in any order.
 	Sequences Sequences
 }
 
-// AppendAck appends an ACK, for the shard whose link it is.
+// AppendAck appends an ACK for the shard that owns the link.
 func AppendAck(b []byte, released uint64, sequences []uint64) []byte {
 	b, start := begin(b)
 	b = binary.BigEndian.AppendUint64(b, released)
@@ -34,7 +34,7 @@ func AppendAck(b []byte, released uint64, sequences []uint64) []byte {
 	return finish(b, start, KindAck, 0)
 }
 
-// AppendRelease appends a RELEASE, for a shard that answers on another's link.
+// AppendRelease appends a RELEASE for a shard that responds on another shard's link.
 func AppendRelease(b []byte, from core.ShardID, released uint64) []byte {
 	b, start := begin(b)
 	b = binary.BigEndian.AppendUint16(b, uint16(from))
@@ -57,11 +57,11 @@ func decodeRelease(head []byte) Ack {
 		Released: binary.BigEndian.Uint64(head[2:])}
 }
 
-// Sequences are the batches of an ACK as they lie on the wire.
+// Sequences holds the batch sequence numbers of an ACK in wire format.
 type Sequences []byte
 
-// Len is their number.
+// Len returns the number of sequences.
 func (s Sequences) Len() int { return len(s) / 8 }
 
-// At decodes one of them.
+// At decodes the sequence at index i.
 func (s Sequences) At(i int) uint64 { return binary.BigEndian.Uint64(s[8*i:]) }

@@ -13,33 +13,32 @@ const (
 	// EntryBytes is the size of an Entry on the wire.
 	EntryBytes = 40
 
-	// EntriesMax bounds the entries of one batch: with their heads they fit the u16 that
-	// measures it.
+	// EntriesMax limits the entries of one batch, so that the size of its head fits in a u16.
 	EntriesMax = 1024
 )
 
 const _ = uint(1<<16 - 1 - batchHeadBytes - EntriesMax*EntryBytes)
 
-// Entry is the head of one entry of a partition's log, or without bytes only the news of what is
-// committed. The link looks at nothing but Bytes.
+// Entry is the head of one entry of a partition's log. With zero Bytes, it only carries the commit
+// index. The link interprets only Bytes.
 type Entry struct {
 	Partition core.PartitionID
-	Epoch     core.Term // under which its leader leads
+	Epoch     core.Term // the leader's epoch
 	// PreviousTerm and PreviousIndex are those of the entry before it in the log.
 	PreviousTerm  core.Term
 	PreviousIndex core.Index
 	Commit        core.Index
-	Bytes         uint32 // of its storage frame
+	Bytes         uint32 // size of its storage frame
 	Flags         uint32
 }
 
-// Entries are the heads of a batch's entries as they lie on the wire.
+// Entries holds the heads of a batch's entries in wire format.
 type Entries []byte
 
-// Len is their number.
+// Len returns the number of entries.
 func (e Entries) Len() int { return len(e) / EntryBytes }
 
-// At decodes one of them.
+// At decodes the entry at index i.
 func (e Entries) At(i int) Entry {
 	b := e[i*EntryBytes : (i+1)*EntryBytes]
 	return Entry{
@@ -53,14 +52,14 @@ func (e Entries) At(i int) Entry {
 	}
 }
 
-// Batch is what a shard ships to a node in one turn: entries of any number of partitions, which
-// all belong to one shard there.
+// Batch holds the entries that a shard sends to a node in one turn. They can be for any number of
+// partitions, all on the same destination shard.
 type Batch struct {
 	Sequence uint64 // counts the batches of a connection, from 1
 	To       core.ShardID
 	Entries  Entries
-	Frames   []byte // of the entries, in their order and without gaps
-	// Cost is the credit that its ack gives back.
+	Frames   []byte // the entries' frames, in order and contiguous
+	// Cost is the credit that the batch's ack returns.
 	Cost int
 }
 
@@ -90,7 +89,7 @@ func AppendBatch(b []byte, sequence uint64, to core.ShardID, entries []Entry,
 // batchTo is the shard that a BATCH goes to.
 func batchTo(head []byte) core.ShardID { return core.ShardID(binary.BigEndian.Uint16(head[8:])) }
 
-// decodeBatch reads a BATCH of which head and frames lie side by side.
+// decodeBatch decodes a BATCH whose head and frames are contiguous in payload.
 func decodeBatch(h Header, payload []byte) (Batch, error) {
 	head := payload[:h.HeadBytes]
 	b := Batch{
@@ -112,7 +111,7 @@ func decodeBatch(h Header, payload []byte) (Batch, error) {
 	return b, nil
 }
 
-// errLists says that a list ends inside an item.
+// errLists returns the error for a list that ends in the middle of an item.
 func errLists(kind Kind) error {
 	return fmt.Errorf("%w: a %s has a list that ends inside an item", ErrProtocol, kinds[kind].name)
 }

@@ -1,8 +1,8 @@
 package link
 
-// Credit counts the bytes that one node may have under way to another. Both count: the one that
-// sends, and the one that has promised the memory. A shard that sends through another thread
-// keeps one of its own beside the session's.
+// Credit limits the bytes in flight from one node to another. Both the sender and the receiver,
+// which promised the memory, keep count. A shard that sends through another thread keeps its own
+// Credit in addition to the session's.
 //
 // Invariant: returned <= taken.
 type Credit struct {
@@ -10,31 +10,30 @@ type Credit struct {
 	taken, returned uint64 // since the connection began
 }
 
-// smallShare: batches leave an eighth of the credit to messages, so that what
-// replicas have to tell gets through to a node whose disk is slow. And up to an eighth under way is
-// as good as nothing for a frame that is larger than the credit: small nodes need not grant as much
-// as the largest one measures, and messages, of which there are always some, must not keep it
-// waiting.
+// smallShare has two uses. Batches leave an eighth of the credit for messages, so that replica
+// messages still reach a node with a slow disk. And a frame larger than the credit may be sent
+// while at most an eighth is in flight. Small nodes then need not grant enough for the largest
+// frame, and the constant trickle of messages cannot starve it.
 const smallShare = 8
 
-// BatchCost is the credit that a batch takes.
+// BatchCost returns the credit that a batch uses.
 func BatchCost(entries, frameBytes int) int {
 	return HeaderBytes + batchHeadBytes + entries*EntryBytes + frameBytes
 }
 
-// MessageCost is the credit that a message takes.
+// MessageCost returns the credit that a message uses.
 func MessageCost(bodyBytes int) int { return HeaderBytes + messageHeadBytes + bodyBytes }
 
-// NewCredit begins with all of what HELLO grants.
+// NewCredit returns a Credit with the full amount granted in HELLO available.
 func NewCredit(granted uint32) Credit { return Credit{granted: uint64(granted)} }
 
-// UnderWay is how much is taken and not returned.
+// UnderWay returns the bytes in flight: taken and not yet returned.
 func (c *Credit) UnderWay() uint64 { return c.taken - c.returned }
 
-// Take takes the credit for a frame, if there is enough.
+// Take takes the credit for a frame, and reports whether there was enough.
 func (c *Credit) Take(frameBytes int) bool { return c.take(frameBytes, 0) }
 
-// TakeBatch is Take for a batch.
+// TakeBatch is like Take, but leaves a reserve for messages.
 func (c *Credit) TakeBatch(frameBytes int) bool {
 	return c.take(frameBytes, c.granted/smallShare)
 }
@@ -48,8 +47,8 @@ func (c *Credit) take(frameBytes int, reserve uint64) bool {
 	return true
 }
 
-// Return notes how much was given back in all since the connection began, as an ACK says it.
-// It is false when that cannot be.
+// Return records the total credit returned since the connection opened, as given in an ACK. It
+// returns false if the total is impossible.
 func (c *Credit) Return(total uint64) bool {
 	if total < c.returned || total > c.taken {
 		return false

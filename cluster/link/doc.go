@@ -1,15 +1,15 @@
-// Package link is what nodes say to each other, without socket, goroutine or clock.
+// Package link implements the protocol between nodes, without sockets, goroutines or clocks.
 //
 //	Peers      the connections of one thread; hears who lives (Liveness)
 //	Link       the way from one shard to one node: when to dial, and how often again
 //	Session    one connection: HELLO, credit, acks, pings
 //	frames     hello.go, refuse.go, ping.go, time.go, batch.go, ack.go, message.go
 //
-// Each shard has a connection of its own to each other node, which it dials, and the node has one
-// more (Control) for pings and messages that must not wait behind batches. Both sides may send.
-// A session hands over batches and messages in the order in which they were sent, each once.
-// What a lost connection had under way may have arrived or not: the link keeps none of it, and its
-// owner sends again what it has to, so that whoever receives has to bear doubles.
+// Each shard dials its own connection to every other node. The node has one more (Control) for
+// pings and messages that must not wait for batches. Both sides may send. A session delivers
+// batches and messages in order, each once. Data in flight on a lost connection may or may not have
+// arrived. The link keeps none of it and its owner resends as needed, so receivers must tolerate
+// duplicates.
 //
 // # Frame
 //
@@ -41,19 +41,19 @@
 // feature levels, so later frames don't repeat them. Only HELLO may gain fields. Any other change
 // needs a new frame kind and a new feature level.
 //
-// # What is bounded
+// # Flow control
 //
-// HELLO grants credit, which batches and messages take by their whole size, and an ACK or RELEASE
-// gives back as a sum since the beginning, when the receiving shard is done with them. On the side
-// that has dialed one shard sends; those that answer it on the other side have equal parts of the
-// credit, so that each counts its own. Without credit nothing is sent and nothing kept. A frame
-// that is larger than the credit goes alone. At most one ping waits for the socket, and acks are
-// fewer than the batches that were allowed.
+// HELLO grants credit. Each batch or message uses credit equal to its full size. When the receiving
+// shard is done with it, an ACK or RELEASE returns the credit as a running total. On the dialing
+// side, one shard sends. The shards that respond from the other side get equal parts of the credit,
+// so each can count its own. Without credit, nothing is sent or buffered. A frame larger than the
+// credit is sent alone. At most one ping waits for the socket, and acks are bounded by the number
+// of batches allowed.
 //
-// # Who lives
+// # Liveness
 //
-// The control link of the node with the lower number is the pair's pulse: both ping
-// each other on it every 200 ms, and close it after 1.5 s without a byte. A node is alive for
-// another one when the two hear each other on it. All other connections have ten times as long, and
-// end with a pulse that has fallen silent.
+// The control link of the node with the lower ID is the pair's pulse. Both nodes ping on it every
+// 200 ms, and close it after 1.5 s of silence. A node considers another alive when they hear each
+// other on the pulse. All other connections have a timeout ten times as long, and are closed when
+// the pulse times out.
 package link

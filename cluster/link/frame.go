@@ -9,23 +9,23 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Kind says what a frame is.
+// Kind is the type of a frame.
 type Kind uint8
 
 const (
-	// KindHello is the first frame of either side: who it is.
+	// KindHello is each side's first frame, and identifies the node.
 	KindHello Kind = iota + 1
-	// KindRefuse is the last one: why there will be no more.
+	// KindRefuse is the last frame, and gives the reason for closing.
 	KindRefuse
-	// KindPing says that a node lives, how it is, and whom it hears.
+	// KindPing is a heartbeat with the node's status and the nodes that it hears.
 	KindPing
 	// KindBatch carries entries of partitions to their followers.
 	KindBatch
-	// KindAck says which batches are done, and gives credit back.
+	// KindAck acknowledges batches and returns credit.
 	KindAck
-	// KindMessage is what one shard tells another.
+	// KindMessage carries a message from one shard to another.
 	KindMessage
-	// KindRelease gives credit back to a shard that has answered on another's link.
+	// KindRelease returns credit to a shard that responded on another shard's link.
 	KindRelease
 	// KindTime reports the sender's clock.
 	KindTime
@@ -35,24 +35,24 @@ const (
 	// HeaderBytes is the size of a frame's header.
 	HeaderBytes = 12
 
-	// checkedBytes of the header are under the checksum, which follows them.
+	// checkedBytes is how much of the header the checksum covers. The checksum comes next.
 	checkedBytes = 8
 
-	// BodyBytesMax holds a largest batch of records with a storage frame's header, or with
-	// the headers that a dead letter adds, and the whole state of the metadata.
+	// BodyBytesMax fits the largest record batch with a storage frame header or dead-letter
+	// headers, and also the whole metadata state.
 	BodyBytesMax = core.BatchBytesMax + 64<<10
 )
 
-// A batch or a message lies in one slab, with its head.
+// A batch or message must fit in one slab, including its head.
 const (
 	_ = uint(core.SlabBytesMax - BodyBytesMax - batchHeadBytes - EntriesMax*EntryBytes)
 	_ = uint(BodyBytesMax - core.StateOwnerBytesMax - 4<<10)
 )
 
-// ErrProtocol reports bytes that no node sends.
+// ErrProtocol reports data that violates the protocol.
 var ErrProtocol = errors.New("invalid data on a connection between nodes")
 
-// bounds are what a frame of one kind may measure.
+// bounds are the size limits for one kind of frame.
 type bounds struct {
 	name             string
 	headMin, headMax int
@@ -71,14 +71,14 @@ var kinds = [...]bounds{
 	KindTime:    {"TIME", timeBytes, timeBytes, 0},
 }
 
-// Header begins every frame; doc.go draws it.
+// Header starts every frame. See doc.go for the layout.
 type Header struct {
 	Kind      Kind
 	HeadBytes int
 	BodyBytes int
 }
 
-// FrameBytes is the size of the whole frame, which is what it costs of the credit.
+// FrameBytes returns the size of the whole frame, which is also its cost in credit.
 func (h Header) FrameBytes() int { return HeaderBytes + h.HeadBytes + h.BodyBytes }
 
 // DecodeHeader reads the header at the start of b, which has at least HeaderBytes. Sizes that
@@ -107,7 +107,7 @@ func checkHead(frame []byte) error {
 	return nil
 }
 
-// begin appends the room of a header; finish fills it in when the head has been appended.
+// begin reserves space for a header. finish fills it in after the head is appended.
 func begin(b []byte) ([]byte, int) {
 	return append(b, make([]byte, HeaderBytes)...), len(b)
 }

@@ -10,19 +10,19 @@ import (
 )
 
 const (
-	// helloMagic is "PMQN" in ASCII. It tells a node from a client that has the wrong port.
+	// helloMagic is "PMQN" in ASCII. It distinguishes a node from a client on the wrong port.
 	helloMagic = 0x504D514E
 
 	helloBytes = 60
 
-	// HelloBytesMax leaves later releases room for what they add behind.
+	// HelloBytesMax leaves room for fields that later releases append.
 	HelloBytesMax = 1024
 )
 
-// ClusterID names a cluster; all zero says that the node belongs to none yet.
+// ClusterID identifies a cluster. Zero means that the node has not joined one yet.
 type ClusterID [16]byte
 
-// Incarnation names a data folder.
+// Incarnation identifies a data directory.
 type Incarnation [16]byte
 
 func (c ClusterID) String() string   { return hex.EncodeToString(c[:]) }
@@ -31,21 +31,20 @@ func (i Incarnation) String() string { return hex.EncodeToString(i[:]) }
 // Levels are the feature levels that a build can read.
 type Levels struct{ Oldest, Newest core.Level }
 
-// Hello says who a node is. What it says holds for the whole connection: nothing later repeats
-// it.
+// Hello identifies a node. It applies to the whole connection, and later frames don't repeat it.
 type Hello struct {
 	Cluster     ClusterID
 	Node        core.NodeID
 	Incarnation Incarnation
-	Start       uint64 // counts the starts of the node's process on its data folder
+	Start       uint64 // number of startups on this data directory
 	Levels      Levels
-	Shards      int // of the node
-	// Link is the shard of the dialing node whose link this is, or Control. The answer repeats it.
+	Shards      int // the node's shard count
+	// Link is the dialing node's shard that owns this link, or Control. The response repeats it.
 	Link core.ShardID
-	// Credit is how many bytes of batches and messages the other side may have under way, in equal
-	// parts for the shards that send.
+	// Credit is how many bytes of batches and messages the other side may have in flight, split
+	// equally among its sending shards.
 	Credit uint32
-	// Epoch is that of the node's metadata, if they know it with this data folder; else 0.
+	// Epoch is the node's metadata epoch if that metadata lists this data directory, or else 0.
 	Epoch uint64
 
 	// The remaining fields are zero in the HELLO of release 0.2.
@@ -54,8 +53,8 @@ type Hello struct {
 	Name    string        // cluster.name
 	To      core.NodeID   // the node that was dialed; 0 for a seed, and in a response
 
-	// Recovering says that the node's metadata is corrupt, so Start and History are unknown. The node
-	// only asks for the metadata, and then starts again.
+	// Recovering means that the node's metadata is corrupt, so Start and History are unknown. The
+	// node only fetches the metadata, and then restarts.
 	Recovering bool
 }
 
@@ -151,7 +150,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 	return decodeHello(frame[HeaderBytes:])
 }
 
-// decodeHello reads the head of a HELLO. What a later release has added behind is left alone.
+// decodeHello reads the head of a HELLO. It ignores fields appended by later releases.
 func decodeHello(head []byte) (h Hello, err error) {
 	if magic := binary.BigEndian.Uint32(head); magic != helloMagic {
 		return h, fmt.Errorf("%w: wrong magic number in a HELLO that begins with %08x", ErrProtocol, magic)
@@ -177,22 +176,23 @@ func decodeHello(head []byte) (h Hello, err error) {
 	return h, nil
 }
 
-// Registration is what the cluster's metadata hold of a node.
+// Registration is a node's record in the cluster metadata.
 type Registration struct {
 	Incarnation Incarnation
 	Start       uint64
 	Token       core.StartToken
-	Epoch       uint64 // of the metadata that say so
+	Epoch       uint64 // epoch of the metadata that has this record
 }
 
-// refuse says why this node does not talk to the peer, or nil. A node that the metadata do not
-// know is let in: it has to ask somebody to register it.
+// refuse returns the reason to reject the peer, or nil. A node that is not in the metadata is
+// accepted, because it needs a connection to register.
 func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration, bool)) *Refusal {
 	no := func(reason Reason, format string, args ...any) *Refusal {
 		return &Refusal{Reason: reason, Text: fmt.Sprintf(format, args...)}
 	}
 	joining := peer.Cluster == ClusterID{} || own.Cluster == ClusterID{}
-	// Nodes of other clusters are sorted out first, so that nobody acts on their other refusals.
+	// Check the cluster first, so that a node never acts on another kind of refusal from a foreign
+	// cluster.
 	switch {
 	case !joining && peer.Cluster != own.Cluster:
 		return no(ReasonCluster,
@@ -221,7 +221,7 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 	case !ok:
 		return nil
 	case peer.Incarnation != known.Incarnation && peer.Epoch > known.Epoch:
-		return nil // it was replaced while this node was away, and may be the one to tell it so
+		return nil // replaced while this node was away; the peer may bring that update
 	case peer.Incarnation != known.Incarnation:
 		return no(ReasonIncarnation,
 			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d and restart the node",

@@ -6,21 +6,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// input gathers the frame that is arriving: first its head, then its body in memory of the owner's.
+// input assembles an incoming frame: first its head, then its body in the owner's memory.
 type input struct {
-	head   []byte // header and head as far as they have come; used again
-	header Header // holds when head has HeaderBytes
+	head   []byte // header and head received so far; reused
+	header Header // valid once head has HeaderBytes
 
-	// body is the memory of a batch or message: its head, and the body as far as filled.
+	// body is the buffer for a batch or message, including its head. It is valid up to filled.
 	body    []byte
 	filled  int
 	to      core.ShardID
-	batch   Batch // handed over by reference, so that it costs no allocation
+	batch   Batch // passed by pointer to avoid an allocation
 	message Message
 }
 
-// Receive takes the bytes that have arrived. They may begin and end anywhere. Those that were read
-// into Room are not copied.
+// Receive consumes received bytes, which need not align with frames. Bytes that were read into Room
+// are not copied.
 func (s *Session) Receive(b []byte) {
 	for len(b) > 0 && s.state != stateClosed {
 		s.heard = true
@@ -36,11 +36,11 @@ func (s *Session) Receive(b []byte) {
 	}
 }
 
-// Room is the memory for the rest of a body, empty between bodies. It is the best place to read the
-// next bytes to.
+// Room returns the buffer for the rest of the current body, and is empty between bodies. Reading
+// into it avoids a copy.
 func (s *Session) Room() []byte { return s.in.body[s.in.filled:] }
 
-// takeBody takes bytes of the body. It returns how many it took.
+// takeBody consumes bytes of the body and returns how many.
 func (s *Session) takeBody(b []byte) (n int, err error) {
 	room := s.Room()
 	n = min(len(room), len(b))
@@ -53,7 +53,7 @@ func (s *Session) takeBody(b []byte) (n int, err error) {
 	return n, err
 }
 
-// takeHead takes bytes of the header and, once that is read, of the head.
+// takeHead consumes bytes of the header and then of the head.
 func (s *Session) takeHead(b []byte) (n int, err error) {
 	in := &s.in
 	want := HeaderBytes
@@ -74,7 +74,7 @@ func (s *Session) takeHead(b []byte) (n int, err error) {
 	return n, err
 }
 
-// headReceived takes a whole head, and makes room for the body if there is one.
+// headReceived handles a complete head, and gets a buffer for the body if there is one.
 func (s *Session) headReceived() error {
 	in := &s.in
 	if err := checkHead(in.head); err != nil {
@@ -117,7 +117,7 @@ func (s *Session) headReceived() error {
 	return nil
 }
 
-// bodyReceived hands over a whole batch or message.
+// bodyReceived delivers a complete batch or message to the owner.
 func (s *Session) bodyReceived() (err error) {
 	in := &s.in
 	payload := in.body

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// redialMin and redialMax bound the wait between two attempts to connect. It doubles until a
-// connection has been opened.
+// redialMin and redialMax bound the backoff between connection attempts. It doubles until a
+// connection opens.
 const (
 	redialMin = 50 * time.Millisecond
 	redialMax = time.Second
@@ -16,28 +16,28 @@ const (
 // redialsPerTick bounds the attempts that do not wait for a tick.
 const redialsPerTick = 3
 
-// Control stands in the place of a shard for the link that belongs to the whole node. It carries
-// pings and the messages of any shard, and no batches that they could wait behind.
+// Control is the pseudo shard of the node-wide link. That link carries pings and messages from any
+// shard, but no batches, which could delay them.
 const Control core.ShardID = core.ShardsMax
 
-// Link is the way from one shard of this node to one other node. It keeps one connection open, and
-// nothing of what was sent on it: when the next one is opened its owner decides what to send again.
+// Link connects one shard of this node to another node. It keeps one connection open and retains no
+// sent data. After a reconnect, the owner decides what to resend.
 type Link struct {
 	Shard core.ShardID
-	Node  core.NodeID // 0: whoever is at the address
-	// Address is asked by whoever dials, before every attempt.
+	Node  core.NodeID // 0 means any node at the address
+	// Address is called by the dialer before every attempt.
 	Address func() string
 
 	session *Session // nil while there is no connection
 	dialing bool
 	urgent  bool          // to be dialed by the next Redial
 	redials int           // since the last tick
-	wait    time.Duration // after the next failure
-	due     int64         // monotonic, of the next attempt
+	wait    time.Duration // backoff after the next failure
+	due     int64         // monotonic time of the next attempt
 	err     error         // why there is no connection
 }
 
-// Tick tells whether to dial now. Dialed or Failed says what became of it.
+// Tick reports whether to dial now. The caller passes the result to Dialed or Failed.
 func (l *Link) Tick(now int64) (dial bool) {
 	l.redials = 0
 	switch {
@@ -54,7 +54,7 @@ func (l *Link) Tick(now int64) (dial bool) {
 	return true
 }
 
-// redial tells whether to dial before the next tick.
+// redial reports whether to dial before the next tick.
 func (l *Link) redial() bool {
 	urgent := l.urgent
 	l.urgent = false
@@ -76,7 +76,7 @@ func (l *Link) Dialed(self *Self, conn core.Conn, owner Owner) *Session {
 	return l.session
 }
 
-// Failed puts the next attempt off.
+// Failed records a failure and delays the next attempt.
 func (l *Link) Failed(now int64, err error) {
 	l.dialing, l.err = false, err
 	l.wait = max(l.wait, redialMin)
@@ -84,7 +84,7 @@ func (l *Link) Failed(now int64, err error) {
 	l.wait = min(2*l.wait, redialMax)
 }
 
-// Session is the open connection, or nil.
+// Session returns the open session, or nil.
 func (l *Link) Session() *Session {
 	if l.session == nil || !l.session.Open() {
 		return nil
@@ -92,7 +92,7 @@ func (l *Link) Session() *Session {
 	return l.session
 }
 
-// Err says why there is no open connection, as far as that is known; nil while there is one.
+// Err returns the reason why there is no open connection, if known. It is nil while connected.
 func (l *Link) Err() error {
 	if l.Session() != nil {
 		return nil

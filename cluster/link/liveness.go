@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Liveness is what this node knows of the others' lives, by its own ears. A node is heard while the
-// pair's pulse is open (Session.Pulse), which ends by itself after SilenceMax, and for as long
-// after a connection that broke, unless nobody listens at the node's address any more.
+// Liveness tracks which nodes this node hears directly. A node is heard while the pair's pulse is
+// open (Session.Pulse), which times out after SilenceMax. After a broken connection, it counts as
+// heard for another SilenceMax, unless its address refuses connections.
 type Liveness struct {
 	own   core.NodeID
 	nodes []neighbour
@@ -19,21 +19,21 @@ type Liveness struct {
 type neighbour struct {
 	node    core.NodeID
 	open    *Session // the pulse, nil without one
-	until   int64    // monotonic; without a pulse it is heard until then
-	hearsUs bool     // as its last ping says
+	until   int64    // monotonic; without a pulse, the node counts as heard until then
+	hearsUs bool     // according to its last ping
 }
 
-// NewLiveness begins with nobody heard.
+// NewLiveness returns a Liveness that has not heard any node.
 func NewLiveness(own core.NodeID) *Liveness { return &Liveness{own: own} }
 
-// find is where a node stands or belongs in the list.
+// find returns a node's index in the list, or its insertion point.
 func (l *Liveness) find(node core.NodeID) (int, bool) {
 	return slices.BinarySearchFunc(l.nodes, node, func(n neighbour, id core.NodeID) int {
 		return cmp.Compare(n.node, id)
 	})
 }
 
-// pulse is the node of which s is the pulse, or nil.
+// pulse returns the neighbor whose pulse is s, or nil.
 func (l *Liveness) pulse(s *Session) *neighbour {
 	if i, ok := l.find(s.peer.Node); ok && l.nodes[i].open == s {
 		return &l.nodes[i]
@@ -41,8 +41,8 @@ func (l *Liveness) pulse(s *Session) *neighbour {
 	return nil
 }
 
-// Opened takes the news of every session that opens, as the methods below take theirs. What is no
-// pulse changes nothing.
+// Opened records a newly opened session. Like Pinged and Closed, it ignores sessions that are not a
+// pulse.
 func (l *Liveness) Opened(s *Session, now int64) {
 	if !s.Pulse() {
 		return
@@ -54,14 +54,14 @@ func (l *Liveness) Opened(s *Session, now int64) {
 			i, _ = l.find(s.peer.Node)
 		}
 		if len(l.nodes) == NodesMax {
-			return // a cluster has no more nodes: these are not its own
+			return // more than a cluster can have, so these are foreign nodes
 		}
 		l.nodes = slices.Insert(l.nodes, i, neighbour{node: s.peer.Node})
 	}
 	l.nodes[i].open = s
 }
 
-// Pinged notes whom the node hears.
+// Pinged records whether the peer hears this node.
 func (l *Liveness) Pinged(s *Session, p *Ping) {
 	if n := l.pulse(s); n != nil {
 		n.hearsUs = slices.Contains(p.Heard, l.own)
@@ -78,13 +78,13 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 	var why *Refusal
 	if errors.As(err, &why) && why.Reason == ReasonSilence {
 		if n.hearsUs = false; !why.Theirs {
-			n.until = now // it has been silent for so long already
+			n.until = now // it has already been silent for SilenceMax
 		}
 	}
 }
 
-// Refused notes that nobody listens at a node's address: with its connection gone too, its process
-// has ended. It says whether that is news.
+// Refused records that a node's address refused a connection. If its pulse is gone too, its process
+// has exited. Refused reports whether the node counted as heard until now.
 func (l *Liveness) Refused(node core.NodeID, now int64) bool {
 	i, ok := l.find(node)
 	if !ok || l.nodes[i].open != nil || l.nodes[i].until <= now {
@@ -96,7 +96,7 @@ func (l *Liveness) Refused(node core.NodeID, now int64) bool {
 
 func (n *neighbour) heard(now int64) bool { return n.open != nil || now < n.until }
 
-// Alive tells whether a node is heard and hears this one.
+// Alive reports whether this node and the given node hear each other.
 func (l *Liveness) Alive(node core.NodeID, now int64) bool {
 	i, ok := l.find(node)
 	return ok && l.nodes[i].hearsUs && l.nodes[i].heard(now)

@@ -16,21 +16,21 @@ type Address struct {
 	Shard core.ShardID
 }
 
-// MessageKind says how a message's body is read. Links carry all kinds alike; who sends them
-// declares them.
+// MessageKind identifies the format of a message's body. Senders declare the kinds, and links treat
+// them all alike.
 type MessageKind uint16
 
-// Message is what one shard tells another.
+// Message is sent from one shard to another.
 type Message struct {
 	From, To Address
 	Kind     MessageKind
 	Body     []byte
-	// Cost is the credit that is given back when the message has been taken.
+	// Cost is the credit to return once the message is consumed.
 	Cost int
 }
 
-// AppendMessage appends the header and head of a MESSAGE. The body follows on the wire. HELLO has
-// said which nodes are at the ends, so that the addresses are those of shards.
+// AppendMessage appends the header and head of a MESSAGE. The body follows on the wire. Only the
+// shards are encoded, because HELLO already identified the nodes.
 func AppendMessage(b []byte, m *Message) []byte {
 	b, start := begin(b)
 	b = binary.BigEndian.AppendUint16(b, uint16(m.From.Shard))
@@ -46,7 +46,7 @@ func messageEnds(head []byte) (from, to core.ShardID) {
 		core.ShardID(binary.BigEndian.Uint16(head[2:]))
 }
 
-// decodeMessage reads a MESSAGE of which head and body lie side by side.
+// decodeMessage decodes a MESSAGE whose head and body are contiguous in payload.
 func decodeMessage(h Header, payload []byte, from, to core.NodeID) (Message, error) {
 	fromShard, toShard := messageEnds(payload)
 	m := Message{

@@ -9,39 +9,38 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// AcceptedMax bounds the connections that other nodes have opened, with those that have not said
-// who they are yet.
+// AcceptedMax limits inbound connections, including those that have not sent HELLO yet.
 const AcceptedMax = 4096
 
-// Peers are the connections of one thread with other nodes. Its owner hears of every session what
-// Owner says.
+// Peers manages one thread's connections to other nodes. It forwards every session's events to its
+// Owner.
 type Peers struct {
 	Owner
 	Self     Self
 	Liveness *Liveness
-	// Ended is told once that the process of a node that was heard has ended. May be nil.
+	// Ended is called once when the process of a node that was heard has exited. May be nil.
 	Ended func(core.NodeID)
 
 	links    []*Link
 	accepted []*Session
-	urgent   bool  // some link is
-	now      int64 // monotonic, of the last tick
+	urgent   bool  // some link is urgent
+	now      int64 // monotonic time of the last tick
 }
 
-// NewPeers begins without connections.
+// NewPeers returns a Peers with no connections.
 func NewPeers(self Self, owner Owner) *Peers {
 	return &Peers{Owner: owner, Self: self, Liveness: NewLiveness(self.Hello.Node)}
 }
 
-// Add makes the link of a shard to a node, 0 for whoever is at the address that its owner dials.
+// Add creates a link from a shard to a node. Node 0 means any node at the dialed address.
 func (p *Peers) Add(shard core.ShardID, node core.NodeID) *Link {
 	l := &Link{Shard: shard, Node: node}
 	p.links = append(p.links, l)
 	return l
 }
 
-// Remove ends a link: its node has left, or is the same as another's, which two addresses may lead
-// to. Two links of one shard to one node would replace each other's connections for ever.
+// Remove closes a link whose node has left, or that duplicates another link because two addresses
+// lead to one node. Duplicate links would keep replacing each other's connections.
 func (p *Peers) Remove(l *Link) {
 	p.links = slices.DeleteFunc(p.links, func(other *Link) bool { return other == l })
 	if l.session != nil {
@@ -59,18 +58,18 @@ func (p *Peers) Dialed(l *Link, conn core.Conn) *Session {
 	return l.Dialed(&p.Self, conn, p)
 }
 
-// Failed tells that a link could not be dialed.
+// Failed records that dialing a link failed.
 func (p *Peers) Failed(l *Link, err error) {
 	l.Failed(p.now, err)
-	if errors.Is(err, syscall.ECONNREFUSED) && // somebody answers, and nobody listens
+	if errors.Is(err, syscall.ECONNREFUSED) && // the host is up, but nothing is listening
 		p.Liveness.Refused(l.Node, p.now) && p.Ended != nil {
 		p.Ended(l.Node)
 	}
 }
 
-// Redial calls dial for the links that do not wait for a tick: those to a node that has just
-// connected, and to one whose connection has broken, where a refusal tells that it has ended. It is
-// due after every event.
+// Redial calls dial for links that should not wait for a tick: those to a node that just connected,
+// and those whose connection broke, where a refused connection reveals that the process exited.
+// Call it after every event.
 func (p *Peers) Redial(dial func(*Link)) {
 	if !p.urgent {
 		return
@@ -83,7 +82,7 @@ func (p *Peers) Redial(dial func(*Link)) {
 	}
 }
 
-// Hurry has the next Redial look at the links to a node.
+// Hurry makes the next Redial consider the links to a node.
 func (p *Peers) Hurry(node core.NodeID) {
 	for _, l := range p.links {
 		if l.Node == node {
@@ -92,8 +91,7 @@ func (p *Peers) Hurry(node core.NodeID) {
 	}
 }
 
-// Accept begins the session of a connection that was opened from outside, or returns nil when there
-// are too many.
+// Accept starts the session of an inbound connection, or returns nil if there are too many.
 func (p *Peers) Accept(conn core.Conn) *Session {
 	if len(p.accepted) >= AcceptedMax {
 		return nil
@@ -103,7 +101,7 @@ func (p *Peers) Accept(conn core.Conn) *Session {
 	return s
 }
 
-// Tick is due every PingInterval. It calls dial for each link that wants a connection.
+// Tick must be called every PingInterval. It calls dial for each link that needs a connection.
 func (p *Peers) Tick(now int64, dial func(*Link)) {
 	p.now = now
 	p.Self.Ping.Heard = p.Liveness.AppendHeard(p.Self.Ping.Heard[:0], now)
@@ -123,8 +121,8 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 	}
 }
 
-// Opened replaces an older connection of the same link: the node that has dialed anew knows better
-// than this one whether it still stands, and must not have the credit twice.
+// Opened replaces an older connection of the same link. The node that redialed knows best that the
+// old one is dead, and must not get the credit twice.
 func (p *Peers) Opened(s *Session) {
 	if !s.dialed {
 		p.Hurry(s.peer.Node)
@@ -140,15 +138,14 @@ func (p *Peers) Opened(s *Session) {
 	p.Owner.Opened(s)
 }
 
-// Pinged notes whom the node hears.
+// Pinged updates Liveness and forwards the ping to the owner.
 func (p *Peers) Pinged(s *Session, ping *Ping) {
 	p.Liveness.Pinged(s, ping)
 	p.Owner.Pinged(s, ping)
 }
 
-// Closed notes the end of a session. With a pulse that has fallen silent all connections with the
-// node end: what they had under way would come back to life late, as TCP tries less and less often,
-// and connecting anew does not.
+// Closed handles the end of a session. If a pulse timed out, all connections to that node are
+// closed, because TCP's retransmission backoff would make them recover later than new ones.
 func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
 		p.Hurry(s.peer.Node)

@@ -13,10 +13,10 @@ const (
 	NodesMax = 256
 )
 
-// Ping is how a node is.
+// Ping is a node's status.
 type Ping struct {
-	MetadataEpoch uint64 // that it has applied
-	DiskFree      uint64 // bytes, on the file system of its data folder
+	MetadataEpoch uint64 // the last epoch that it applied
+	DiskFree      uint64 // bytes free on the file system of its data directory
 	Load          uint16 // of its busiest shard, in thousandths
 	// Heard are the nodes that it hears, in any order, at most NodesMax.
 	Heard []core.NodeID
@@ -34,7 +34,7 @@ func AppendPing(b []byte, p *Ping) []byte {
 	return finish(b, start, KindPing, 0)
 }
 
-// decode reads the head of a PING, into the list that p has.
+// decode reads the head of a PING, reusing p.Heard.
 func (p *Ping) decode(head []byte) error {
 	p.MetadataEpoch = binary.BigEndian.Uint64(head)
 	p.DiskFree = binary.BigEndian.Uint64(head[8:])

@@ -2,43 +2,43 @@ package link
 
 import "strings"
 
-// Reason says in a byte why a connection ends.
+// Reason is the code for why a connection was closed.
 type Reason uint8
 
 const (
-	ReasonProtocol    Reason = iota + 1 // bytes that make no sense
-	ReasonSelf                          // the node itself, or a copy of its folder
+	ReasonProtocol    Reason = iota + 1 // invalid data
+	ReasonSelf                          // the node itself, or a copy of its directory
 	ReasonCluster                       // another cluster
 	ReasonLevels                        // no common feature level
-	ReasonIncarnation                   // another data folder than the registered one
-	ReasonStart                         // an old copy of the data folder
-	ReasonNode                          // another node than the one that was dialed
+	ReasonIncarnation                   // not the registered data directory
+	ReasonStart                         // an old copy of the data directory
+	ReasonNode                          // not the node that was dialed
 	ReasonMemory                        // no memory for what was sent
 	ReasonSilence                       // nothing was heard for too long
 	ReasonReplaced                      // a newer connection for the same link
-	ReasonRemoved                       // the link is given up
-	ReasonNumber                        // another node has its number
+	ReasonRemoved                       // the link was removed
+	ReasonNumber                        // another node has the same ID
 	ReasonRetired                       // the node was decommissioned or replaced; release 0.2 gets ReasonIncarnation
 )
 
 const (
 	refuseBytesMin = 1
 
-	// RefuseTextBytesMax bounds the words of a refusal.
+	// RefuseTextBytesMax limits the text of a refusal.
 	RefuseTextBytesMax = 1000
 )
 
-// Refusal is why a node ends a connection, in words for the operators of both sides.
+// Refusal explains to the operators of both nodes why a connection was closed.
 type Refusal struct {
 	Reason Reason
 	Text   string
-	// Theirs tells that the other node refuses, and not this one.
+	// Theirs means that the refusal came from the other node.
 	Theirs bool
 }
 
 func (r *Refusal) Error() string { return r.Text }
 
-// AppendRefuse appends a REFUSE. Words beyond the limit are cut.
+// AppendRefuse appends a REFUSE. Text over the limit is truncated.
 func AppendRefuse(b []byte, r *Refusal) []byte {
 	b, start := begin(b)
 	b = append(b, byte(r.Reason))

@@ -9,38 +9,39 @@ import (
 )
 
 const (
-	// PingInterval is how often a session wants its Tick, which may ping.
+	// PingInterval is how often Session.Tick must be called.
 	PingInterval = 100 * time.Millisecond
 
 	// SilenceMax is how long a node may be silent before it counts as not heard.
 	SilenceMax = 1500 * time.Millisecond
 
-	// pulsePace is at every how many ticks the nodes of a pair ping each other.
+	// pulsePace is the number of ticks between pings on a pulse.
 	pulsePace = 2
 
-	// idlePace is that of all their other open connections, which may be silent so much longer.
+	// idlePace is the number of ticks between pings on other connections. Their timeout is longer
+	// by the same factor.
 	idlePace = 10
 
-	// tickLateMax is what one tick adds to a silence at most. After a pause of this process the
-	// others get the time to be read before they are called silent.
+	// tickLateMax caps the silence that one tick can add. After this process pauses, there is time
+	// to read from peers before they time out.
 	tickLateMax = SilenceMax / 5
 )
 
-// Self is this node as its connections present it. Those of one thread share one, and their
-// thread keeps it up to date.
+// Self describes this node to its peers. A thread's connections share one Self, which the thread
+// keeps up to date.
 type Self struct {
 	Hello Hello // Link is set for each connection
-	Ping  Ping  // what the next pings say
-	// Registered is what the metadata hold of a node; false when they do not know it.
+	Ping  Ping  // contents of the next pings
+	// Registered returns a node's record in the metadata, or false if there is none.
 	Registered func(core.NodeID) (Registration, bool)
-	// Refuse has the owner's reasons against a connection, beyond those of HELLO. May be nil.
+	// Refuse lets the owner reject a peer that passes the HELLO checks. May be nil.
 	Refuse func(peer *Hello) *Refusal
 	// Clocks exchanges the time with peers. May be nil.
 	Clocks Clocks
 }
 
-// Check says why this node does not talk to a peer, or nil. It is asked at HELLO, and again by the
-// owner when the metadata change.
+// Check returns the reason to reject a peer, or nil. It runs at HELLO, and the owner calls it again
+// when the metadata changes.
 func (n *Self) Check(peer *Hello) *Refusal {
 	why := n.Hello.refuse(peer, n.Registered)
 	if why == nil && n.Refuse != nil {
@@ -49,82 +50,81 @@ func (n *Self) Check(peer *Hello) *Refusal {
 	return why
 }
 
-// Owner is whom a session tells what the other side says. It is called from inside Receive,
-// Tick and Lost, and may send from there. What is behind a pointer holds during the call only.
+// Owner receives a session's events. Its methods are called from Receive, Tick and Lost, and may
+// send. Data passed by pointer is valid only during the call.
 type Owner interface {
-	// Opened tells that both sides know each other. The connection is new: nothing is known to
-	// have arrived of what was sent on an earlier one, and what is sent again may arrive twice.
+	// Opened is called after the handshake. Data sent on an earlier connection may or may not have
+	// arrived, so resent data may arrive twice.
 	Opened(s *Session)
-	// Pinged tells how the other node is.
+	// Pinged delivers the other node's status.
 	Pinged(s *Session, p *Ping)
-	// Memory gives the memory for a batch or message to a shard: head bytes and then body bytes
-	// will be written there, in one piece. nil ends the connection: the credit was the promise that
-	// there is some. With Closed, memory whose frame has not been handed over is the owner's again.
+	// Memory returns one contiguous buffer for the head and body of a batch or message to a shard.
+	// Returning nil closes the connection, because the credit promised that memory. At Closed, a
+	// buffer whose frame was not delivered reverts to the owner.
 	Memory(s *Session, to core.ShardID, headBytes, bodyBytes int) []byte
-	// Batch and Message hand over what lies in that memory. Their cost goes to Ack or Release.
+	// Batch and Message deliver the frame in that buffer. Pass its cost to Ack or Release.
 	Batch(s *Session, b *Batch)
 	Message(s *Session, m *Message)
-	// Acked tells which batches are done, and what credit a shard has got back.
+	// Acked reports acknowledged batches and the credit returned to a shard.
 	Acked(s *Session, a *Ack)
-	// Closed is told once, with the *Refusal of the node that has ended the connection or with
-	// ErrLost.
+	// Closed is called once, with ErrLost or the *Refusal of the node that closed the connection.
 	Closed(s *Session, err error)
 }
 
-// state is how far a session has come.
+// state is the phase of a session.
 type state uint8
 
 const (
-	stateGreeting state = iota // HELLO has not come
+	stateGreeting state = iota // waiting for HELLO
 	stateOpen
 	stateClosed
 )
 
-// Session is one connection between two nodes, seen from one of them: bytes in, calls of its owner
-// and writes to the connection out. It has no socket, goroutine, lock or clock of its own. All
-// calls come from one thread.
+// Session is one end of a connection between two nodes. It consumes bytes, calls its owner and
+// writes to the connection. It has no socket, goroutine, lock or clock of its own. All calls must
+// come from one thread.
 type Session struct {
 	self   *Self
 	conn   core.Conn
 	owner  Owner
 	dialed bool
-	shard  core.ShardID // whose link it is, on the node that has dialed
-	want   core.NodeID  // who was dialed, 0: whoever is there
+	shard  core.ShardID // the dialing node's shard that owns the link
+	want   core.NodeID  // the node that was dialed; 0 for any
 	state  state
 	peer   Hello
-	proved core.NodeID // by a certificate; 0 without TLS, or if all nodes share one
+	proved core.NodeID // from its certificate; 0 without TLS, or if all nodes share one
 	err    error       // why it was closed
 
 	in  input
 	out []byte // frames to write with the next Flush or batch
 
-	written  uint64   // bytes, since the beginning
-	pinged   uint64   // of those, up to the end of the last ping
-	slices   [][]byte // of one write, used again
+	written  uint64   // total bytes written
+	pinged   uint64   // value of written at the end of the last ping
+	slices   [][]byte // buffers of one write; reused
 	sequence uint64   // of the last batch sent
 
-	// Credits are by the shard that sends, so that each can keep count for itself. On the side that
-	// has dialed only one sends.
-	credit []Credit // for what is sent
-	intake []intake // for what comes
+	// Credit is kept per sending shard, so that each can count its own. On the dialing side, only
+	// one shard sends.
+	credit []Credit // outbound
+	intake []intake // inbound
 	acks   []uint64 // for the next ACK
-	ack    Ack      // the last one heard
+	ack    Ack      // the last one received
 
-	ping    Ping // the last one heard, whose list is used again
+	ping    Ping // the last one received; its list is reused
 	heard   bool // since the last tick
 	silence time.Duration
 	ticked  int64 // monotonic
 	unsaid  time.Duration
 }
 
-// intake is what a shard of the other side has sent.
+// intake tracks the credit used by one shard of the other node.
 type intake struct {
 	Credit
-	told uint64 // what the last ACK gave back in all
+	told uint64 // total returned as of the last ACK
 }
 
-// Dial begins the session of a connection that this node has opened for one of its shards, to a
-// node or, with 0, to whoever is there.
+// Dial starts the session of an outbound connection from a shard to a node. Node 0 accepts any
+// node.
 func (n *Self) Dial(conn core.Conn, owner Owner, shard core.ShardID, node core.NodeID) *Session {
 	s := &Session{self: n, conn: conn, owner: owner, dialed: true, shard: shard, want: node}
 	s.hello()
@@ -132,35 +132,35 @@ func (n *Self) Dial(conn core.Conn, owner Owner, shard core.ShardID, node core.N
 	return s
 }
 
-// Accept begins the session of a connection that another node has opened. It says nothing before
-// that one has said who it is.
+// Accept starts the session of an inbound connection. It waits for the peer's HELLO before it sends
+// its own.
 func (n *Self) Accept(conn core.Conn, owner Owner) *Session {
 	return &Session{self: n, conn: conn, owner: owner}
 }
 
-// Peer is what the other node has said of itself; it holds from Opened on.
+// Peer returns the other node's HELLO. It is valid from Opened on.
 func (s *Session) Peer() *Hello { return &s.peer }
 
-// Shard is whose link this is, on the node that has dialed.
+// Shard returns the dialing node's shard that owns this link.
 func (s *Session) Shard() core.ShardID { return s.shard }
 
-// Dialed tells whether this node has opened the connection.
+// Dialed reports whether this node opened the connection.
 func (s *Session) Dialed() bool { return s.dialed }
 
-// Granted is the credit of each shard that sends on an opened connection.
+// Granted returns the credit of each sending shard. The session must have opened.
 func (s *Session) Granted() uint64 { return s.credit[0].granted }
 
-// Open tells whether something can be sent.
+// Open reports whether the session can send.
 func (s *Session) Open() bool { return s.state == stateOpen }
 
-// Pulse tells whether this is the one connection of the pair that says whether they hear each
-// other: the control link of the node with the lower number.
+// Pulse reports whether this connection determines the pair's liveness. That is the control link of
+// the node with the lower ID.
 func (s *Session) Pulse() bool {
 	return s.state == stateOpen && s.shard == Control &&
 		s.dialed == (s.self.Hello.Node < s.peer.Node)
 }
 
-// Certify says which node the other end has proved to be, before anything is received.
+// Certify sets the node ID from the peer's certificate. Call it before anything is received.
 func (s *Session) Certify(node core.NodeID) { s.proved = node }
 
 func (s *Session) hello() {
@@ -169,7 +169,7 @@ func (s *Session) hello() {
 	s.out = AppendHello(s.out, &hello)
 }
 
-// ErrLost says that a connection ended without a word of either node.
+// ErrLost reports a connection that ended without a REFUSE from either node.
 var ErrLost = errors.New("the connection was lost")
 
 // Lost is called when the connection is gone. After a Close it changes nothing.
@@ -194,7 +194,7 @@ func (s *Session) Close(why *Refusal) {
 
 func (s *Session) end(why *Refusal) {
 	if s.Flush(); s.state == stateClosed {
-		return // lost at its last word
+		return // the connection was lost during the final write
 	}
 	s.state = stateClosed
 	s.conn.Close()
@@ -210,9 +210,8 @@ func (s *Session) fail(err error) {
 	s.Close(refusal)
 }
 
-// SendBatch sends entries to a shard of the other node; their frames are sent as one run of bytes,
-// in the same order. Without credit it sends nothing and returns false. The frames may be used
-// again at once.
+// SendBatch sends entries to a shard of the other node, followed by their frames in the same order.
+// Without credit, it sends nothing and returns false. The frames may be reused immediately.
 func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (sequence uint64,
 	ok bool) {
 	bytes := 0
@@ -229,12 +228,12 @@ func (s *Session) SendBatch(to core.ShardID, entries []Entry, frames [][]byte) (
 	s.sequence++
 	s.out = AppendBatch(s.out, s.sequence, to, entries, bytes)
 	s.write(frames)
-	return s.sequence, s.state == stateOpen // or the write has found it lost
+	return s.sequence, s.state == stateOpen // the write may have lost the connection
 }
 
-// SendMessage sends a message of one of this node's shards to one of the other's: of any shard on a
-// control link or one that the other node has dialed, else of the one whose link it is. Without
-// credit it sends nothing and returns false. The body may be used again at once.
+// SendMessage sends a message from a local shard to a shard of the other node. Any shard may send
+// on a control link or an inbound link. Otherwise, only the link's own shard may. Without credit,
+// it sends nothing and returns false. The body may be reused immediately.
 func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []byte) bool {
 	core.Assert(int(to) < s.peer.Shards || s.state != stateOpen,
 		"a message's destination shard must exist")
@@ -249,8 +248,8 @@ func (s *Session) SendMessage(from, to core.ShardID, kind MessageKind, body []by
 	return s.state == stateOpen
 }
 
-// Ack says that all entries of a batch are as durable as they have to be, or were refused by
-// messages sent before. Flush tells the other side.
+// Ack acknowledges that every entry of a batch is as durable as required, or was rejected in an
+// earlier message. The next Flush sends the ack.
 func (s *Session) Ack(sequence uint64, cost int) {
 	s.acks = append(s.acks, sequence)
 	s.Release(s.shard, cost)
@@ -259,7 +258,7 @@ func (s *Session) Ack(sequence uint64, cost int) {
 	}
 }
 
-// sender is the place of a shard among those that send from one end of the connection.
+// sender returns a shard's index among the senders at one end of the connection.
 func (s *Session) sender(dialed bool, from core.ShardID) int {
 	if dialed {
 		core.Assert(from == s.shard || s.shard == Control, "a shard sends on its own link")
@@ -268,14 +267,14 @@ func (s *Session) sender(dialed bool, from core.ShardID) int {
 	return int(from)
 }
 
-// Release gives the credit of a message back that has been taken, or of a batch that nobody will
-// ack, to the shard that has sent it.
+// Release returns to the sending shard the credit of a consumed message, or of a batch that will
+// not be acked.
 func (s *Session) Release(from core.ShardID, cost int) {
 	in := &s.intake[s.sender(!s.dialed, from)]
 	core.Assert(in.Return(in.returned+uint64(cost)), "the credit returned must not exceed the bytes received")
 }
 
-// appendAck appends what is new for one sender.
+// appendAck appends the pending acks and credit for one sender.
 func (s *Session) appendAck(sender int) {
 	in := &s.intake[sender]
 	if in.told = in.returned; s.dialed {
@@ -286,7 +285,7 @@ func (s *Session) appendAck(sender int) {
 	s.acks = s.acks[:0]
 }
 
-// Flush writes what has gathered since the last time: all acks of a turn are one frame.
+// Flush writes all pending output. A turn's acks are combined into one frame.
 func (s *Session) Flush() {
 	if s.state == stateClosed {
 		return
@@ -298,12 +297,12 @@ func (s *Session) Flush() {
 	}
 	if len(s.out) > 0 {
 		s.written += uint64(len(s.out))
-		_ = s.conn.Write(s.out) // a lost connection is told by Lost
+		_ = s.conn.Write(s.out) // a lost connection is reported through Lost
 		s.out = s.out[:0]
 	}
 }
 
-// write sends what has gathered and the frames behind it.
+// write sends the pending output, followed by frames.
 func (s *Session) write(frames [][]byte) {
 	s.slices = append(append(s.slices[:0], s.out), frames...)
 	s.writeSlices()
@@ -315,10 +314,10 @@ func (s *Session) writeSlices() {
 	}
 	_ = s.conn.Writev(s.slices) // as in Flush
 	s.out = s.out[:0]
-	clear(s.slices) // the frames' memory is not kept
+	clear(s.slices) // don't retain the frames' memory
 }
 
-// Tick looks after pings and silences. It is due every PingInterval; now is monotonic.
+// Tick sends pings and detects timeouts. Call it every PingInterval with monotonic time.
 func (s *Session) Tick(now int64) {
 	if s.state == stateClosed {
 		return
@@ -342,7 +341,7 @@ func (s *Session) Tick(now int64) {
 		return
 	}
 	pace = max(pace, pulsePace)
-	// Ticks come a little early or late. Behind a peer that reads nothing one ping waits, not many.
+	// Allow for tick jitter. Queue at most one ping for a peer that is not reading.
 	if s.unsaid += passed; s.state == stateOpen && s.unsaid >= pace*PingInterval-PingInterval/2 &&
 		s.written-uint64(s.conn.Buffered()) >= s.pinged {
 		s.unsaid = 0
@@ -355,8 +354,8 @@ func (s *Session) Tick(now int64) {
 	s.Flush()
 }
 
-// expects says whether a frame of that kind may come now. Until HELLO has come nothing else is
-// gathered. Batches come from the side that has dialed, and their acks from the other one.
+// expects returns an error if a frame of this kind is not allowed now. Only REFUSE may precede
+// HELLO. Batches come from the dialing side, and acks from the other side.
 func (s *Session) expects(kind Kind) error {
 	ok := s.state == stateOpen
 	switch kind {
@@ -377,7 +376,7 @@ func (s *Session) expects(kind Kind) error {
 	return nil
 }
 
-// received takes a frame without a body.
+// received handles a frame without a body.
 func (s *Session) received(kind Kind, head []byte) (err error) {
 	switch kind {
 	case KindHello:
@@ -403,7 +402,7 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 	return err
 }
 
-// greeted takes the other side's HELLO.
+// greeted handles the peer's HELLO.
 func (s *Session) greeted(head []byte) (err error) {
 	if s.peer, err = decodeHello(head); err != nil {
 		return err
@@ -473,7 +472,8 @@ func (s *Session) acked(a *Ack) error {
 	return nil
 }
 
-// sends tells whether a shard may send from one end of the connection, whose node has so many.
+// sends reports whether a shard may send from one end of the connection. shards is the shard count
+// at that end.
 func (s *Session) sends(dialed bool, from core.ShardID, shards int) bool {
 	return dialed && from == s.shard || (!dialed || s.shard == Control) && int(from) < shards
 }
