@@ -7,15 +7,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lookNanos is the least time between two looks through all topics for patterns, while
-// nobody joins.
+// lookNanos is the minimum time between topic scans for patterns, unless a member joins.
 const lookNanos = 1e9
 
-// Refresh takes what has changed in the metadata since the last look: topics that came or
-// went, partitions that were added. It returns how many topics it held against patterns.
-// Commands come through reactors that hear of changes at different times: an older view than
-// the one of the last look would take topics away that are there, from members that go on
-// reading them.
+// Refresh picks up created and deleted topics and added partitions. It returns how many topics it
+// checked against patterns. It ignores a view older than the last one used: commands arrive through
+// reactors that learn of changes at different times, and an old view would revoke topics that
+// members are still reading.
 func (g *Group) Refresh(catalog Catalog, now int64) (looked int) {
 	switch {
 	case len(g.Members) == 0 || catalog.Epoch() < g.catalogEpoch:
@@ -31,7 +29,7 @@ func (g *Group) Refresh(catalog Catalog, now int64) (looked int) {
 	return g.looked
 }
 
-// look finds the topics that members want. It returns whether they are others than before.
+// look resolves the members' subscriptions, and reports whether the topics changed.
 func (g *Group) look(catalog Catalog, now int64) bool {
 	g.catalogEpoch, g.catalogAt, g.unlooked = catalog.Epoch(), now, false
 	found := make(map[string]*core.Topic)
@@ -73,7 +71,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 	topics, left, room := make([]*Topic, 0, len(names)), core.GroupPartitionsMax,
 		g.WeightMax-g.membersWeight()
 	total := 0                   // partitions that the group shares
-	for _, name := range names { // what the group shares already comes before what is new
+	for _, name := range names { // topics already assigned have priority over new ones
 		if mine := old[found[name].ID]; mine != nil {
 			left -= len(mine.Partitions)
 			room -= topicWeight(name, len(mine.Partitions))
@@ -95,7 +93,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 		switch {
 		case fits:
 			left, room, total = left-max(0, more), room-max(0, grown), total+max(0, more)
-		case mine == nil: // nobody's; LeftOut tells, and DESCRIBE_GROUP shows what is shared
+		case mine == nil: // unassigned; visible in LeftOut and DESCRIBE_GROUP
 			g.LeftOut++
 			continue
 		default:
@@ -111,7 +109,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 		}
 		topics = append(topics, mine)
 	}
-	if len(old) > 0 { // who had partitions of a topic that is gone is told
+	if len(old) > 0 { // notify members that had partitions of a removed topic
 		changed = true
 		lost := make(map[*Member]bool)
 		for _, t := range old {
@@ -136,7 +134,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 	return changed
 }
 
-// wants says whether a member reads a topic.
+// wants reports whether a member subscribes to a topic.
 func (m *Member) wants(t *Topic) bool {
 	if _, ok := slices.BinarySearchFunc(m.Names, t.Name, strings.Compare); ok {
 		return true

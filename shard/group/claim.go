@@ -8,16 +8,16 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A take-over or a seek may come to a partition after its group was deleted, and the partition
-// cannot know: it is as if the group began there. So the coordinator is asked after each whether
-// there is a group, and what belongs to none is deleted again. A new group of the name is not
-// touched: its epochs are above those of every group before it.
+// A takeover or seek can reach a partition after its group was deleted, and the partition cannot
+// distinguish that from a new group. So after each one, the shard asks the coordinator whether the
+// group exists, and deletes the state if not. A new group with the same name is unaffected, because
+// its epochs are higher than those of all earlier groups.
 
 const (
-	// claimChecksMax bounds the claims of a shard that coordinators are asked about at a time.
+	// claimChecksMax limits a shard's claim checks in flight.
 	claimChecksMax = 64
 
-	// claimsMax bounds those that wait for it; beyond it nobody takes partitions over.
+	// claimsMax limits the claims waiting for a check. Beyond it, takeovers are rejected.
 	claimsMax = 16_384
 )
 
@@ -27,7 +27,7 @@ type claim struct {
 	epoch int64
 }
 
-// claimCheck asks whether there is the group of a claim.
+// claimCheck asks whether the group of a claim exists.
 type claimCheck struct {
 	port.Question
 	shard *Shard
@@ -36,8 +36,7 @@ type claimCheck struct {
 
 var claimChecks = port.NewPool[claimCheck]()
 
-// claimed notes who took a partition over. Those of one group and turn come one after the other
-// and make one claim.
+// claimed records a takeover. Consecutive takeovers by one group are merged into one claim.
 func (m *Shard) claimed(e *cursor.Entry) {
 	if n := m.claims.Len(); n > 0 && m.claims.At(n-1).group == e.Group {
 		last := m.claims.At(n - 1)
@@ -47,10 +46,10 @@ func (m *Shard) claimed(e *cursor.Entry) {
 	m.claims.Push(claim{e.Group, e.Epoch})
 }
 
-// mayCheck says whether another claim may be checked now.
+// mayCheck reports whether another claim may be checked now.
 func (m *Shard) mayCheck() bool { return m.checking < claimChecksMax && m.MayAsk() }
 
-// CheckClaims asks the coordinators.
+// CheckClaims asks the coordinators whether the groups of pending claims exist.
 func (m *Shard) CheckClaims() {
 	for m.claims.Len() > 0 && m.mayCheck() {
 		c := m.claims.Pop()
@@ -59,7 +58,7 @@ func (m *Shard) CheckClaims() {
 			keeps = view.TopicByName(core.GroupsTopic)
 		}
 		if keeps == nil {
-			continue // nobody knows which groups there are
+			continue // no groups topic, so no coordinator to ask
 		}
 		check := claimChecks.Take(m.Shard)
 		check.shard, check.claim = m, c
@@ -70,7 +69,7 @@ func (m *Shard) CheckClaims() {
 	}
 }
 
-// Answered has a claim deleted that belongs to no group.
+// Answered deletes the claim's state if its group does not exist.
 func (c *claimCheck) Answered(answer *mail.Message) {
 	m, of := c.shard, c.claim
 	*c = claimCheck{}
@@ -81,7 +80,7 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	}
 }
 
-// Keeps says whether there is a group that stays.
+// Keeps reports whether a group exists and is not certain to be deleted.
 func (c *Coordinator) Keeps(group string) bool {
 	e := c.ByName[group]
 	return e != nil && (e.deletion == nil || !e.deletion.certain)

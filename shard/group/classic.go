@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// classic is what a stream group has beside its members while they use Kafka's classic protocol.
-// The broker assigns nothing then, and Group.Topics is empty: one member, the leader, computes
-// assignments, which are opaque bytes here.
+// classic is the extra state of a stream group that uses Kafka's classic protocol. The broker
+// assigns nothing, and Group.Topics is empty. One member, the leader, computes the assignments,
+// which are opaque bytes here.
 //
 //	empty ── join ──> joining ── all have joined ──> syncing ── the leader assigns ──> stable
 //	                     ^───────── a member comes, goes or subscribes anew ─────────────┘
@@ -39,13 +39,13 @@ const (
 	classicStable
 )
 
-// classicMember is what a member of a classic group has beside Member.
+// classicMember is the extra state of a member of a classic group.
 type classicMember struct {
 	protocols  []kmsg.JoinGroupRequestProtocol // in its order of preference
 	assignment []byte
 
-	// The JoinGroup or SyncGroup that waits for the other members. Its client sends no heartbeats
-	// meanwhile, so its session does not run out.
+	// The JoinGroup or SyncGroup that is waiting for the other members. The client sends no
+	// heartbeats meanwhile, so its session does not expire.
 	join, sync *mail.Request
 }
 
@@ -54,12 +54,12 @@ type classicReply struct {
 	response kmsg.Response
 }
 
-// waits says whether a classic member waits for the rebalance.
+// waits reports whether a classic member is waiting for the rebalance.
 func (m *Member) waits() bool {
 	return m.classic != nil && (m.classic.join != nil || m.classic.sync != nil)
 }
 
-// metadata is what the member says for a protocol, if it supports it.
+// metadata returns the member's metadata for a protocol, or false if it does not support it.
 func (m *classicMember) metadata(protocol string) ([]byte, bool) {
 	for i := range m.protocols {
 		if m.protocols[i].Name == protocol {
@@ -73,7 +73,7 @@ func (c *classic) reply(r *mail.Request, response kmsg.Response) {
 	c.replies = append(c.replies, classicReply{r, response})
 }
 
-// interrupt fails the request that a member has waiting.
+// interrupt fails a member's pending request.
 func (c *classic) interrupt(m *Member, code int16) {
 	if r := m.classic.join; r != nil {
 		c.reply(r, joinRefused(m.ID, code))
@@ -84,7 +84,7 @@ func (c *classic) interrupt(m *Member, code int16) {
 	m.classic.join, m.classic.sync = nil, nil
 }
 
-// removed goes on after a member was taken out of a group that has so many left.
+// removed updates the state after a member's removal. left is the number of remaining members.
 func (c *classic) removed(m *Member, left int) {
 	c.interrupt(m, kafkaUnknownMember)
 	if left == 0 {
@@ -95,7 +95,7 @@ func (c *classic) removed(m *Member, left int) {
 
 func (c *classic) nextGeneration() { c.generation = max(1, c.generation+1) }
 
-// rebalance has all members join again, and begins the next generation once they have.
+// rebalance makes all members rejoin, and starts the next generation once they have.
 func (g *Group) rebalance(now int64) {
 	c := g.classic
 	if len(g.Members) == 0 {
@@ -128,7 +128,7 @@ func (g *Group) rebalance(now int64) {
 	g.beginGeneration(now)
 }
 
-// beginGeneration answers those who have joined.
+// beginGeneration starts a generation and responds to the members that joined.
 func (g *Group) beginGeneration(now int64) {
 	c := g.classic
 	c.nextGeneration()
@@ -150,7 +150,7 @@ func (g *Group) rebalanceTimeout() (longest int64) {
 	return longest
 }
 
-// supporters counts for each protocol the members that support it, without one of them.
+// supporters counts the members that support each protocol, excluding one member.
 func (g *Group) supporters(without *Member) (counts map[string]int, members int) {
 	counts = make(map[string]int)
 	for _, m := range g.Members {
@@ -164,7 +164,7 @@ func (g *Group) supporters(without *Member) (counts map[string]int, members int)
 	return counts, members
 }
 
-// electProtocol is the one that most members prefer among those that all support.
+// electProtocol returns the protocol that most members prefer among those that all support.
 func (g *Group) electProtocol() (elected string) {
 	supporters, all := g.supporters(nil)
 	votes := make(map[string]int)
@@ -181,8 +181,8 @@ func (g *Group) electProtocol() (elected string) {
 	return elected
 }
 
-// expireClassic removes the members that were silent for too long, or late for a rebalance. A
-// static member that is late to join keeps its place, and the rebalance goes on without it.
+// expireClassic removes members that timed out or missed the rebalance deadline. A static member
+// that is late to join stays in the group, and the rebalance continues without it.
 func (g *Group) expireClassic(wallMillis, now int64) (gone []*Member) {
 	joining := g.classic.phase == classicJoining
 	for _, m := range g.Members {

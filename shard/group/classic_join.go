@@ -18,15 +18,15 @@ const classicProtocolsMax = 32
 var errClassicLevel = &proto.Error{Code: proto.CodeUnsupportedVersion,
 	Text: "groups on Kafka's classic protocol use a format that release 0.1 cannot read: run pulsectl upgrade finalize first, or use group.protocol=consumer"}
 
-// pendingIDs were given to members that have yet to join with them, oldest first. The oldest of too
-// many is forgotten, and its client asks for another.
+// pendingIDs holds IDs issued to members that have not joined with them yet, oldest first. On
+// overflow, the oldest is dropped and its client requests another.
 type pendingIDs []string
 
 const pendingIDsMax = 4 * core.GroupMembersMax
 
 func (p *pendingIDs) add(id string) { *p = append((*p)[max(0, len(*p)+1-pendingIDsMax):], id) }
 
-// take says whether an id was pending.
+// take removes an ID and reports whether it was pending.
 func (p *pendingIDs) take(id string) bool {
 	i := slices.Index(*p, id)
 	if i >= 0 {
@@ -35,7 +35,7 @@ func (p *pendingIDs) take(id string) bool {
 	return i >= 0
 }
 
-// joinClassic takes JoinGroup.
+// joinClassic handles JoinGroup.
 func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	command *mail.GroupCommand) *proto.Error {
 	if command.View.Level() < core.LevelCluster {
@@ -85,7 +85,7 @@ func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
 		sessionTimeoutMin, sessionTimeoutMax)
 }
 
-// joinClassic returns the answer, or nil when the request waits for the rebalance.
+// joinClassic returns the response, or nil if the request waits for the rebalance.
 func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *mail.GroupCommand,
 	pending *pendingIDs, now int64) *kmsg.JoinGroupResponse {
 	c, m := g.classic, newClassicMember(b, command, now)
@@ -94,22 +94,22 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 		return joinRefused(b.MemberID, code)
 	}
 	if b.MemberID == "" && m.Instance == "" && b.Version >= 4 {
-		// It joins again with the id, so that a lost answer leaves no member that nobody is.
+		// The client rejoins with this ID, so a lost response leaves no orphaned member.
 		pending.add(m.ID)
 		return joinRefused(m.ID, kafkaMemberIDRequired)
 	}
 	if old != nil && old.ID == m.ID && sameProtocols(old.classic, m.classic) &&
 		(c.phase == classicSyncing || c.phase == classicStable && m.ID != c.leader) {
 		old.Heard = now
-		return g.joined(old) // it has missed the answer
+		return g.joined(old) // it missed the response
 	}
 	if delay := command.Kafka.InitialDelay; c.phase == classicEmpty {
 		c.protocolType, c.leader, c.notBefore = b.ProtocolType, m.ID, now+min(delay, m.Rebalance)
 	}
 	g.putClassic(m, old)
 	if old != nil && old.ID != m.ID && c.phase == classicStable && g.electProtocol() == c.protocol {
-		// A static member is back, and nothing moves. If it leads it must not assign; clients that
-		// cannot be told so are told that the leader is another.
+		// A static member has returned, and no rebalance is needed. If it is the leader, it must
+		// not assign. Clients without SkipAssignment are told that another member leads.
 		response := g.joined(m)
 		if response.SkipAssignment = m.ID == c.leader; response.SkipAssignment && b.Version < 9 {
 			response.LeaderID, response.Members = old.ID, nil
@@ -141,8 +141,8 @@ func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now 
 	return m
 }
 
-// admitClassic says whether m may join, and whose place it takes: its own, or that of the static
-// member's previous process.
+// admitClassic checks whether m may join, and returns the member that it replaces: itself, or the
+// static member's previous process.
 func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) (old *Member,
 	code int16) {
 	old = g.Static(m.Instance)
@@ -169,7 +169,7 @@ func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) 
 	return old, kafkaNone
 }
 
-// putClassic makes m a member, in the place of old unless that is nil.
+// putClassic adds m to the group, replacing old unless that is nil.
 func (g *Group) putClassic(m, old *Member) {
 	c := g.classic
 	if old != nil {
@@ -197,7 +197,7 @@ func sameProtocols(a, b *classicMember) bool {
 		})
 }
 
-// joined tells a member of the generation, and the leader of all members.
+// joined builds a JoinGroup response. The leader's response lists all members.
 func (g *Group) joined(m *Member) *kmsg.JoinGroupResponse {
 	c := g.classic
 	response := &kmsg.JoinGroupResponse{Generation: c.generation, LeaderID: c.leader,

@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// What members of a classic group send once they have joined: SyncGroup, Heartbeat, LeaveGroup.
+// This file handles SyncGroup, Heartbeat and LeaveGroup for classic groups.
 
-// classicMember finds a member of the current generation, which is heard of thereby. e may be nil.
+// classicMember finds a member of the current generation and renews its session. e may be nil.
 func (e *coordinated) classicMember(id, instance string, generation int32) (*Member, int16) {
 	if e == nil || e.classic == nil {
 		return nil, kafkaUnknownMember
@@ -50,7 +50,7 @@ func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
 	c.Changed(e)
 }
 
-// syncClassic tells members their assignments as soon as the leader has brought them.
+// syncClassic sends members their assignments as soon as the leader has provided them.
 func (g *Group) syncClassic(r *mail.Request, m *Member,
 	assignments []kmsg.SyncGroupRequestGroupAssignment, now int64) {
 	c := g.classic
@@ -99,7 +99,7 @@ func (c *Coordinator) heartbeatClassic(r *mail.Request, b *kmsg.HeartbeatRequest
 	c.reply(r, e, &kmsg.HeartbeatResponse{ErrorCode: code}, nil)
 }
 
-// leaveClassic takes LeaveGroup, with which tools also remove members of any other group.
+// leaveClassic handles LeaveGroup, which tools also use to remove members of non-classic groups.
 func (c *Coordinator) leaveClassic(r *mail.Request, b *kmsg.LeaveGroupRequest) {
 	e := c.ByName[b.Group]
 	if e == nil || len(b.Members) > core.GroupMembersMax {
@@ -140,7 +140,7 @@ func (e *coordinated) removeKafka(id, instance string) int16 {
 	return code
 }
 
-// sendClassicReplies sends what a change of the group has answered, once that change is durable.
+// sendClassicReplies sends the responses produced by a group change, once that change is durable.
 func (e *coordinated) sendClassicReplies() {
 	if e.classic == nil {
 		return

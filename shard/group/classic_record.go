@@ -14,7 +14,7 @@ import (
 //	phase u8 | generation | protocol type | protocol | leader: its place+1 in the list of members
 //	for each member: assignment | protocols uvarint, each: name | metadata
 //
-// It needs core.LevelCluster: earlier releases take what follows the topics for damage.
+// It needs core.LevelCluster, because earlier releases treat data after the topics as corruption.
 func (g *Group) appendClassic(b []byte) []byte {
 	c := g.classic
 	if c == nil {
@@ -37,8 +37,8 @@ func (g *Group) appendClassic(b []byte) []byte {
 	return b
 }
 
-// classic reads what appendClassic wrote. The requests of a rebalance that was under way went with
-// their connections, so every member is awaited again.
+// classic reads what appendClassic wrote. The requests of a rebalance in progress were lost with
+// their connections, so the group waits for every member again.
 func (r *recordReader) classic(g *Group, now int64) {
 	if len(r.b) == 0 {
 		return
@@ -67,7 +67,7 @@ func (r *recordReader) classic(g *Group, now int64) {
 
 func (r *recordReader) blob() []byte { return bytes.Clone(r.bytes(uint64(r.int()))) }
 
-// weight is what the group's part of the record takes at most, whichever protocol is elected.
+// weight returns the maximum size of this part of the record, whichever protocol is elected.
 func (c *classic) weight() int {
 	if c == nil {
 		return 0

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// The allowed time-outs of a member.
+// Limits on a member's timeouts.
 const (
 	sessionTimeoutMin   = 500 * time.Millisecond
 	sessionTimeoutMax   = 30 * time.Minute
@@ -21,7 +21,7 @@ const (
 // groupsPageMax bounds a page of LIST_GROUPS.
 const groupsPageMax = 1_000
 
-// Receive takes one command about a group that this shard coordinates. If the command would create
+// Receive handles one command for a group that this shard coordinates. If the command would create
 // a group for a principal with a quota, Receive does nothing and returns the group's name.
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
@@ -61,7 +61,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 // errQuotaUnchecked stops a command that would create a group. It never reaches a client.
 var errQuotaUnchecked = &proto.Error{Code: proto.CodeOverloaded}
 
-// wanted finds a group, or makes it.
+// wanted finds or creates a group.
 func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error) {
 	e := c.ByName[name]
 	switch {
@@ -86,7 +86,7 @@ func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error
 	return c.add(New(name, kind, c.floor, c.stampMillis())), nil
 }
 
-// newGroupWeight is more than a group without members takes beside its name.
+// newGroupWeight is an upper bound on the size of an empty group, excluding its name.
 const newGroupWeight = 128
 
 func timeoutAllowed(name string, millis uint32, least, most time.Duration) *proto.Error {
@@ -100,7 +100,7 @@ func timeoutAllowed(name string, millis uint32, least, most time.Duration) *prot
 	return err
 }
 
-// joinAllowed checks what a member says of itself.
+// joinAllowed validates a join request.
 func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
 	invalid := func(format string, args ...any) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf(format, args...)
@@ -179,7 +179,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 		if errors.As(refused, &room) {
 			full.Limit = uint64(max(0, room.Max))
 		}
-		if e.record == nil && !e.dirty { // it was made for this member
+		if e.record == nil && !e.dirty { // the group was created for this member
 			c.remove(e)
 		}
 		return full
@@ -190,7 +190,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	return nil
 }
 
-// member finds who a command speaks of, or says why there is nobody.
+// member returns the member that a command refers to, or an error.
 func (c *Coordinator) member(name, id, instance string, epoch int64) (*coordinated, *Member,
 	*proto.Error) {
 	e, err := c.existing(name)
@@ -226,7 +226,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 			b.Applied, member.Version)
 	}
 	m := c.shard()
-	if old := e.beats[member]; old != nil { // the member asks again: nobody reads the older answer
+	if old := e.beats[member]; old != nil { // superseded: the client no longer awaits the old response
 		old.end()
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
@@ -285,8 +285,8 @@ func (e *coordinated) state() proto.GroupState {
 	return proto.GroupStateSettled
 }
 
-// listGroups answers a page: groups behind a name, in the order of names. The cursor is the
-// name of the last one; empty when there are no more here.
+// listGroups responds with a page of groups, sorted by name, starting after the cursor. The
+// returned cursor is the last name, or empty if this coordinator has no more.
 func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
 	visible func(string) bool) *proto.Error {
 	most := groupsPageMax

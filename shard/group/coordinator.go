@@ -12,50 +12,48 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Coordinator keeps the groups of one partition of core.GroupsTopic. Their state is the
-// partition's log: a frame holds the whole record of each group that changed in a turn, or
-// says that it is gone.
+// Coordinator manages the groups of one partition of core.GroupsTopic. The partition's log stores
+// their state. A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
 //	entry    kind u8 (1 record, 2 gone) | name: length uvarint, bytes | body: length uvarint, bytes
 //
-// A command takes effect in memory at once and is answered when the record that shows it is
-// durable, so what a member is told survives the coordinator. When a write fails, groups go
-// back to their last durable record.
+// A command takes effect in memory immediately, but its response waits until the record is durable.
+// Anything a member is told therefore survives the coordinator. If a write fails, groups roll back
+// to their last durable record.
 //
-// Invariants: ByName holds exactly the groups of the log's end and those that are dirty;
-// replies wait in the order of the log; floor is at least the last epoch of every group that
-// is gone.
+// Invariants: ByName holds exactly the groups at the end of the log and the dirty ones; replies
+// wait in log order; floor is at least the last epoch of every deleted group.
 type Coordinator struct {
 	partition *port.Partition
 	groups    *Shard
 	ByName    map[string]*coordinated
-	peak      int      // of ByName
+	peak      int      // peak size of ByName
 	sorted    []string // the names of ByName, ascending
-	weight    int      // of ByName together
+	weight    int      // total weight of ByName
 	Tally     tally
 	floor     int64
 
-	// whose record has to be stored, in the order in which they changed
+	// groups whose record must be stored, in the order in which they changed
 	dirty   []*coordinated
 	listed  bool                   // in Shard.groupsDirty
-	fresh   []*groupReply          // of this turn: their record is in no frame yet
-	waiting core.Queue[groupReply] // for their frame to be durable
-	undo    core.Queue[groupUndo]  // of frames that are not durable
-	sweep   port.Timer             // for groups without members
+	fresh   []*groupReply          // from this turn; their record is not in a frame yet
+	waiting core.Queue[groupReply] // waiting for their frame to be durable
+	undo    core.Queue[groupUndo]  // for frames that are not durable yet
+	sweep   port.Timer             // expires empty groups
 	asking  int                    // groups whose offsets are being dropped
-	expired []string               // groups that were forgotten, and the log was not told
-	swept   string                 // the last name that the sweep has looked at; empty: it begins
+	expired []string               // expired groups that are not logged yet
+	swept   string                 // the last name that the sweep checked; empty at the start
 	pending pendingIDs
 
 	limited   bool   // the command that is being handled has a quota on groups
 	unchecked string // the group that this command would create
 
-	looks   int   // topics that may be looked through for patterns now
-	looksAt int64 // monotonic, when that was counted
+	looks   int   // remaining budget of topics to check against patterns
+	looksAt int64 // monotonic time when looks was last refilled
 }
 
-// coordinated is one group with what the coordinator holds for it.
+// coordinated is a group with its coordinator-side state.
 type coordinated struct {
 	*Group
 	coordinator *Coordinator
@@ -63,46 +61,46 @@ type coordinated struct {
 	record      []byte     // as last appended; nil: it is not in the log
 	weight      int        // in coordinator.weight
 	tally       tally      // in coordinator.tally
-	stored      core.Index // of the last frame that says something of it
+	stored      core.Index // index of the last frame about this group
 	dirty       bool       // in coordinator.dirty
 	beats       map[*Member]*heartbeat
 	deletion    *deletion
 	// neededAt is when a queue group was last kept from expiring, in steady milliseconds.
 	neededAt    int64
-	movingSince int64 // monotonic, since when it is being shared out anew; 0: it is settled
-	// epochs for commits of Kafka's clients: so many are left, up to last
+	movingSince int64 // monotonic start of the current rebalance; 0 if stable
+	// epochs reserved for Kafka commits: the highest one, and how many are left
 	reserved  struct{ last, left int64 }
-	changedBy map[mail.Address]uint64 // the last question of each shard that changed its settings
+	changedBy map[mail.Address]uint64 // each shard's last request that changed the settings
 }
 
-// groupReply is an answer that waits until what it tells is durable.
+// groupReply is a response that waits until the state it reports is durable.
 type groupReply struct {
 	request mail.Request
 	group   *coordinated
-	body    any // or an *offsetsCall, which begins then and answers by itself
+	body    any // or an *offsetsCall, which then starts and sends its own response
 	err     *proto.Error
 	index   core.Index
 }
 
-// groupUndo is what the log said of a group before a frame.
+// groupUndo is a group's logged record before a frame.
 type groupUndo struct {
 	index  core.Index
 	name   string
 	before []byte
 }
 
-// heartbeat is a HEARTBEAT that waits for another assignment.
+// heartbeat is a HEARTBEAT that is waiting for a new assignment.
 type heartbeat struct {
 	timer  port.Timer
 	group  *coordinated
 	member *Member
-	// of the membership that asked: a static member's place may have gone to another process
+	// the sender's member epoch; another process may have replaced a static member since
 	epoch   int64
 	request mail.Request
 	applied int64
 }
 
-// over says whether the membership that asked has ended.
+// over reports whether the sender's membership has ended.
 func (b *heartbeat) over() bool {
 	return b.member.Epoch != b.epoch || b.group.Member(b.member.ID) != b.member
 }
@@ -118,12 +116,12 @@ const (
 	// epochsPerEra is far more than a group uses in one era of its partition's leader epochs.
 	epochsPerEra = 1 << 40
 
-	// groupRepliesMax bounds the answers that wait for the disk.
+	// groupRepliesMax limits the responses waiting for the disk.
 	groupRepliesMax = 16_384
 )
 
-// A frame with the largest record fits a group of the smallest journal, or it would never be
-// stored.
+// A frame with the largest record must fit in a journal group of the smallest journal, or it could
+// never be stored.
 const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
@@ -134,7 +132,7 @@ func (c *Coordinator) shard() *Shard { return c.groups }
 
 func (c *Coordinator) stampMillis() int64 { return c.shard().StampMillis() }
 
-// add makes a group known to the coordinator, in place of one of the same name.
+// add adds a group to the coordinator, replacing any with the same name.
 func (c *Coordinator) add(g *Group) *coordinated {
 	e := &coordinated{Group: g, coordinator: c}
 	if old := c.ByName[g.Name]; old != nil {
@@ -163,19 +161,18 @@ func (c *Coordinator) remove(e *coordinated) {
 	c.sorted = core.ShrinkSlice(slices.Delete(c.sorted, i, i+1))
 }
 
-// groupEntryWeight is what an entry of a frame or a snapshot takes beside its group's name
-// and record.
+// groupEntryWeight is the overhead of a frame or snapshot entry, excluding the name and record.
 const groupEntryWeight = 1 + 2 + 5
 
-// weigh counts what a group may take in a state file.
+// weigh updates a group's maximum size in a state file.
 func (c *Coordinator) weigh(e *coordinated) {
 	weight := e.Weight() + len(e.Name) + groupEntryWeight
 	c.weight += weight - e.weight
 	e.weight = weight
 }
 
-// tally is what a snapshot shows of groups together. It is kept up to date, because
-// there may be a hundred thousand.
+// tally holds totals over groups for metrics. It is updated incrementally, because there may be a
+// hundred thousand groups.
 type tally struct{ Members, Moving, LeftOut int }
 
 func (t *tally) give(o *tally) {
@@ -198,7 +195,7 @@ func (c *Coordinator) count(e *coordinated) {
 	c.Tally.give(&e.tally)
 }
 
-// Check compares what is kept up to date with what it is made of.
+// Check verifies the incrementally updated counters by recomputing them.
 func (c *Coordinator) Check() error {
 	var tally tally
 	weight := 0
@@ -217,19 +214,18 @@ func (c *Coordinator) Check() error {
 	return nil
 }
 
-// allow tells a group how far it may grow.
+// allow sets a group's size limit.
 func (c *Coordinator) allow(e *coordinated) {
 	left := core.GroupsBytesMax - (c.weight - e.weight) - len(e.Name) - groupEntryWeight
 	e.WeightMax = min(left, core.GroupRecordBytesMax)
 }
 
-// looksPerSecond bounds how many topics one coordinator holds against the patterns of its
-// groups, so that many patterns and many new topics cost a part of a core, and the groups
-// find the topics a little later.
+// looksPerSecond limits how many topics a coordinator checks against patterns. Many patterns and
+// new topics then cost only a fraction of a core, and groups discover topics slightly later.
 const looksPerSecond = 200_000
 
-// mayLook says whether another group may look for topics. A look is never cut short: what
-// it takes beyond is paid back before the next one.
+// mayLook reports whether another group may scan for topics. A scan is never cut short, and any
+// excess is repaid before the next one.
 func (c *Coordinator) mayLook() bool {
 	now := c.shard().Now
 	elapsed := min(now-c.looksAt, int64(time.Second))
@@ -239,7 +235,7 @@ func (c *Coordinator) mayLook() bool {
 	return c.looks > 0
 }
 
-// list puts the coordinator among those that have something for this turn's frames.
+// list schedules the coordinator for this turn's flush.
 func (c *Coordinator) list() {
 	if !c.listed {
 		c.listed = true
@@ -248,7 +244,7 @@ func (c *Coordinator) list() {
 	}
 }
 
-// reply answers once the group's record is durable; e may be nil.
+// reply responds once the group's record is durable. e may be nil.
 func (c *Coordinator) reply(r *mail.Request, e *coordinated, body any, err *proto.Error) {
 	if e != nil && (e.Dirty || c.inFlight(e)) {
 		c.fresh = append(c.fresh, &groupReply{request: *r, group: e, body: body, err: err})
@@ -258,7 +254,7 @@ func (c *Coordinator) reply(r *mail.Request, e *coordinated, body any, err *prot
 	c.answer(&groupReply{request: *r, body: body, err: err})
 }
 
-// inFlight says whether a record of the group is on its way to the disk.
+// inFlight reports whether the group has a record that is appended but not yet durable.
 func (c *Coordinator) inFlight(e *coordinated) bool {
 	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync)
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A coordinator's groups are the records of its partition. What changed in a turn goes into frames
-// together, and nobody is answered before they are durable.
+// A coordinator stores its groups as records in its partition. A turn's changes are batched into
+// frames, and no response is sent before they are durable.
 
-// Start begins what time asks for; the log is recovered. Every member has its session
-// time-out, from now on.
+// Start arms the timers after the log is recovered. Every member gets a full session timeout.
 func (c *Coordinator) Start() {
 	for _, name := range c.sorted {
 		e := c.ByName[name]
@@ -39,7 +38,7 @@ func (c *Coordinator) Restored(era int64) {
 	}
 }
 
-// FlushGroups stores what changed in this turn.
+// FlushGroups stores the groups that changed in this turn.
 func (m *Shard) FlushGroups() {
 	kept := m.groupsDirty[:0]
 	for _, c := range m.groupsDirty {
@@ -53,7 +52,7 @@ func (m *Shard) FlushGroups() {
 	m.groupsDirty = kept
 }
 
-// flush returns whether nothing is left to store.
+// flush appends the dirty records, and reports whether all were stored.
 func (c *Coordinator) flush() bool {
 	p, m := c.partition, c.shard()
 	for len(c.dirty) > 0 {
@@ -97,7 +96,7 @@ func (c *Coordinator) flush() bool {
 		c.dirty = slices.Delete(c.dirty, 0, n)
 	}
 	c.dirty = core.ShrinkSlice(c.dirty)
-	// In the order of the log: a reply waits for the last frame of this turn at most.
+	// Replies stay in log order. Each waits at most for this turn's last frame.
 	for _, a := range c.fresh {
 		a.index = p.Replica.LastIndex()
 		c.waiting.Push(*a)
@@ -116,7 +115,7 @@ func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
 	return append(b, body...)
 }
 
-// Advance answers what has become durable.
+// Advance sends the responses whose records have become durable.
 func (c *Coordinator) Advance() {
 	durable := c.partition.Replica.CommittedIndex(core.DurabilitySync)
 	for c.undo.Len() > 0 && c.undo.Front().index <= durable {
@@ -130,7 +129,7 @@ func (c *Coordinator) Advance() {
 	c.waiting.Rest()
 }
 
-// RollBack takes groups back to what the log still says of them: it ends at last.
+// RollBack reverts groups to their state in the log, which now ends at last.
 func (c *Coordinator) RollBack(last core.Index, err *proto.Error) {
 	m := c.shard()
 	back := make(map[string][]byte)
@@ -166,7 +165,7 @@ func (c *Coordinator) RollBack(last core.Index, err *proto.Error) {
 		g, bad := parseRecord(name, back[name], m.Now)
 		core.Assert(bad == nil, "a group record that was just encoded must be readable")
 		e := c.add(g)
-		// of its frames the last one may be in flight
+		// The group's last frame may still be in flight.
 		e.record, e.deletion, e.stored = back[name], forget, last
 		c.schedule(e)
 	}
@@ -188,7 +187,7 @@ func (c *Coordinator) failFresh(err *proto.Error) {
 	}
 }
 
-// End refuses everything that waits.
+// End fails all requests that are waiting for an assignment, and stops the sweep.
 func (c *Coordinator) End(err *proto.Error) {
 	for _, name := range c.sorted {
 		c.ByName[name].endBeats(err)
@@ -196,7 +195,7 @@ func (c *Coordinator) End(err *proto.Error) {
 	c.shard().Wheel.Disarm(&c.sweep)
 }
 
-// Retire ends the coordinator for good: another one goes on from what is committed.
+// Retire stops the coordinator permanently. Its successor resumes from the committed state.
 func (c *Coordinator) Retire(err *proto.Error) {
 	m := c.shard()
 	c.End(err)
@@ -216,7 +215,7 @@ func (c *Coordinator) Retire(err *proto.Error) {
 	c.failFresh(err)
 }
 
-// Replay learns from a frame of the log.
+// Replay applies a frame from the log.
 func (c *Coordinator) Replay(payload []byte) error {
 	if len(payload) == 0 || payload[0] != groupFrameVersion {
 		return fmt.Errorf("stored groups (%d bytes) have an unsupported format; this build reads version %d",
@@ -262,7 +261,7 @@ func cutText(b []byte) (head, rest []byte, ok bool) {
 	return b[width : width+int(n)], b[width+int(n):], true
 }
 
-// Snapshot appends the records of the log's end: floor i64, then a frame's payload.
+// Snapshot appends the records as of the end of the log: floor i64, then a frame's payload.
 func (c *Coordinator) Snapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.floor))
 	b = append(b, groupFrameVersion)
@@ -274,7 +273,7 @@ func (c *Coordinator) Snapshot(b []byte) []byte {
 	return b
 }
 
-// Restore replaces everything by what snapshot wrote; nothing is an empty log.
+// Restore replaces the state with the output of Snapshot. Empty input means an empty log.
 func (c *Coordinator) Restore(b []byte) error {
 	c.ByName, c.peak, c.sorted, c.weight, c.Tally, c.floor = make(map[string]*coordinated), 0, nil,
 		0, tally{}, 0

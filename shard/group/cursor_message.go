@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/group/cursor"
 )
 
-// What coordinators ask partitions on behalf of Kafka's clients. An offset in a message's body is
+// Coordinators query partitions on behalf of Kafka clients. An offset in a message body is
 //
 //	offset i64 | last epoch i32 | metadata to the end
 const offsetHeadBytes = 8 + 4
@@ -31,7 +31,7 @@ func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 		string(b[offsetHeadBytes:]), proto.CodeNone
 }
 
-// ListOffsets tells in which partitions of this shard a group has an offset.
+// ListOffsets responds with this shard's partitions in which a group has an offset.
 func (m *Shard) ListOffsets(r *mail.Message) {
 	var ids []byte
 	for _, cs := range m.cursorPartitions {
@@ -42,14 +42,14 @@ func (m *Shard) ListOffsets(r *mail.Message) {
 	m.AnswerQuestion(r.From, r.Question, mail.Message{Body: ids})
 }
 
-// GetOffset tells what a group has committed.
+// GetOffset responds with a group's committed offset.
 func (cs *Cursors) GetOffset(r *mail.Message) {
 	s, _ := cs.Table.Get(r.Group)
 	cs.Groups.AnswerQuestion(r.From, r.Question,
 		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }
 
-// SetOffset stores a group's offset, which Kafka's clients may put outside of the log.
+// SetOffset stores a group's offset. Kafka clients may set one outside the log's range.
 func (cs *Cursors) SetOffset(r *mail.Message) {
 	m := cs.Groups
 	w := &offsetWrite{cursors: cs, from: r.From, question: r.Question}
@@ -85,8 +85,9 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 	}
 }
 
-// unchanged says whether an entry need not be written: idle consumers commit the same offsets every
-// few seconds. Now and then one is, because the time of its last commit keeps a group.
+// unchanged reports whether an entry can be skipped, because idle consumers commit the same offsets
+// every few seconds. One is still written occasionally, since a recent commit keeps the group from
+// expiring.
 func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 	m := cs.Groups
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
@@ -104,7 +105,7 @@ type offsetWrite struct {
 	question uint64
 }
 
-// Written answers. A stale entry whose epoch owns the partition is a repetition.
+// Written responds to the coordinator. A stale entry whose epoch owns the partition is a retry.
 func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 	if outcome == cursor.Done {
 		w.cursors.Groups.Counts.Commits++
@@ -115,7 +116,7 @@ func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 	w.answer(proto.CodeNone)
 }
 
-// Failed answers for an entry that is lost.
+// Failed responds with the error for a lost entry.
 func (w *offsetWrite) Failed(_ *CursorWrite, err *proto.Error) { w.answer(err.Code) }
 
 func (w *offsetWrite) answer(code proto.Code) {

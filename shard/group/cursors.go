@@ -16,99 +16,98 @@ import (
 )
 
 const (
-	// CursorWritesMax bounds the commits of one partition that wait for their frame or its sync.
+	// CursorWritesMax limits a partition's commits that are waiting for a frame or an fsync.
 	CursorWritesMax = 4096
 
-	// CursorFrameBytesMax bounds one cursor frame; what is more goes into the next turn's.
+	// CursorFrameBytesMax limits one cursor frame. The remainder goes into the next turn's frame.
 	CursorFrameBytesMax = core.GatherFrameBytesMax / 2
 )
 
-// Cursors is what a partition keeps for the groups that read it. A partition that no group
-// reads has none.
+// Cursors is a partition's state for the groups that read it. A partition that no group reads has
+// none.
 //
-// Invariants: table holds exactly the entries of the frames that have reached the level that
-// they were appended with; waiting are the frames behind them, in log order; gathered is in
-// no frame yet.
+// Invariants: Table holds exactly the entries of the frames that have reached their durability
+// level; Waiting holds the later frames, in log order; gathered is not in a frame yet.
 type Cursors struct {
 	*port.Partition
 	Groups *Shard
-	// Queues are the queue groups among them; nil while there was none.
+	// Queues holds the queue groups. It is nil until there is one.
 	Queues QueueGroups
 
 	Table       cursor.Table
 	gathered    []*CursorWrite
 	Waiting     core.Queue[cursorFrame]
-	Writes      int  // gathered, and in the frames that wait
-	queueFrames int  // of those waiting, with entries of queue groups
-	Growth      int  // by how much they may make the table's snapshot grow, bytes
-	Windows     int  // and that of the windows
+	Writes      int  // entries in gathered and Waiting
+	queueFrames int  // frames in Waiting that have queue group entries
+	Growth      int  // bytes that those writes may add to the table's snapshot
+	Windows     int  // bytes that they may add to the windows' snapshot
 	listed      bool // in Shard.cursorDirty
 	known       bool // in Shard.cursorPartitions
 	marks       LagMarks
 }
 
-// NewCursors begins to keep something for the groups that read a partition.
+// NewCursors creates the group state of a partition.
 func (m *Shard) NewCursors(of *port.Partition) *Cursors {
 	return &Cursors{Partition: of, Groups: m}
 }
 
-// cursorFrame is one frame on its way to the disk.
+// cursorFrame is a frame that is being written.
 type cursorFrame struct {
 	index  core.Index
-	sync   bool // its entries take effect when they are durable, else when they are written
+	sync   bool // entries take effect after fsync if set, otherwise once written
 	writes []*CursorWrite
-	queues QueueTurns // behind the writes; nil when there are none
+	queues QueueTurns // entries after the writes; nil if there are none
 }
 
-// CursorWrite is one entry with who waits for it.
+// CursorWrite is one entry and its waiter.
 type CursorWrite struct {
 	Entry   cursor.Entry
-	Growth  int // of the table's snapshot, at most
-	Windows int // of that of the windows
+	Growth  int // maximum growth of the table's snapshot
+	Windows int // maximum growth of the windows' snapshot
 	Waiter  waiter
 }
 
-// waiter is told what became of an entry.
+// waiter receives the outcome of an entry.
 type waiter interface {
-	// Written says that it took effect, or was stale.
+	// Written is called when the entry took effect or was stale.
 	Written(*CursorWrite, cursor.Outcome)
-	// Failed says that it did not reach the disk.
+	// Failed is called when the entry did not reach the disk.
 	Failed(*CursorWrite, *proto.Error)
 }
 
-// QueueGroups are the queue groups of a partition. What they lease and settle goes into the frames
-// of what others commit, so that one sync is enough for all.
+// QueueGroups are the queue groups of a partition. Their leases and acks share frames with offset
+// commits, so one fsync covers all.
 type QueueGroups interface {
 	// FrameEntries appends entries to a frame's payload, as many as it has room for.
 	FrameEntries(payload []byte) []byte
-	// FrameAppended says that the log has taken them, and returns who waits for that to be durable;
-	// nil when there were none.
+	// FrameAppended is called once the log has accepted those entries. It returns their waiters, or
+	// nil if there were none.
 	FrameAppended() QueueTurns
-	// FramesWanted says whether there are more.
+	// FramesWanted reports whether more entries are pending.
 	FramesWanted() bool
-	// Changed goes on after an entry about a group that is none of its own frames.
+	// Changed is called after an entry from another source, such as a seek, changed a group.
 	Changed(*cursor.Entry)
-	// Fail ends everything that is in no frame yet.
+	// Fail fails everything that is not in a frame yet.
 	Fail(*proto.Error)
-	// counts tells how a group stands; false when it is no queue group.
+	// Stands returns a group's metrics, or false if it is not a queue group.
 	Stands(group string) (GroupQueue, bool)
 }
 
-// QueueTurns are what one frame says of queue groups.
+// QueueTurns are the queue group entries of one frame.
 type QueueTurns interface {
 	Stored()
 	Lost(*proto.Error)
 	Apply(*cursor.Table)
 }
 
-// cursorRequest is a client's.
+// cursorRequest is a CursorWrite for a client request.
 type cursorRequest struct {
 	CursorWrite
 	port.RequestTimeout
 	cursors *Cursors
 }
 
-// Receive takes one item about a group's progress.
+// Receive handles one request about a group's offset.
 func (cs *Cursors) Receive(r *mail.Request) {
 	m := cs.Groups
 	c := r.Body.(*mail.Cursor)
@@ -144,19 +143,19 @@ func (cs *Cursors) Receive(r *mail.Request) {
 	case cursor.Commit:
 		stale = known.Owner != c.Owner
 	}
-	if stale { // so it is told at once; the entry would do nothing
+	if stale { // reject it now, since the entry would have no effect
 		m.Refuse(r, StaleOwner(c.Group, cs.Partition, c.Owner, known.Owner))
 		return
 	}
 	if e.Kind == cursor.Own && known.Owner == c.Owner {
-		// a repetition: what makes an owner takes effect when it is durable
+		// This is a retry. Ownership takes effect only when durable, so respond now.
 		cs.answerOwned(r, c.Group)
 		return
 	}
 	if e.Kind == cursor.Commit && known.Passed(&e) &&
 		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Table.AllDurable()) {
 		m.Counts.Commits++
-		// a repetition too; of a topic that was raised to sync it still waits for the disk
+		// Also a retry. If the topic was raised to sync, this path requires a durable table.
 		cs.answer(r, c.Group, nil)
 		return
 	}
@@ -196,7 +195,7 @@ func (cs *Cursors) Write(w *CursorWrite) {
 	cs.ListDirty()
 }
 
-// ListDirty has the partition write a frame in this turn.
+// ListDirty schedules the partition to write a frame in this turn.
 func (cs *Cursors) ListDirty() {
 	if !cs.listed {
 		cs.listed = true
@@ -205,14 +204,14 @@ func (cs *Cursors) ListDirty() {
 	cs.List()
 }
 
-// writeDone takes an entry off the books; it takes effect, or never will.
+// writeDone removes an applied or failed entry from the pending counts.
 func (cs *Cursors) writeDone(w *CursorWrite) {
 	cs.Writes--
 	cs.Growth -= w.Growth
 	cs.Windows -= w.Windows
 }
 
-// List puts the partition among those that groups read.
+// List adds the partition to the shard's list of partitions that groups read.
 func (cs *Cursors) List() {
 	if !cs.known {
 		cs.known = true
@@ -234,7 +233,7 @@ func (m *Shard) FlushCursors() {
 	m.cursorDirty = kept
 }
 
-// flush returns whether nothing is left to append.
+// flush appends one frame, and reports whether nothing is left to append.
 func (cs *Cursors) flush() bool {
 	m := cs.Groups
 	f := cursorFrame{sync: cs.Topic.Config.Durability == core.DurabilitySync}
@@ -243,18 +242,18 @@ func (cs *Cursors) flush() bool {
 	for ; n < len(cs.gathered) && len(payload) < CursorFrameBytesMax; n++ {
 		e := &cs.gathered[n].Entry
 		payload = e.Append(payload)
-		// Who takes over reads when it is answered, so that must hold after a power cut too.
+		// A new owner starts reading after the response, so ownership must survive a power loss.
 		f.sync = f.sync || e.Kind != cursor.Commit
 	}
-	// The journal has one sync under way at a time. What comes meanwhile is on time for the next
-	// one when it is written after it, and takes one frame instead of one each turn.
+	// The journal runs one fsync at a time. Queue entries that arrive meanwhile can wait for it and
+	// still make the next fsync, in one frame instead of one per turn.
 	if n == len(cs.gathered) && (n > 0 || cs.queueFrames == 0) {
 		before := len(payload)
 		if cs.Queues != nil {
 			payload = cs.Queues.FrameEntries(payload)
 		}
 		queues = len(payload) > before
-		f.sync = f.sync || queues // what is leased and settled holds after a power cut
+		f.sync = f.sync || queues // leases and acks must survive a power loss
 	}
 	if m.cursorPayload = payload; n == 0 && !queues {
 		return !cs.wanted()
@@ -269,7 +268,7 @@ func (cs *Cursors) flush() bool {
 			cs.Fail(port.StorageError(err))
 			return true
 		}
-		return false // there is no room in this turn; the writes have their time-outs
+		return false // no room in this turn; the writes have their own timeouts
 	}
 	f.index = index
 	f.writes = append(f.writes, cs.gathered[:n]...)
@@ -283,12 +282,12 @@ func (cs *Cursors) flush() bool {
 	return !cs.wanted()
 }
 
-// wanted says whether there is more for another frame.
+// wanted reports whether entries are pending for another frame.
 func (cs *Cursors) wanted() bool {
 	return len(cs.gathered) > 0 || cs.Queues != nil && cs.Queues.FramesWanted()
 }
 
-// Advance lets entries take effect that have reached their level, and answers.
+// Advance applies the entries that have reached their durability level, and notifies their waiters.
 func (cs *Cursors) Advance() {
 	durable, written := cs.Replica.CommittedIndex(core.DurabilitySync),
 		cs.Replica.CommittedIndex(core.DurabilityBatch)
@@ -321,7 +320,7 @@ func (cs *Cursors) Advance() {
 	}
 }
 
-// Written answers a client.
+// Written responds to the client.
 func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {
 	if !c.Stop() {
 		return
@@ -339,14 +338,14 @@ func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {
 	}
 }
 
-// Failed answers a client whose entry is lost.
+// Failed responds to a client whose entry was lost.
 func (c *cursorRequest) Failed(_ *CursorWrite, err *proto.Error) {
 	if c.Stop() {
 		c.cursors.Groups.Refuse(&c.Request, err)
 	}
 }
 
-// answerOwned answers a take-over; a committed offset that the log no longer holds is told.
+// answerOwned responds to a takeover, with an error if the committed offset is out of range.
 func (cs *Cursors) answerOwned(r *mail.Request, group string) {
 	s, _ := cs.Table.Get(group)
 	var err *proto.Error
@@ -383,7 +382,7 @@ func (cs *Cursors) state(group string) mail.CursorState {
 	}
 }
 
-// Committed answers what a group has committed to all partitions of this shard.
+// Committed responds with a group's committed offsets in all partitions of this shard.
 func (m *Shard) Committed(r *mail.Request) {
 	if m.Stopping {
 		m.Refuse(r, port.ErrShuttingDown)
@@ -407,7 +406,7 @@ func (m *Shard) Committed(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// RollBack takes back what was lost with the log's tail.
+// RollBack undoes the entries that were lost when the log was truncated.
 func (cs *Cursors) RollBack(err *proto.Error) {
 	last := cs.Replica.LastIndex()
 	cs.Table.Rollback(last)
@@ -419,10 +418,10 @@ func (cs *Cursors) RollBack(err *proto.Error) {
 		}
 		cs.failFrame(&f, err)
 	}
-	cs.failQueues(err) // some of it may be about records that are lost
+	cs.failQueues(err) // pending entries may refer to lost records
 }
 
-// Fail ends everything that waits.
+// Fail fails all pending writes.
 func (cs *Cursors) Fail(err *proto.Error) {
 	for cs.Waiting.Len() > 0 {
 		f := cs.Waiting.Pop()
@@ -455,7 +454,7 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 	}
 }
 
-// Replay learns from a frame what Advance would have.
+// Replay applies a frame from the log, as Advance would have.
 func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	return cursor.Parse(payload, func(e *cursor.Entry) error {
 		if cs.Table.Apply(h.Index, e, false) == cursor.Unreadable {
@@ -466,8 +465,7 @@ func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	})
 }
 
-// Snapshot is the table at the log's end: what took effect, and what is in the log
-// behind it.
+// Snapshot returns the table as of the end of the log, including entries that are not yet applied.
 func (cs *Cursors) Snapshot() *cursor.Table {
 	if cs.Waiting.Len() == 0 {
 		return &cs.Table
@@ -485,7 +483,7 @@ func (cs *Cursors) Snapshot() *cursor.Table {
 	return at
 }
 
-// newer says whether the group has, or is about to have, an owner above an epoch.
+// newer reports whether the group has, or is about to have, an owner with a higher epoch.
 func (cs *Cursors) newer(group string, epoch int64) bool {
 	if s, _ := cs.Table.Get(group); s.Owner > epoch || cs.Table.Begun(group) > epoch {
 		return true

@@ -10,38 +10,37 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A group is deleted in three steps: every shard says what the group has committed, then every
-// shard deletes that, durably, and then the coordinator deletes the group. One whose time is over
-// stays when the first step finds that it has committed lately, or that it is a queue group whose
-// progress is still needed. A crash in between leaves a group without offsets, which is deleted
-// again.
+// A group is deleted in three steps: every shard reports the group's committed offsets, every shard
+// durably deletes them, and then the coordinator deletes the group. An expired group is kept if the
+// first step finds a recent commit, or that it is a queue group whose progress is still needed. A
+// crash in between leaves a group without offsets, which is deleted again.
 //
-// A question that comes late, when there is a new group of the name, does it no harm: it deletes
-// nothing that is owned above the epochs of the old one.
+// A late request cannot harm a new group with the same name, because it deletes nothing owned at an
+// epoch above the old group's.
 
 // deletionsMax bounds the groups of one coordinator whose offsets are being deleted at a time.
 const deletionsMax = 64
 
-// deletion is a group on its way out.
+// deletion is a group deletion in progress.
 type deletion struct {
 	coordinator *Coordinator
 	name        string
-	request     *mail.Request // of DELETE_GROUP; nil when its time was over
-	// steady time, milliseconds: later commits keep the group, unless it is certain to go
+	request     *mail.Request // the DELETE_GROUP; nil if the group expired
+	// steady time in milliseconds; a later commit keeps the group, unless certain is set
 	before  int64
 	certain bool
 
-	message   mail.Message    // what is asked
-	timer     port.Timer      // in a cluster: to ask anew when leaders have changed
+	message   mail.Message    // the current step's request
+	timer     port.Timer      // in a cluster, resends after leader changes
 	questions []port.Question // one for each shard
-	left      int             // that are not answered
+	left      int             // responses outstanding
 	deleting  bool            // the second step
 	owner     int64           // the highest epoch that owns a partition
 	latest    int64           // wall clock of the latest commit, milliseconds; 0 none
 	needed    bool            // some partition needs the progress of this queue group
 }
 
-// later is the later one of two moments that carry the wall clock of theirs; 0 is none.
+// later returns the later of two wall-clock timestamps, compared in steady time. 0 means none.
 func (m *Shard) later(a, b int64) int64 {
 	if a == 0 || b != 0 && m.SteadyOf(b) > m.SteadyOf(a) {
 		return b
@@ -65,7 +64,7 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 	return nil
 }
 
-// beginDeletion asks every shard what the group has committed.
+// beginDeletion asks every shard for the group's committed offsets.
 func (c *Coordinator) beginDeletion(e *coordinated, d *deletion) {
 	d.coordinator, d.name, d.owner = c, e.Name, e.Last
 	e.deletion = d
@@ -73,7 +72,7 @@ func (c *Coordinator) beginDeletion(e *coordinated, d *deletion) {
 	d.ask(mail.Message{Kind: mail.MessageFindOffsets, Group: d.name})
 }
 
-// ask puts a question to every shard.
+// ask sends a request to every shard.
 func (d *deletion) ask(message mail.Message) {
 	m := d.coordinator.shard()
 	if m.Options.Cluster != nil {
@@ -92,7 +91,7 @@ func (d *deletion) ask(message mail.Message) {
 // deletionLookNanos is how often a deletion that waits for shards looks at the metadata.
 const deletionLookNanos = int64(250 * time.Millisecond)
 
-// Expire begins the step again when partitions may have other leaders than those that were asked.
+// Expire restarts the step if partition leaders may have changed since the requests were sent.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
 	if m.Ports.View().Epoch() == d.message.Epoch {
@@ -103,7 +102,7 @@ func (d *deletion) Expire() {
 	d.ask(d.message)
 }
 
-// withdraw waits for no shard any more.
+// withdraw cancels the outstanding requests.
 func (d *deletion) withdraw() {
 	d.coordinator.shard().Wheel.Disarm(&d.timer)
 	for i := range d.questions {
@@ -111,7 +110,7 @@ func (d *deletion) withdraw() {
 	}
 }
 
-// FindOffsets tells what a group has committed to the partitions of this shard.
+// FindOffsets responds with a summary of a group's commits to this shard's partitions.
 func (m *Shard) FindOffsets(r *mail.Message) {
 	answer := mail.Message{Owner: -1}
 	for _, cs := range m.cursorPartitions {
@@ -147,23 +146,23 @@ type cursorDeletion struct {
 	left  int
 	lost  bool // an entry did not reach the disk
 
-	from     mail.Address // who waits for the answer
-	question uint64       // 0: nobody does
+	from     mail.Address // the requester
+	question uint64       // 0 if no response is expected
 }
 
-// DeleteOffsets deletes what a group has committed to the partitions of this shard.
+// DeleteOffsets deletes a group's offsets from this shard's partitions.
 func (m *Shard) DeleteOffsets(r *mail.Message) {
 	if slices.ContainsFunc(m.deletions, func(d *cursorDeletion) bool {
 		return d.from == r.From && d.question == r.Question
 	}) {
-		return // a repetition: the answer comes when it is durable
+		return // a retry; the response follows when the deletion is durable
 	}
 	d := &cursorDeletion{shard: m, from: r.From, question: r.Question}
 	m.deletions = append(m.deletions, d)
 	m.deleteCursors(r.Group, r.Owner, d)
 }
 
-// deleteCursors writes the entries, for partitions that nobody owns above an epoch.
+// deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
 func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
 	d.left = 1
 	for _, cs := range m.cursorPartitions {
@@ -177,17 +176,17 @@ func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
 	d.done()
 }
 
-// Written counts one partition off whose entry took effect.
+// Written marks one partition as done.
 func (d *cursorDeletion) Written(*CursorWrite, cursor.Outcome) { d.done() }
 
-// Failed does so too: the partition is deleted, or the entry is lost.
+// Failed also marks one partition as done. Either the partition was deleted or the entry was lost.
 func (d *cursorDeletion) Failed(_ *CursorWrite, err *proto.Error) {
 	d.lost = d.lost || err.Code != proto.CodeUnknownTopic
 	d.done()
 }
 
-// done counts one partition off, and tells the coordinator when it was the last. It is not told of
-// a deletion that is lost in part, and asks again.
+// done marks one partition as done, and responds to the coordinator after the last. If any entry
+// was lost, it does not respond, and the coordinator retries.
 func (d *cursorDeletion) done() {
 	if d.left--; d.left > 0 || d.question == 0 {
 		return
@@ -199,7 +198,7 @@ func (d *cursorDeletion) done() {
 	}
 }
 
-// Answered takes a shard's word, and goes on with the next step when it was the last one's.
+// Answered handles a shard's response, and starts the next step after the last one.
 func (d *deletion) Answered(answer *mail.Message) {
 	c := d.coordinator
 	e := c.ByName[d.name]
@@ -224,7 +223,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 	}
 	e.deletion = nil
 	c.asking--
-	if kept { // somebody has committed since
+	if kept { // there was a recent commit
 		e.EmptySince, e.Dirty = d.latest, true
 		c.Changed(e)
 		return
@@ -249,7 +248,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 	}
 }
 
-// armSweep sets when groups without members are looked at again.
+// armSweep schedules the next sweep of empty groups.
 func (c *Coordinator) armSweep() {
 	m := c.shard()
 	every := min(max(int64(m.Options.OffsetsRetention)/8, int64(100*time.Millisecond)),
@@ -263,7 +262,7 @@ func (c *Coordinator) armSweep() {
 // sweepMax bounds the groups that one step of the sweep looks at.
 const sweepMax = 1_000
 
-// Expire forgets groups that have had no members for too long, some at a time.
+// Expire deletes groups that have been empty for too long, a few at a time.
 func (c *Coordinator) Expire() {
 	m := c.shard()
 	c.tellExpired()
@@ -294,7 +293,7 @@ func (c *Coordinator) Expire() {
 // time.
 const expiredNamesMax = 20
 
-// tellExpired writes into the log which groups were forgotten since the last step of the sweep.
+// tellExpired logs the groups that expired since the last step of the sweep.
 func (c *Coordinator) tellExpired() {
 	if len(c.expired) == 0 {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Kind says how members share partitions. The numbers are those of the wire.
+// Kind determines how members share partitions. The values match the wire protocol.
 type Kind uint8
 
 const (
@@ -22,41 +22,40 @@ const (
 
 // Group is one consumer group.
 //
-// Invariants: members are in the order of their ids; no two have the same instance; a
-// partition of a stream group has at most one holder, and a target only if one of the members
-// wants its topic; one of a queue group has neither, and is shared by members that want its topic.
-// Epochs that were given out are at most Last.
+// Invariants: members are sorted by ID, and instance IDs are unique. A stream group's partition has
+// at most one holder, and a target only if a member subscribes to its topic. A queue group's
+// partition has neither, and is shared by subscribers. Issued epochs are at most Last.
 type Group struct {
 	Name       string
 	Kind       Kind
 	Last       int64 // the counter of all epochs
-	Epoch      int64 // of the last sharing out
+	Epoch      int64 // epoch of the last rebalance
 	EmptySince int64 // wall clock, milliseconds; 0 while there are members
 	Members    []*Member
-	Topics     []*Topic // what members want and there is, in the order of names
+	Topics     []*Topic // subscribed topics that exist, sorted by name
 
 	// nil unless its members use, or last used, Kafka's classic protocol
 	classic       *classic
-	shareSettings mail.ShareSettings // of a queue group
+	shareSettings mail.ShareSettings // for a queue group
 
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 
-	// desertions counts the times that its last member went. It is not stored.
+	// desertions counts how often the group became empty. It is not stored.
 	desertions uint64
 
-	// WeightMax is what Weight may grow to: the coordinator says what is left.
+	// WeightMax is the limit on Weight. The coordinator sets it from its remaining space.
 	WeightMax int
-	// SharesMax bounds the places that members of a queue group have in partitions, as long as
-	// each partition has one.
+	// SharesMax limits a queue group's member-partition pairs, but each partition gets at least one
+	// member.
 	SharesMax int
-	// LeftOut is how many topics, or growths of topics, the last look found no room for.
+	// LeftOut counts the new or grown topics that did not fit in the last scan.
 	LeftOut int
 
-	catalogEpoch uint64 // of the view that Topics were taken from; 0 none
-	catalogAt    int64  // monotonic, when
-	unlooked     bool   // somebody wants what has not been looked for yet
-	looked       int    // topics that were held against patterns, in this look
+	catalogEpoch uint64 // epoch of the view that Topics came from; 0 if none
+	catalogAt    int64  // monotonic time of that scan
+	unlooked     bool   // a subscription has not been resolved yet
+	looked       int    // topics checked against patterns in this scan
 }
 
 // Topic is a topic that the group shares.
@@ -66,49 +65,49 @@ type Topic struct {
 	Partitions []Partition
 }
 
-// Partition is one partition's place in the group.
+// Partition is the assignment state of one partition.
 type Partition struct {
-	Target *Member // nil: nobody wants it
+	Target *Member // nil if there is no subscriber
 	Holder *Member // nil: free
-	Epoch  int64   // under which the holder has it
+	Epoch  int64   // the holder's owner epoch
 
-	// of a queue group, in no order; they have it under the epochs of their memberships
+	// a queue group's members, unordered; they use the partition under their member epochs
 	Shared []*Member
 }
 
-// Member is one member.
+// Member is a consumer in a group.
 type Member struct {
 	ID, Instance, Client, Host string
 
-	Epoch     int64 // of the membership
+	Epoch     int64 // the member epoch
 	Session   int64 // nanoseconds
 	Rebalance int64
-	Names     []string // of topics, ascending
+	Names     []string // topic names, sorted
 	Pattern   string
-	Version   int64 // of the newest assignment
+	Version   int64 // version of the latest assignment
 	Away      bool  // a static member that has left and will come back
 
-	Heard int64 // monotonic, when it was last heard of
-	// MoveBy is when it is removed unless it has given up what it was told to; 0 while there is
-	// nothing.
+	Heard int64 // monotonic time of the last heartbeat
+	// MoveBy is the deadline for releasing revoked partitions, after which the member is removed.
+	// It is 0 if there are none.
 	MoveBy int64
 
 	classic  *classicMember  // in a classic group
-	consumer *consumerMember // of a client of Kafka's consumer protocol
+	consumer *consumerMember // for Kafka's consumer protocol
 
 	pattern *regexp.Regexp
-	load    int // partitions that are meant for it; while sharing out
-	marked  int // by sharing.mark; while sharing out
+	load    int // number of partitions assigned; valid during a rebalance
+	marked  int // set by sharing.mark; valid during a rebalance
 }
 
-// Catalog is what a group looks topics up in: a view of the metadata.
+// Catalog is the metadata view in which a group looks up topics.
 type Catalog interface {
 	Epoch() uint64
 	TopicByName(name string) *core.Topic
 	TopicsAfter(name string, each func(*core.Topic) bool)
 }
 
-// New makes a group without members. Its epochs begin above floor.
+// New creates an empty group whose epochs start above floor.
 func New(name string, kind Kind, floor, wallMillis int64) *Group {
 	return &Group{Name: name, Kind: kind, Last: floor, Epoch: floor, EmptySince: wallMillis,
 		Dirty: true, WeightMax: core.GroupRecordBytesMax, SharesMax: core.GroupSharesMax}
@@ -147,7 +146,7 @@ func (g *Group) Static(instance string) *Member {
 	return nil
 }
 
-// Joining is what a member says of itself.
+// Joining holds the parameters of a join request.
 type Joining struct {
 	ID, Instance, Client, Host string
 	Session, Rebalance         int64
@@ -155,7 +154,7 @@ type Joining struct {
 	Pattern                    string
 }
 
-// errFull reports a group with as many members as there may be.
+// errFull reports a group that has reached its member limit.
 var errFull = fmt.Errorf("the group has reached its limit of %d members",
 	core.GroupMembersMax)
 
@@ -170,8 +169,8 @@ func compile(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile(anchored)
 }
 
-// take gives a static member's place to a new process. What it has stays with it, under new
-// epochs: the old process may still run.
+// take hands a static membership to a new process. The member keeps its partitions, but under new
+// epochs, because the old process may still be running.
 func (g *Group) take(m *Member, j *Joining) {
 	i, _ := g.place(m.ID)
 	g.Members = slices.Delete(g.Members, i, i+1)
@@ -183,7 +182,7 @@ func (g *Group) take(m *Member, j *Joining) {
 	g.each(func(_ *Topic, p *Partition) {
 		if p.Holder == m && p.Target == m {
 			p.Epoch = m.Epoch
-		} else if p.Holder == m { // the new process has nothing to give up
+		} else if p.Holder == m { // the new process has nothing to release
 			p.Holder = nil
 		}
 	})
@@ -217,7 +216,7 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 	}
 }
 
-// Fence removes every member and returns an epoch above all that were given out.
+// Fence removes every member and returns an epoch higher than any issued before.
 func (g *Group) Fence(wallMillis int64) int64 {
 	for len(g.Members) > 0 {
 		g.remove(g.Members[len(g.Members)-1], wallMillis)
@@ -227,7 +226,7 @@ func (g *Group) Fence(wallMillis int64) int64 {
 	return g.Epoch
 }
 
-// Heartbeat takes note that a member lives and has applied a version of its assignment.
+// Heartbeat records that a member is alive and has applied a version of its assignment.
 func (g *Group) Heartbeat(m *Member, applied, now int64) {
 	m.Heard = now
 	if m.Away {
@@ -245,7 +244,7 @@ func (g *Group) Heartbeat(m *Member, applied, now int64) {
 	g.give()
 }
 
-// Deadline is when Expire may have something to do; false when it never has.
+// Deadline returns when Expire should run next, or false if there is no deadline.
 func (g *Group) Deadline() (at int64, ok bool) {
 	if g.classic != nil && g.classic.notBefore != 0 {
 		at, ok = g.classic.notBefore, true
@@ -265,7 +264,7 @@ func (g *Group) Deadline() (at int64, ok bool) {
 	return at, ok
 }
 
-// Postpone gives every member its time once more: it was the coordinator that slept.
+// Postpone restarts every member's timeouts after the coordinator itself was paused.
 func (g *Group) Postpone(now int64) {
 	for _, m := range g.Members {
 		m.Heard = now
@@ -275,7 +274,7 @@ func (g *Group) Postpone(now int64) {
 	}
 }
 
-// Settled says whether every partition is where it is meant to be.
+// Settled reports whether the group is stable, with every partition held by its target.
 func (g *Group) Settled() bool {
 	settled := g.classic == nil || g.classic.phase == classicEmpty ||
 		g.classic.phase == classicStable
@@ -283,7 +282,7 @@ func (g *Group) Settled() bool {
 	return settled
 }
 
-// leaving says whether a member has been told to give something up and has not.
+// leaving reports whether a member still holds a revoked partition.
 func (g *Group) leaving(m *Member) bool {
 	found := false
 	g.each(func(_ *Topic, p *Partition) { found = found || p.Holder == m && p.Target != m })
@@ -298,7 +297,7 @@ func (g *Group) each(visit func(*Topic, *Partition)) {
 	}
 }
 
-// give lets free partitions go to the members that they are meant for.
+// give assigns free partitions to their targets.
 func (g *Group) give() {
 	var given map[*Member]bool
 	epoch := int64(0)
@@ -312,7 +311,7 @@ func (g *Group) give() {
 		p.Holder, p.Epoch = p.Target, epoch
 		given[p.Target] = true
 	})
-	for m := range given { // the same number for all: no order shows
+	for m := range given { // all get the same version, so map order does not matter
 		m.Version = epoch
 	}
 }

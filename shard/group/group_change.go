@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// What follows from a change of a group is here: commands, time-outs and the catalog change it, and
-// its log makes that durable.
+// Commands, timeouts and metadata updates change a group. This file handles the consequences,
+// including making the change durable.
 
-// Changed goes on after a group may have changed: its record is stored, those who wait for
-// another assignment get it, and its next deadline is armed.
+// Changed must be called after a group may have changed. It schedules the record to be stored,
+// sends new assignments to waiting members, and arms the next deadline.
 func (c *Coordinator) Changed(e *coordinated) {
 	m := c.shard()
 	if e.Dirty && c.ByName[e.Name] == e {
@@ -37,7 +37,7 @@ func (c *Coordinator) Changed(e *coordinated) {
 				due = append(due, b)
 			}
 		}
-		slices.SortFunc(due, func(a, b *heartbeat) int { // no order of a map reaches an output
+		slices.SortFunc(due, func(a, b *heartbeat) int { // keep map order out of the output
 			if a.request.Received != b.request.Received {
 				return int(max(-1, min(1, a.request.Received-b.request.Received)))
 			}
@@ -59,11 +59,11 @@ func (c *Coordinator) schedule(e *coordinated) {
 	}
 }
 
-// pauseNanos is how late a deadline may be noticed and still count: beyond it, it was this
-// process that slept, and nobody could be heard.
+// pauseNanos is how late a deadline may be noticed and still count. A longer delay means that this
+// process was paused and could not receive heartbeats.
 const pauseNanos = int64(time.Second)
 
-// Expire removes members that were not heard of.
+// Expire removes members that timed out.
 func (e *coordinated) Expire() {
 	c := e.coordinator
 	m := c.shard()

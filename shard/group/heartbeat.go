@@ -6,12 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// A heartbeat waits until its member has something to be told, or its time is over.
+// A heartbeat is held until its member has an update or its wait time ends.
 
-// Expire answers a heartbeat that has waited long enough.
+// Expire responds to a heartbeat whose wait time has ended.
 func (b *heartbeat) Expire() { b.end() }
 
-// end answers a heartbeat that waits.
+// end responds to a waiting heartbeat.
 func (b *heartbeat) end() {
 	e := b.group
 	c := e.coordinator
@@ -30,7 +30,7 @@ func (b *heartbeat) end() {
 	c.reply(&b.request, e, nil, err)
 }
 
-// endBeats refuses the requests of members that wait.
+// endBeats fails the members' waiting requests.
 func (e *coordinated) endBeats(err *proto.Error) {
 	for _, member := range e.Members {
 		if b := e.beats[member]; b != nil {
@@ -42,7 +42,7 @@ func (e *coordinated) endBeats(err *proto.Error) {
 	e.endClassic(err)
 }
 
-// assignment is what a member may read.
+// assignment returns the partitions that a member may read.
 func assignment(g *Group, m *Member) proto.GroupAssignment {
 	settled := true
 	topics := partitionsWhere(g, func(p *Partition) bool {
@@ -52,7 +52,7 @@ func assignment(g *Group, m *Member) proto.GroupAssignment {
 		settled = settled && (p.Target != m || p.Holder == m)
 		return p.Holder == m && p.Target == m
 	})
-	if g.Kind == Queue { // nothing moves between its members, so only the membership can pass
+	if g.Kind == Queue { // partitions have no single owner, so use the member epoch
 		for i := range topics {
 			for k := range topics[i].Partitions {
 				topics[i].Partitions[k].OwnerEpoch = m.Epoch

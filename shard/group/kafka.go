@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Error codes that are steps of Kafka's group protocols. What also happens to native commands is a
+// Error codes specific to Kafka's group protocols. Errors shared with native commands are a
 // *proto.Error, which the session translates.
 const (
 	kafkaNone                 int16 = 0
@@ -27,7 +27,7 @@ const (
 	kafkaInvalidPattern       int16 = 128
 )
 
-// receiveKafka takes a Kafka client's request.
+// receiveKafka handles a Kafka client's request.
 func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) *proto.Error {
 	switch b := command.Kafka.Request.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -60,7 +60,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 	return nil
 }
 
-// kafkaMember finds who a request speaks for.
+// kafkaMember finds the member that a request refers to.
 func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 	m := g.Member(id)
 	switch static := g.Static(instance); {
@@ -72,7 +72,7 @@ func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 	return m, kafkaNone
 }
 
-// otherProtocol refuses a member that cannot share a group with those that it has.
+// otherProtocol returns the error for a client whose protocol is incompatible with the group.
 func otherProtocol(e *coordinated) *proto.Error {
 	is := "is a consumer group with broker-side partition assignment"
 	switch {
@@ -85,8 +85,7 @@ func otherProtocol(e *coordinated) *proto.Error {
 		core.Quote(e.Name), is)
 }
 
-// endClassicProtocol lets a group without members go over to assignments by the broker. Its offsets
-// stay.
+// endClassicProtocol switches an empty group to broker-side assignment. Its offsets are kept.
 func (e *coordinated) endClassicProtocol() *proto.Error {
 	switch {
 	case e.classic == nil:

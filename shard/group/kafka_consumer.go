@@ -12,9 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Kafka's consumer protocol (KIP-848) moves partitions as a stream group does, so its clients are
-// ordinary members, beside native ones. Where those name the version of the assignment that they
-// have applied, these list the partitions that they own.
+// Kafka's consumer protocol (KIP-848) moves partitions the way a stream group does, so its clients
+// are ordinary members alongside native ones. Native members report the assignment version that
+// they applied, whereas Kafka members list the partitions that they own.
 
 const (
 	// Member epochs with which a heartbeat joins, leaves, or leaves to come back.
@@ -22,18 +22,19 @@ const (
 	consumerLeaves  = -1
 	consumerReturns = -2
 
-	// The broker chooses the times. A heartbeat cannot wait here as a native one does, because
-	// commits queue behind it on its connection; it comes more often while partitions move.
+	// The broker chooses the timing. Unlike a native heartbeat, a Kafka heartbeat cannot be held,
+	// because that would block later commits on its connection. Instead, clients send it more often
+	// during a rebalance.
 	consumerSession          = 45 * time.Second
 	consumerBeatMillis       = 1000
 	consumerBeatMillisMoving = 100
 )
 
-// consumerMember is what is known of a Kafka client's side. It is not stored: clients say
-// everything again to a new coordinator.
+// consumerMember is the known state of a Kafka client. It is not stored, because clients resend
+// everything to a new coordinator.
 type consumerMember struct {
 	sent   int64                   // the version of the last assignment that it was sent
-	owned  map[topicPartition]bool // what it has listed or was sent since; nil: unknown
+	owned  map[topicPartition]bool // partitions it listed or was sent since; nil if unknown
 	ranged bool                    // it has asked for the assignor "range"
 }
 
@@ -42,10 +43,10 @@ type topicPartition struct {
 	number int32
 }
 
-// kafkaEpoch is an epoch as a positive number of 32 bits.
+// kafkaEpoch maps an epoch to a positive int32.
 func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 
-// heartbeatConsumer takes ConsumerGroupHeartbeat.
+// heartbeatConsumer handles ConsumerGroupHeartbeat.
 func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHeartbeatRequest,
 	kind Kind, command *mail.GroupCommand) *proto.Error {
 	if b.MemberID == "" && b.MemberEpoch == consumerJoins {
@@ -128,7 +129,7 @@ func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	return e.reconcile(m, b, now)
 }
 
-// subscribeConsumer makes a member, when m is nil, or changes what it reads.
+// subscribeConsumer creates a member if m is nil, or else changes its subscription.
 func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	command *mail.GroupCommand, now int64) (*Member, *kmsg.ConsumerGroupHeartbeatResponse) {
 	j := &Joining{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
@@ -155,7 +156,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 	if b.ServerAssignor != nil {
 		state.ranged = *b.ServerAssignor == "range"
 	}
-	// Who asks for ranges relies on having the same partitions of every topic.
+	// A client that asks for the range assignor expects the same partitions of every topic.
 	if state.ranged && (len(j.Names) > 1 || j.Pattern != "") ||
 		!slices.Contains([]string{"", "uniform", "range"}, textOf(b.ServerAssignor)) {
 		return nil, consumerRefused(kafkaUnsupportedAssignor,
@@ -169,7 +170,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 	return m, nil
 }
 
-// reconcile frees what a member has given up, and tells it its assignment unless it knows it.
+// reconcile frees the partitions that a member released, and sends its assignment if it is new.
 func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	now int64) *kmsg.ConsumerGroupHeartbeatResponse {
 	state, listed := m.consumer, b.Topics != nil || b.MemberEpoch == consumerJoins
@@ -216,7 +217,7 @@ func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	return response
 }
 
-// ownsAny says whether the client may still read one of the partitions.
+// ownsAny reports whether the client may still be reading one of the partitions.
 func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -228,7 +229,7 @@ func (m *consumerMember) ownsAny(topics []proto.AssignedTopic) bool {
 	return false
 }
 
-// holder is the member that has a partition; nil when none has.
+// holder returns the member that holds a partition, or nil.
 func (g *Group) holder(id topicPartition) *Member {
 	for _, t := range g.Topics {
 		if t.ID == id.topic && id.number >= 0 && int(id.number) < len(t.Partitions) {

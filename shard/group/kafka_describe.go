@@ -14,13 +14,13 @@ import (
 
 // Every group is shown through both protocols, whichever its members use.
 
-// consumerProtocolType is that of classic members whose metadata and assignments can be read here.
+// consumerProtocolType identifies classic members whose metadata and assignments can be decoded.
 const consumerProtocolType = "consumer"
 
 var classicPhaseNames = [...]string{classicEmpty: "Empty", classicJoining: "PreparingRebalance",
 	classicSyncing: "CompletingRebalance", classicStable: "Stable"}
 
-// kafkaListing is a group in Kafka's terms.
+// kafkaListing describes a group in Kafka's terms.
 func (e *coordinated) kafkaListing() kmsg.ListGroupsResponseGroup {
 	g := kmsg.ListGroupsResponseGroup{Group: e.Name, ProtocolType: consumerProtocolType,
 		GroupType: "consumer", GroupState: "Stable"}
@@ -50,7 +50,7 @@ func (c *Coordinator) listKafka(r *mail.Request, b *kmsg.ListGroupsRequest) {
 	c.reply(r, nil, groups, nil)
 }
 
-// nameFilter passes the names in any case, or all when none are given.
+// nameFilter matches the names case-insensitively, or everything if there are none.
 func nameFilter(names []string) func(string) bool {
 	wanted := make(map[string]bool)
 	for _, name := range names {
@@ -59,8 +59,8 @@ func nameFilter(names []string) func(string) bool {
 	return func(name string) bool { return len(wanted) == 0 || wanted[strings.ToLower(name)] }
 }
 
-// describeClassic answers DescribeGroups. Groups that the broker assigns are described as if they
-// were classic ones, for tools that know no others.
+// describeClassic handles DescribeGroups. Groups with broker-side assignment are described as
+// classic groups, for tools that support only those.
 func (c *Coordinator) describeClassic(r *mail.Request, name string) *proto.Error {
 	e := c.ByName[name]
 	if e == nil {
@@ -94,7 +94,7 @@ func (c *Coordinator) describeClassic(r *mail.Request, name string) *proto.Error
 	return nil
 }
 
-// describeConsumer answers ConsumerGroupDescribe. Clients take "not found" as the sign to ask
+// describeConsumer handles ConsumerGroupDescribe. On "not found", clients fall back to
 // DescribeGroups.
 func (c *Coordinator) describeConsumer(r *mail.Request, name string, kind Kind) *proto.Error {
 	e := c.ByName[name]
@@ -135,8 +135,8 @@ func kafkaHost(address string) string {
 	return "/" + strings.Trim(address, "[]")
 }
 
-// shownAssignment is a member's assignment for DESCRIBE_GROUP. Of a classic member it is what its
-// leader has said, as far as those partitions exist.
+// shownAssignment returns a member's assignment for DESCRIBE_GROUP. For a classic member, it is the
+// leader's assignment, limited to partitions that exist.
 func shownAssignment(g *Group, m *Member, catalog Catalog) proto.GroupAssignment {
 	if g.classic == nil {
 		return assignment(g, m)
@@ -168,7 +168,7 @@ func shownAssignment(g *Group, m *Member, catalog Catalog) proto.GroupAssignment
 	return shown
 }
 
-// subscribed are the topics that members read; false when their protocol does not tell.
+// subscribed returns the topics that members read, or false if their protocol is opaque.
 func (g *Group) subscribed() (map[string]bool, bool) {
 	names := make(map[string]bool)
 	for _, t := range g.Topics {

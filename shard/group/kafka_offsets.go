@@ -10,23 +10,23 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Kafka's clients send offsets to the coordinator, which passes them on to the partitions' leaders
-// (cursor_message.go). Their commits may go back, so each is a seek under an epoch of its own: one
-// that comes twice or late changes nothing. docs/adr/0039-kafka-groups.md has the reasons.
+// Kafka clients send offsets to the coordinator, which forwards them to the partition leaders
+// (cursor_message.go). Their commits may move backward, so each is a seek with its own epoch, and a
+// duplicate or late one has no effect. See docs/adr/0039-kafka-groups.md.
 
 const (
-	// commitEpochsReserved is how many commits one write of the group's record provides for.
+	// commitEpochsReserved is how many commit epochs one write of the group's record reserves.
 	commitEpochsReserved = 1024
 
-	// offsetQuestionsMax bounds the partitions that one request asks at a time.
+	// offsetQuestionsMax limits how many partitions one request queries at a time.
 	offsetQuestionsMax = 256
 
-	// offsetsTimeout is how long partitions may stay silent. Heartbeats queue behind the request
-	// on its connection, so it is shorter than a session.
+	// offsetsTimeout is how long to wait for partitions. The request blocks later heartbeats on its
+	// connection, so this is shorter than a session timeout.
 	offsetsTimeout = 5 * time.Second
 )
 
-// offsets takes OffsetFetch, OffsetCommit, OffsetDelete, or their like for share groups.
+// offsets handles OffsetFetch, OffsetCommit, OffsetDelete and their share group equivalents.
 func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	command *mail.GroupCommand) (err *proto.Error) {
 	name := command.Kafka.Group
@@ -59,7 +59,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		return otherProtocol(e)
 	case b.Op == mail.OffsetsCommit:
 		if e.record == nil && !e.dirty && command.View.Level() >= core.LevelCluster {
-			e.classic = &classic{} // a new group without a protocol type: tools call it simple
+			e.classic = &classic{} // no protocol type, which tools call a simple group
 		}
 		e.checkCommit(b)
 	case kind == Queue && len(e.Members) > 0, kind == Stream && !e.checkDelete(b):
@@ -72,8 +72,8 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 	return nil
 }
 
-// commitEpoch is an epoch above all that the group has given out. It may be used once the record is
-// durable.
+// commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
+// record is durable.
 func (e *coordinated) commitEpoch() int64 {
 	if e.reserved.left == 0 || e.reserved.last != e.Last {
 		e.Last, e.Dirty = e.Last+commitEpochsReserved, true
@@ -103,7 +103,7 @@ func (e *coordinated) checkCommit(b *mail.GroupOffsets) {
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
 		o.Refused = code
-		// Kafka lets members commit for each other. A native one would lose its partition by that.
+		// Kafka lets members commit for each other, but that would fence a native member.
 		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
 		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
 			o.Refused = kafkaStaleMemberEpoch
@@ -111,7 +111,8 @@ func (e *coordinated) checkCommit(b *mail.GroupOffsets) {
 	}
 }
 
-// checkDelete refuses the offsets of topics that are being read; false when that may be any.
+// checkDelete rejects the offsets of subscribed topics. It returns false if the subscriptions are
+// unknown.
 func (e *coordinated) checkDelete(b *mail.GroupOffsets) bool {
 	read, known := e.subscribed()
 	for i := range b.Offsets {
@@ -122,21 +123,21 @@ func (e *coordinated) checkDelete(b *mail.GroupOffsets) bool {
 	return known
 }
 
-// offsetsCall asks the partitions for one request. Once begun it needs no coordinator. A connection
-// has a bounded number of requests under way, which bounds the calls.
+// offsetsCall queries the partitions for one request. Once started, it needs no coordinator. Each
+// connection's limit on requests in flight bounds the number of calls.
 type offsetsCall struct {
 	shard   *Shard
 	request mail.Request
 	group   string
 	view    core.View
 	body    *mail.GroupOffsets
-	epoch   int64 // of what it writes; 0: it reads
+	epoch   int64 // epoch for writes; 0 for reads
 
 	timer     port.Timer
 	questions []*offsetQuestion
-	open      int                       // questions without an answer
-	next      int                       // of body.Offsets, to be asked
-	found     map[core.PartitionID]bool // while shards are asked which partitions have an offset
+	open      int                       // responses outstanding
+	next      int                       // next index in body.Offsets to query
+	found     map[core.PartitionID]bool // partitions with an offset, while shards are queried
 }
 
 // offsetQuestion is for the partition of an offset, or for a shard when offset is nil.
@@ -149,7 +150,8 @@ type offsetQuestion struct {
 func (c *offsetsCall) proceed() {
 	if c.body.Op == mail.OffsetsFetchAll {
 		c.found = make(map[core.PartitionID]bool)
-		// A node that is down leads nothing for long, and must not be waited for.
+		// Skip nodes that lead nothing. A node that is down soon loses its leaderships, and must
+		// not be waited for.
 		leads := make(map[core.NodeID]bool)
 		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
 		for _, to := range c.shard.Addresses() {
@@ -178,7 +180,7 @@ func (c *offsetsCall) ask(o *mail.GroupOffset, message *mail.Message) {
 	c.shard.Ask(&q.Question, q, message)
 }
 
-// advance asks the next partitions, and answers after the last.
+// advance queries the next partitions, and responds after the last.
 func (c *offsetsCall) advance() {
 	m, b := c.shard, c.body
 	if c.found != nil && c.open == 0 {
@@ -212,7 +214,7 @@ func (c *offsetsCall) advance() {
 	m.Reply(&c.request, b)
 }
 
-// Answered takes the word of a partition, or of a shard.
+// Answered handles the response of a partition or shard.
 func (q *offsetQuestion) Answered(answer *mail.Message) {
 	c, o := q.call, q.offset
 	switch {
@@ -229,7 +231,7 @@ func (q *offsetQuestion) Answered(answer *mail.Message) {
 	c.advance()
 }
 
-// Expire gives up.
+// Expire fails the request with a timeout.
 func (c *offsetsCall) Expire() {
 	for _, q := range c.questions {
 		q.Withdraw()

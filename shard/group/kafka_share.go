@@ -12,9 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Kafka's share groups (KIP-932) are queue groups. Their members tell a partition's leader neither
-// their epoch nor where to begin, so its node asks the coordinator. Question and answer have the
-// body
+// Kafka's share groups (KIP-932) are queue groups. Their members send a partition's leader neither
+// their epoch nor where to start, so the leader's node asks the coordinator. The request and the
+// response have this body:
 //
 //	earliest i32 | lease milliseconds i32 | member id to the end
 const shareSettingsBytes = 4 + 4
@@ -32,7 +32,7 @@ func parseShareSettings(b []byte) (s mail.ShareSettings, rest []byte) {
 		LeaseMillis: int32(binary.BigEndian.Uint32(b[4:]))}, b[shareSettingsBytes:]
 }
 
-// heartbeatShare takes ShareGroupHeartbeat: that of the consumer protocol, with nothing to give up.
+// heartbeatShare handles ShareGroupHeartbeat as a consumer heartbeat with no partitions to release.
 func (c *Coordinator) heartbeatShare(r *mail.Request, b *kmsg.ShareGroupHeartbeatRequest,
 	command *mail.GroupCommand) *proto.Error {
 	beat := &kmsg.ConsumerGroupHeartbeatRequest{Group: b.GroupID, MemberID: b.MemberID,
@@ -51,7 +51,7 @@ type shareQuestion struct {
 	timer   port.Timer
 }
 
-// AskShareGroup takes mail.RequestShareGroup.
+// AskShareGroup handles mail.RequestShareGroup.
 func (m *Shard) AskShareGroup(r *mail.Request) {
 	b, q := r.Body.(*mail.ShareGroup), &shareQuestion{shard: m, request: *r}
 	m.Wheel.Arm(&q.timer, q, m.Now+int64(offsetsTimeout))
@@ -59,7 +59,7 @@ func (m *Shard) AskShareGroup(r *mail.Request) {
 		Group: b.Group, Body: append(appendShareSettings(nil, b.Settings), b.Member...)})
 }
 
-// Answered passes the coordinator's word on.
+// Answered forwards the coordinator's response.
 func (q *shareQuestion) Answered(answer *mail.Message) {
 	q.shard.Wheel.Disarm(&q.timer)
 	b := q.request.Body.(*mail.ShareGroup)
@@ -73,14 +73,14 @@ func (q *shareQuestion) Answered(answer *mail.Message) {
 	q.shard.Reply(&q.request, b)
 }
 
-// Expire gives up.
+// Expire fails the request with a timeout.
 func (q *shareQuestion) Expire() {
 	q.Withdraw()
 	q.shard.Refuse(&q.request, port.ErrTimedOutRequest)
 }
 
-// ShareGroup answers mail.MessageShareGroup. A change is answered when it is asked again and has
-// become durable.
+// ShareGroup handles mail.MessageShareGroup. A change gets its response when the request is retried
+// after the change is durable.
 func (c *Coordinator) ShareGroup(r *mail.Message) {
 	change, member := parseShareSettings(r.Body)
 	answer := mail.Message{Owner: -1}
@@ -107,7 +107,7 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 	c.shard().AnswerQuestion(r.From, r.Question, answer)
 }
 
-// changeShareSettings carries a question out once, so that a repetition undoes no later change.
+// changeShareSettings applies a request only once, so that a retry cannot undo a later change.
 func (e *coordinated) changeShareSettings(change mail.ShareSettings, r *mail.Message) {
 	if e.changedBy == nil {
 		e.changedBy = make(map[mail.Address]uint64)

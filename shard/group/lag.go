@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What a page shows of groups is made beside the shard's work, so its cost is bounded: a pass
-// goes through the committed offsets in steps, and shows the groups that come first by name.
-// The others are added up.
+// Group metrics are computed alongside the shard's other work, so their cost is bounded. A pass
+// scans the committed offsets in steps. It reports the first groups by name individually, and sums
+// the others.
 
 // Lag is how far a group is behind in the partitions of a shard.
 type Lag struct {
@@ -32,43 +32,43 @@ func (g *Lag) Add(o *Lag) {
 }
 
 const (
-	// shownMax bounds the groups that a snapshot shows one by one: the first by name,
-	// so that they stay the same.
+	// shownMax limits the groups that a snapshot reports individually. They are the first by name,
+	// so the set is stable.
 	shownMax = 1_000
 
-	// readersMax bounds the pairs of group and topic that it shows.
+	// readersMax limits the reported pairs of group and topic.
 	readersMax = 10_000
 
-	// lagEntriesNow bounds the offsets that a snapshot looks at before it is handed out,
-	// LagEntriesMax those of a step between two turns.
+	// lagEntriesNow limits the offsets scanned before a snapshot is returned. lagEntriesMax limits
+	// those scanned in one step between turns.
 	lagEntriesNow = 4_000
 	lagEntriesMax = 2_000
 	lagStepNanos  = int64(4 * time.Millisecond)
 )
 
-// lagPass adds up what groups are behind.
+// lagPass sums the lag of groups.
 //
-// Invariants: sums are in the order of names, ByName holds the same; what was pushed out by
-// names before its own is in others.
+// Invariants: sums is sorted by name, and byName has the same entries. Groups displaced by earlier
+// names are added to others.
 type lagPass struct {
 	shard   *Shard
-	timer   port.Timer // of the next step
+	timer   port.Timer // for the next step
 	running bool
-	next    int // of Shard.cursorPartitions
+	next    int // index into Shard.cursorPartitions
 	sums    []*Lag
 	byName  map[string]*Lag
 	others  Lag
-	behind  []lagging   // of one partition, used again
-	oldest  core.Offset // of what was found in the partition at next; its end at first
-	halfway bool        // some groups of that partition were looked at
+	behind  []lagging   // for one partition; reused
+	oldest  core.Offset // lowest offset found in the current partition; initially its end
+	halfway bool        // the current partition is partly scanned
 
-	Done       []Lag // of the last whole pass, in the order of names; never changed
+	Done       []Lag // result of the last complete pass, sorted by name; immutable
 	doneOthers Lag
 
-	readers, DoneReaders map[Reader]int64 // records behind
+	readers, DoneReaders map[Reader]int64 // lag in records
 
 	queues          queueSums
-	DoneQueues      []GroupQueue // likewise
+	DoneQueues      []GroupQueue // result of the last complete pass
 	DoneQueueOthers GroupQueue
 
 	looks lagLooks
@@ -77,11 +77,11 @@ type lagPass struct {
 // lagging is a group that has not committed everything.
 type lagging struct {
 	group string
-	at    core.Offset // the first that is not committed
+	at    core.Offset // the first uncommitted offset
 }
 
-// Lags goes on with the pass, or begins one, and returns what the last whole one found. A machine
-// that stops begins nothing: its disk is closed when what was under way has ended.
+// Lags continues or starts a pass, and returns the result of the last complete one. A stopping
+// shard starts no work, because its disk is closed once the I/O in flight ends.
 func (m *Shard) Lags() (groups []Lag, others Lag) {
 	pass := &m.Lag
 	if m.Stopping {
@@ -97,7 +97,7 @@ func (m *Shard) Lags() (groups []Lag, others Lag) {
 	return pass.Done, pass.doneOthers
 }
 
-// Expire goes on with a pass that was too long for its snapshot.
+// Expire continues a pass that did not finish within its snapshot.
 func (l *lagPass) Expire() {
 	if !l.shard.Stopping {
 		l.step(lagEntriesMax)
@@ -126,8 +126,8 @@ func (l *lagPass) dropped(place int) {
 	}
 }
 
-// look adds groups of the partition at next, up to a number, and returns how many. When it has
-// added all, it goes on to the next partition.
+// look adds up to most groups of the current partition, and returns how many. After the last group,
+// it advances to the next partition.
 func (l *lagPass) look(p *Cursors, most int) (looked int) {
 	end, start, now := p.HighWatermark(), p.Replica.LogStartOffset(), l.shard.Now
 	marks, table := &p.marks, &p.Table
@@ -136,9 +136,9 @@ func (l *lagPass) look(p *Cursors, most int) (looked int) {
 		l.oldest = end
 	}
 	l.behind = l.behind[:0]
-	all := table.Walk(most, func(group string, s *cursor.State) { // sums alone: no order shows
+	all := table.Walk(most, func(group string, s *cursor.State) { // order does not affect sums
 		looked++
-		at := max(core.Offset(s.Offset), start) // with nothing committed, all is behind
+		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start
 		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})
 		l.addQueue(p, group)
 		reader := Reader{group, p.Topic.Name}
@@ -168,7 +168,7 @@ func (l *lagPass) look(p *Cursors, most int) (looked int) {
 	return looked
 }
 
-// sum is what a group is added to.
+// sum returns the total that a group is added to.
 func (l *lagPass) sum(group string) *Lag {
 	if sum := l.byName[group]; sum != nil {
 		return sum

@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	// lagLooksMax bounds the records in memory that one pass looks at to tell their age,
-	// lagReadBytesMax what it reads of others, but for the last one, which may begin a large
-	// segment without an index. lagReadingMax bounds how many are read at a time.
+	// lagLooksMax limits the in-memory records whose age one pass checks. lagReadBytesMax limits
+	// its disk reads, except for the last, which may open a large segment without an index.
+	// lagReadingMax limits concurrent reads.
 	lagLooksMax     = 1_000
 	lagReadBytesMax = 32 << 20
 	lagReadingMax   = 4
 )
 
-// lagLooks ask the log when records were stored, where the marks of a partition leave that in
-// doubt: after a start, and where groups are behind by more than the marks reach back. What is
-// learned stays a mark, so only offsets that are new are asked for.
+// lagLooks reads record timestamps from the log when a partition's marks are too imprecise: after
+// startup, and when a group lags beyond the oldest mark. Results become marks, so only new offsets
+// are looked up.
 type lagLooks struct {
-	wanted  []core.Offset // of one partition, used again
-	looks   int           // that this pass may still do in memory
-	bytes   int64         // and may still read
-	reading int           // under way
-	from    int           // partitions before this place were served by the pass before
-	missed  int           // the first place where something was left for the next pass; -1 none
+	wanted  []core.Offset // for one partition; reused
+	looks   int           // in-memory lookups left in this pass
+	bytes   int64         // disk bytes left in this pass
+	reading int           // reads in flight
+	from    int           // the previous pass covered the partitions before this index
+	missed  int           // first partition with work left for the next pass, or -1
 }
 
 func (l *lagLooks) begin() {
@@ -39,7 +39,7 @@ func (l *lagLooks) end() {
 
 func (l *lagLooks) want(offset core.Offset) { l.wanted = append(l.wanted, offset) }
 
-// ask looks at what is wanted of the partition at a place, as far as it may.
+// ask looks up the wanted offsets of the partition at index place, within the budget.
 func (l *lagLooks) ask(p *Cursors, place int) {
 	if place >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
@@ -62,7 +62,7 @@ func (l *lagLooks) ask(p *Cursors, place int) {
 	l.wanted = l.wanted[:0]
 }
 
-// may takes one look off what the pass may do.
+// may charges one lookup to the pass's budget, and reports whether it is allowed.
 func (l *lagLooks) may(cost int64) bool {
 	if cost == 0 {
 		l.looks--
@@ -82,7 +82,7 @@ type lagRead struct {
 	partition *Cursors
 }
 
-// ReadDone takes down what was read. What cannot be read counts from when it was first seen.
+// ReadDone records the timestamp. An unreadable record's age counts from when it was first seen.
 func (l *lagRead) ReadDone(r *segment.Read) {
 	p := l.partition
 	m := p.Groups

@@ -12,28 +12,28 @@ const (
 	// the next, they reach back from two seconds to a month.
 	lagMarksMax = 64
 
-	// lagDoubt is how far apart marks may be before the log is asked, or else a part of the
-	// age: what is a day behind need not be told to the second.
+	// The log is consulted when marks are further apart than both lagDoubt and 1/lagDoubtPart of
+	// the age. A lag of a day need not be accurate to the second.
 	lagDoubt     = int64(2 * time.Second)
 	lagDoubtPart = 4
 )
 
-// LagMarks say when records of a partition were stored: those below a mark's end at its time
-// or before, the others not before.
+// LagMarks bound when a partition's records were stored. Records below a mark's end were stored no
+// later than its time, and the others no earlier.
 //
-// Invariants: ends rise strictly, times never fall; there are at most LagMarksMax.
+// Invariants: ends rise strictly, times never fall, and there are at most lagMarksMax marks.
 type LagMarks []lagMark
 
 type lagMark struct {
-	base core.Offset // what lies in [base, end) was stored at that very time
+	base core.Offset // records in [base, end) were stored exactly at this time
 	end  core.Offset
-	at   int64 // monotonic; below 0 it was before this clock began
+	at   int64 // monotonic; negative if before the clock started
 }
 
-// note takes down that the high watermark is at end now.
+// note records that the high watermark is now at end.
 func (l *LagMarks) note(end core.Offset, now int64) {
 	n := len(*l)
-	for n > 0 && (*l)[n-1].end > end { // the log was cut
+	for n > 0 && (*l)[n-1].end > end { // the log was truncated
 		n--
 	}
 	if *l = (*l)[:n]; n > 0 && (*l)[n-1].end == end {
@@ -42,17 +42,17 @@ func (l *LagMarks) note(end core.Offset, now int64) {
 	l.insert(n, lagMark{end, end, now}, now)
 }
 
-// learn takes down when [base, end) was stored, as the log says.
+// learn records when [base, end) was stored, according to the log.
 func (l *LagMarks) learn(base, end core.Offset, at, now int64) {
 	i := l.behind(base)
-	if i == len(*l) { // cut meanwhile, or not visible yet
+	if i == len(*l) { // truncated meanwhile, or not visible yet
 		return
 	}
 	at = min(at, (*l)[i].at)
 	if i > 0 {
 		at = max(at, (*l)[i-1].at)
 	}
-	if (*l)[i].end <= end { // of a batch that a mark lies in
+	if (*l)[i].end <= end { // an existing mark falls within the batch
 		if (*l)[i].base > base {
 			(*l)[i].base, (*l)[i].at = base, at
 		}
@@ -68,8 +68,8 @@ func (l *LagMarks) insert(i int, mark lagMark, now int64) {
 	}
 }
 
-// thin gives up the mark that is missed least: the gap that it leaves is the smallest part of
-// its age. The ends stay: the first says how old the oldest is, the last what is new.
+// thin drops the mark whose removal leaves the smallest gap relative to its age. The first and last
+// marks stay, because they date the oldest and the newest records.
 func (l *LagMarks) thin(now int64) {
 	least, place := 0.0, -1
 	for i := 1; i < len(*l)-1; i++ {
@@ -81,14 +81,14 @@ func (l *LagMarks) thin(now int64) {
 	*l = slices.Delete(*l, place, place+1)
 }
 
-// trim forgets what no offset from oldest on asks for.
+// trim drops the marks that offsets from oldest on do not need.
 func (l *LagMarks) trim(oldest core.Offset) {
-	if n := l.behind(oldest) - 1; n > 0 { // the one before says how far the doubt reaches
+	if n := l.behind(oldest) - 1; n > 0 { // keep the previous mark, which bounds the error
 		*l = slices.Delete(*l, 0, n)
 	}
 }
 
-// behind is the first mark whose end lies behind an offset, or their number.
+// behind returns the index of the first mark whose end is after offset, or len(l).
 func (l LagMarks) behind(offset core.Offset) int {
 	i, _ := slices.BinarySearchFunc(l, offset, func(m lagMark, offset core.Offset) int {
 		if m.end > offset {
@@ -99,8 +99,7 @@ func (l LagMarks) behind(offset core.Offset) int {
 	return i
 }
 
-// age is for how long the record at an offset is there, at least, and whether it may be there
-// for much longer.
+// age returns the minimum age of the record at an offset, and whether it could be much older.
 func (l LagMarks) age(offset core.Offset, now int64) (age int64, doubt bool) {
 	i := l.behind(offset)
 	if i == len(l) {

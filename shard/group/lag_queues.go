@@ -6,14 +6,14 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// queueSums are the queue groups among those whose lag a pass adds up; those that it shows, by
-// their sum.
+// queueSums holds the queue group metrics of a lag pass. Individually reported groups are keyed by
+// their Lag.
 type queueSums struct {
 	bySum  map[*Lag]*GroupQueue
 	others GroupQueue
 }
 
-// addQueue takes down a group of a partition.
+// addQueue adds a queue group's metrics for one partition.
 func (l *lagPass) addQueue(p *Cursors, group string) {
 	if p.Queues == nil {
 		return
@@ -69,7 +69,7 @@ func (s *queueSums) pushOut(sum *Lag) {
 	}
 }
 
-// shown are the groups, in the order of their sums.
+// shown returns the individually reported queue groups, in the order of sums.
 func (s *queueSums) shown(sums []*Lag) (list []GroupQueue) {
 	for _, sum := range sums {
 		if g := s.bySum[sum]; g != nil {

@@ -1,14 +1,14 @@
 package group
 
-// Members is how many members a group has that the shard coordinates.
+// Members is the member count of a group that the shard coordinates.
 type Members struct {
 	Group   string
 	Members int `group:"pulsemq_group_size Consumers in a group."`
-	// Desertions is how often it has lost its last member since the coordinator read or made it.
+	// Desertions counts how often the group became empty since it was loaded or created.
 	Desertions uint64
 }
 
-// GroupMembers are the groups of all coordinators, the first by name.
+// GroupMembers returns the first shownMax groups by name, across all coordinators.
 func GroupMembers(coordinators []*Coordinator) []Members {
 	total := 0
 	for _, c := range coordinators {

@@ -6,9 +6,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Who comes, stays and goes is here; the files behind it say what that moves.
+// This file handles joins, leaves and expiry. share.go and queue.go reassign the partitions.
 
-// Join takes a member in, or what a member wants anew. The pattern has been checked.
+// Join adds a member or updates its subscription. The pattern must already be validated.
 func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
 	pattern, err := compile(j.Pattern)
 	if err != nil {
@@ -62,7 +62,7 @@ func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
 		g.Dirty = true
 		g.unlooked = true
 		if catalog.Epoch() >= g.catalogEpoch {
-			// else the topics that are known have to do until a newer view comes
+			// With an older view, keep the known topics until a newer one arrives.
 			g.look(catalog, now)
 		}
 		g.share(now)
@@ -72,7 +72,7 @@ func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
 	return m, nil
 }
 
-// Leave ends a membership. A returning static member keeps its place until its session is over.
+// Leave ends a membership. A static member that will return stays until its session expires.
 func (g *Group) Leave(m *Member, returning bool, wallMillis, now int64) {
 	if returning && m.Instance != "" {
 		m.Heard = now
@@ -85,8 +85,7 @@ func (g *Group) Leave(m *Member, returning bool, wallMillis, now int64) {
 	g.share(now)
 }
 
-// Expire removes the members that were silent for too long, or have not given up what they
-// were told to. It returns them.
+// Expire removes and returns the members that timed out or failed to release revoked partitions.
 func (g *Group) Expire(wallMillis, now int64) []*Member {
 	if g.classic != nil {
 		return g.expireClassic(wallMillis, now)

@@ -2,13 +2,12 @@ package group
 
 import "slices"
 
-// shareQueue makes a queue group's shares anew. Each partition goes to everybody who reads
-// its topic while SharesMax allows that, else to as many as it allows, the same for
-// each partition, and loads differ by one at most among those that read the same. Nothing
-// moves that need not. What is taken is gone and what is given may be used at once: each
-// message is leased to one member, so nobody has to wait for anybody.
+// shareQueue rebalances a queue group. Each partition goes to all subscribers of its topic if
+// SharesMax allows, and otherwise to as many as it allows, the same number for each partition.
+// Members with the same subscription differ in load by at most one, and nothing moves needlessly.
+// Changes take effect immediately, because each message is leased to one member.
 func (g *Group) shareQueue() {
-	readers := make([][]*Member, len(g.Topics)) // per topic, in the order of ids
+	readers := make([][]*Member, len(g.Topics)) // per topic, sorted by ID
 	wanted := 0
 	for i, t := range g.Topics {
 		readers[i] = g.readers(t)
@@ -39,10 +38,10 @@ func (g *Group) shareQueue() {
 			s.size(&t.Partitions[k], readers[i])
 		}
 	}
-	for moved := true; moved; { // each move brings two loads closer, so it ends
+	for moved := true; moved; { // terminates: each move brings two loads closer
 		moved = false
 		for i, t := range g.Topics {
-			if s.most >= len(readers[i]) { // everybody has it
+			if s.most >= len(readers[i]) { // every subscriber already has it
 				continue
 			}
 			for k := range t.Partitions {
@@ -50,19 +49,19 @@ func (g *Group) shareQueue() {
 			}
 		}
 	}
-	for m := range s.changed { // the same number for all: no order shows
+	for m := range s.changed { // all get the same version, so map order does not matter
 		m.Version = g.Epoch
 	}
 }
 
 // sharing is one run of shareQueue.
 type sharing struct {
-	most    int // members of a partition
+	most    int // maximum members per partition
 	changed map[*Member]bool
 	marks   int
 }
 
-// mark makes members told from all others, until the next mark.
+// mark tags the members to distinguish them from all others, until the next call.
 func (s *sharing) mark(members []*Member) {
 	s.marks++
 	for _, m := range members {
@@ -94,7 +93,8 @@ func (s *sharing) size(p *Partition, readers []*Member) {
 	}
 }
 
-// level moves one place of a partition from who has most to a reader with at least two less.
+// level moves one share of a partition from its busiest member to a subscriber whose load is at
+// least two lower.
 func (s *sharing) level(p *Partition, readers []*Member) bool {
 	from := busiest(p.Shared)
 	var to *Member
@@ -125,7 +125,7 @@ func (s *sharing) take(p *Partition, i int) {
 	s.changed[m] = true
 }
 
-// busiest is the place of the member with the largest load.
+// busiest returns the index of the member with the highest load.
 func busiest(members []*Member) int {
 	best := 0
 	for i, m := range members {
@@ -136,7 +136,7 @@ func busiest(members []*Member) int {
 	return best
 }
 
-// readers are the members that read a topic, in the order of their ids.
+// readers returns a topic's subscribers, sorted by ID.
 func (g *Group) readers(t *Topic) (readers []*Member) {
 	for _, m := range g.Members {
 		if m.wants(t) {
@@ -146,5 +146,5 @@ func (g *Group) readers(t *Topic) (readers []*Member) {
 	return readers
 }
 
-// Shares says whether a member may lease from a partition.
+// Shares reports whether a member may lease jobs from the partition.
 func (p *Partition) Shares(m *Member) bool { return slices.Contains(p.Shared, m) }

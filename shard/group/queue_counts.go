@@ -1,6 +1,6 @@
 package group
 
-// QueueCounts are what queue groups have been given, and what became of it, since the start.
+// QueueCounts counts deliveries to queue groups and their outcomes since startup.
 type QueueCounts struct {
 	Delivered   uint64 `metric:"pulsemq_queue_delivered_total Jobs delivered to workers, including redeliveries." group:"pulsemq_group_queue_delivered_total Jobs delivered to a queue group's workers, including redeliveries."`
 	Redelivered uint64 `metric:"pulsemq_queue_redelivered_total Deliveries of jobs that had been delivered before." group:"pulsemq_group_queue_redelivered_total Deliveries to a queue group of jobs that had been delivered before."`
@@ -30,11 +30,11 @@ func (c *QueueCounts) Add(o *QueueCounts) {
 	c.Trimmed += o.Trimmed
 }
 
-// GroupQueue is how a queue group stands in the partitions of a shard.
+// GroupQueue holds a queue group's metrics for the partitions of one shard.
 type GroupQueue struct {
 	Group string
 	QueueCounts
-	Windows     int   // partitions that it has begun in
+	Windows     int   // partitions in which the group has started
 	WindowsFull int   `group:"pulsemq_group_queue_windows_full Partitions that deliver no new jobs to a queue group until its oldest job is finished (see queue.window.max)."`
 	Records     int64 `group:"pulsemq_group_queue_window_records Jobs between a queue group's oldest unfinished job and its newest delivered job, summed over partitions."`
 	Ready       int64 `group:"pulsemq_group_queue_ready_records Jobs waiting for a worker, including those held back by a limit. With priorities, this is an upper bound."`

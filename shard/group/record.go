@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A group's record is everything of it that is stored, as one value:
+// A group's record is all of its stored state, as one value:
 //
 //	version u8 | kind u8 | last, epoch, empty since: uvarint
 //	members uvarint, each: id, instance, client, host | epoch, session ms, rebalance ms, version | away u8 | pattern | names
@@ -18,8 +18,9 @@ import (
 //	  of a stream group: holder+1, target+1 (places in the list of members) | epoch when held
 //	  of a queue group: sharers uvarint, 0 for all members that read the topic, each: place+1
 //
-// Texts are a uvarint length and bytes, numbers are uvarints. That of a classic group goes on:
-// classic_record.go. That of a queue group ends with its settings, if it has any: kafka_share.go.
+// Texts are a uvarint length and bytes, and numbers are uvarints. A classic group's record has more
+// fields (classic_record.go). A queue group's record ends with its settings, if it has any
+// (kafka_share.go).
 const recordVersion = 1
 
 // AppendRecord appends the record to b.
@@ -94,7 +95,7 @@ func appendText(b []byte, text string) []byte {
 	return append(b, text...)
 }
 
-// parseRecord makes a group of its record. Every member counts as heard of now.
+// parseRecord decodes a group's record. Every member's session starts at now.
 func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	r := recordReader{b: b}
 	if version := r.byte(); version != recordVersion {
@@ -158,7 +159,7 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 	return g, nil
 }
 
-// recordReader reads values one after the other; after a failure it gives zeros.
+// recordReader reads values in sequence. After a failure, it returns zeros.
 type recordReader struct {
 	b   []byte
 	bad bool
@@ -191,7 +192,7 @@ func (r *recordReader) int() int64 {
 	return int64(n)
 }
 
-// count reads how many values follow: each takes a byte at least.
+// count reads the number of values that follow, each of which takes at least one byte.
 func (r *recordReader) count() int64 {
 	n := r.int()
 	if n > int64(len(r.b)) {
@@ -203,7 +204,7 @@ func (r *recordReader) count() int64 {
 
 func (r *recordReader) text() string { return string(r.bytes(uint64(r.int()))) }
 
-// shared reads who shares a partition.
+// shared reads the members that share a partition.
 func (r *recordReader) shared(g *Group, readers []*Member) []*Member {
 	n := r.count()
 	if n == 0 {

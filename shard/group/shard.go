@@ -7,14 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Shard is what a shard does for groups: it keeps what they commit to its partitions, and those
-// that its partitions of core.GroupsTopic coordinate.
+// Shard is a shard's group state: the offsets committed to its partitions, and the groups that its
+// partitions of core.GroupsTopic coordinate.
 type Shard struct {
 	*port.Shard
 
 	cursorDirty      []*Cursors // with entries for this turn's cursor frames
-	cursorPartitions []*Cursors // that groups read, in the order in which they began
-	cursorPayload    []byte     // of one frame, used again
+	cursorPartitions []*Cursors // partitions that groups read, in order of first use
+	cursorPayload    []byte     // payload of one frame; reused
 
 	groupsDirty []*Coordinator    // with records for this turn's frames
 	deletions   []*cursorDeletion // that coordinators wait for
@@ -27,7 +27,7 @@ type Shard struct {
 	Counts Counters
 }
 
-// Counters are what a shard has done for groups since its start.
+// Counters counts a shard's group activity since startup.
 type Counters struct {
 	Commits      uint64 `metric:"pulsemq_offset_commits_total Offsets committed by groups."`
 	CursorFrames uint64 `metric:"pulsemq_cursor_frames_total Log frames written to store offset commits and changes of partition ownership."`
@@ -36,13 +36,13 @@ type Counters struct {
 	RebalanceNanos int64  `metric:"pulsemq_group_rebalance_seconds_total Total time spent in group rebalances."`
 }
 
-// Busy says that there is something for the next turn.
+// Busy reports whether there is work for the next turn.
 func (m *Shard) Busy() bool { return m.claims.Len() > 0 && m.mayCheck() }
 
-// Quiet says that nothing waits for the store to take it.
+// Quiet reports whether nothing is waiting to be appended.
 func (m *Shard) Quiet() bool { return len(m.groupsDirty)+len(m.cursorDirty) == 0 }
 
-// Drop forgets what a deleted partition kept.
+// Drop discards the group state of a deleted partition.
 func (m *Shard) Drop(cs *Cursors) {
 	if i := slices.Index(m.cursorPartitions, cs); cs != nil && i >= 0 {
 		m.cursorPartitions = slices.Delete(m.cursorPartitions, i, i+1)

@@ -2,8 +2,8 @@ package group
 
 import "slices"
 
-// share makes the targets anew, and begins the moves that follow. What a member has stays
-// with it unless that would leave the loads more than one apart.
+// share recomputes the targets and starts the resulting moves. A member keeps its partitions unless
+// loads would then differ by more than one.
 func (g *Group) share(now int64) {
 	g.Epoch = g.next()
 	if g.Kind == Queue {
@@ -13,7 +13,7 @@ func (g *Group) share(now int64) {
 	for _, m := range g.Members {
 		m.load = 0
 	}
-	wanted := make([][]*Member, len(g.Topics)) // per topic, who reads it, in the order of ids
+	wanted := make([][]*Member, len(g.Topics)) // each topic's subscribers, sorted by ID
 	alike := true
 	for i, t := range g.Topics {
 		wanted[i] = g.readers(t)
@@ -53,15 +53,15 @@ func (g *Group) partitions() int {
 	return total
 }
 
-// level shares topics out that everybody reads: loads differ by one at most, and as few
-// partitions move as that allows.
+// level assigns topics that all members subscribe to. Loads differ by at most one, and as few
+// partitions as possible move.
 func (g *Group) level() {
 	if len(g.Members) == 0 {
 		return
 	}
 	total := g.partitions()
 	base, extra := total/len(g.Members), total%len(g.Members)
-	order := slices.Clone(g.Members) // who has most keeps one more
+	order := slices.Clone(g.Members) // the busiest members keep the extra partitions
 	slices.SortStableFunc(order, func(a, b *Member) int { return b.load - a.load })
 	quota := make(map[*Member]int, len(order))
 	for i, m := range order {
@@ -70,7 +70,7 @@ func (g *Group) level() {
 			quota[m]++
 		}
 	}
-	// Those that a member does not hold yet go first: nobody has to stop for them.
+	// First take away partitions that a member does not hold yet, which interrupts no consumer.
 	for _, held := range []bool{false, true} {
 		for i := len(g.Topics) - 1; i >= 0; i-- {
 			t := g.Topics[i]
@@ -89,7 +89,7 @@ func (g *Group) level() {
 		if p.Target != nil {
 			return
 		}
-		if m := p.Holder; m != nil && m.load < quota[m] { // on its way from whom it may stay with
+		if m := p.Holder; m != nil && m.load < quota[m] { // its holder has room, so cancel the move
 			p.Target = m
 			m.load++
 			return
@@ -103,7 +103,7 @@ func (g *Group) level() {
 	})
 }
 
-// fill gives what is nobody's to the reader with the least.
+// fill gives each unassigned partition to the least loaded subscriber.
 func (g *Group) fill(wanted [][]*Member) {
 	for i, t := range g.Topics {
 		for k := range t.Partitions {
@@ -126,8 +126,8 @@ func least(members []*Member) *Member {
 	return best
 }
 
-// balance moves partitions from readers with much to readers of the same topic with at
-// least two less. Each move brings loads closer, so it ends.
+// balance moves partitions to subscribers of the same topic whose load is at least two lower. Each
+// move brings loads closer, so it terminates.
 func (g *Group) balance(wanted [][]*Member) {
 	for moved := true; moved; {
 		moved = false
@@ -151,7 +151,7 @@ func (g *Group) balance(wanted [][]*Member) {
 	}
 }
 
-// move begins what the new targets ask for: who has to give up is told, and what is free is given.
+// move starts moving partitions to their targets. It revokes held ones and assigns free ones.
 func (g *Group) move(now int64) {
 	told := make(map[*Member]bool)
 	g.each(func(_ *Topic, p *Partition) {
@@ -165,11 +165,11 @@ func (g *Group) move(now int64) {
 			m.MoveBy = now + m.Rebalance
 			m.Version = g.Epoch
 		case told[m]:
-			// more to give up than before, or less: having applied the older version says nothing
-			// of it
+			// The revoked set may have changed, so applying the older version no longer confirms
+			// it.
 			m.Version = g.Epoch
 		case m.MoveBy != 0:
-			// it may keep what it was told to give up, and may have given it up already
+			// The revocation was canceled, but the member may have released the partitions already.
 			m.MoveBy = 0
 			m.Version = g.Epoch
 		}

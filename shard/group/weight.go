@@ -2,9 +2,9 @@ package group
 
 import "fmt"
 
-// The most bytes that the parts of a record take beside their texts: each number as if it
-// were the greatest of its kind. So a record only outgrows its weight's bound when a member
-// or a topic is added, which is refused, and never because epochs rise or partitions move.
+// Maximum sizes of the parts of a record, excluding texts, with every number at its largest. A
+// record can therefore exceed its limit only by adding a member or topic, which is rejected, and
+// never because epochs rise or partitions move.
 const (
 	headWeight      = 2 + 2*9 + 6 + 2*2 + shareSettingsBytes
 	textWeight      = 3 // the length before a text
@@ -14,7 +14,7 @@ const (
 	partitionWeight = 2*2 + 6 // an epoch of 6 bytes: a thousand changes each second for a century
 )
 
-// Weight is what the record takes at most, however the partitions are shared.
+// Weight returns the maximum size of the record under any assignment.
 func (g *Group) Weight() int {
 	weight := g.membersWeight()
 	for _, t := range g.Topics {
@@ -23,7 +23,8 @@ func (g *Group) Weight() int {
 	return weight + g.sharesWeight(len(g.Members), g.partitions())
 }
 
-// sharesWeight is what the places of a queue group's members take: nothing while all share all.
+// sharesWeight returns the size of a queue group's member lists, which is 0 while all members share
+// all partitions.
 func (g *Group) sharesWeight(members, partitions int) int {
 	if g.Kind != Queue || members*partitions <= g.SharesMax {
 		return 0
@@ -61,9 +62,9 @@ func topicWeight(name string, partitions int) int {
 	return topicHeadWeight + len(name) + partitions*partitionWeight
 }
 
-// RoomError reports a member that there is no room for.
+// RoomError reports that a member does not fit in the group's record.
 type RoomError struct {
-	Weight, More, Max int // of the group, of the member, and what is allowed together; bytes
+	Weight, More, Max int // bytes: the group's size, the member's size and the limit
 }
 
 func (e *RoomError) Error() string {
