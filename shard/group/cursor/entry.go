@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// Kind says what an entry does. Numbers are never reused.
+// Kind is the type of an entry. Numbers are never reused.
 type Kind uint8
 
 const (
 	// Commit moves the committed offset forward, for the owner.
 	Commit Kind = 1
-	// Own raises the owner epoch: commits of earlier owners do nothing from here on.
+	// Own raises the owner epoch, which fences commits from earlier owners.
 	Own Kind = 2
-	// Seek sets the committed offset under a new epoch, also back.
+	// Seek sets the committed offset under a new epoch, and may move it backward.
 	Seek Kind = 3
 	// Forget drops the group.
 	Forget Kind = 4
-	// Queue holds a change of a queue group's window; its body is the queue's own.
+	// Queue holds a change to a queue group's window. Package window defines its body.
 	Queue Kind = 5
 )
 
@@ -30,12 +30,12 @@ const (
 type Entry struct {
 	Kind      Kind
 	Group     string
-	Epoch     int64 // of the owner
+	Epoch     int64 // the owner epoch
 	Offset    int64 // of the next record to read
 	LastEpoch int32 // leader epoch of the last record read; -1 unknown
 	Time      int64 // wall clock, milliseconds since the Unix epoch
 	Metadata  string
-	Queue     []byte // the body of a Queue entry; a view of the payload when it was parsed
+	Queue     []byte // the body of a Queue entry; aliases the payload after Parse
 }
 
 // AppendHead begins a payload; entries follow.
@@ -64,7 +64,7 @@ func (e *Entry) Append(b []byte) []byte {
 	return binary.AppendUvarint(b, 0)
 }
 
-// Parse hands on each entry of a payload, in order.
+// Parse calls each for every entry of a payload, in order.
 func Parse(payload []byte, each func(*Entry) error) error {
 	if len(payload) == 0 || payload[0] != frameVersion {
 		return fmt.Errorf("stored offsets (%d bytes) have an unsupported format; this build reads version %d",
@@ -105,7 +105,7 @@ func Parse(payload []byte, each func(*Entry) error) error {
 	return nil
 }
 
-// cut reads a length and the bytes behind it.
+// cut reads a length-prefixed byte string.
 func cut(b []byte) (head, rest []byte, ok bool) {
 	n, width := binary.Uvarint(b)
 	if width <= 0 || n > uint64(len(b)-width) {

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// Window is a queue group's window of the lowest priority level; nil when the group has not begun,
-// or is none.
+// Window returns a queue group's window for the lowest priority level, or nil if the group has not
+// started or is not a queue group.
 func (t *Table) Window(group string) *window.Window {
 	if levels := t.Windows(group); levels != nil {
 		return levels[0]
@@ -19,7 +19,7 @@ func (t *Table) Window(group string) *window.Window {
 	return nil
 }
 
-// Windows are those of all its levels. The slice is read-only.
+// Windows returns a queue group's windows for all priority levels. The slice is read-only.
 func (t *Table) Windows(group string) []*window.Window {
 	if p := t.byGroup[group]; p != nil {
 		return p.levels
@@ -65,7 +65,7 @@ func (t *Table) OldestUnfinished() int64 {
 	return oldest
 }
 
-// reset begins a group anew at an offset, with one level.
+// reset restarts a group at an offset, with one priority level.
 func (p *place) reset(offset int64) {
 	p.levels = []*window.Window{p.levels[0]}
 	p.levels[0].Reset(offset)
@@ -92,11 +92,11 @@ func (t *Table) QueueNames() (names []string) {
 	return names
 }
 
-// queueBytes is what a window takes in a snapshot beside its own bytes and its group's name.
+// queueBytes is a window's overhead in a snapshot, excluding its contents and its group's name.
 const queueBytes = 2 + 8 + 4
 
-// QueueBytes is the size of the snapshot of all windows at most, without its head. Windows grow by
-// claims too, so it is counted when it is asked for.
+// QueueBytes returns the maximum size of the windows' snapshot, excluding its head. It is computed
+// on demand, because claims also grow windows.
 func (t *Table) QueueBytes() (bytes int) {
 	for p, w := range t.allWindows {
 		bytes += queueBytes + len(p.group) + w.Bytes()
@@ -104,8 +104,8 @@ func (t *Table) QueueBytes() (bytes int) {
 	return bytes
 }
 
-// QueueGrowth is by how many bytes the begin of a group's window makes the snapshots grow: of the
-// table, of the windows.
+// QueueGrowth returns how many bytes starting a group's window adds to the table's snapshot and to
+// the windows' snapshot.
 func (t *Table) QueueGrowth(group string) (table, windows int) {
 	p := t.byGroup[group]
 	if p == nil {
@@ -117,7 +117,7 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 	return table, windows
 }
 
-// textRoom is how many more bytes the windows may keep of what members said of dead records.
+// textRoom returns how many more bytes of workers' error text the windows may keep for dead jobs.
 func (t *Table) textRoom() int {
 	room := core.QueueTextBytesMax
 	for _, w := range t.allWindows {
@@ -126,8 +126,8 @@ func (t *Table) textRoom() int {
 	return room
 }
 
-// boundPlaces has a window forget the oldest places of dead records when the windows have more than
-// they may together.
+// boundPlaces makes a window drop its oldest dead job positions if the windows together exceed
+// their limit.
 func (t *Table) boundPlaces(w *window.Window) {
 	places := 0
 	for _, w := range t.allWindows {
@@ -138,7 +138,7 @@ func (t *Table) boundPlaces(w *window.Window) {
 	}
 }
 
-// Begun is the owner epoch that the member had with whom a queue group began; -1 for none.
+// Begun returns the owner epoch of the member that started a queue group, or -1.
 func (t *Table) Begun(group string) int64 {
 	if p := t.byGroup[group]; p != nil && p.levels != nil {
 		return p.begun
@@ -146,7 +146,7 @@ func (t *Table) Begun(group string) int64 {
 	return -1
 }
 
-// addWindow gives a group its next level; begun counts for the first.
+// addWindow adds a group's next priority level. begun is used only for the first.
 func (t *Table) addWindow(p *place, w *window.Window, begun int64) {
 	if p.levels == nil {
 		p.begun, t.windows = begun, append(t.windows, p)
@@ -154,8 +154,8 @@ func (t *Table) addWindow(p *place, w *window.Window, begun int64) {
 	p.levels = append(p.levels, w)
 }
 
-// ApplyQueue lets a stored entry of a queue group take effect; it is durable. Stale: it was for a
-// window that has been set to another offset since, or forgotten.
+// ApplyQueue applies a queue group's durable entry. It returns Stale if the window has since been
+// reset to another offset or deleted.
 func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outcome {
 	state, known := t.Get(group)
 	if len(ops) > 0 && ops[0].Kind == window.Begin { // alone in its entry
@@ -191,7 +191,7 @@ func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outc
 	return Done
 }
 
-// beginQueue makes a group's window, unless another has.
+// beginQueue creates a group's window, unless it already exists.
 func (t *Table) beginQueue(group string, state State, head window.Head, op *window.Op) Outcome {
 	switch {
 	case head.Owner < state.Owner:
@@ -199,7 +199,7 @@ func (t *Table) beginQueue(group string, state State, head window.Head, op *wind
 	case t.Window(group) != nil:
 		return Done
 	}
-	if state.Offset < 0 { // else it was set before it began
+	if state.Offset < 0 { // otherwise the offset was set before the group started
 		state.Offset = op.Base
 	}
 	state.Time = max(state.Time, head.Time)
@@ -212,8 +212,8 @@ func (t *Table) beginQueue(group string, state State, head window.Head, op *wind
 //
 //	version u16 | windows u32 | in the order of names: name u16+bytes | begun i64 | window: length u32, bytes
 //
-// A group with priority levels (core.LevelQueues) comes once for each, ascending. The higher ones
-// have their Since in the place of begun.
+// A group with priority levels (core.LevelQueues) appears once per level, in ascending order.
+// Higher levels store their Since instead of begun.
 const queueSnapshotVersion = 1
 
 // AppendQueues appends the windows to b.
@@ -242,7 +242,7 @@ func (t *Table) AppendQueues(b []byte) []byte {
 	return b
 }
 
-// RestoreQueues adds the windows that AppendQueues wrote to a table that was restored.
+// RestoreQueues adds the windows that AppendQueues wrote to a restored table.
 func (t *Table) RestoreQueues(b []byte) error {
 	bad := func(why string) error {
 		n := len(t.windows)

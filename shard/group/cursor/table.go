@@ -9,17 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// State is what a partition knows of one group. A group that only owns has no offset yet.
+// State is a group's state in one partition. A group can have an owner but no offset yet.
 type State struct {
 	Owner     int64 // the highest epoch that has owned the partition; -1 none
-	Offset    int64 // committed: of the next record to read; -1 nothing
+	Offset    int64 // committed offset of the next record to read; -1 if none
 	LastEpoch int32
-	Time      int64 // of the last commit, or of nothing yet 0; milliseconds
+	Time      int64 // time of the last commit in milliseconds; 0 if none
 	Metadata  string
 }
 
-// Passed says whether a commit of the owner would change nothing: the same is committed already, or
-// what is behind it.
+// Passed reports whether a commit by the owner would have no effect, because an identical commit or
+// a later offset is already stored.
 func (s *State) Passed(e *Entry) bool {
 	return e.Offset < s.Offset || e.Offset == s.Offset && e.Metadata == s.Metadata
 }
@@ -27,47 +27,47 @@ func (s *State) Passed(e *Entry) bool {
 // None is the state of a group that the partition does not know.
 var None = State{Owner: -1, Offset: -1, LastEpoch: -1}
 
-// Outcome says what an entry did.
+// Outcome is the result of applying an entry.
 type Outcome uint8
 
 const (
 	// Done: the entry took effect.
 	Done Outcome = iota
-	// Stale: the entry is not of the owner; nothing was changed.
+	// Stale: the entry is not from the owner, and nothing was changed.
 	Stale
 	// Older: the committed offset is the same or a newer one; nothing was changed.
 	Older
-	// Unreadable: the entry is of a queue, and is none that this build reads; nothing was changed.
+	// Unreadable: this build cannot read the queue entry, and nothing was changed.
 	Unreadable
 )
 
-// Table is what a partition knows of all groups.
+// Table holds the state of all groups in one partition.
 //
-// Invariants: a committed offset rises, but by Seek; an owner epoch never falls while the group is
-// known, and only Own and Seek raise it; bytes is the size of the snapshot. notes are in the order
-// of their indexes. list holds what byGroup does. The committed offset of a group with a window is
-// the lowest low offset of its windows.
+// Invariants: a committed offset only rises, except through Seek. An owner epoch never falls while
+// the group is known, and only Own and Seek raise it. bytes is the size of the snapshot. notes are
+// sorted by index. list and byGroup have the same entries. The committed offset of a group with
+// windows is the lowest of their low offsets.
 type Table struct {
 	byGroup map[string]*place
-	peak    int // of byGroup
+	peak    int // peak size of byGroup
 	list    []*place
-	walked  int // of list, by the walk that is under way
+	walked  int // entries of list visited by the current walk
 	bytes   int
-	notes   []note      // of entries that took effect and are not durable
-	windows []*place    // those with a window
-	ops     []window.Op // of the entry that is being applied
+	notes   []note      // undo records for applied entries that are not durable
+	windows []*place    // groups with a window
+	ops     []window.Op // operations of the entry being applied
 }
 
-// place is a group's place in a table.
+// place is a group's entry in a table.
 type place struct {
 	State
 	group  string
-	at     int              // in list
-	levels []*window.Window // of a queue group that has begun, by priority
-	begun  int64            // the owner epoch of the member that it began with
+	at     int              // index in list
+	levels []*window.Window // a started queue group's windows, by priority
+	begun  int64            // owner epoch of the member that started the group
 }
 
-// note is what the table had before an entry.
+// note is an undo record: a group's state before an entry.
 type note struct {
 	index   core.Index
 	group   string
@@ -75,18 +75,18 @@ type note struct {
 	before  State
 }
 
-// entryBytes is what a group takes in a snapshot beside its name and metadata.
+// entryBytes is a group's size in a snapshot, excluding its name and metadata.
 const entryBytes = 2 + 8 + 8 + 4 + 8 + 2
 
 func stateBytes(group string, s *State) int { return entryBytes + len(group) + len(s.Metadata) }
 
-// Groups is how many groups the table knows, Bytes the size of its snapshot.
+// Groups returns the number of groups in the table.
 func (t *Table) Groups() int { return len(t.byGroup) }
 
 // Bytes is the size of the snapshot without its head.
 func (t *Table) Bytes() int { return t.bytes }
 
-// Get is what is known of a group; false and None when nothing is.
+// Get returns a group's state, or None and false if the group is unknown.
 func (t *Table) Get(group string) (State, bool) {
 	if s := t.byGroup[group]; s != nil {
 		return s.State, true
@@ -101,9 +101,9 @@ func (t *Table) All(each func(group string, s *State)) {
 	}
 }
 
-// Walk calls each for up to most groups that this walk has not met, in no order, and says whether
-// it has met all: the next call then begins anew. A group that stays is met once, whatever comes
-// and goes between the calls.
+// Walk calls each for up to most unvisited groups, in no particular order, and reports whether the
+// walk is complete. The next call then starts a new walk. A group that exists throughout is visited
+// exactly once, even if others are added or removed between calls.
 func (t *Table) Walk(most int, each func(group string, s *State)) (all bool) {
 	for ; t.walked < len(t.list) && most > 0; most-- {
 		p := t.list[t.walked]
@@ -126,7 +126,7 @@ func (t *Table) names() []string {
 	return names
 }
 
-// Growth is by how many bytes an entry may make the snapshot grow.
+// Growth returns how many bytes an entry may add to the snapshot.
 func (t *Table) Growth(e *Entry) int {
 	s := t.byGroup[e.Group]
 	switch {
@@ -138,13 +138,13 @@ func (t *Table) Growth(e *Entry) int {
 	return max(0, len(e.Metadata)-len(s.Metadata))
 }
 
-// Apply lets a stored entry take effect. undo says that its frame may still be lost: what it
-// changes is noted under the frame's index until Durable passes it.
+// Apply applies a stored entry. undo means that its frame may still be lost, so an undo record is
+// kept until Durable reaches the frame's index.
 func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 	now, known := t.Get(e.Group)
 	after := now
 	if t.Window(e.Group) != nil && (e.Kind == Own || e.Kind == Commit) {
-		// its members own nothing, and settle what they lease
+		// Queue group members ack their leases instead of owning and committing.
 		return Stale
 	}
 	switch e.Kind {
@@ -218,7 +218,7 @@ func (t *Table) put(group string, after State) {
 	t.byGroup[group], t.list = p, append(t.list, p)
 }
 
-// remove forgets a group. What a walk has met stays before what it has not.
+// remove deletes a group. In list, visited groups stay before unvisited ones.
 func (t *Table) remove(group string) {
 	p := t.byGroup[group]
 	if p.levels != nil {
@@ -243,7 +243,7 @@ func (t *Table) swap(a, b int) {
 	t.list[a].at, t.list[b].at = a, b
 }
 
-// Durable forgets the notes of entries up to an index.
+// Durable drops the undo records of entries up to an index.
 func (t *Table) Durable(index core.Index) {
 	n := 0
 	for n < len(t.notes) && t.notes[n].index <= index {
@@ -254,10 +254,10 @@ func (t *Table) Durable(index core.Index) {
 	}
 }
 
-// AllDurable says whether nothing that took effect may still be taken back.
+// AllDurable reports whether no applied entry can still be rolled back.
 func (t *Table) AllDurable() bool { return len(t.notes) == 0 }
 
-// Rollback takes back every entry behind an index. Their frames are gone.
+// Rollback undoes every entry after an index, because their frames were lost.
 func (t *Table) Rollback(index core.Index) {
 	for n := len(t.notes); n > 0 && t.notes[n-1].index > index; n-- {
 		u := t.notes[n-1]
@@ -271,7 +271,7 @@ func (t *Table) Rollback(index core.Index) {
 	}
 }
 
-// Clone is a table of its own, without notes.
+// Clone returns an independent copy without undo records.
 func (t *Table) Clone() *Table {
 	c := &Table{}
 	for _, p := range t.list {
@@ -306,7 +306,7 @@ func (t *Table) AppendSnapshot(b []byte) []byte {
 	return b
 }
 
-// Restore replaces the table by what AppendSnapshot wrote; nothing is an empty table.
+// Restore replaces the table with the output of AppendSnapshot. Empty input means an empty table.
 func (t *Table) Restore(b []byte) error {
 	*t = Table{}
 	if len(b) == 0 {
