@@ -48,10 +48,10 @@
 // From core.LevelCluster on the version is 2, and there follow
 //
 //	| of each node, in the same order: its NodeStart, draining u8, decommissioning u8, replacement 16
-//	| balancing u8 | retired data folders: count, (incarnation 16)...
+//	| balancing u8 | retired data directories: count, (incarnation 16)...
 //	| has defaults u8 (, settings)
 //	| replicas: count, (partition u64, epoch u32, voters, base, target)...
-//	| users and grants: a text, as access.Policy.Append draws it
+//	| users and grants: a text, as access.Policy.Append writes it
 //
 // From core.LevelQueues on the version is 3, and there follow
 //

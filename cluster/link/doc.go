@@ -1,7 +1,7 @@
 // Package link implements the protocol between nodes, without sockets, goroutines or clocks.
 //
-//	Peers      the connections of one thread; hears who lives (Liveness)
-//	Link       the way from one shard to one node: when to dial, and how often again
+//	Peers      the connections of one thread; tracks which nodes are alive (Liveness)
+//	Link       from one shard to one node: dialing and reconnect backoff
 //	Session    one connection: HELLO, credit, acks, pings
 //	frames     hello.go, refuse.go, ping.go, time.go, batch.go, ack.go, message.go
 //

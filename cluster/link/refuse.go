@@ -18,7 +18,7 @@ const (
 	ReasonReplaced                      // a newer connection for the same link
 	ReasonRemoved                       // the link was removed
 	ReasonNumber                        // another node has the same ID
-	ReasonRetired                       // the node was decommissioned or replaced; release 0.2 gets ReasonIncarnation
+	ReasonRetired                       // decommissioned or replaced; 0.2 gets ReasonIncarnation
 )
 
 const (

@@ -226,7 +226,7 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 			b.Applied, member.Version)
 	}
 	m := c.shard()
-	if old := e.beats[member]; old != nil { // superseded: the client no longer awaits the old response
+	if old := e.beats[member]; old != nil { // superseded by this heartbeat
 		old.end()
 	}
 	e.Heartbeat(member, b.Applied, m.Now)

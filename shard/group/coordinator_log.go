@@ -28,7 +28,8 @@ func (c *Coordinator) Start() {
 	c.armSweep()
 }
 
-// Restored moves all epochs past those of a lost history, which partitions remember as owner epochs.
+// Restored moves all epochs past those of a lost history, which partitions remember as owner
+// epochs.
 func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
 	c.floor = max(c.floor, first)

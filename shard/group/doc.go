@@ -1,14 +1,14 @@
 // Package group implements consumer groups on a shard. It coordinates the groups stored in the
 // shard's partitions of core.GroupsTopic, and keeps committed offsets in every other partition.
 //
-//	command.go      a command about a group, at its coordinator
+//	command.go      handles group commands at the coordinator
 //	coordinator.go  the groups of one partition; coordinator_log.go stores what changed in a turn
 //	group.go        one group: its members, and which partitions each of them has
-//	cursors.go      what groups have committed in one partition; package cursor is its table
-//	deletion.go     a group goes, with what it has committed on all shards
-//	claim.go        what was committed for a group that is gone goes too
-//	kafka.go        requests of Kafka's clients; classic.go is the group that its members assign
-//	lag.go          how far groups are behind, for whoever looks at the metrics
+//	cursors.go      one partition's committed offsets; package cursor holds the table
+//	deletion.go     deletes a group and its offsets on all shards
+//	claim.go        deletes offsets written for a group that no longer exists
+//	kafka.go        Kafka requests; classic.go implements client-side assignment
+//	lag.go          consumer lag metrics
 //
 // A Group does no I/O and reads no clock. Its coordinator passes in the time, stores its record
 // after a change, and responds only when the record is durable.
@@ -18,10 +18,10 @@
 // Each partition has a target, the member that should own it, and a holder, the member that owns it
 // or was last granted it. They differ while the partition moves:
 //
-//	target A, holder A      settled
-//	target B, holder A      A is told to give it up (it is not in A's assignment)
+//	target A, holder A      stable
+//	target B, holder A      A is told to release it (it is not in A's assignment)
 //	target B, holder none   A has applied an assignment without it, or is gone
-//	target B, holder B      B is told, with a new owner epoch
+//	target B, holder B      B is granted it, with a new owner epoch
 //
 // Only partitions that move are paused. Each assignment has a version. A heartbeat with that
 // version confirms that the member released every partition outside the assignment. Heartbeats
@@ -40,7 +40,7 @@
 // only rises, even across groups with the same name: a new group starts above every group that its
 // coordinator has deleted.
 //
-// # What is stored
+// # Storage
 //
 // The record (record.go) holds everything except heartbeat times. After the coordinator restarts,
 // every member gets a full session timeout, and no partitions move.
