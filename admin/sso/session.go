@@ -142,7 +142,7 @@ func (s *Session) renew(refresh string) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	close(s.renewing)
+	defer close(s.renewing) // once the outcome is stored
 	s.renewing = nil
 	switch r, refused := errors.AsType[*refusal](err); {
 	case refused: // the user has signed out at the provider, or was removed
