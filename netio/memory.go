@@ -65,6 +65,10 @@ func (r *Reactor) Release(v *Reservation) {
 	*v = Reservation{}
 }
 
+// FlushDue reports whether a session should wait for the next turn before it builds a response. One
+// turn can serve thousands of connections, and their responses count as unread only after it.
+func (r *Reactor) FlushDue() bool { return r.unflushed > r.settings.UnsentMemory/4 }
+
 // unsentBytes is the output that the connection keeps on the heap.
 func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes() }
 

@@ -106,6 +106,7 @@ func (c *Conn) SendRecords(head []byte, records Records) {
 		return
 	}
 	records.head = int32(len(head) - len(c.out.heads))
+	c.reactor.unflushed += int(records.head)
 	c.out.heads = head
 	c.out.records.Push(records)
 	c.out.recordBytes += records.bytes()

@@ -46,8 +46,9 @@ type Reactor struct {
 	blocked []*Conn // whose output did not all fit the socket
 	waiting []*Conn // whose sessions want the next turn
 
-	reserved int // bytes of all Reservations
-	unsent   int // bytes of the blocked connections, as of the last turn or when they blocked
+	reserved  int // bytes of all Reservations
+	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
+	unflushed int // bytes of heads queued since the last Flush
 
 	kickLater bool // Flush publishes requests, but leaves the wake-up to the next Flush
 	flushing  bool // inside Flush

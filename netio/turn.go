@@ -34,7 +34,7 @@ func (r *Reactor) Flush() (wait int64) {
 		c.flush()
 	}
 	clear(r.dirty)
-	r.dirty = r.dirty[:0]
+	r.dirty, r.unflushed = r.dirty[:0], 0
 	for i, link := range r.links {
 		backlog := &r.backlogs[i]
 		for backlog.Len() > 0 && link.Requests.Stage(*backlog.Front()) {

@@ -25,6 +25,7 @@ type exchange struct {
 	held int    // its share of session.held
 
 	memory netio.Reservation
+	waited bool // it has had its turn in the queue for memory
 
 	topics  []produceTopic
 	parts   []producePart

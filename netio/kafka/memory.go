@@ -1,12 +1,15 @@
 package kafka
 
 import (
+	"container/list"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -26,6 +29,10 @@ const (
 	// freeBytesMax is the cost up to which a request reserves nothing, so heartbeats always pass.
 	freeBytesMax = 32 << 10
 
+	// listingBytes is the least that a request costs if its response is of unknown size. It limits
+	// how many of those the shards work on before the first response has been counted.
+	listingBytes = 512 << 10
+
 	// stepBytes covers a step of a plan, and createdTopicBytes a new topic's settings in a response.
 	stepBytes         = 384
 	createdTopicBytes = 6 << 10
@@ -36,7 +43,11 @@ const (
 
 // costOf estimates the memory that serving a decoded request needs.
 func costOf(m kmsg.Request, bodyBytes int) int {
-	return bodyCopies*bodyBytes + itemsCost(reflect.ValueOf(m))
+	cost := bodyCopies*bodyBytes + itemsCost(reflect.ValueOf(m))
+	if listsState(m) {
+		return max(cost, listingBytes)
+	}
+	return cost
 }
 
 func itemsCost(v reflect.Value) (bytes int) {
@@ -68,8 +79,13 @@ func itemsCost(v reflect.Value) (bytes int) {
 }
 
 // listsState reports whether a small request can have a response as large as the broker's state,
-// which it keeps while it waits for shards. Such a request waits while the budget is exhausted.
-func listsState(a api) bool {
+// which it keeps while it waits for shards.
+func listsState(m kmsg.Request) bool {
+	if m, ok := m.(*kmsg.OffsetFetchRequest); ok {
+		return m.Version >= 2 && m.Version < 8 && m.Topics == nil || slices.ContainsFunc(m.Groups,
+			func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
+	}
+	a := api(m.Key())
 	return a == apiListGroups || a == apiDescribeGroups || a == apiDescribeConsumerGroups ||
 		a == apiDescribeShareGroups || a == apiDescribeShareOffsets || a == apiDescribeLogDirs ||
 		a == apiDeleteACLs
@@ -79,7 +95,7 @@ func listsState(a api) bool {
 // served again when there is room, or the connection is closed if there never will be.
 func (s *session) reserve(x *exchange, cost int) bool {
 	switch limit := s.reactor.ReservationMax(); {
-	case cost <= freeBytesMax && !listsState(x.api):
+	case cost <= freeBytesMax:
 		return true
 	case !s.conn.LoggedIn(): // strangers have a small limit of their own
 		return true
@@ -88,28 +104,65 @@ func (s *session) reserve(x *exchange, cost int) bool {
 			"api %d: serving the request needs about %d bytes, but the limit is %d: send fewer items at a time, or raise memory.limit",
 			x.api, cost, limit))
 		return false
-	case !s.conn.CanReserve(cost):
-		s.call = &memoryWait{session: s, cost: cost}
+	case !s.conn.CanReserve(cost), !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil:
+		s.awaitMemory(x, cost)
 		return false
 	}
 	s.conn.Reserve(&x.memory, cost)
 	return true
 }
 
-// memoryWait holds up a connection's requests until there is memory for the oldest.
+// memoryWait holds up a connection's requests until there is memory for the oldest. A principal's
+// requests get memory in order, so that smaller ones cannot starve a large one. Each principal has
+// its own queue, so that one that has used up its share does not block the others.
 type memoryWait struct {
-	session *session
-	cost    int
+	session   *session
+	exchange  *exchange
+	cost      int
+	deadline  int64 // Awake
+	principal *netio.Principal
+	place     *list.Element
+}
+
+func (s *session) awaitMemory(x *exchange, cost int) {
+	r := s.reactor
+	w := &memoryWait{session: s, exchange: x, cost: cost, principal: s.conn.Principal,
+		deadline: r.Awake() + r.settings.RequestTimeout}
+	if r.memoryWaits[w.principal] == nil {
+		r.memoryWaits[w.principal] = list.New()
+	}
+	w.place, s.call = r.memoryWaits[w.principal].PushBack(w), w
 }
 
 func (w *memoryWait) resume() {
-	if w.session.conn.CanReserve(w.cost) {
-		w.session.call = nil
+	switch s := w.session; {
+	case w.place.Prev() == nil && s.conn.CanReserve(w.cost):
+		w.exchange.waited, s.call = true, nil
+		w.drop()
+	case s.reactor.Awake() >= w.deadline:
+		s.end("the request timed out waiting for memory", proto.CodeOverloaded.Errorf(
+			"api %d: other requests are using the memory for large requests: send fewer at a time, or raise memory.limit",
+			w.exchange.api))
 	}
 }
 
 func (*memoryWait) answer(core.ShardID, int, *mail.Answer) {}
-func (*memoryWait) drop()                                  {}
+
+func (w *memoryWait) drop() {
+	r := w.session.reactor
+	queue := r.memoryWaits[w.principal]
+	if queue.Remove(w.place); queue.Len() == 0 {
+		delete(r.memoryWaits, w.principal)
+	}
+	r.wakeMemoryWait(w.principal)
+}
+
+// wakeMemoryWait lets a principal's first waiting request try again before the next tick.
+func (r *reactor) wakeMemoryWait(p *netio.Principal) {
+	if queue := r.memoryWaits[p]; queue != nil {
+		queue.Front().Value.(*memoryWait).session.conn.AwaitTurn()
+	}
+}
 
 // releaseJoin ends the reservation of a JoinGroup request that is waiting for a rebalance. That can
 // take minutes, and the other members may need the memory to commit and rejoin. The coordinator has

@@ -193,3 +193,113 @@ func TestDescribingLargeGroupsStopsAtTheLimit(t *testing.T) {
 		t.Errorf("want the first group described, and a retriable error for the last: %+v", last)
 	}
 }
+
+// deleting returns a request that reserves about 800 bytes for each group.
+func deleting(groups int) []byte {
+	m := &kmsg.DeleteGroupsRequest{}
+	for i := range groups {
+		m.Groups = append(m.Groups, fmt.Sprint(i))
+	}
+	return request(1, m)
+}
+
+// waits sends a request on a new connection, and reports whether it waits for memory.
+func (b *bench) waits(request []byte) bool {
+	b.open()
+	b.receive(request)
+	_, waits := b.session.call.(*memoryWait)
+	return waits
+}
+
+func TestRequestsGetMemoryInOrder(t *testing.T) {
+	b := newMemoryBench(t)
+	if b.waits(deleting(1500)) || !b.waits(deleting(1500)) {
+		t.Fatal("want room for only one large request")
+	}
+	large := b.socket
+	if !b.waits(deleting(100)) {
+		t.Fatal("a smaller request overtook one that waits")
+	}
+	b.socket.Close() // it leaves the queue
+	b.waits(deleting(100))
+	small := b.socket
+	b.run() // no tick is needed
+	for _, b.socket = range []*testSocket{large, small} {
+		next(b, 1, 0, &kmsg.DeleteGroupsResponse{})
+	}
+	if len(b.reactor.memoryWaits) != 0 || b.reactor.Reserved() != 0 {
+		t.Errorf("%d queues and %d bytes remain", len(b.reactor.memoryWaits), b.reactor.Reserved())
+	}
+}
+
+func TestWaitingForMemoryTimesOut(t *testing.T) {
+	b := newMemoryBench(t)
+	b.waits(deleting(1500)) // the shard never responds
+	b.waits(deleting(1500))
+	large := b.session
+	b.clock.now += b.reactor.settings.RequestTimeout - 1
+	b.waits(deleting(100))
+	if b.reactor.Tick(); large.ended {
+		t.Fatal("the connection was closed early")
+	}
+	b.clock.now++
+	b.reactor.Tick()
+	if _, waits := b.session.call.(*memoryWait); !large.ended || waits || b.session.ended {
+		t.Error("want the large request's connection closed, and the next request started")
+	}
+}
+
+func TestListingsReserveMemoryBeforeShardsRespond(t *testing.T) {
+	for _, m := range []kmsg.Request{
+		&kmsg.ListGroupsRequest{},
+		&kmsg.DescribeGroupsRequest{Groups: []string{"g"}},
+		&kmsg.DescribeLogDirsRequest{Version: 1},
+		&kmsg.OffsetFetchRequest{Version: 5, Group: "g"},
+		&kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g"}}},
+	} {
+		b := newMemoryBench(t)
+		for range testRequestMemory / listingBytes {
+			b.waits(request(1, m))
+		}
+		if !b.waits(request(1, m)) {
+			t.Errorf("%T v%d does not wait for memory", m, m.GetVersion())
+		}
+		if b.waits(request(1, &kmsg.OffsetFetchRequest{Version: 5, Group: "g",
+			Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "orders", Partitions: []int32{0}}}})) {
+			t.Error("a consumer's OffsetFetch waits for memory")
+		}
+	}
+}
+
+// Each Metadata request follows one that waits for a shard, so all become ready in the same turn.
+func TestOneTurnBuildsLimitedResponses(t *testing.T) {
+	const connections = 40
+	b := newMemoryBench(t)
+	b.view.topics = append(b.view.topics, testTopic(3, "wide", 64, 5000))
+	var sessions []*session
+	for range connections {
+		b.open()
+		b.receive(append(deleting(1), request(2, &kmsg.MetadataRequest{Version: 4})...))
+		sessions = append(sessions, b.session)
+	}
+	answered := func() (n int) {
+		for _, s := range sessions {
+			if s.exchanges.Len() == 0 && !s.ended {
+				n++
+			}
+		}
+		return n
+	}
+	for q, ok := b.link.Requests.Pop(); ok; q, ok = b.link.Requests.Pop() {
+		b.serve(&q)
+	}
+	if b.reactor.Turn(); answered() == 0 || answered() > connections/4 {
+		t.Errorf("one turn built %d of %d responses", answered(), connections)
+	}
+	for range connections {
+		b.reactor.Turn()
+	}
+	if answered() != connections {
+		t.Errorf("%d of %d requests were answered", answered(), connections)
+	}
+}

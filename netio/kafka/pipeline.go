@@ -49,6 +49,10 @@ func (s *session) advance() {
 		if s.conn.Congested() || commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
 			return // until the client has read
 		}
+		if s.reactor.FlushDue() {
+			s.conn.AwaitTurn()
+			return
+		}
 		s.serve(x)
 	}
 }
@@ -63,6 +67,9 @@ func (s *session) answered() {
 	s.unhold(x.held)
 	s.parts -= len(x.topics) + len(x.parts)
 	s.reactor.Stats.Answered(commandOf(x.api), s.reactor.Now()-x.received)
+	if x.memory.Bytes() > 0 {
+		s.reactor.wakeMemoryWait(s.conn.Principal)
+	}
 	s.reactor.takeExchange(x)
 }
 

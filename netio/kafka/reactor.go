@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"container/list"
 	"context"
 	"log/slog"
 	"time"
@@ -34,6 +35,8 @@ type reactor struct {
 	unacked   int               // sum over all sessions
 	logged    int64             // Awake time of the last log line
 
+	memoryWaits map[*netio.Principal]*list.List // of *memoryWait; no list is empty
+
 	missing missingTopics
 
 	lagging      mail.Lagging
@@ -45,7 +48,7 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
-		logged: -logPause}
+		logged: -logPause, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
 
 func (r *reactor) lendExchange() *exchange {
