@@ -13,6 +13,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
@@ -232,6 +233,23 @@ func responseCost(v reflect.Value) int {
 		}
 	}
 	return cost
+}
+
+// chargeArrivals charges for a tail's event. If memory is short, the event keeps only the messages
+// that fit, and is marked as sampled.
+func (a *account) chargeArrivals(arrived *operate.Arrivals) {
+	cost := 0
+	for i := range arrived.Items {
+		if cost += responseCost(reflect.ValueOf(&arrived.Items[i])); cost <= freeBytesMax {
+			continue
+		}
+		if a.take(cost) != nil {
+			clear(arrived.Items[i:])
+			arrived.Items, arrived.Sampled = arrived.Items[:i], true
+			return
+		}
+		cost = 0
+	}
 }
 
 // affordable returns the leased jobs whose response has memory, and releases the others.

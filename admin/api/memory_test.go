@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -221,4 +223,23 @@ func TestAFullTableOfSessionsEndsOneOfTheBusiestPrincipal(t *testing.T) {
 		}
 	}
 	t.Error("other users' sign-ins ended a user's only session")
+}
+
+func TestTailEventsStayWithinTheirShare(t *testing.T) {
+	m := &memory{max: 16 << 20, byPrincipal: map[string]int{}}
+	large := operate.NewMessage(&pulsemq.Record{Value: make([]byte, 60_000)}, operate.ShownBytesMax)
+	event := func(principal string, messages int) operate.Arrivals {
+		arrived := operate.Arrivals{Items: slices.Repeat([]operate.Message{large}, messages)}
+		(&account{memory: m, principal: principal}).chargeArrivals(&arrived)
+		return arrived
+	}
+	if got := event("a", 32); !got.Sampled || len(got.Items) == 0 || m.total > shareOf(m.max) {
+		t.Errorf("got %d messages for %d bytes, want a sample", len(got.Items), m.total)
+	}
+	if got := event("a", 2); !got.Sampled || len(got.Items) != 0 {
+		t.Errorf("a principal got %d messages beyond its share", len(got.Items))
+	}
+	if got := event("b", 2); got.Sampled || len(got.Items) != 2 {
+		t.Errorf("another principal got %d of 2 messages", len(got.Items))
+	}
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/core"
 )
 
 // Selection selects messages in a topic.
@@ -190,7 +188,9 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		e.w.Header().Set("Content-Type", "text/event-stream")
 		arrived := operate.Arrivals{Items: []operate.Message{}}
 		for sendEvent(e.w, "message", arrived) == nil {
+			accountOf(ctx).release()
 			arrived, err = t.Next(h.Context())
+			accountOf(ctx).chargeArrivals(&arrived)
 			if !a.stillSignedIn(h.Context(), &began) || began == (Login{}) && c.principal != "" {
 				err = problemf(http.StatusUnauthorized, "your session has ended: sign in again")
 			}
@@ -204,12 +204,10 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 
 // sendEvent gives each event its own time to be written: the server's is for whole answers.
 func sendEvent(w http.ResponseWriter, name string, data any) error {
-	encoded, err := json.Marshal(data)
-	if err != nil {
-		return err
-	}
 	stream := http.NewResponseController(w)
 	_ = stream.SetWriteDeadline(time.Now().Add(requestTime))
-	_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, core.EscapeC1(encoded))
-	return errors.Join(err, stream.Flush())
+	_, startErr := fmt.Fprintf(w, "event: %s\ndata: ", name)
+	err := marshalEscaped(w, data) // it ends the line
+	_, endErr := fmt.Fprintln(w)
+	return errors.Join(startErr, err, endErr, stream.Flush())
 }
