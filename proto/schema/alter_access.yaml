@@ -6,7 +6,8 @@ errors: [INVALID_NAME, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Changes users, passwords, roles, grants and quotas. The changes are applied atomically and in order, and are durable
   when the response arrives. A principal's name starts with its kind: user:NAME, cert:NAME, token:NAME, group:NAME (a
-  token's group) or role:NAME. Users and roles must be created first. The other kinds are created on first use.
+  token's group) or role:NAME. A user or role must be created before other changes can refer to it. Principals of the
+  other kinds are created on first use.
 enums:
   - name: access_op
     type: u8

@@ -7,9 +7,9 @@ doc: |-
   Changes a topic's settings or adds partitions. The changes are atomic. Adding partitions maps keys to different
   partitions, but existing records are not moved.
 
-  Adding partitions also remaps deduplication IDs, so duplicates could get through. If the topic sets its own
-  `dedup.window.ms` above 0, the request therefore fails with INVALID_PARTITION_COUNT. To add partitions anyway, set or
-  unset that key in the same request.
+  Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. For this
+  reason, the request fails with INVALID_PARTITION_COUNT if the topic overrides `dedup.window.ms` with a value above 0.
+  To add partitions anyway, set or unset `dedup.window.ms` in the same request.
 request:
   doc: Names the topic and the changes.
   fields:

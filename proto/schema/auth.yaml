@@ -5,10 +5,10 @@ answered: true
 errors: [INVALID_REQUEST]
 examples: The SCRAM frames are the exchange in RFC 7677, section 3, with user name "user" and password "pencil".
 doc: |-
-  Authenticates the connection. A client with credentials sends it after [HELLO](hello.md) if the HELLO response lists
-  mechanisms. If it lists none, the client continues without authentication. The client chooses the mechanism from its
-  own configuration, never from that list. It sends one AUTH at a time until a response has `done` set. AUTH does not
-  count against the window.
+  Authenticates the connection. If the [HELLO](hello.md) response lists authentication mechanisms, a client that has
+  credentials sends AUTH next. If the list is empty, the client continues without authentication. The client chooses the
+  mechanism from its own configuration, never from that list. It sends one AUTH at a time until a response has `done`
+  set. AUTH does not count against the [request window](flow-control.md).
 
   **TLS.** An `mqs://` address means TLS 1.2 or 1.3 from the first byte, for every broker in the cluster, with no
   fallback. A plaintext client on a TLS port gets one plaintext ERROR frame that explains the problem. A TLS client that
@@ -16,21 +16,22 @@ doc: |-
   without AUTH.
 
   **SCRAM-SHA-256** follows RFC 5802 and RFC 7677 in two rounds, with the header `n,,`. User names and passwords are
-  printable ASCII, so SASLprep has no effect. The client checks that the broker's nonce starts with its own, and rejects
-  iteration counts outside 4,096 to 65,536. It verifies the signature in the second response before it trusts `done`.
+  printable ASCII, so SASLprep has no effect. The client checks that the broker's nonce starts with the client's nonce,
+  and rejects iteration counts outside 4,096 to 65,536. It verifies the signature in the second response before it
+  trusts `done`.
 
   **BEARER** has one round, in which `data` is a JSON Web Token from the broker's OpenID Connect issuer. **PLAIN** (RFC
   4616) and **OAUTHBEARER** (RFC 7628) exist for Kafka clients.
 
   **Before authentication**, the broker accepts only HELLO, AUTH and PING, in frames of at most 16 KiB. Other commands
   return UNAUTHENTICATED. Every failed attempt returns the same UNAUTHENTICATED error after 200 ms. A client reports it
-  and does not retry immediately. The broker closes the connection after three failures, or if it has not authenticated
-  within `network.handshake-timeout`.
+  and does not retry immediately. The broker closes the connection after three failures, or if the client has not
+  authenticated within `network.handshake-timeout`.
 
   **Authentication ends** when the token or certificate expires, the password or user is removed, or a consuming
   connection loses a read permission. The broker closes the connection with LOGIN_ENDED, and the client reconnects with
   its current credentials. To avoid the interruption, a client can repeat AUTH as the same principal after 80% of
-  lifetime_ms. [Permissions](rights.md) lists what each command requires.
+  `lifetime_ms` has elapsed. [Permissions](rights.md) lists what each command requires.
 request:
   doc: Carries one authentication step.
   fields:

@@ -4,10 +4,9 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Cancels a topic's scheduled messages by key or ID, or all of them. It affects messages that were stored before the
-  request and are not yet due. The broker responds when the cancellation is durable, and does not report whether
-  anything matched.
-  [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
+  Cancels a topic's scheduled messages: either all of them, or those with the given keys or IDs. It affects messages
+  that were stored before the request and are not yet due. The broker responds when the cancellation is durable, and
+  does not report whether anything matched. [DESCRIBE_SCHEDULED](describe_scheduled.md) explains schedule topics.
 request:
   doc: Lists 1 to 1,000 keys and IDs, at most 64 KiB in total, or sets `all`.
   fields:

@@ -8,8 +8,9 @@ doc: |-
   as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
   has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP.
 
-  Only the partition's owner can commit. A member becomes the owner when its FETCH_OFFSETS with an owner epoch succeeds.
-  A commit after the group was deleted is rejected like one from a former owner.
+  Only the partition's owner can commit. To become the owner, a member sends FETCH_OFFSETS with the owner epoch from its
+  assignment, and that request must succeed. After a group is deleted, its commits are rejected as if they came from a
+  former owner.
 request:
   doc: Lists the offsets to commit.
   fields:

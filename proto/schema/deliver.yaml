@@ -5,9 +5,9 @@ answered: false
 errors: [UNKNOWN_TOPIC, NOT_LEADER, LOG_TRUNCATED, OFFSET_OUT_OF_RANGE, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
   Pushes records to a subscription. The frame has the response bit and the request ID of the SUBSCRIBE that created the
-  subscription, and may arrive before that request's response. A push with an error removes the partition from the
-  subscription, has no records and costs no credit. The client then adds the partition again, at another broker or
-  offset if necessary.
+  subscription, and may arrive before that request's response. If a push reports an error, it has no records and costs
+  no credit, and the broker removes the partition from the subscription. The client then adds the partition again, on
+  another broker or at another offset if necessary.
 push:
   answer: true
   doc: Carries records of one partition.

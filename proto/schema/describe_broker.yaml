@@ -4,8 +4,9 @@ version: 1
 answered: true
 errors: [INVALID_REQUEST, OVERLOADED]
 doc: |-
-  Returns a report about this broker, for admin tools. Reports are JSON documents whose fields are never removed. The Go
-  package admin/report defines the reports and their queries. Producers and consumers do not need this command.
+  Returns a report about this broker, for admin tools. Reports are JSON documents, and later releases never remove a
+  field. The Go package admin/report defines the reports and their queries. Producers and consumers do not need this
+  command.
 request:
   doc: Names the report.
   fields:

@@ -4,8 +4,8 @@ version: 1
 answered: true
 errors: [INVALID_NAME]
 doc: |-
-  Returns a queue group's settings, or lists the groups that have custom settings. A name without custom settings
-  returns the defaults.
+  Returns a queue group's settings, or lists the groups that have custom settings. If the named group has no custom
+  settings, the response contains the defaults.
 request:
   doc: Names the group.
   fields:

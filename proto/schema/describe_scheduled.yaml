@@ -8,8 +8,8 @@ doc: |-
 
   Messages and schedules are stored in the topic's *schedule topic*, whose name is `__pulsemq.scheduled.` followed by
   the topic name. It has one partition and the same permissions as the topic. The schedule topic is created when a
-  caller with the `produce` permission requests it by name in METADATA. DESCRIBE_TOPIC checks whether it exists without
-  creating it.
+  caller with the `produce` permission requests it by name in METADATA. To check whether the schedule topic exists
+  without creating it, use DESCRIBE_TOPIC.
 
   To schedule a message, PRODUCE it to the schedule topic with the header `mq-deliver-at` or `mq-delay`, and set the
   batch's [attributes bit](behaviour.md#attributes-of-messages). The header `mq-deliver-partition` selects the target

@@ -4,8 +4,8 @@ version: 1
 answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE]
 doc: |-
-  Describes a topic's partitions, offsets, sizes and settings. A partition that this broker does not lead has the error
-  NOT_LEADER, and the client must ask its leader.
+  Describes a topic's partitions, offsets, sizes and settings. If this broker does not lead a partition, that
+  partition's entry has the error NOT_LEADER, and the client must ask the leader instead.
 enums:
   - name: config_source
     type: u8

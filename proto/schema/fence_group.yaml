@@ -5,9 +5,9 @@ answered: true
 errors: [INVALID_NAME, GROUP_NOT_EMPTY, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Returns a new epoch for resetting a group's offsets with COMMIT_OFFSET. The epoch is higher than any epoch that the
-  group's members have had. The group must be empty unless `force` is set. Removed members can rejoin, but commits with
-  their old epochs are rejected in every partition where the new epoch has been used. The group is created if it does
-  not exist.
+  group's members have had. The group must have no members unless `force` is set, which removes them. Removed members
+  can rejoin, but commits with their old epochs are rejected in every partition where the new epoch has been used. The
+  group is created if it does not exist.
 request:
   doc: Names the group.
   fields:

@@ -4,9 +4,9 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, OFFSET_OUT_OF_RANGE, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Returns a group's committed offsets. A member also takes ownership of a partition by sending its owner epoch. From
-  then on, even after a restart, the broker rejects commits from previous owners, so they cannot overwrite the new
-  owner's position. A broker reports only on partitions that it leads.
+  Returns a group's committed offsets. A member can also use this request to take ownership of a partition, by including
+  the owner epoch that it was assigned. From then on, even after a restart, the broker rejects commits from previous
+  owners, so they cannot overwrite the new owner's position. A broker reports only on partitions that it leads.
 request:
   doc: Selects the group and partitions.
   fields:

@@ -4,13 +4,13 @@ version: 1
 answered: true
 errors: [UNKNOWN_GROUP, UNKNOWN_MEMBER, STALE_EPOCH, INVALID_REQUEST, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
-  Keeps a membership alive and waits for the next assignment. The broker responds as soon as the member's assignment
-  differs from the version in `applied`, or when the wait ends. A member always has one HEARTBEAT in flight, or sends
-  the next within a third of its session timeout.
+  Keeps a member in its group and waits for the member's next assignment. The broker responds as soon as the member's
+  assignment differs from the version in `applied`, or when the wait ends. A member must either keep one HEARTBEAT in
+  flight at all times, or send the next HEARTBEAT within a third of its session timeout.
 
-  To apply an assignment, the member stops reading the partitions that are not in it and commits their offsets. Only
-  then does it send the assignment's version in `applied`, which lets the coordinator reassign those partitions. The
-  member may read a new partition once FETCH_OFFSETS with that partition's owner epoch has succeeded.
+  To apply an assignment, the member stops reading the partitions that are no longer assigned to it and commits their
+  offsets. Only then does it send the assignment's version in `applied`, which lets the coordinator reassign those
+  partitions. The member may read a new partition once FETCH_OFFSETS with that partition's owner epoch has succeeded.
 request:
   doc: Identifies the member and its applied assignment.
   fields:

@@ -7,11 +7,13 @@ doc: |-
   Subscribes a queue group member to records, which the broker pushes as LEASED frames. Each record is leased to the
   member until it is settled or the lease expires. The request ID of the first LEASE identifies the subscription in
   LEASED frames and later LEASE requests. Credit is counted in records and shared by the whole subscription. The broker
-  never exceeds the credit. Settled or lost leases do not restore credit, so the member must grant more.
+  never exceeds the credit. Credit is not restored when a record is settled or its lease is lost, so the member must
+  grant more.
 
-  A group's first LEASE for a partition sets the offset where the group starts. Later start offsets are ignored. LEASED
-  frames may arrive before the response that adds their partition, and a few may arrive after the response that removes
-  it. When the connection closes, its leased records return to the queue, and each delivery counts as an attempt.
+  A group's first LEASE for a partition sets the offset where the group starts. Start offsets in later requests are
+  ignored. LEASED frames for a partition may arrive before the response to the request that adds the partition. A few
+  may still arrive after the response to the request that removes it. When the connection closes, its leased records
+  return to the queue, and each delivery counts as an attempt.
 request:
   doc: Creates or changes a subscription.
   fields:

@@ -5,12 +5,12 @@ answered: false
 errors: [UNKNOWN_GROUP, UNKNOWN_TOPIC, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
   Pushes leased records to a LEASE subscription. The frame has the response bit and the request ID of the LEASE that
-  created the subscription. Batches are encoded as in FETCH. A large batch may be reduced to its leased records, which
-  leaves gaps in its offsets.
+  created the subscription. Batches are encoded as in FETCH. From a large batch, the broker may send only the leased
+  records, which leaves gaps in the batch's offsets.
 
-  The member must skip records that are not listed in `leases`, because they are settled or leased to other members. A
-  record that is listed but missing from the batches was removed by compaction, and the member must ack it. A push with
-  an error removes the partition from the subscription.
+  The member must skip records that are not listed in `leases`, because they are settled or leased to other members. If
+  a record is listed but missing from the batches, compaction has removed it, and the member must ack it. If a push
+  reports an error, the broker removes the partition from the subscription.
 push:
   answer: true
   doc: Carries leased records of one partition.

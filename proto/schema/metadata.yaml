@@ -6,9 +6,9 @@ errors: [UNKNOWN_TOPIC, INVALID_REQUEST]
 examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC would reject it.
 doc: |-
   Returns topics, partition leaders and broker addresses. The addresses belong to the listener that received the
-  request. Large responses are paginated: repeat the request with the returned cursor until it is empty. A page never
-  splits a topic. A request for all topics returns them sorted by name. Otherwise, they come in request order. Internal
-  topics such as __groups appear only when requested by name.
+  request. Large responses are paginated: repeat the request with the returned cursor until the cursor is empty. A page
+  never splits a topic. A request for all topics returns them sorted by name. Otherwise, they come in request order.
+  Internal topics such as __groups appear only when requested by name.
 enums:
   - name: topic_selection
     type: u8

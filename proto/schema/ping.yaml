@@ -4,7 +4,7 @@ version: 1
 answered: true
 doc: |-
   Checks that the other side is alive. Either side can send it. A PING from the broker has the top bit of its request ID
-  set, and the client responds with the same ID. PINGs do not count against the window.
+  set, and the client responds with the same ID. PINGs do not count against the [request window](flow-control.md).
 request:
   doc: Asks for a response.
   fields:

@@ -5,16 +5,17 @@ answered: true
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, UNKNOWN_GROUP, UNKNOWN_TOPIC, INVALID_PARTITION, STALE_EPOCH, GROUP_KIND_MISMATCH, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Acks, nacks, rejects, extends or releases ranges of leased records. The broker responds after the outcome is fsynced,
-  regardless of the topic's durability. Records that are no longer leased to the member for that attempt are skipped and
-  reported. Records can be settled on a different connection from the one that leased them.
+  regardless of the topic's durability. If a record is no longer leased to the member under the given attempt number,
+  the broker skips the record and reports LEASE_LOST. Records can be settled on a different connection from the one that
+  leased them.
 
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
   the broker leases it again. During that time, `extend` restores the lease if the member has a LEASE subscription to
-  the partition. After reconnecting, a member therefore subscribes with a credit of 0, extends the records that it is
-  processing, and then grants credit.
+  the partition. After reconnecting, a member therefore subscribes with a credit of 0, extends the leases of the records
+  that it is processing, and then grants credit.
 
-  An operator can also send `reject` with an empty member ID and attempt 0. It dead-letters the records that are waiting
-  for a retry delay or a snooze, and silently skips all others.
+  An operator can also send `reject` with an empty member ID and attempt 0. The broker then dead-letters the records
+  that are snoozed or waiting for their retry delay to end, and silently skips all others.
 enums:
   - name: settlement
     type: u8

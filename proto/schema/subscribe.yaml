@@ -6,11 +6,12 @@ errors: [UNKNOWN_SUBSCRIPTION, TOO_MANY_SUBSCRIPTIONS, INVALID_REQUEST, UNKNOWN_
 doc: |-
   Subscribes to partitions, whose records the broker pushes as DELIVER frames. The request ID of the first SUBSCRIBE
   identifies the subscription in DELIVER, CREDIT and later SUBSCRIBE requests. The broker sends while the subscription
-  has credit. Each DELIVER costs its record bytes, and the last one may overdraw the credit by one batch.
+  has credit. Each DELIVER reduces the credit by the size of its records in bytes, and the last DELIVER may overdraw the
+  credit by one batch.
 
-  To seek, remove and add the partition in one request with a new cookie. Removals are applied before additions.
-  Responses may overtake queued pushes, so pushes from before the seek can still arrive. Recognize them by their old
-  cookie.
+  To seek, send one request that removes the partition and adds it again with a new `cookie`, a number that every
+  DELIVER for the partition echoes. Removals are applied before additions. Responses may overtake queued pushes, so
+  pushes from before the seek can still arrive. Recognize them by their old cookie.
 request:
   doc: Creates or changes a subscription.
   fields:
