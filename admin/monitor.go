@@ -150,7 +150,7 @@ func (m *Monitor) describe(ctx context.Context, r *proto.DescribeBrokerRequest) 
 		report.ConnectionQuery
 	}
 	if err := json.Unmarshal(r.Query, &query); err != nil && len(r.Query) > 0 {
-		return nil, proto.CodeInvalidRequest.Errorf("the query is not a valid JSON object for this report")
+		return nil, proto.CodeInvalidRequest.Errorf("the query is not a valid JSON object for the requested report")
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -105,7 +105,7 @@ func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 		return nil
 	case absent != nil:
 		return proto.CodeInvalidRequest.Errorf(
-			"partition %d of topic %s also has a replica on node %d, which is down: start that node, or list it too if it is lost",
+			"partition %d of topic %s also has a replica on node %d, which is down: start that node, or abandon it too if it is permanently lost",
 			move.Number, core.Quote(move.Topic.Name), absent[0])
 	case holds(move.Base): // cancel the move
 		move.To = move.Base

@@ -52,7 +52,7 @@ const (
 var (
 	// ErrCommandUnknown reports a command whose version or kind comes from a newer build. Replay
 	// must not continue past it.
-	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer build, so start that build")
+	ErrCommandUnknown = errors.New("metadata command of an unknown version or kind: this data was written by a newer build, so run that build instead")
 	// ErrCommandMalformed reports bytes that are not a valid command.
 	ErrCommandMalformed = errors.New("metadata command is malformed")
 )

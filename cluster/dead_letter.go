@@ -76,7 +76,7 @@ func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
-		"topic %s is the dead-letter topic of %s: change or unset dead.letter.topic there first (pulsectl topic alter NAME --unset dead.letter.topic)",
+		"topic %s is the dead-letter topic of %s: change or unset dead.letter.topic on those topics first (pulsectl topic alter NAME --unset dead.letter.topic)",
 		core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 }
 

@@ -104,7 +104,7 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 	}
 	for _, t := range topics {
 		if there[t.Name] {
-			return fmt.Errorf("topic %s already exists; delete it, or list only the other topics", t.Name)
+			return fmt.Errorf("topic %s already exists; delete it, or restore only the other topics", t.Name)
 		}
 		there[t.Name] = true
 		if dead := t.Settings[deadLetterKey]; dead != "" && !there[dead] {

@@ -77,7 +77,7 @@ func (j *Job) readUsers() (_ []pulsemq.Principal, s UsersSummary, _ error) {
 	name := filepath.Join(j.Folder, usersName)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("the backup in %s has no users: make it with pulsectl backup --users", j.Folder)
+		err = fmt.Errorf("the backup in %s has no users: to include them, create the backup with pulsectl backup --users", j.Folder)
 	}
 	if err != nil {
 		return nil, s, err

@@ -97,7 +97,7 @@ func settingOf(d *pulsemq.TopicDescription, key string) string {
 }
 
 // ErrNoDeadLetters says that no other topic names a topic: its records are somebody's data.
-var ErrNoDeadLetters = errors.New("is not a dead-letter topic (no topic has it as its dead.letter.topic)")
+var ErrNoDeadLetters = errors.New("is not a dead-letter topic (no topic's dead.letter.topic setting refers to it)")
 
 // Purge counts the letters of a dead-letter topic, and deletes them with execute.
 func Purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) (int64, error) {

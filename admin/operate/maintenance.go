@@ -103,7 +103,7 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 	m, err := PrepareMaintenance(ctx, a)
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
 		v := yes()
-		v.note("The broker runs release 0.1. Every later release accepts its data and settings.")
+		v.note("The broker runs release 0.1. Every later release accepts data and settings from 0.1.")
 		v.note("Release 0.1 cannot report its health. Check /metrics and the broker's log.")
 		return v, nil
 	}

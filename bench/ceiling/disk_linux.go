@@ -91,7 +91,7 @@ func (f *File) Close() error { return unix.Close(f.fd) }
 func (f *File) Measure(ctx context.Context, a Access, duration time.Duration) (*Measure, error) {
 	blocks := f.bytes / int64(a.Bytes)
 	if a.Bytes%sectorBytes != 0 || a.Bytes == 0 || blocks == 0 || a.InFlight < 1 {
-		return nil, fmt.Errorf("cannot run %d accesses of %d bytes in a %d-byte file: the size must be a multiple of %d and fit in the file",
+		return nil, fmt.Errorf("cannot run %d I/O operations of %d bytes on a %d-byte file: the I/O size must be a multiple of %d and fit in the file",
 			a.InFlight, a.Bytes, f.bytes, sectorBytes)
 	}
 	return measure(ctx, a, duration, func(i int64) (*File, int64, bool) {

@@ -19,7 +19,7 @@ type lives struct {
 func (l *lives) flags(set *flag.FlagSet) {
 	set.IntVar(&l.Groups, "groups", 100_000, "groups to create and delete")
 	set.IntVar(&l.Warm, "warm", 2_000,
-		"warmup groups before the baseline is measured")
+		"number of groups to create as a warmup before the baseline is measured")
 	set.IntVar(&l.Side, "side", 64, "concurrent groups")
 	set.DurationVar(&l.Expire, "expire", 0,
 		"how long offsets are kept, at least 1s; 0 deletes the groups instead")

@@ -61,7 +61,7 @@ func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, er
 func Confirm(rate, share float64, triesMax int,
 	try func(rate float64) (good bool, err error)) (float64, error) {
 	if rate <= 0 || share <= 0 || triesMax < 1 {
-		return 0, fmt.Errorf("try limit %d, rate %v and step %v must all be positive", triesMax,
+		return 0, fmt.Errorf("the attempt limit (%d), rate (%v) and step (%v) must all be positive", triesMax,
 			rate,
 			share)
 	}

@@ -39,7 +39,7 @@ func NewSurvey() *Survey { return &Survey{streams: make(map[surveyKey]*surveyStr
 // Find writes down a mark, of any run.
 func (v *Survey) Find(mark payload.Mark, at Place) bool {
 	if mark.Counter > surveyCounterMax {
-		v.Damage(at, fmt.Sprintf("counter %d belongs to no run", mark.Counter))
+		v.Damage(at, fmt.Sprintf("the record's counter (%d) is too large to come from a benchmark run", mark.Counter))
 		return true
 	}
 	v.mu.Lock()

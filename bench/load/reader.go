@@ -98,7 +98,7 @@ func (r *Reader) record(c *Cursor, now int64) (more bool) {
 		r.Foreign++
 	case r.Template != nil && mark.Run == r.Template.Spec().Run:
 		r.Account.Damage(at,
-			"a batch of this run differs from what was sent, although its checksum matches")
+			"a batch written by this run differs from what was sent, although its checksum matches")
 		return false
 	case r.Filler != nil && !bytes.Equal(record.Value[payload.MarkBytes:], r.Filler):
 		if r.found(mark, at, now) {

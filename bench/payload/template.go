@@ -75,7 +75,7 @@ func NewTemplate(spec Spec) (*Template, error) {
 	end := bytes.Index(whole.Records(), magic[:]) + MarkBytes
 	plain, tail := whole.Records()[:end], whole.Records()[end:]
 	if len(plain) > storedBytesMax {
-		return nil, fmt.Errorf("the first record's mark ends %d bytes into the batch; the limit is %d",
+		return nil, fmt.Errorf("the first record's verification mark ends %d bytes into the batch; the limit is %d",
 			len(plain), storedBytesMax)
 	}
 	t := &Template{spec: spec, tail: append([]byte(nil), tail...)}

@@ -41,7 +41,7 @@ func (c Contest) run(ctx context.Context, s Settings) ([]Standing, error) {
 			switch {
 			case err == nil:
 				standing.add(o)
-				s.Say("%s: %s: %.0f messages/s, p50 %.3f ms, in %.1f s of a turn of %.1f s", c.Name,
+				s.Say("%s: %s: %.0f messages/s, p50 %.3f ms, measured for %.1f s (%.1f s including setup and cleanup)", c.Name,
 					who, o.PerSecond(), millis(o.P50), o.Took.Seconds(),
 					time.Since(began).Seconds())
 			case ctx.Err() != nil || i == 0 || errors.Is(err, errDiskShort):

@@ -164,7 +164,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 func (r *Result) WriteMarkdown(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b,
-		"# Comparison with other brokers\n\n%s, %s. Each broker shares this machine with its load generator.\n%s.\nMeasured %s, %s of %g s in alternation, unless the workload says otherwise.\n",
+		"# Comparison with other brokers\n\n%s, %s. Each broker shares this machine with its load generator.\n%s.\nMeasured %s, %s of %g s, unless the workload says otherwise. The brokers take turns.\n",
 		r.Machine, r.Files, r.Versions, r.Time.Format("2006-01-02 15:04 UTC"), medians(r.Runs),
 		r.Seconds)
 	b.WriteString("The PulseMQ ratio is the workload's first row divided by this row, as the " +

@@ -79,7 +79,7 @@ func (l load) receive(ctx context.Context, c *pulsemq.Client,
 			number := int(binary.BigEndian.Uint64(records[i].Key))
 			by := now.Sub(l.due(number))
 			if by < 0 || seen[number] {
-				return nil, fmt.Errorf("message %d arrived %v after its due time; duplicate: %v",
+				return nil, fmt.Errorf("message %d arrived early or twice (time since it was due: %v, duplicate: %v)",
 					number, by, seen[number])
 			}
 			late, seen[number] = append(late, by), true

@@ -69,7 +69,7 @@ func accuracy(ctx context.Context, out io.Writer, b *broker, l load) error {
 		return err
 	}
 	if over := time.Since(l.from); over > 0 {
-		fmt.Fprintf(out, "sending overran by %v, which inflates the delays: raise -lead\n", over)
+		fmt.Fprintf(out, "sending took %v longer than allowed, which inflates the delays: raise -lead\n", over)
 	}
 	late, err := l.receive(ctx, b.client, func(int) {})
 	if err != nil {

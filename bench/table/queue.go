@@ -81,7 +81,7 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("catching up", report.UnitRecords,
 		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	row.Notes = append(row.Notes,
-		fmt.Sprintf("%d records/s were offered; end to end runs from the first send to the last ack on disk, "+
+		fmt.Sprintf("%d records/s were offered; the end-to-end rate is measured from the first send to the last ack on disk, "+
 			"and latency from a record's scheduled send time until a worker received it",
 			queueRate))
 	return errors.Join(t.forget(ctx, broker, queueTopic), broker.Stop())

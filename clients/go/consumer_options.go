@@ -185,7 +185,7 @@ func (c *consumerConfig) validate() error {
 	}
 	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
 		faults = append(faults,
-			fmt.Errorf("ConsumerRetry is (%v, %v); min must be at least 1ms, and max at least min", c.retryMin,
+			fmt.Errorf("ConsumerRetry is (%v, %v); min must be at least 1ms, and max must not be less than min", c.retryMin,
 				c.retryMax))
 	}
 	return errors.Join(faults...)

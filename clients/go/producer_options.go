@@ -148,7 +148,7 @@ func (c *producerConfig) validate() error {
 	}
 	if c.retryMin < time.Millisecond || c.retryMax < c.retryMin {
 		faults = append(faults,
-			fmt.Errorf("ProducerRetry is (%v, %v); min must be at least 1ms, and max at least min", c.retryMin,
+			fmt.Errorf("ProducerRetry is (%v, %v); min must be at least 1ms, and max must not be less than min", c.retryMin,
 				c.retryMax))
 	}
 	if !proto.Codec(c.compression).Valid() {

@@ -124,7 +124,7 @@ func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 		t.checking = false
 		t.mu.Unlock()
 		if err == nil && meta.ID == was {
-			err = ErrUnknownTopic.Errorf("topic %q is in the cluster metadata, but the partition leader does not know it",
+			err = ErrUnknownTopic.Errorf("topic %q is in the cluster metadata, but the partition leader does not recognize the topic",
 				t.name)
 		}
 		if err != nil {

@@ -68,7 +68,7 @@ func (a *Admin) CreateQueue(ctx context.Context, spec QueueSpec) (CreatedQueue, 
 		return CreatedQueue{}, err
 	}
 	if err := a.startQueueGroup(ctx, group, &d); err != nil {
-		return CreatedQueue{}, fmt.Errorf("start queue group %q: %w; create the queue again to finish",
+		return CreatedQueue{}, fmt.Errorf("start queue group %q: %w; create the queue again to finish setting it up",
 			group, err)
 	}
 	settings := map[string]string{}

@@ -108,7 +108,7 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	case <-ctx.Done():
 		// Not known earlier: a second try of this very request is a duplicate too.
 		if sent.Duplicate && m.ID != "" {
-			return Record{}, fmt.Errorf("pulsemq: no reply: topic %q dropped the request as a duplicate of ID %q: %w",
+			return Record{}, fmt.Errorf("pulsemq: no reply: topic %q dropped the request as a duplicate of an earlier message with ID %q: %w",
 				m.Topic, m.ID, ctx.Err())
 		}
 		return Record{}, fmt.Errorf("pulsemq: no reply to a request to topic %q: %w", m.Topic,

@@ -74,7 +74,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 	}
 	switch {
 	case len(d.entries) > principalsMax+len(builtIn) || d.bytes > policyBytesMax:
-		return nil, invalid("there would be %d principals using %d bytes, but the limits are %d principals and %d bytes: use roles and prefix grants",
+		return nil, invalid("this change would result in %d principals using %d bytes, but the limits are %d principals and %d bytes: use roles and prefix grants",
 			len(d.entries)-len(builtIn), d.bytes, principalsMax, policyBytesMax)
 	case d.hadUser && !p.hadUser && !d.HasAdministrator():
 		return nil, invalid("creating the first user turns authentication on, so that user must be an administrator (pulsectl user create NAME --admin)")
@@ -135,7 +135,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("%s is built in and cannot be changed; create another role", name)
 	case name == Default:
 		if c.Op != proto.AccessOpSetQuota && c.Op != proto.AccessOpDelete {
-			return invalid("%s is not a principal: it has only the default quota", Default)
+			return invalid("%s is not a principal: it only stands for the default quota, which you can set or delete", Default)
 		}
 	case create && !MustBeCreated(name):
 		return invalid("%s does not need to be created: grant it a permission directly", name)

@@ -33,7 +33,7 @@ func NameProblem(principal string) string {
 	case principal == Default:
 	case strings.HasPrefix(name, proto.SecretPrefix):
 		return "a name must not start with " + proto.SecretPrefix +
-			", which marks generated passwords"
+			", because that prefix is reserved for generated passwords"
 	case kind == User || kind == Role:
 		if name == "" || len(name) > nameBytesMax || strings.ContainsFunc(name, notInName) {
 			return fmt.Sprintf("a user or role name must be 1 to %d characters from A-Z a-z 0-9 . _ - @",
