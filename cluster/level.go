@@ -36,7 +36,7 @@ func (m *Metadata) Allowed(c Command) *proto.Error {
 	finalized := m.FeatureLevel()
 	if level := levelOf(c); level > finalized {
 		return proto.CodeInvalidRequest.Errorf(
-			"this needs feature %v, but the finalized level is %v: run pulsectl upgrade finalize first; after that, older releases cannot start on this data",
+			"this operation requires feature %v, but the finalized level is %v: run pulsectl upgrade finalize first; after that, older releases cannot start on this data",
 			level, finalized)
 	}
 	return nil
@@ -45,7 +45,7 @@ func (m *Metadata) Allowed(c Command) *proto.Error {
 // Readable returns an error if this build does not support the finalized feature level.
 func (m *Metadata) Readable() error {
 	if m.featureLevel > core.LevelNewest {
-		return fmt.Errorf("this data is at feature %v, but pulsemq %s supports levels up to %d: start a newer version",
+		return fmt.Errorf("the stored data is at feature %v, but pulsemq %s supports levels up to %d: start a newer version",
 			m.featureLevel, core.Release, core.LevelNewest)
 	}
 	return nil

@@ -309,7 +309,7 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 		n.Replacement = c.Incarnation
 	case votes > 0 || n.Replacement != c.Incarnation:
 		return proto.CodeInvalidRequest.Errorf(
-			"data directory %x cannot be assigned to node %d yet: %d partitions still depend on the previous directory",
+			"data directory %x cannot be assigned to node %d yet: %d partitions still depend on the node's previous data directory",
 			c.Incarnation, c.Node, votes)
 	default:
 		m.retire(n.Incarnation)

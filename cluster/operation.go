@@ -105,7 +105,7 @@ func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error)
 		if down := slices.DeleteFunc(slices.Clone(a.Voters),
 			rules.Up); 2*len(down) >= len(a.Voters) {
 			err = proto.CodeInvalidRequest.Errorf(
-				"node %d cannot be removed or replaced: a partition of topic %s is on nodes %v, and with %v down there is no majority to copy from. Start the nodes that are down with their data, or see pulsectl cluster abandon",
+				"node %d cannot be removed or replaced: a partition of topic %s is on nodes %v, but nodes %v are down, so there is no majority to copy from. Restart those nodes with their data, or see pulsectl cluster abandon",
 				node, core.Quote(topic.Name), a.Voters, down)
 		}
 		return err == nil

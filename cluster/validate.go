@@ -127,7 +127,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
 	if added > 0 && keepsDedupWindow(topic, set, after) {
 		return nil, nil, proto.CodeInvalidPartitionCount.Errorf(
-			"topic %s uses deduplication, and adding partitions changes which partition an ID goes to: a message from the last %v could be stored twice if it is resent. To accept that risk, set dedup.window.ms in the same change",
+			"topic %s uses deduplication, and adding partitions changes which partition each deduplication ID maps to: a message from the last %v could be stored twice if it is resent. To accept that risk, set dedup.window.ms in the same change",
 			core.Quote(topic.Name), topic.Config.Message.DedupWindow)
 	}
 	placement, err := m.place(added, topic, rules)

@@ -295,7 +295,7 @@ func store(target any, v value) {
 	case *slog.Level:
 		*p = slog.Level(v.number*logLevelStep) + slog.LevelDebug
 	default:
-		panic(fmt.Sprintf("a key is bound to a field of type %T, which store does not know",
+		panic(fmt.Sprintf("a setting is bound to a field of type %T, which the store function does not support",
 			target))
 	}
 }
@@ -343,7 +343,7 @@ func load(target any) value {
 	case *slog.Level:
 		return value{number: int64(*p-slog.LevelDebug) / logLevelStep}
 	}
-	panic(fmt.Sprintf("a key is bound to a field of type %T, which load does not know", target))
+	panic(fmt.Sprintf("a setting is bound to a field of type %T, which the load function does not support", target))
 }
 
 // logLevelStep is the distance between the levels of log/slog.

@@ -86,12 +86,12 @@ func (h Header) FrameBytes() int { return HeaderBytes + h.HeadBytes + h.BodyByte
 func DecodeHeader(b []byte) (Header, error) {
 	length, kind, head := int(binary.BigEndian.Uint32(b)), b[4], int(binary.BigEndian.Uint16(b[6:]))
 	if int(kind) >= len(kinds) || kinds[kind].name == "" || b[5] != 0 {
-		return Header{}, fmt.Errorf("%w: received a frame of kind %d.%d, which is unknown", ErrProtocol, kind, b[5])
+		return Header{}, fmt.Errorf("%w: received a frame of unknown kind %d.%d", ErrProtocol, kind, b[5])
 	}
 	h := Header{Kind: Kind(kind), HeadBytes: head, BodyBytes: length - (HeaderBytes - 4) - head}
 	k := &kinds[kind]
 	if head < k.headMin || head > k.headMax || h.BodyBytes < 0 || h.BodyBytes > k.bodyMax {
-		return Header{}, fmt.Errorf("%w: a %s of %d bytes with a %d-byte head has an invalid size: the head must be %d to %d bytes, and the body at most %d",
+		return Header{}, fmt.Errorf("%w: a %s frame has an invalid size (%d bytes, with a %d-byte head): the head must be %d to %d bytes, and the body at most %d",
 			ErrProtocol, k.name, length, head, k.headMin, k.headMax, k.bodyMax)
 	}
 	return h, nil

@@ -153,7 +153,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 // decodeHello reads the head of a HELLO. It ignores fields appended by later releases.
 func decodeHello(head []byte) (h Hello, err error) {
 	if magic := binary.BigEndian.Uint32(head); magic != helloMagic {
-		return h, fmt.Errorf("%w: wrong magic number in a HELLO that begins with %08x", ErrProtocol, magic)
+		return h, fmt.Errorf("%w: wrong magic number in a HELLO frame (got %08x)", ErrProtocol, magic)
 	}
 	copy(h.Cluster[:], head[4:])
 	h.Node = core.NodeID(binary.BigEndian.Uint32(head[20:]))

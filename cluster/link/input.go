@@ -106,7 +106,7 @@ func (s *Session) headReceived() error {
 	body := s.owner.Memory(s, in.to, len(head), in.header.BodyBytes)
 	if body == nil {
 		return &Refusal{Reason: ReasonMemory,
-			Text: fmt.Sprintf("node %d has no memory for %d bytes", s.self.Hello.Node,
+			Text: fmt.Sprintf("node %d does not have enough memory to receive %d bytes", s.self.Hello.Node,
 				in.header.FrameBytes())}
 	}
 	core.Assert(len(body) == len(head)+in.header.BodyBytes, "a frame's buffer must match the frame's size")

@@ -24,7 +24,7 @@ const fullFor = int64(1500 * time.Millisecond)
 const outdatedPause = int64(30 * time.Second)
 
 // ErrFollowersFull is the core.ErrDiskFull of a leader whose own disk may have room.
-var ErrFollowersFull = fmt.Errorf("too few replicas have room: %w", core.ErrDiskFull)
+var ErrFollowersFull = fmt.Errorf("too few replicas have free disk space: %w", core.ErrDiskFull)
 
 func (r *Replicator) full() bool { return r.Safeguards && r.store != nil && r.store.Full() }
 

@@ -34,9 +34,9 @@ func addBench(cmd *cobra.Command, b *table.Bench) {
 	flags.StringVar(&b.Brokers, "brokers", "",
 		"measure the running broker at `HOST:PORT,...`, skipping workloads that must start their own broker")
 	flags.StringVar(&b.Admin, "admin", "",
-		"the running broker's admin port, `HOST:PORT`, for reading its CPU time")
+		"`HOST:PORT` of the running broker's admin port, used to read the broker's CPU time")
 	flags.StringArrayVar(&b.Settings, "set", nil,
-		"a `key=value` setting for the broker that is started; repeatable")
+		"a `key=value` setting for the broker that pulsebench starts; repeatable")
 	addRuns(cmd, b)
 	flags.DurationVar(&b.Warmup, "warmup", warmupDefault,
 		"duration of the untimed warmup run")
@@ -68,11 +68,11 @@ func validateBench(b *table.Bench) error {
 	}
 	if b.Program != "" && b.Brokers != "" {
 		faults = append(faults,
-			errors.New("--program starts a broker and --brokers names a running one: use only one of them"))
+			errors.New("--program starts a new broker, but --brokers selects a running broker: use only one of them"))
 	}
 	if len(b.Settings) > 0 && b.Brokers != "" {
 		faults = append(faults,
-			errors.New("--set configures a new broker and --brokers names a running one: use only one of them"))
+			errors.New("--set configures a new broker, but --brokers selects a running broker: use only one of them"))
 	}
 	if b.Admin != "" && b.Brokers == "" {
 		faults = append(faults, errors.New("--admin requires --brokers"))

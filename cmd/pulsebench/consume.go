@@ -10,7 +10,7 @@ func newConsume(s *session) *cobra.Command {
 	w := new(runFlags)
 	cmd := &cobra.Command{
 		Use:   "consume",
-		Short: "Measure consuming a topic from start to end",
+		Short: "Measure how fast a topic is consumed from start to end",
 		Long: `Reads a topic from its oldest record up to its current end, and measures throughput. It
 verifies offsets and checksums, and that records from earlier pulsebench runs appear once
 and in order.

@@ -18,7 +18,7 @@ func newEcho(s *session) *cobra.Command {
 	var records int64
 	cmd := &cobra.Command{
 		Use:   "echo",
-		Short: "Run the no-op server that ceiling and compare use as a baseline",
+		Short: "Run the no-op server that is the baseline for the ceiling and compare commands",
 		Long: `Runs until interrupted, acknowledging every batch without storing it. Fetches are served from
 memory. Every topic exists and has --partitions partitions with --records records each. The
 listen address is printed to standard error as JSON.

@@ -10,7 +10,7 @@ func newProduce(s *session) *cobra.Command {
 	w := new(runFlags)
 	cmd := &cobra.Command{
 		Use:   "produce",
-		Short: "Measure producing and verify the stored records",
+		Short: "Measure produce performance and verify the stored records",
 		Long: `Sends records, measures throughput and acknowledgment latency, and then reads the records
 back to verify them.
 

@@ -97,7 +97,7 @@ func addSweeper(cmd *cobra.Command, sw *table.Sweeper) {
 	flags.DurationVar(&sw.StepDuration, "step-duration", stepDurationDefault,
 		"how long a rate must be sustained")
 	flags.DurationVar(&sw.Scout, "scout-duration", sw.Scout,
-		"duration of the search steps; 0 uses --step-duration")
+		"duration of each step while searching for the highest rate; 0 uses --step-duration")
 }
 
 func validateSweeper(sw *table.Sweeper) error {

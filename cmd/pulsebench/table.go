@@ -88,7 +88,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"log `size` for the fetch-cold, fetch-sdk, group and objects rows; queue uses a sixteenth")
+		"log `size` for the fetch-cold, fetch-sdk, group and objects rows; the queue row uses 1/16 of this size")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
 		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,
@@ -96,7 +96,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.IntVar(&t.RestartPartitions, "restart-partitions", restartPartitions,
 		"partitions for the restart row")
 	flags.Int64Var(&t.RestartJournal, "restart-journal", restartJournal,
-		"single records that the restart row sends just before the kill, to fill the journal")
+		"number of unbatched records that the restart row sends to fill the journal just before it kills the broker")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
 		"partitions for the idle-partitions row")
 	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault,

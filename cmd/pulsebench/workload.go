@@ -248,7 +248,7 @@ func (w *runFlags) validateClient() (faults []error) {
 			faults = append(faults, fmt.Errorf("--prefetch %d: must be 0 to %d", w.Prefetch,
 				prefetchMax))
 		}
-		refuse("group", "names a consumer group and --queue a queue group: use only one of them")
+		refuse("group", "selects a consumer group, but --queue selects a queue group: use only one of them")
 		refuse("reuse",
 			"cannot be used with --queue")
 	}

@@ -24,7 +24,7 @@ func (u *usersChoice) wanted() bool { return u.with || u.only }
 
 func (u *usersChoice) check(job *backup.Job) error {
 	if u.only && len(job.Topics) > 0 {
-		return usagef("--users-only takes no topics: use --users")
+		return usagef("--users-only cannot be used with topic names: to include both users and topics, use --users")
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func (s *session) printUsers(verb string, count int, done backup.UsersSummary) e
 	if s.output == outputJSON {
 		return printJSON(s, map[string]backup.UsersSummary{"users": done})
 	}
-	_, err := fmt.Fprintf(s.out, "%s %s (users, roles and other grant holders), as of %s.\n", verb,
+	_, err := fmt.Fprintf(s.out, "%s %s (users, roles and other principals with grants), as of %s.\n", verb,
 		counted(count, "principal"), done.Time.Format(time.RFC3339))
 	if len(done.Kept) > 0 {
 		_, err = fmt.Fprintf(s.out, "These already exist and were not changed: %s\n",

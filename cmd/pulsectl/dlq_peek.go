@@ -73,7 +73,7 @@ was not written by a queue group.
 	flags := cmd.Flags()
 	flags.Uint32VarP(&f.partition, "partition", "p", 0, "read only this partition (default: all)")
 	flags.StringVar(&f.from, "from", "start",
-		"where to start: start, end, OFFSET or @TIME of the failure")
+		"where to start: start, end, OFFSET or @TIME (the time when the message failed)")
 	flags.IntVarP(&f.count, "count", "n", 10, "maximum number of messages to show")
 	flags.StringArrayVar(&f.filters, "filter", nil, "select only messages that match NAME=VALUE (repeatable)")
 	return cmd

@@ -156,14 +156,14 @@ func replaySummary(done *operate.Replayed) string {
 		b.WriteString(replayReceivers(&t))
 	}
 	if done.Incomplete != "" {
-		fmt.Fprintf(&b, "Some groups may be missing above: %s\n", printable(done.Incomplete))
+		fmt.Fprintf(&b, "The list of groups above may be incomplete: %s\n", printable(done.Incomplete))
 	}
 	for _, t := range done.Refused {
-		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops there. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
+		fmt.Fprintf(&b, "Cannot replay %s from %s, which does not use %s as its dead-letter topic. With --execute, the replay stops when it reaches these messages. To send them anyway, use --filter topic=%[2]s --to %[2]s.\n",
 			counted(t.Records, "message"), t.Topic, done.Topic)
 	}
 	if done.Repeats > 0 {
-		fmt.Fprintf(&b, "Warning: another replay has already sent %d of them, so those jobs run again.\n",
+		fmt.Fprintf(&b, "Warning: another replay has already sent %d of them, so those jobs will run again.\n",
 			done.Repeats)
 	}
 	if done.Singles > 0 {

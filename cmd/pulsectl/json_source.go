@@ -136,7 +136,7 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 	decoder := json.NewDecoder(bytes.NewReader(raw))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&message); err != nil {
-		return fmt.Errorf("not a message in the format of consume -o json (%s); use --input documents to send arbitrary JSON",
+		return fmt.Errorf("not a message in the format that consume -o json prints (%s); use --input documents to send arbitrary JSON",
 			strings.TrimPrefix(err.Error(), "json: "))
 	}
 	if message.Value == nil && message.ValueBase64 == nil {

@@ -103,7 +103,7 @@ reports which lines were not stored.
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.file, "file", "", "read messages from this `FILE` (default: standard input, also written as -)")
+	flags.StringVar(&f.file, "file", "", "read messages from this `FILE` (omit it or use - for standard input)")
 	flags.StringVar(&f.input, "input", inputLines,
 		"input format: "+strings.Join(inputForms, ", "))
 	flags.StringVarP(&f.key, "key", "k", "", "key for every message")

@@ -134,7 +134,7 @@ func topicInsteadOfGroup(ctx context.Context, a *pulsemq.Admin, name string) str
 	case err != nil:
 		return hint + " (see pulsectl queue list)"
 	case len(groups) == 0:
-		return hint + ", and none reads it yet (see pulsectl queue create)"
+		return hint + ", and no queue group consumes this topic yet (see pulsectl queue create)"
 	default:
 		return hint + ": " + printable(strings.Join(groups, ", "))
 	}
@@ -233,6 +233,6 @@ func (s *session) queueHolds(list []queuePartition) {
 		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
 	}) {
 		fmt.Fprintln(s.out,
-			"\nA window is full. Newer messages in that partition wait until older ones are finished, or until you raise queue.window.max.")
+			"\nA window is full: a partition has reached its limit on how far workers can run ahead of the oldest unfinished message. Newer messages in that partition wait until older ones are finished, or until you raise queue.window.max.")
 	}
 }

@@ -111,7 +111,7 @@ func (s *session) endRetriesCommand(cancel bool, cmd *cobra.Command) *cobra.Comm
 			return s.endRetries(ctx, a, end)
 		})
 	}
-	cmd.Flags().StringVar(&job, "job", "", "one job, as queue retries shows it: TOPIC/PARTITION@OFFSET")
+	cmd.Flags().StringVar(&job, "job", "", "a single job, as TOPIC/PARTITION@OFFSET (see pulsectl queue retries)")
 	cmd.Flags().BoolVar(&all, "all", false, "all of the group's retrying jobs")
 	c.flags(cmd)
 	return cmd

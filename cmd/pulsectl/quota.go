@@ -162,9 +162,9 @@ to administrators.`,
 	cmd.Flags().StringVar(&text.Produce, "produce", "", "maximum `bytes` produced per second")
 	cmd.Flags().StringVar(&text.Fetch, "fetch", "", "maximum `bytes` fetched per second")
 	cmd.Flags().StringVar(&text.Connections, "connections", "", "maximum `number` of connections")
-	cmd.Flags().StringVar(&text.Topics, "topics", "", "maximum `number` of topics that it can manage")
-	cmd.Flags().StringVar(&text.Partitions, "partitions", "", "maximum `number` of partitions in those topics")
-	cmd.Flags().StringVar(&text.Groups, "groups", "", "maximum `number` of groups that it can join or manage")
+	cmd.Flags().StringVar(&text.Topics, "topics", "", "maximum `number` of topics that the principal can manage")
+	cmd.Flags().StringVar(&text.Partitions, "partitions", "", "maximum `number` of partitions in the topics that the principal can manage")
+	cmd.Flags().StringVar(&text.Groups, "groups", "", "maximum `number` of groups that the principal can join or manage")
 	cmd.Flags().BoolVar(&isDefault, "default", false, "set the default quota instead of a principal's")
 	cmd.MarkFlagsOneRequired(quotaNames...)
 	return cmd

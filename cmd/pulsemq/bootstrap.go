@@ -30,7 +30,7 @@ func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Nod
 	others := slices.DeleteFunc(c.SeedList(),
 		func(seed string) bool { return seed == c.Advertised || seed == c.Listen })
 	if len(others) == len(c.SeedList()) {
-		return nil, fmt.Errorf("%w: add its cluster.advertised address to cluster.seeds, or start it once with cluster.listen and without cluster.seeds",
+		return nil, fmt.Errorf("%w: add this broker's cluster.advertised address to cluster.seeds, or start the broker once with cluster.listen and without cluster.seeds",
 			err)
 	}
 	for _, seed := range others {
