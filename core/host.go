@@ -73,8 +73,8 @@ func pathProblem(path string) string {
 	case path == "" || strings.ContainsRune(path, 0):
 		return "must be a path"
 	case path[0] == '~' || path[0] == '$':
-		return "the broker does not expand ~ or variables: give the full path, or ./" +
-			path + " if that is really the name"
+		return "the broker does not expand ~ or variables: give the full path, or use ./" +
+			path + " if you mean the name literally"
 	}
 	return ""
 }

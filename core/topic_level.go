@@ -37,7 +37,7 @@ func (c TopicConfig) SizeFaults(defaults TopicConfig, level Level) Faults {
 	case c.SegmentBytes < c.MessageBytesMax+segmentRoomBytes:
 		return Faults{{Key: "segment.bytes", Value: c.SegmentBytes.String(),
 			Problem: fmt.Sprintf(
-				"a segment must fit the largest batch plus %v of headers: raise it to at least %v, lower max.message.bytes (%v), or run pulsectl upgrade finalize",
+				"a segment must fit the largest batch plus %v of headers: raise segment.bytes to at least %v, lower max.message.bytes (%v), or run pulsectl upgrade finalize",
 				segmentRoomBytes, c.MessageBytesMax+segmentRoomBytes, c.MessageBytesMax)}}
 	}
 	return nil

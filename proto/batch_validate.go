@@ -17,7 +17,7 @@ func ValidateHeader(b []byte, batchBytes int) error {
 	case h.attributes()&attributeHasAttributes != 0 &&
 		(h.Codec() != CodecNone || h.ProducerID() > AttributesProducerIDMax):
 		return batchErrorf(CodeCorruptBatch, batchAttributesAt,
-			"a batch with attributes must be uncompressed, and its producer ID must come from a broker")
+			"a batch with message attributes must be uncompressed, and its producer ID must be one that a broker issued")
 	case h.LastOffsetDelta() != h.Count()-1:
 		return batchErrorf(CodeCorruptBatch, batchLastOffsetDeltaAt,
 			"the last offset delta is %d with %d records; it must be the count minus 1, and the batch must not be empty",

@@ -191,7 +191,7 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "frames must be set aside before the store starts")
 	for _, id := range s.refused {
 		if err := s.hold(id); err != nil {
-			return fmt.Errorf("cannot set aside the journal data of %s, which could not be opened: %w",
+			return fmt.Errorf("%s could not be opened, and its journal data cannot be saved for a later startup: %w",
 				id, err)
 		}
 	}
@@ -201,7 +201,7 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 				f.read = true
 			}
 			if err := s.releaseHeld(id); err != nil {
-				return fmt.Errorf("cannot remove the set-aside journal data of a deleted partition: %w",
+				return fmt.Errorf("cannot remove the journal data that was saved for a partition that has since been deleted: %w",
 					err)
 			}
 		}

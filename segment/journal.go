@@ -478,7 +478,7 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	j := g.journal
 	g.waiting--
 	if op.Err != nil && j.err == nil {
-		j.err = fmt.Errorf("%w: %s at byte %d of %s (journal group %d): %w", ErrJournalFailed, op.Kind,
+		j.err = fmt.Errorf("%w: %s at byte %d of %s (journal write %d): %w", ErrJournalFailed, op.Kind,
 			g.write.Offset, j.current.path, g.sequence, op.Err)
 		j.log.Error("the journal failed; nothing in doubt is acked", "error", j.err)
 	}

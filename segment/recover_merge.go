@@ -97,7 +97,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			continue
 		}
 		if f.Base != next {
-			return 0, 0, fmt.Errorf("%w: index %d begins at offset %d, but the frame before it ends at %d",
+			return 0, 0, fmt.Errorf("%w: the frame at index %d begins at offset %d, but the previous frame ends at offset %d",
 				ErrFrameNonsense, f.Index, f.Base, next)
 		}
 		f.copied = f.segment != nil && r.journaled(i)

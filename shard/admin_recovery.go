@@ -57,7 +57,7 @@ var errMetadataCorrupt = errors.New("the metadata log is damaged")
 func (m *member) checkDamage(log *segment.Log) error {
 	advice := "restore the data directory from a backup"
 	if m.admin.machine.Options.Cluster != nil {
-		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only with cluster.seeds set and at feature level 5"
+		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds is set and the cluster is at feature level 5"
 	}
 	for _, d := range log.Damaged() {
 		if m.recoveredAt == 0 || d.Next > m.recoveredAt {

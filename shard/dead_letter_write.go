@@ -43,7 +43,7 @@ func (p *partition) storeDeadLetters(r *mail.Message) *proto.Error {
 	m, batch := p.machine, r.Batch
 	b := producedBatchOf(batch)
 	if b.id < core.DeadLetterProducerMin || p.coordinator != nil || p.scheduler != nil {
-		return proto.CodeInvalidRequest.Errorf("producer %d is not dead-lettering messages to topic %s",
+		return proto.CodeInvalidRequest.Errorf("producer %d cannot write dead-lettered messages to topic %s",
 			b.id,
 			p.Topic.Name)
 	}

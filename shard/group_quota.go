@@ -18,7 +18,7 @@ const (
 )
 
 var errGroupsUncounted = port.Overloaded(
-	"the group cannot be created until the principal's groups have been counted for its quota")
+	"the group cannot be created yet: the broker must first count the principal's groups to check the quota")
 
 // groupCount holds a request that would create a group, while every coordinator counts the groups of
 // its principal. Coordinators also count the requests that are held like this one, so concurrent

@@ -89,7 +89,7 @@ const keylessMax = 1000
 type keylessError mail.Keyless
 
 func (e keylessError) Error() string {
-	return fmt.Sprintf("record %d of the batch has no key, which a compacted topic requires",
+	return fmt.Sprintf("record %d of the batch has no key, but a compacted topic requires one",
 		e[0])
 }
 

@@ -156,7 +156,7 @@ func rightsFor(resource proto.Resource, operation kmsg.ACLOperation,
 	switch {
 	case resource == proto.ResourceTopic && operationsManage.has(operation) &&
 		requested&operationsManage != operationsManage && !requested.has(kmsg.ACLOperationAll):
-		return nil, invalidACL("%v on a topic cannot be granted alone, because the manage permission allows CREATE, ALTER, ALTER_CONFIGS and DELETE: request all four together, or ALL",
+		return nil, invalidACL("%v on a topic cannot be granted alone, because PulseMQ combines CREATE, ALTER, ALTER_CONFIGS and DELETE in one permission (manage): request all four together, or ALL",
 			operation)
 	case len(rights) > 0:
 		return rights, nil

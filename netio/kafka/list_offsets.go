@@ -68,7 +68,7 @@ func (l *offsetsWanted) build(part int, q *mail.Request) (core.ShardID, *proto.E
 	case p.timestamp == offsetMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	default:
-		return 0, proto.CodeInvalidRequest.Errorf("invalid timestamp %d: must be a time, or -1 to -5",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid timestamp %d: must be a time in milliseconds, or one of the special values -1 to -5",
 			p.timestamp)
 	}
 	return l.session.reactor.Shard(partition.ID), nil

@@ -56,7 +56,7 @@ func minInSyncAllowed(value string, replicas int) *proto.Error {
 		return invalidSetting(minInSyncKey, value, "must be a whole number of at least 1")
 	case n > majority(replicas):
 		return proto.CodeInvalidConfig.Errorf(
-			"%s=%d cannot be guaranteed: with a replication factor of %d, a write is acknowledged by a majority of %d; lower the setting, or use at least %d replicas",
+			"%s=%d cannot be guaranteed: with a replication factor of %d, a write is acknowledged once a majority of the replicas (%d) have it; lower the setting, or use at least %d replicas",
 			minInSyncKey, n, replicas, majority(replicas), 2*n-1)
 	}
 	return nil

@@ -83,7 +83,7 @@ func (s *session) parseBareHeader(r *reader) {
 // connection, as it does in Kafka.
 func (s *session) saslBare(x *exchange) {
 	if !s.sasl.bare {
-		s.end("the client sent more SASL messages than the mechanism has", nil)
+		s.end("the client sent more SASL messages than the mechanism allows", nil)
 		return
 	}
 	s.loginStep(x.body, func(step netio.LoginStep) {

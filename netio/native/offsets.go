@@ -142,7 +142,7 @@ type fetchOffsetParts struct {
 func (f *fetchOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &f.request.Items[i]
 	if item.OwnerEpoch < -1 {
-		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment, or -1 to only read offsets",
+		return 0, proto.CodeInvalidRequest.Errorf("invalid owner_epoch %d: must be the epoch of an assignment, or -1 to read offsets without claiming the partition",
 			item.OwnerEpoch)
 	}
 	op := mail.CursorOwn

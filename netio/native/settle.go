@@ -64,7 +64,7 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 			return invalid("range %d: invalid outcome %d; must be 0 (ack), 1 (nack), 2 (reject), 3 (extend), 4 (release), 5 (discard) or 6 (retry)",
 				i, uint8(r.Outcome))
 		case m.MemberID == "" && mail.NeedsLease(m.MemberID, r):
-			return invalid("member_id is empty, but range %d is %s: only discard, retry, and reject with attempt 0 work without a member ID",
+			return invalid("member_id is empty, but range %d has the outcome %s: only discard, retry and reject (with attempt 0) work without a member ID",
 				i,
 				r.Outcome)
 		case r.DelayMs != 0 && !postpones && r.Outcome != proto.SettlementExtend:

@@ -135,6 +135,6 @@ func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 		return nil
 	}
 	return &link.Refusal{Reason: link.ReasonRemoved,
-		Text: fmt.Sprintf("according to the metadata on node %d, either that node or node %d is not a cluster member",
+		Text: fmt.Sprintf("node %d refused the connection: its metadata shows that either it or node %d is not a cluster member",
 			r.options.Node, peer.Node)}
 }

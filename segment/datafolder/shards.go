@@ -184,7 +184,7 @@ func (c *journalCopy) write(flags format.GroupFlags) error {
 		}
 	}
 	if c.position+n > list[c.at].Bytes {
-		return fmt.Errorf("a journal group of %d bytes does not fit in a journal file of %d bytes", n,
+		return fmt.Errorf("a journal write of %d bytes does not fit in a journal file of %d bytes", n,
 			list[c.at].Bytes)
 	}
 	c.sequence++

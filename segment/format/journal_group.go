@@ -18,11 +18,11 @@ const (
 
 var (
 	// ErrGroupMagic reports bytes that are not a group.
-	ErrGroupMagic = errors.New("journal group: wrong magic number")
+	ErrGroupMagic = errors.New("journal write: wrong magic number")
 	// ErrGroupHeader reports a group header whose checksum does not match.
-	ErrGroupHeader = errors.New("journal group: header checksum mismatch")
+	ErrGroupHeader = errors.New("journal write: header checksum mismatch")
 	// ErrGroupBody reports a group whose body is cut short or does not match its checksum.
-	ErrGroupBody = errors.New("journal group: body checksum mismatch")
+	ErrGroupBody = errors.New("journal write: body checksum mismatch")
 	// ErrGroupUnknown reports a group of a version that this build does not know.
 	ErrGroupUnknown = errors.New("journal group: unknown version")
 )

@@ -10,9 +10,9 @@ import (
 
 var (
 	// ErrGroupStale reports a group from an earlier use of a recycled file, or from another file.
-	ErrGroupStale = errors.New("journal group: left over from an earlier use of the file")
+	ErrGroupStale = errors.New("journal write: left over from an earlier use of the file")
 	// ErrGroupSequence reports a valid group whose sequence does not follow.
-	ErrGroupSequence = errors.New("journal group: unexpected sequence number")
+	ErrGroupSequence = errors.New("journal write: unexpected sequence number")
 )
 
 // JournalHole is a range of a journal file that is missing groups which a later group records as
@@ -263,10 +263,10 @@ func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []by
 	for position := 0; position < len(body); {
 		h, payload, err := ParseFrame(body[position:])
 		if err != nil && !errors.Is(err, ErrFrameUnknown) && !errors.Is(err, ErrFramePayload) {
-			return fmt.Errorf("frame at byte %d of a journal group: %w", position, err)
+			return fmt.Errorf("frame at byte %d of a journal write: %w", position, err)
 		}
 		if int64(position)+FrameHeaderBytes+int64(h.Bytes) > int64(len(body)) {
-			return fmt.Errorf("frame at byte %d of a journal group: %w", position, ErrFrameShort)
+			return fmt.Errorf("frame at byte %d of a journal write: %w", position, ErrFrameShort)
 		}
 		if e := each(position, &h, payload, err); e != nil {
 			return e

@@ -102,7 +102,7 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 		// A write mark supplies the partition and salt when the header is lost.
 		if !s.Salvage(f, size) {
 			r.damaged(name,
-				"no write mark at position %d, so the partition and the salt are unknown",
+				"the marker that starts a segment write is missing at position %d, so the partition and the file's salt are unknown",
 				format.FileHeaderBytes)
 			return
 		}
@@ -202,7 +202,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 }
 
 func journalHoleText(h format.JournalHole) string {
-	return fmt.Sprintf("journal groups [%d, %d) are missing, but a later group records them as fsynced: %v",
+	return fmt.Sprintf("journal groups [%d, %d) are missing, but a later journal write records them as fsynced: %v",
 		h.First, h.Next, h.Cause)
 }
 
@@ -210,7 +210,7 @@ func journalHoleText(h format.JournalHole) string {
 func journalTail(name string, size int64, s *format.JournalScanner) DamageLine {
 	what := fmt.Sprintf("journal group %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {
-		what += fmt.Sprintf("; %d complete groups follow it, none of them fsynced", s.Beyond)
+		what += fmt.Sprintf("; %d complete journal writes follow it, none of them fsynced", s.Beyond)
 	}
 	return DamageLine{File: name, Start: s.End, End: size,
 		Torn: !errors.Is(s.TornCause, format.ErrUnreadable), What: what}

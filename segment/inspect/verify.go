@@ -187,7 +187,7 @@ func (v *verifier) held() error {
 			continue
 		}
 		if _, _, ok := format.ParseHeldName(e.Name); !ok || e.IsDir {
-			v.report.warn(name, "is not a file of set-aside journal data")
+			v.report.warn(name, "is unexpected: this directory is only for journal data saved for partitions that could not be opened")
 			continue
 		}
 		b, err := format.ReadFile(v.files, name, format.HeldWholeBytesMax)
@@ -276,7 +276,7 @@ func (v *verifier) meta() error {
 	}
 	v.listed()
 	if !v.known {
-		v.report.damaged(format.MetaDir, "no file identifies the data directory's incarnation")
+		v.report.damaged(format.MetaDir, "no file records the data directory's unique ID (its incarnation)")
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (p *partitionVerifier) run() error {
 	}
 	if p.journaled.flags&format.CheckpointDropped != 0 {
 		p.report.warn(p.dir,
-			"is being removed or replaced by a copy; the next startup finishes that")
+			"is being removed, or replaced by a copy from another replica; the next startup completes the operation")
 		return nil
 	}
 	p.durable = p.journaled.durable
@@ -451,7 +451,7 @@ func (p *partitionVerifier) judgeRuns() {
 		case r.first > next:
 			p.gap(next, r.first, end, r.base, r.file)
 		case r.first == next && end >= 0 && r.base != end:
-			p.report.damaged(r.file, "index %d is at offset %d, but the frame before it ends at %d",
+			p.report.damaged(r.file, "the frame at index %d is at offset %d, but the previous frame ends at offset %d",
 				r.first, r.base, end)
 		}
 		if r.next > next {

@@ -179,7 +179,7 @@ func (cs *Cursors) Receive(r *mail.Request) {
 
 func StaleOwner(group string, p *port.Partition, epoch, owner int64) *proto.Error {
 	if owner < epoch {
-		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: epoch %d does not own the partition, so nothing was changed; claim it with FETCH_OFFSETS first (if you already did, the group has since been deleted)",
+		return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: the partition has not been claimed with owner epoch %d, so nothing was changed; claim it with FETCH_OFFSETS first (if you already did, the group has since been deleted)",
 			core.Quote(group), p.Number, p.Topic.Name, epoch)
 	}
 	return proto.CodeStaleEpoch.Errorf("group %s, partition %d of topic %s: the partition was reassigned (epoch %d was replaced by epoch %d); nothing was changed",

@@ -68,6 +68,6 @@ type RoomError struct {
 }
 
 func (e *RoomError) Error() string {
-	return fmt.Sprintf("the group is too large: it needs up to %d bytes, this member adds %d, and the limit is %d; list fewer topics or use a pattern, and delete unused groups",
+	return fmt.Sprintf("the group is too large: its stored state needs up to %d bytes, this member would add %d, and the limit is %d; list fewer topics or use a pattern, and delete unused groups",
 		e.Weight, e.More, e.Max)
 }

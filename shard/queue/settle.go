@@ -69,7 +69,7 @@ func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
 		return q, nil
 	}
 	if _, ok := p.Cursors.Table.Get(group); ok {
-		return nil, proto.CodeGroupKindMismatch.Errorf("group %s has offsets in partition %d of topic %s but has never leased a job there: it is a consumer group, or it has not started on this partition",
+		return nil, proto.CodeGroupKindMismatch.Errorf("group %s has offsets in partition %d of topic %s but has never leased a job there: either it is a consumer group, or it is a queue group that has not started on this partition",
 			core.Quote(group), p.Number, p.Topic.Name)
 	}
 	return nil, proto.CodeUnknownGroup.Errorf("group %s has not leased any jobs from partition %d of topic %s",

@@ -85,7 +85,7 @@ func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
 		err = proto.CodeInvalidRequest.Errorf("the message is scheduled for partition %d, but topic %s has partitions 0 to %d",
 			c.partition, to.Name, len(to.Partitions)-1)
 	case c.Key == nil && to.Config.Cleanup.Compacts():
-		err = proto.CodeInvalidRequest.Errorf("the scheduled message has no key, which the compacted topic %s requires",
+		err = proto.CodeInvalidRequest.Errorf("the scheduled message has no key, but topic %s is compacted and requires one",
 			to.Name)
 	}
 	return err

@@ -247,7 +247,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 	bad := func(why string) error {
 		n := len(t.windows)
 		*t = Table{}
-		return fmt.Errorf("queue state of %d bytes: corrupt after group number %d: %s", len(b),
+		return fmt.Errorf("queue state of %d bytes: corrupt after the first %d groups: %s", len(b),
 			n, why)
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != queueSnapshotVersion {
@@ -270,7 +270,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		}
 		p := t.byGroup[string(group)]
 		if p == nil || len(p.levels) == core.QueuePrioritiesMax {
-			return bad("a window has no group, or is a duplicate")
+			return bad("a queue window belongs to no group, or appears twice")
 		}
 		if p.levels != nil {
 			window.Since = begun

@@ -315,10 +315,10 @@ func (t *Table) Restore(b []byte) error {
 	bad := func() error {
 		n := len(t.byGroup)
 		*t = Table{}
-		return fmt.Errorf("offset state of %d bytes: corrupt after group number %d", len(b), n)
+		return fmt.Errorf("the stored consumer offsets (%d bytes) are corrupt after the first %d groups", len(b), n)
 	}
 	if len(b) < 6 || binary.BigEndian.Uint16(b) != snapshotVersion {
-		return fmt.Errorf("offset state of %d bytes: unsupported format; this build reads version %d",
+		return fmt.Errorf("the stored consumer offsets (%d bytes) have an unsupported format; this build reads version %d",
 			len(b), snapshotVersion)
 	}
 	count, rest := binary.BigEndian.Uint32(b[2:]), b[6:]

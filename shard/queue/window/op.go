@@ -265,7 +265,7 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 			r.fail(fmt.Errorf("found an operation of kind %d, which this build does not read", op.Kind))
 		}
 		if op.Base < 0 || op.Next < op.Base {
-			r.fail(fmt.Errorf("an operation for records %d up to %d has an invalid range", op.Base, op.Next))
+			r.fail(fmt.Errorf("an operation has an invalid offset range, from %d to %d", op.Base, op.Next))
 		}
 		if r.err == nil {
 			ops, behind = append(ops, op), op.Next

@@ -26,7 +26,7 @@ func parseInterval(text string, zone *time.Location) (*Expression, error) {
 			core.Quote(text))
 	}
 	if zone != time.UTC {
-		return nil, fmt.Errorf("cron expression %s cannot have a time zone: remove it, or use five fields for local times",
+		return nil, fmt.Errorf("cron expression %s cannot have a time zone: remove the time zone, or use a five-field cron expression to run at a local time",
 			core.Quote(text))
 	}
 	return &Expression{every: every.Milliseconds(), zone: zone}, nil
