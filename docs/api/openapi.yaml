@@ -3088,7 +3088,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Abandon a failed node's data so that it can rejoin empty
+      summary: Give up a failed node's data, so that the node can rejoin with an empty disk
       tags:
         - brokers
   /api/v1/brokers/{node}/restart:
