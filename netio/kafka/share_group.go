@@ -121,7 +121,7 @@ func (p *plan) alterGroupConfigs(group string, changes []configChange, validateO
 	done outcome) {
 	settings, e := shareChanges(changes)
 	if p.session.reactor.View().Level() < core.LevelCluster {
-		e = proto.CodeInvalidRequest.Errorf("release 0.1 cannot read group settings: run pulsectl upgrade finalize first")
+		e = proto.CodeInvalidRequest.Errorf("cannot change group settings until the upgrade from 0.1 is finalized: run pulsectl upgrade finalize")
 	}
 	if e != nil || validateOnly {
 		done(nil, e)
