@@ -42,6 +42,8 @@ type reclaimer struct {
 	rate    int64 // bytes per second, while there is a backlog
 	running bool
 	closed  bool
+
+	fixedStep bool // set by tests, whose results must not depend on the disk's speed
 }
 
 // take frees the space of a removed file and closes it.
@@ -103,7 +105,9 @@ func (r *reclaimer) run() {
 			}
 			r.gone(step)
 			took := time.Since(began)
-			step = stepAfter(took, rest)
+			if !r.fixedStep {
+				step = stepAfter(took, rest)
+			}
 			time.Sleep(rest - took)
 		}
 		r.gone(size)

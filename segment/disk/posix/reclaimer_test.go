@@ -21,6 +21,7 @@ func reclaimed(t *testing.T, name string) (*Folder, *os.File) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = folder.Close() })
+	folder.reclaimer.fixedStep = true
 	if err := os.MkdirAll(filepath.Join(folder.dir, filepath.Dir(name)), 0o777); err != nil {
 		t.Fatal(err)
 	}
