@@ -4,6 +4,8 @@ const (
 	// buffersSpareMax and bufferSpareBytesMax limit the number and size of pooled buffers.
 	buffersSpareMax     = 64
 	bufferSpareBytesMax = 256 << 10
+	// bufferBytesMin is the size of a new buffer.
+	bufferBytesMin = 4 << 10
 )
 
 // buffers is a pool shared by a reactor's connections.
@@ -17,12 +19,12 @@ func (l *buffers) lend() []byte {
 		*l = (*l)[:n-1]
 		return b[:0]
 	}
-	return make([]byte, 0, 4<<10)
+	return make([]byte, 0, bufferBytesMin)
 }
 
-// take returns a buffer to the pool. It ignores nil.
+// take returns a buffer to the pool. It ignores nil, and buffers that are too small or too large.
 func (l *buffers) take(b []byte) {
-	if cap(b) > 0 && cap(b) <= bufferSpareBytesMax && len(*l) < buffersSpareMax {
+	if cap(b) >= bufferBytesMin && cap(b) <= bufferSpareBytesMax && len(*l) < buffersSpareMax {
 		*l = append(*l, b)
 	}
 }

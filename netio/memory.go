@@ -20,6 +20,10 @@ const (
 	unsentMemoryShare = 4
 	// unsentStallMax is how long a client may read nothing while that budget is exceeded.
 	unsentStallMax = int64(5 * time.Second)
+
+	// queuedResponseBytesMax is the size of a connection's queued responses, excluding record
+	// batches, above which its requests wait.
+	queuedResponseBytesMax = 256 << 10
 )
 
 // Reservation is a request's part of its reactor's memory. The zero value holds nothing.
@@ -68,6 +72,19 @@ func (r *Reactor) Release(v *Reservation) {
 // FlushDue reports whether a session should wait for the next turn before it builds a response. One
 // turn can serve thousands of connections, and their responses count as unread only after it.
 func (r *Reactor) FlushDue() bool { return r.unflushed > r.settings.UnsentMemory/4 }
+
+// AwaitDrain reports whether a session should wait for the socket to accept its queued responses
+// before it builds another. If so, the session's Room is called later. Unlike record batches, these
+// responses are on the heap, in one buffer that is copied as it grows.
+func (c *Conn) AwaitDrain() bool {
+	if c.out.headBytes() <= queuedResponseBytesMax {
+		return false
+	}
+	if !c.blocked { // the next flush may write everything, and then unblock would not call Room
+		c.AwaitTurn()
+	}
+	return true
+}
 
 // unsentBytes is the output that the connection keeps on the heap.
 func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes() }

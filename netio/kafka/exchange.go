@@ -21,7 +21,7 @@ type exchange struct {
 	number   uint32
 	received int64
 
-	body []byte // pooled; nil for Produce
+	body []byte // pooled, or a copy (see pooledBodiesMax); nil for Produce
 	held int    // its share of session.held
 
 	memory netio.Reservation

@@ -166,6 +166,10 @@ func newBench(t testing.TB) *bench { return newBenchWith(t, 0, nil) }
 
 // newBenchWith requires authentication if it is given a policy.
 func newBenchWith(t testing.TB, requestMemory int, policy *access.Policy) *bench {
+	return newBenchSending(t, 64<<10, requestMemory, policy)
+}
+
+func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access.Policy) *bench {
 	b := &bench{t: t, clock: &testClock{now: 1e9}, views: &mail.Views{}, slabs: &testSlabs{},
 		view: &testView{topics: []*core.Topic{testTopic(1, "orders", 16, 4)}, policy: policy},
 		logs: map[core.PartitionID][][]byte{}}
@@ -181,7 +185,7 @@ func newBenchWith(t testing.TB, requestMemory int, policy *access.Policy) *bench
 	}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Security: security, Links: []*mail.Link{b.link},
-		Settings: netio.Settings{NodeID: 1, SendBufferMax: 64 << 10, StrangersMax: 16,
+		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, StrangersMax: 16,
 			RequestMemory: requestMemory, UnsentMemory: 2 * requestMemory,
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,

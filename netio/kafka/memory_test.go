@@ -303,3 +303,54 @@ func TestOneTurnBuildsLimitedResponses(t *testing.T) {
 		t.Errorf("%d of %d requests were answered", answered(), connections)
 	}
 }
+
+// The responses would all fit in the send buffer, which is meant for record batches.
+func TestUnreadResponsesDoNotFillTheSendBuffer(t *testing.T) {
+	const count = 40
+	for _, stuck := range []bool{true, false} {
+		b := newBenchSending(t, 8<<20, 0, nil)
+		b.view.topics = append(b.view.topics, testTopic(3, "wide", 64, 5000))
+		b.socket.stuck = stuck
+		var requests []byte
+		for i := range int32(count) {
+			requests = append(requests, request(i, &kmsg.MetadataRequest{Version: 4})...)
+		}
+		b.receive(requests)
+		for range count {
+			b.reactor.Turn()
+		}
+		if built := count - b.session.exchanges.Len(); stuck && built > 8 {
+			t.Errorf("%d responses were built for a client that reads nothing", built)
+		}
+		for i := 0; stuck && i < count; i++ {
+			b.socket.buffered = 0
+			b.reactor.Turn()
+		}
+		for i := range int32(count) {
+			next(b, i, 4, kmsg.NewPtrMetadataResponse())
+		}
+	}
+}
+
+func TestQueuedRequestsKeepOnlyTheirOwnBytes(t *testing.T) {
+	const count = 1000
+	b := newBenchSending(t, 8<<20, 0, nil)
+	b.view.topics = append(b.view.topics, testTopic(2, core.GroupsTopic, 32, 1))
+	b.receive(deleting(1)) // it waits for the shard
+	for i := range int32(count) {
+		b.receive(request(i, &kmsg.MetadataRequest{Version: 4}))
+	}
+	kept := 0
+	for i := range b.session.exchanges.Len() {
+		kept += cap((*b.session.exchanges.At(i)).body)
+	}
+	if queued := b.session.exchanges.Len(); queued <= count || kept > 64<<10 {
+		t.Errorf("%d queued requests keep %d bytes", queued, kept)
+	}
+	for range 10 {
+		b.run()
+	}
+	if b.session.exchanges.Len() > 0 || b.session.ended {
+		t.Error("the requests were not answered")
+	}
+}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"strings"
 	"time"
 
@@ -23,6 +24,10 @@ const (
 	// produceBytesMax limits a Produce request, whose batches are streamed. It matches Kafka's
 	// limit.
 	produceBytesMax = 100 << 20
+
+	// pooledBodiesMax is how many of a connection's queued requests keep their pooled buffers. The
+	// others are copied, because a buffer can be far larger than the body that is counted.
+	pooledBodiesMax = 4
 
 	// requestBytesPerSecondMin is the minimum average rate at which a request must arrive.
 	requestBytesPerSecondMin = 4 << 10
@@ -251,6 +256,10 @@ func (s *session) gather(b []byte) []byte {
 		in.body, in.phase = nil, phaseHeader
 		if x := s.begin(in.header); x != nil {
 			x.body, x.held = body, len(body)
+			if s.exchanges.Len() > pooledBodiesMax {
+				x.body = bytes.Clone(body)
+				s.reactor.TakeBuffer(body)
+			}
 		} else {
 			s.reactor.TakeBuffer(body)
 		}

@@ -46,7 +46,8 @@ func (s *session) advance() {
 			continue
 		}
 		// A byte quota must not delay heartbeats.
-		if s.conn.Congested() || commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
+		if s.conn.Congested() || s.conn.AwaitDrain() ||
+			commandOf(x.api) == proto.CommandFetch && s.conn.Full() {
 			return // until the client has read
 		}
 		if s.reactor.FlushDue() {

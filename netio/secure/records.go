@@ -6,9 +6,10 @@ const (
 	// recordBytesMax is the maximum plaintext size of a TLS record.
 	recordBytesMax = 16 << 10
 	// plainBytesMax is how many decrypted bytes are buffered before they are passed on.
-	// sealedBytesMax is the same for encrypted bytes.
-	plainBytesMax  = 128 << 10
-	sealedBytesMax = 256 << 10
+	plainBytesMax = 128 << 10
+	// sealedBytesMax is the same for encrypted bytes. With one more record, a write stays within
+	// 256 KiB, because gnet keeps unsent bytes in buffers that are rounded up to a power of two.
+	sealedBytesMax = 256<<10 - recordBytesMax - 1<<10
 )
 
 // Buffers is scratch space shared by a loop's connections. No data stays in it between calls.

@@ -77,6 +77,14 @@ func TestRecordsMayBeCutAnywhere(t *testing.T) {
 	}
 }
 
+func TestWritesFitBuffersOf256KiB(t *testing.T) {
+	p, largest := newPipe(t, 0), 0
+	p.from.Attach(new(Buffers), func(b []byte) error { largest = max(largest, len(b)); return nil })
+	if err := p.from.Encrypt(make([]byte, 2<<20)); err != nil || largest < 224<<10 || largest > 256<<10 {
+		t.Errorf("the largest write has %d bytes: %v", largest, err)
+	}
+}
+
 func TestChangedRecordIsNotPassedOn(t *testing.T) {
 	p := newPipe(t, 0)
 	_ = p.from.Encrypt([]byte("text"))
