@@ -1,0 +1,144 @@
+package security
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/bench/link"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/proto/sasl"
+)
+
+// residentPeak returns the most memory that the broker has had, in MiB.
+func (s *site) residentPeak() int {
+	status := must(os.ReadFile(fmt.Sprintf("/proc/%d/status", s.PID())))
+	return must(strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(status)[1]))) >> 10
+}
+
+// One user who may use one topic sends expensive requests to all three ports at once.
+func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
+	if _, err := os.Stat("/proc/self/status"); err != nil {
+		t.Skip("it needs /proc")
+	}
+	const limitMiB, loadTime = 256, 15 * time.Second // memory levels off after about 8 seconds
+	s := prepare(t).start(fmt.Sprintf("memory.limit=%dMiB", limitMiB), "kafka.port=0",
+		"security.admin-port=protected")
+	must(s.ops.Admin().CreateTopic(s.ctx, pulsemq.TopicSpec{Name: "t", Partitions: 1}))
+	must(s.ops.Admin().CreateTopic(s.ctx, pulsemq.TopicSpec{Name: "t-wide", Partitions: 2000}))
+	s.user("app", "produce on topic:t*", "consume on topic:t*")
+	var links []*link.Link
+	var conns []*tls.Conn
+	for range 24 {
+		links = append(links, s.dial(s.tls(), sasl.Secret("app", constant(secret))))
+		conns = append(conns, s.dialKafka("app"), s.dialKafka("app"))
+	}
+	producer := must(s.client(pulsemq.ClientUser("app", secret)).NewProducer(
+		pulsemq.ProducerCompression(pulsemq.CompressionZstd)))
+	zeros := &pulsemq.Message{Topic: "t", Value: make([]byte, 60_000)}
+	must(producer.Send(s.ctx, zeros))
+	before := s.residentPeak()
+
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	var clients sync.WaitGroup
+	served := map[string]*atomic.Int64{}
+	repeat := func(name string, request func() bool) {
+		if served[name] == nil {
+			served[name] = new(atomic.Int64)
+		}
+		count := served[name]
+		clients.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+				if request() {
+					count.Add(1)
+				}
+			}
+		})
+	}
+
+	// The client port: requests with many items, and messages that expand when they are read.
+	offsets := &proto.ListOffsetsRequest{Items: make([]proto.ListOffsetsItem, 10_000)}
+	for _, l := range links {
+		context.AfterFunc(ctx, func() { l.Close() })
+		repeat("native lists", func() bool { return l.Call(ctx, offsets, new(proto.ListOffsetsResponse)) == nil })
+	}
+	repeat("produce", func() bool {
+		for range 30 {
+			_ = producer.SendAsync(ctx, zeros, func(pulsemq.Result, error) {})
+		}
+		_, err := producer.Send(ctx, zeros)
+		return err == nil
+	})
+
+	// The Kafka port: requests with many items, and listings whose responses are never read.
+	groups := &kmsg.DescribeGroupsRequest{}
+	for i := range 15_000 {
+		groups.Groups = append(groups.Groups, strconv.Itoa(i))
+	}
+	var requests [3][]byte
+	for i, m := range []kmsg.Request{groups, &kmsg.DescribeLogDirsRequest{Version: 1}, &kmsg.MetadataRequest{Version: 4}} {
+		requests[i] = kmsg.NewRequestFormatter().AppendRequest(nil, m, 1)
+	}
+	for i, conn := range conns {
+		context.AfterFunc(ctx, func() { conn.NetConn().Close() })
+		repeat("Kafka", func() bool {
+			_, err := conn.Write(requests[i%len(requests)])
+			return err == nil
+		})
+	}
+
+	// The admin port: tails that are never read, searches, and large and dense bodies.
+	transport := &http.Transport{TLSClientConfig: s.tls(), MaxIdleConnsPerHost: 64}
+	defer transport.CloseIdleConnections()
+	call := func(name string, n int, method, path, body string, status int) {
+		for range n {
+			repeat(name, func() bool {
+				r := must(http.NewRequestWithContext(ctx, method,
+					"https://"+s.Admin+"/api/v1/topics/t/"+path, strings.NewReader(body)))
+				r.SetBasicAuth("app", secret)
+				r.Header.Set("Content-Type", "application/json")
+				response, err := transport.RoundTrip(r)
+				if err != nil {
+					return false
+				}
+				if path != "tail" { // the context closes a tail
+					_, _ = io.Copy(io.Discard, response.Body)
+					response.Body.Close()
+				}
+				return response.StatusCode == status
+			})
+		}
+	}
+	call("tail", 6, "GET", "tail", "", http.StatusOK)
+	call("search", 6, "GET", "messages?limit=1000&filter=absent", "", http.StatusOK)
+	call("bodies", 4, "POST", "messages", `{"messages":[{}`+strings.Repeat(",{}", 45_000)+"]}",
+		http.StatusUnprocessableEntity)
+	call("bodies", 4, "POST", "messages", `{"messages":[{"unknown":"`+strings.Repeat("x", 4_000_000)+`"}]}`,
+		http.StatusUnprocessableEntity)
+
+	time.Sleep(loadTime)
+	for name, count := range served {
+		s.await("a request succeeds: "+name, func() bool { return count.Load() > 0 })
+	}
+	cancel()
+	clients.Wait()
+	must(s.ops.Admin().Brokers(s.ctx))
+	peak := s.residentPeak()
+	if t.Logf("%d MiB were resident before the load, and %d MiB at the peak", before, peak); peak > limitMiB {
+		t.Errorf("the peak exceeds memory.limit of %d MiB", limitMiB)
+	}
+}
