@@ -12,16 +12,16 @@ const (
 	// PortDefault is used where an address names no port.
 	PortDefault = 9090
 
-	// How a broker list may begin.
+	// The prefixes that a broker list may have.
 	SchemePlain = "mq://"
 	SchemeTLS   = "mqs://"
 	SchemeUnix  = "unix:"
 
-	// hostNever are characters that no host name and no address has.
+	// hostNever lists the characters that are invalid in a host name or IP address.
 	hostNever = " \t\r\n/@?#[]"
 )
 
-// Scheme is that of a broker list in lower case, with ://; "" when it has none.
+// Scheme returns a broker list's scheme in lowercase, including "://", or "" if it has none.
 func Scheme(list string) string {
 	if name, _, ok := strings.Cut(list, "://"); ok {
 		return strings.ToLower(name) + "://"
@@ -29,8 +29,8 @@ func Scheme(list string) string {
 	return ""
 }
 
-// ParseAddresses reads mq://host:port,host:port, or the list without the scheme. The result has
-// host:port in each place, IPv6 hosts in brackets, no address twice.
+// ParseAddresses parses mq://host:port,host:port, with or without the scheme. It returns host:port
+// entries without duplicates, with IPv6 hosts in brackets.
 func ParseAddresses(list string) ([]string, error) {
 	rest := list
 	if i := strings.Index(list, "://"); i >= 0 {

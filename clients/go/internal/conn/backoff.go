@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Backoff is how long to wait after a number of failures in a row: it doubles from Min to Max, and
-// half of it is left to chance so that clients that failed together do not come back together.
+// Backoff is the delay after consecutive failures. It doubles from Min to Max. Half of it is random
+// jitter, so that clients that failed together do not retry together.
 type Backoff struct {
 	Min, Max time.Duration
 }
 
-// After is the wait after so many failures, the first being 1.
+// After returns the delay after the given number of failures, counting from 1.
 func (b Backoff) After(failures int) time.Duration {
 	d := b.Min
 	for i := 1; i < failures && d < b.Max; i++ {

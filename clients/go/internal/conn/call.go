@@ -14,8 +14,8 @@ type message[R any] interface {
 	proto.Message
 }
 
-// Call sends a request and waits for its answer, or for the end of ctx: the request may be carried
-// out all the same.
+// Call sends a request and waits for its response or until ctx is done. In the latter case, the
+// broker may still execute the request.
 func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Message) (*R, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -27,7 +27,7 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 	answers := make(chan answer, 1)
 	r := &Request{Message: request, Keep: true}
 	if deadline, ok := ctx.Deadline(); ok {
-		// The caller may wait longer than the connection's own patience.
+		// The caller's deadline may exceed the connection's request timeout.
 		r.Wait = max(time.Until(deadline)-c.options.RequestTimeout, 0)
 	}
 	r.Done = func(payload []byte, err error) bool {

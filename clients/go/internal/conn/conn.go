@@ -9,13 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// frameBytesMin is what this client accepts at least in one frame from a broker, whatever the
-// broker's own limit.
+// frameBytesMin is the frame size that the client always accepts, even if the broker's own limit is
+// lower.
 const frameBytesMin = 64 << 20
 
-// Conn is a connection that has shaken hands. It is safe for use by many goroutines.
+// Conn is a connection that has completed the handshake. It is safe for concurrent use.
 type Conn struct {
-	// Hello is what the broker said about itself. The window in it is the first one.
+	// Hello is the broker's handshake response. It contains the initial window.
 	Hello   *proto.HelloResponse
 	Address string
 
@@ -23,22 +23,22 @@ type Conn struct {
 	options  *Options
 	versions versions
 
-	alive   atomic.Bool // something was heard, or moved, since the watch looked last
+	alive   atomic.Bool // there was activity since the watchdog's last tick
 	stalled atomic.Bool
 
 	mu      sync.Mutex
 	waiting []*Request          // in order, not yet in the window
-	pending map[uint64]*Request // written or being written, unanswered
+	pending map[uint64]*Request // in flight, or being written
 	pushes  map[uint64]func(payload []byte)
 	window  window
 	control []byte // frames outside the window, which go first
 	nextID  uint64
-	pinged  bool  // a PING is on its way
-	err     error // why the connection ended; nil while it lives
+	pinged  bool  // a PING is in flight
+	err     error // why the connection ended; nil while it is open
 
-	wake   chan struct{} // to the writer
-	closed chan struct{} // when err is set
-	done   chan struct{} // when every request has been told
+	wake   chan struct{} // wakes the writer
+	closed chan struct{} // closed when err is set
+	done   chan struct{} // closed when every request has completed
 }
 
 func newConn(nc net.Conn, address string, hello *proto.HelloResponse, o *Options) *Conn {
@@ -60,7 +60,7 @@ func newConn(nc net.Conn, address string, hello *proto.HelloResponse, o *Options
 	return c
 }
 
-// run is the reader, and the one that cleans up after all.
+// run is the reader goroutine. It also cleans up when the connection ends.
 func (c *Conn) run() {
 	var others sync.WaitGroup
 	others.Go(c.write)
@@ -83,8 +83,8 @@ func (c *Conn) run() {
 	close(c.done)
 }
 
-// Start takes a request; its Done is called once unless Start fails. Requests are written in the
-// order of Start.
+// Start queues a request. Its Done is called once unless Start fails. Requests are written in the
+// order they were started.
 func (c *Conn) Start(r *Request) error {
 	if err := c.versions.check(r.Message.Command()); err != nil {
 		return err
@@ -105,9 +105,8 @@ func (c *Conn) Start(r *Request) error {
 	return nil
 }
 
-// Abandon says that nobody waits for a request any more. When it returns true, Done is not called
-// any more and the request was never written; else Done is called, now or later, and can be
-// ignored.
+// Abandon marks a request as no longer awaited. If it returns true, the request was never written
+// and Done will not be called. Otherwise Done is still called, and can be ignored.
 func (c *Conn) Abandon(r *Request) (unsent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,7 +120,7 @@ func (c *Conn) Abandon(r *Request) (unsent bool) {
 	return false
 }
 
-// Notify sends a message that is never answered and takes no room in the window.
+// Notify sends a message that has no response and does not count against the window.
 func (c *Conn) Notify(m proto.Message) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,14 +133,14 @@ func (c *Conn) Notify(m proto.Message) error {
 	return nil
 }
 
-// Unsubscribe forgets the receiver of what is pushed under an id.
+// Unsubscribe removes the push handler for a request ID.
 func (c *Conn) Unsubscribe(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.pushes, id)
 }
 
-// Err says why the connection ended; nil while it lives.
+// Err returns the reason the connection ended, or nil while it is open.
 func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,14 +150,14 @@ func (c *Conn) Err() error {
 // Closed is closed when the connection ends.
 func (c *Conn) Closed() <-chan struct{} { return c.closed }
 
-// Close ends the connection and waits until every request has been told. It must not be called from
-// Done or Push.
+// Close closes the connection and waits until every request has completed. It must not be called
+// from Done or Push.
 func (c *Conn) Close() {
 	c.fail(ErrClosed)
 	<-c.done
 }
 
-// fail ends the connection; the first cause stays.
+// fail closes the connection. Only the first cause is kept.
 func (c *Conn) fail(err error) {
 	c.mu.Lock()
 	first := c.err == nil
@@ -172,9 +171,9 @@ func (c *Conn) fail(err error) {
 	}
 }
 
-// disconnected wraps what ended the connection. A code in it is of what this side made of the bytes
-// that it got: it is told and not wrapped, so that nobody takes it for the broker's answer to a
-// request and gives up what wants to be tried again.
+// disconnected wraps the error that ended the connection. An error code in it comes from local
+// decoding, so it is included as text only. Otherwise callers could mistake it for the broker's
+// response and give up on a retriable request.
 func (c *Conn) disconnected(err error) error {
 	if _, coded := proto.CodeOf(err); coded {
 		return fmt.Errorf("%w: %s: %v", ErrDisconnected, c.Address, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// helloBytesMax bounds the first answer, before the broker has said its limits.
+// helloBytesMax limits the HELLO response, which arrives before the broker's limits are known.
 const helloBytesMax = 1 << 20
 
 // Options are the same for all connections of a client.
@@ -28,13 +28,13 @@ type Options struct {
 	Dial           func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger         *slog.Logger
 
-	Socket string                      // unix:PATH, which stands for every address; empty for TCP
-	TLS    func() (*tls.Config, error) // a new one for each connection; nil is plain
+	Socket string                      // unix:PATH, used for every address; empty for TCP
+	TLS    func() (*tls.Config, error) // called per connection; nil for plaintext
 	Login  sasl.Login                  // nil without credentials
 }
 
-// Dial connects to an address and shakes hands. The host is resolved anew, and each of its
-// addresses is tried, IPv6 and IPv4, until one answers or ctx or the dial timeout ends.
+// Dial connects to an address and performs the handshake. It resolves the host each time and tries
+// each IPv6 and IPv4 address until one responds, ctx is done or the dial timeout expires.
 func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.DialTimeout)
 	defer cancel()
@@ -65,7 +65,7 @@ func Dial(ctx context.Context, address string, o *Options) (*Conn, error) {
 	return c, nil
 }
 
-// handshake sends HELLO and reads its answer.
+// handshake sends HELLO and reads its response.
 func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 	request := &proto.HelloRequest{Magic: proto.Magic, ClientName: o.ClientName,
 		ClientVersion: o.ClientVersion}
@@ -112,10 +112,10 @@ func handshake(nc net.Conn, o *Options) (*proto.HelloResponse, error) {
 	return hello, nil
 }
 
-// versions is what a broker serves.
+// versions lists the command versions that a broker supports.
 type versions []proto.CommandRange
 
-// check says whether the broker serves the version of a command that this client speaks.
+// check returns an error if the broker does not support the client's version of a command.
 func (v versions) check(command proto.Command) error {
 	ours := command.Version()
 	for _, theirs := range v {

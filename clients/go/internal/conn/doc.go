@@ -1,6 +1,6 @@
-// Package conn is one connection to one broker: it dials, shakes hands, keeps as many requests in
-// flight as the broker's window allows, answers and sends PINGs, and ends when the broker has been
-// silent or late for too long.
+// Package conn manages one connection to one broker. It dials, performs the handshake, keeps as
+// many requests in flight as the broker's window allows, and exchanges PINGs. It closes the
+// connection if the broker stays silent or a request times out.
 //
 // Three goroutines live as long as a connection:
 //
@@ -8,7 +8,7 @@
 //	writer  admits waiting requests into the window, in order, and writes them with one system call
 //	watch   looks for silence and for late answers
 //
-// A request's Done is called exactly once when it is over. When the connection ends, that is after
-// reader and writer have let go of everything, so that bytes lent with a request are its owner's
-// again when Done is called.
+// A request's Done is called exactly once when the request completes. If the connection ends, Done
+// is called after the reader and writer have stopped, so the caller can safely reuse the request's
+// buffers.
 package conn

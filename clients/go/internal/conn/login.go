@@ -8,13 +8,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// renewPauseMin keeps a source that hands out the same token to its end from being asked in a loop.
+// renewPauseMin prevents a busy loop if a token source returns the same token until it expires.
 const renewPauseMin = 250 * time.Millisecond
 
 // credentialBytesMax is what fits in the 16 KiB frame that a broker accepts before authentication.
 const credentialBytesMax = 16<<10 - 32
 
-// logIn does what the broker's HELLO asks for, before anybody else has the connection.
+// logIn authenticates if the broker's HELLO requires it, before the connection is shared.
 func (c *Conn) logIn(ctx context.Context) error {
 	switch {
 	case len(c.Hello.Mechanisms) == 0, c.options.Login == nil && c.Hello.Principal != "":
@@ -59,8 +59,8 @@ func endOf(answer *proto.AuthResponse) time.Time {
 	return time.Now().Add(time.Duration(answer.LifetimeMs) * time.Millisecond)
 }
 
-// renew logs in anew before the token ends, as long as the connection lives. If that does not
-// succeed in time the broker closes it.
+// renew reauthenticates before each token expires, while the connection is open. If it does not
+// succeed in time, the broker closes the connection.
 func (c *Conn) renew(end time.Time) {
 	for {
 		select {

@@ -10,10 +10,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// readBufferBytes is what one read takes at most; payloads that fit are handed over where they lie.
+// readBufferBytes is the size of the read buffer. Payloads that fit are passed on in place.
 const readBufferBytes = 64 << 10
 
-// read reads frames until the connection ends, and says why it did.
+// read reads frames until the connection ends, and returns the reason.
 func (c *Conn) read() error {
 	in := bufio.NewReaderSize(c.net, readBufferBytes)
 	lengthMax := max(c.Hello.Limits.FrameBytesMax, frameBytesMin)
@@ -27,7 +27,7 @@ func (c *Conn) read() error {
 			return c.disconnected(err)
 		}
 		if h.Answer {
-			c.alive.Store(true) // what the broker starts by itself does not say that it hears us
+			c.alive.Store(true) // broker-initiated frames don't prove that it hears us
 		}
 		in.Discard(proto.FrameHeaderBytes)
 		if err := c.readFrame(in, h); err != nil {
@@ -36,7 +36,7 @@ func (c *Conn) read() error {
 	}
 }
 
-// readFrame takes one payload to whoever it is for.
+// readFrame reads one payload and dispatches it.
 func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 	n := h.PayloadBytes()
 	push := h.Answer && (h.Command == proto.CommandDeliver || h.Command == proto.CommandLeased)
@@ -81,7 +81,8 @@ func (c *Conn) readFrame(in *bufio.Reader, h proto.FrameHeader) error {
 	return err
 }
 
-// readFull reads a large payload, noting life after each piece: a slow link is not a dead one.
+// readFull reads a large payload. It records activity after each chunk, so that a slow link is not
+// mistaken for a dead one.
 func readFull(c *Conn, in *bufio.Reader, payload []byte) error {
 	for len(payload) > 0 {
 		n, err := in.Read(payload)
@@ -97,7 +98,7 @@ func readFull(c *Conn, in *bufio.Reader, payload []byte) error {
 	return nil
 }
 
-// answered hands an answer to its request.
+// answered passes a response to its request.
 func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 	var refusal error
 	if h.Command == proto.CommandError {
@@ -118,9 +119,9 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 			return nil
 		}
 		if refusal != nil {
-			// A refused CREDIT, which nobody waits for. That its subscription has ended meanwhile
-			// is no news; any other refusal has lost credit, and the subscription would wait for
-			// ever: a new connection begins anew.
+			// The broker rejected a CREDIT, which has no waiter. That is harmless if the
+			// subscription has ended. Any other rejection loses credit and would stall the
+			// subscription forever, so reconnect.
 			if !errors.Is(refusal, proto.CodeUnknownSubscription) {
 				return c.disconnected(refusal)
 			}
@@ -152,8 +153,8 @@ func (c *Conn) answered(h proto.FrameHeader, r *Request, payload []byte) error {
 	return nil
 }
 
-// asked serves what the broker starts: PING and CREDIT. Anything else is of a later protocol and is
-// left alone.
+// asked handles the broker-initiated PING and CREDIT. It ignores other commands, which belong to a
+// newer protocol version.
 func (c *Conn) asked(h proto.FrameHeader, payload []byte) error {
 	switch h.Command {
 	case proto.CommandPing:
@@ -162,7 +163,7 @@ func (c *Conn) asked(h proto.FrameHeader, payload []byte) error {
 			return c.disconnected(err)
 		}
 		c.mu.Lock()
-		// A broker that asks and does not read the answers must not fill our memory.
+		// A broker that sends PINGs without reading the responses must not exhaust our memory.
 		if len(c.control) < readBufferBytes {
 			c.control = proto.AppendFrame(c.control, h.RequestID,
 				&proto.PingResponse{Opaque: ping.Opaque})

@@ -6,37 +6,36 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// bulkCopyMax is the size up to which bulk bytes are copied next to their head: below it a slice of
-// its own in the write costs more than the copy.
+// bulkCopyMax is the size up to which bulk bytes are copied after their header. Below it, copying
+// is cheaper than a separate buffer in the vectored write.
 const bulkCopyMax = 2 << 10
 
-// Request is one request on its way. Its owner sets the exported fields and leaves it alone until
-// Done has been called.
+// Request is a queued or in-flight request. The caller sets the exported fields and must not touch
+// it until Done has been called.
 type Request struct {
-	// Message is the payload, or with Bulk what comes before it.
+	// Message is the payload, or the part before Bulk if that is set.
 	Message proto.Message
 
 	// Bulk ends the payload and is not copied: it must not change before Done has been called.
 	Bulk []byte
 
-	// Keep makes the payload that Done gets its owner's; else it is only lent.
+	// Keep gives Done ownership of the payload. Otherwise it is valid only during the call.
 	Keep bool
 
-	// Buffer makes room for the payload of a kept answer; nil makes it anew. It runs on the
-	// connection's reader.
+	// Buffer allocates the response payload if Keep is set. If it is nil, a new slice is used. It
+	// runs on the reader goroutine.
 	Buffer func(bytes int) []byte
 
-	// Wait is what the broker may take on top of the connection's request timeout, as a long poll
-	// does.
+	// Wait extends the connection's request timeout, for example for a long poll.
 	Wait time.Duration
 
-	// Push receives what the broker pushes under this request's id from now until the connection
-	// ends. The payload is the receiver's to keep.
+	// Push receives the broker's pushes for this request's ID until the connection ends. It may
+	// retain the payload.
 	Push func(payload []byte)
 
-	// Done receives the answer, or the error that the request ended with. It runs on the
-	// connection's reader and must not block. It returns true when another frame of the same answer
-	// has to follow; after an error it is not asked.
+	// Done receives the response or error. It runs on the reader goroutine and must not block. It
+	// returns true if it expects another frame of the same response. The result is ignored after an
+	// error.
 	Done func(payload []byte, err error) (more bool)
 
 	id           uint64
@@ -61,7 +60,7 @@ func (r *Request) size() int {
 	return r.Message.Size()
 }
 
-// appendHead appends the frame but for bulk bytes that are too many to copy; those it returns.
+// appendHead appends the frame. Bulk bytes that are too large to copy are returned separately.
 func (r *Request) appendHead(b []byte) (frame, bulk []byte) {
 	command := r.Message.Command()
 	h := proto.FrameHeader{Version: command.Version(), Command: command, RequestID: r.id}

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// In a cluster a silent broker has lost its partitions long before the keepalive gives it up.
+// In a cluster, a silent broker loses its leadership long before the keepalive times out.
 const (
-	// probeAfter is the silence after which one of several brokers is asked whether it lives.
+	// probeAfter is how long a broker in a cluster may be silent before it is pinged.
 	probeAfter = 700 * time.Millisecond
 
-	// stalledAfter is the silence after which the others are asked who leads.
+	// stalledAfter is how long it may be silent before other brokers are asked for the leaders.
 	stalledAfter = 1800 * time.Millisecond
 )
 
-// Failover knows of other brokers than a connection's own.
+// Failover gives a connection access to the state of the rest of the cluster.
 type Failover interface {
 	Several() bool
 	Suspect(node uint32)
 }
 
-// noteSilence is told by the watch for how long nothing was heard.
+// noteSilence is called by the watchdog with the time since the last activity.
 func (c *Conn) noteSilence(silent time.Duration, now time.Time) {
 	others := c.options.Failover
 	probed := silent >= probeAfter && others != nil && others.Several()
@@ -33,7 +33,7 @@ func (c *Conn) noteSilence(silent time.Duration, now time.Time) {
 	}
 }
 
-// Stalled says that the broker is one of several and does not even answer a PING.
+// Stalled reports whether the broker is one of several and is not responding, even to PING.
 func (c *Conn) Stalled() bool { return c.stalled.Load() }
 
 // GiveUp ends a stalled connection as if it had broken.

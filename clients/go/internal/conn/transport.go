@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// socketPathBytesMax is what the address of a Unix socket holds on every system.
+// socketPathBytesMax is the longest Unix socket path that works on every system.
 const socketPathBytesMax = 103
 
 // connect makes the connection that HELLO is sent on.
@@ -47,14 +47,14 @@ func (o *Options) connect(ctx context.Context, address string) (net.Conn, error)
 	return tlsConn{secured}, nil
 }
 
-// tlsConn closes without the alert, whose write could wait seconds for a broker that does not read.
-// Frames have lengths, so an end within one is noticed anyway.
+// tlsConn closes without sending close_notify, which could block for seconds if the broker is not
+// reading. Frames are length-prefixed, so truncation is detected anyway.
 type tlsConn struct{ *tls.Conn }
 
 func (c tlsConn) Close() error { return c.NetConn().Close() }
 
 func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, error) {
-	if len(path) > socketPathBytesMax { // Linux has a short name for every open folder
+	if len(path) > socketPathBytesMax { // Linux has a short path for any open directory
 		dir, err := os.Open(filepath.Dir(path))
 		if err != nil {
 			return nil, err
@@ -65,8 +65,8 @@ func (o *Options) connectSocket(ctx context.Context, path string) (net.Conn, err
 	return o.Dial(ctx, "unix", path)
 }
 
-// Refused says whether an attempt to connect has failed for its scheme, certificates or login, so
-// that the next one would fail as well.
+// Refused reports whether a connection attempt failed because of its scheme, certificates or
+// credentials, in which case a retry would fail too.
 func Refused(err error) bool {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)

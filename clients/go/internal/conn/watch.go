@@ -9,43 +9,43 @@ import (
 )
 
 const (
-	// watchFraction is how often the watch looks, as a part of the shorter of keepalive and request
-	// timeout: the deadlines it holds are late by at most that.
+	// watchFraction is the number of watchdog ticks per keepalive or request timeout, whichever is
+	// shorter. Timeouts are detected at most one tick late.
 	watchFraction = 8
 
 	// silentKeepalives is how many keepalives a broker may be silent.
 	silentKeepalives = 3
 
-	// triesMin is how often somebody with a deadline can try when each connection falls silent at
-	// once.
+	// triesMin is the number of attempts that fit in a deadline if every connection goes silent
+	// immediately.
 	triesMin = 3
 
-	// keepaliveMin is the shortest keepalive that follows from a deadline. A packet that is lost
-	// and sent again by TCP is no silence: within three times as long it comes at the fifth try.
+	// keepaliveMin is the shortest keepalive derived from a deadline. Packet loss must not look
+	// like a dead broker: three times this interval gives TCP five attempts.
 	keepaliveMin = time.Second
 )
 
-// Patience is how long connections may be silent. All connections of a client share it.
+// Patience holds the keepalive interval. All connections of a client share it.
 type Patience struct {
 	keepalive atomic.Int64 // nanoseconds
 	fixed     bool
 }
 
-// NewPatience begins with a keepalive. When it is fixed, as one that the application has chosen, no
-// deadline shortens it.
+// NewPatience returns a Patience with an initial keepalive. If it is fixed, for example because the
+// application chose it, deadlines do not shorten it.
 func NewPatience(keepalive time.Duration, fixed bool) *Patience {
 	p := &Patience{fixed: fixed}
 	p.keepalive.Store(int64(keepalive))
 	return p
 }
 
-// Keepalive is the silence after which a broker is asked whether it lives.
+// Keepalive returns how long a broker may be silent before it is pinged.
 func (p *Patience) Keepalive() time.Duration { return time.Duration(p.keepalive.Load()) }
 
-// Expect shortens the keepalive for somebody who has to have an answer within a time: a silent
-// connection is given up early enough for more tries over others.
+// Expect shortens the keepalive for a caller that needs a response within the given time, so that a
+// silent connection is closed early enough to retry on others.
 func (p *Patience) Expect(within time.Duration) {
-	// A little less than an even part: to notice, and to connect, takes its time, too.
+	// Use a little less than an equal share, to leave time to detect the failure and reconnect.
 	want := int64(max(within/(silentKeepalives*triesMin+1), keepaliveMin))
 	for !p.fixed {
 		is := p.keepalive.Load()
@@ -55,10 +55,11 @@ func (p *Patience) Expect(within time.Duration) {
 	}
 }
 
-// watch ends the connection when the broker is silent for three keepalives or late with an answer.
+// watch is the watchdog. It closes the connection if the broker is silent for three keepalives or a
+// request times out.
 //
-// Silence is counted in looks and not by the clock: for a process that was suspended, what the
-// broker has said meanwhile still waits to be read.
+// Silence is counted in ticks, not clock time, because a process that was suspended may have unread
+// data from the broker.
 func (c *Conn) watch() {
 	every := max(min(c.options.Patience.Keepalive(), c.options.RequestTimeout)/watchFraction,
 		time.Millisecond)
@@ -89,8 +90,8 @@ func (c *Conn) watch() {
 					late.Round(time.Millisecond)))
 				return
 			}
-			// The broker wants to hear from us within its own keepalive; asking before it has to
-			// saves it the trouble.
+			// The broker expects traffic within its own keepalive. Ping first, so that it does not
+			// have to.
 			if theirs := time.Duration(c.Hello.KeepaliveMs) * time.Millisecond; theirs > 0 {
 				keepalive = min(keepalive, theirs)
 			}
@@ -101,7 +102,7 @@ func (c *Conn) watch() {
 	}
 }
 
-// late finds a request whose answer is overdue, and how long it has taken.
+// late returns the command and elapsed time of a request that has timed out, if any.
 func (c *Conn) late(now time.Time) (command proto.Command, taken time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,7 +114,7 @@ func (c *Conn) late(now time.Time) (command proto.Command, taken time.Duration) 
 	return 0, 0
 }
 
-// ping asks for a sign of life, once per silence.
+// ping sends a PING, at most once per period of silence.
 func (c *Conn) ping(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

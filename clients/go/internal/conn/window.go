@@ -1,7 +1,7 @@
 package conn
 
-// window is what the broker lets be unanswered at one time. CREDIT may make it smaller than what is
-// in flight; then nothing is admitted until enough has been answered.
+// window is the broker's limit on in-flight requests and bytes. CREDIT may shrink it below the
+// amount in flight. Nothing is then admitted until enough responses have arrived.
 type window struct {
 	bytesMax    uint64
 	requestsMax uint32
@@ -9,9 +9,8 @@ type window struct {
 	requests    uint32
 }
 
-// admit takes room for one request; false when there is none now. A request alone may be larger
-// than the window: a broker with many connections grants windows that are smaller than the largest
-// batch.
+// admit reserves space for one request and reports whether it fit. A lone request may exceed the
+// window, because a broker with many connections grants windows smaller than the largest batch.
 func (w *window) admit(payloadBytes int) bool {
 	if w.requests >= w.requestsMax || w.requests > 0 && w.bytes+uint64(payloadBytes) > w.bytesMax {
 		return false
@@ -21,7 +20,7 @@ func (w *window) admit(payloadBytes int) bool {
 	return true
 }
 
-// release gives the room of an answered request back.
+// release frees the space of a completed request.
 func (w *window) release(payloadBytes int) {
 	w.requests--
 	w.bytes -= uint64(payloadBytes)

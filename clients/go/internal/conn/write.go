@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// writeBytesMax is about how much goes into one system call.
+	// writeBytesMax is the approximate limit on the bytes in one write.
 	writeBytesMax = 4 << 20
 
-	// writeBuffersMax keeps one write within what the kernel takes as one vector.
+	// writeBuffersMax keeps a vectored write within the kernel's limit on buffers.
 	writeBuffersMax = 512
 
-	// writePieceBytes is what a long write goes out in: each piece that the kernel takes says that
-	// a slow link is moving.
+	// writePieceBytes is the chunk size for large writes. Each chunk that the kernel accepts shows
+	// that a slow link is making progress.
 	writePieceBytes = 128 << 10
 )
 
@@ -38,7 +38,7 @@ func (c *Conn) write() {
 				return
 			}
 		}
-		// Slices of heads are taken only now: it may have moved while it grew.
+		// Slice heads only now, because appending may have reallocated it.
 		buffers = buffers[:0]
 		from := 0
 		for _, p := range pieces {
@@ -48,8 +48,8 @@ func (c *Conn) write() {
 		if from < len(heads) {
 			buffers = append(buffers, heads[from:])
 		}
-		// There is no deadline: the watch ends a connection on which nothing moves, and the write
-		// with it.
+		// No write deadline is needed: the watchdog closes a stuck connection, which ends the
+		// write.
 		err := c.writeAll(buffers, &piece)
 		clear(buffers)
 		if err != nil {
@@ -60,8 +60,8 @@ func (c *Conn) write() {
 	}
 }
 
-// writeAll writes buffers, which it uses up, in pieces. Only a piece that has others behind it
-// counts as a sign of life: the kernel takes what is short also when nobody listens.
+// writeAll writes buffers in chunks, consuming them. The last chunk does not count as activity,
+// because the kernel accepts a short write even if the peer is gone.
 func (c *Conn) writeAll(buffers net.Buffers, piece *net.Buffers) error {
 	left := 0
 	for _, b := range buffers {
