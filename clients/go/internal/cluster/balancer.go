@@ -10,11 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// redialsPerBroker bounds the tries to meet one broker behind a load balancer that chooses at
-// random: with 4 for each broker, 1 attempt in 50 fails at most, and is repeated.
+// redialsPerBroker limits the dials to reach a specific broker through a load balancer that picks
+// at random. With 4 per broker, at most 1 attempt in 50 fails and is retried.
 const redialsPerBroker = 4
 
-// otherBroker is a connection that has led to another broker of the cluster than it was meant to.
+// otherBroker is the error for a connection that reached the wrong broker of the cluster.
 type otherBroker struct {
 	address    string
 	is, wanted uint32
@@ -45,8 +45,8 @@ func (l *Link) dialThrough(ctx context.Context, address string) (*conn.Conn, err
 	}
 }
 
-// triesAt is 1 for an address that is not known to stand for several brokers. met are those that
-// have just answered there.
+// triesAt returns how often to dial an address: 1 unless it is known to lead to several brokers.
+// met holds the brokers that just responded there.
 func (c *Cluster) triesAt(address string, met map[uint32]bool) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,8 +63,8 @@ func (c *Cluster) triesAt(address string, met map[uint32]bool) int {
 	return redialsPerBroker * len(c.brokers)
 }
 
-// balancer is the only seed if that is no broker's own address; else empty. Brokers that cannot be
-// reached where they say may be reached through it.
+// balancer returns the only seed if it is not a broker's own address, or else "". It may lead to
+// brokers that are unreachable at their advertised addresses.
 func (c *Cluster) balancer() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

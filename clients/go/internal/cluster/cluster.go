@@ -15,10 +15,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// anyStagger is how long one broker may take to accept before the next one is tried beside it.
+// anyStagger is how long a dial may take before the next broker is dialed in parallel.
 const anyStagger = 250 * time.Millisecond
 
-// Cluster is the brokers and topics. It is safe for use by many goroutines.
+// Cluster tracks the brokers and topics. It is safe for concurrent use.
 type Cluster struct {
 	options     *conn.Options
 	seeds       []string
@@ -29,25 +29,25 @@ type Cluster struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
-	hook    func(Event) // of the application; nil when it has none
+	hook    func(Event) // the application's callback, or nil
 	telling sync.Mutex
-	ends    sync.WaitGroup // of connections, that are to be told
+	ends    sync.WaitGroup // goroutines waiting to report a connection's end
 
 	mu       sync.Mutex
 	closed   bool
 	id       string        // the cluster's
 	epoch    uint64        // of the newest metadata seen
-	limits   *proto.Limits // of the broker that was connected last; nil before
+	limits   *proto.Limits // of the most recently connected broker, or nil
 	brokers  map[uint32]proto.MetadataBroker
-	answered map[uint32]string // where a broker has answered last
+	answered map[uint32]string // the address at which each broker last responded
 	links    map[linkKey]*Link
-	conns    map[*conn.Conn]struct{} // those that live or have just ended
+	conns    map[*conn.Conn]struct{} // open or just closed
 	topics   map[string]*Topic
 	lookups  map[string]*lookup
 	watchers map[int]func(*Topic)
 	watchID  int
-	suspects map[uint32]time.Time // with their last sign of trouble
-	moved    chan struct{}        // closed and made anew when a leader changes
+	suspects map[uint32]time.Time // time of each suspect's last failure
+	moved    chan struct{}        // closed and replaced when a leader changes
 }
 
 // linkKey is a broker by its id, or a seed by its address, in a role.
@@ -57,8 +57,7 @@ type linkKey struct {
 	seed string
 }
 
-// New makes a cluster that has not connected yet. hook is told what happens to connections; nil
-// when nobody wants to know.
+// New returns a Cluster that has not connected yet. hook receives connection events and may be nil.
 func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *conn.Options,
 	hook func(Event)) *Cluster {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -84,7 +83,7 @@ func New(seeds []string, backoff conn.Backoff, metadataAge time.Duration, o *con
 	return c
 }
 
-// Close ends every connection and waits for everything that runs. It must not be called from a
+// Close closes every connection and waits for all goroutines. It must not be called from a
 // request's Done.
 func (c *Cluster) Close() {
 	c.mu.Lock()
@@ -101,7 +100,7 @@ func (c *Cluster) Close() {
 	c.ends.Wait()
 }
 
-// goroutine runs f with a context that ends with the cluster; false when it has ended.
+// goroutine runs f with a context that Close cancels. It returns false if already closed.
 func (c *Cluster) goroutine(f func(ctx context.Context)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +111,7 @@ func (c *Cluster) goroutine(f func(ctx context.Context)) bool {
 	return true
 }
 
-// Link is the way to a broker.
+// Link returns the link to a broker for a role.
 func (c *Cluster) Link(role Role, node uint32) *Link {
 	return c.link(linkKey{role: role, node: node})
 }
@@ -128,8 +127,8 @@ func (c *Cluster) link(key linkKey) *Link {
 	return l
 }
 
-// addresses are where a broker listens, as the newest metadata says, and where it has answered
-// last; empty when it has not yet.
+// addresses returns a broker's advertised address and the address at which it last responded, which
+// is empty if it never has.
 func (c *Cluster) addresses(node uint32) (advertised, answered string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,7 +139,7 @@ func (c *Cluster) addresses(node uint32) (advertised, answered string, err error
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), c.answered[node], nil
 }
 
-// connected is told of a new connection; an error refuses it.
+// connected registers a new connection, or returns an error to reject it.
 func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	hello := new.Hello
 	c.mu.Lock()
@@ -155,7 +154,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	}
 	if c.id != "" && c.id != hello.ClusterID {
 		if l.node != 0 && c.answered[l.node] != new.Address {
-			c.mu.Unlock() // somebody else listens where this broker has never answered
+			c.mu.Unlock() // another cluster, at an address where this broker never responded
 			return fmt.Errorf("%s, the advertised address of node %d, belongs to cluster %q instead of %q; check the node's network.advertised-host and network.advertised-port",
 				new.Address, l.node, hello.ClusterID, c.id)
 		}
@@ -164,8 +163,8 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 			return fmt.Errorf("the broker list mixes two clusters: %s belongs to %q, and the other brokers belong to %q",
 				new.Address, hello.ClusterID, c.id)
 		}
-		// Nobody of the old cluster is left: it has been set up anew, and what was known of it
-		// means nothing.
+		// No broker of the old cluster remains. The cluster was recreated, so the cached state is
+		// invalid.
 		c.options.Logger.Warn("the cluster ID changed; discarding cached metadata", "was", c.id, "is", hello.ClusterID)
 		c.epoch = 0
 		clear(c.topics)
@@ -187,7 +186,7 @@ func (c *Cluster) connected(l *Link, new *conn.Conn) error {
 	return nil
 }
 
-// Any is a connection to some broker, made if there is none. It tries until ctx ends.
+// Any returns a connection to any broker, dialing if necessary. It retries until ctx is done.
 func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	var lastErr error
 	for {
@@ -212,8 +211,8 @@ func (c *Cluster) Any(ctx context.Context) (*conn.Conn, error) {
 	}
 }
 
-// trusted is a connection that there is, to a broker that is not suspected if possible; nil: there
-// is none, or only stalled ones.
+// trusted returns an existing connection, preferably to a broker that is not suspected. It returns
+// nil if there is none, or all are stalled.
 func (c *Cluster) trusted(links []*Link) (found *conn.Conn) {
 	for _, l := range links {
 		live := l.Current()
@@ -254,8 +253,8 @@ func (c *Cluster) candidates() []*Link {
 	return links
 }
 
-// first is the connection of the link that is quickest. The links are started one after the other,
-// each when the one before has failed or taken a while.
+// first returns the first connection that any of the links establishes. Each link starts dialing
+// when the previous one has failed or is slow.
 func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 	type outcome struct {
 		conn *conn.Conn
@@ -296,7 +295,7 @@ func first(ctx context.Context, links []*Link) (*conn.Conn, error) {
 	return nil, allFailed(errs)
 }
 
-// Limits are what the broker that was connected last accepts; nil before there was one.
+// Limits returns the limits of the most recently connected broker, or nil before any connection.
 func (c *Cluster) Limits() *proto.Limits {
 	c.mu.Lock()
 	defer c.mu.Unlock()

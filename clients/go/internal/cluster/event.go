@@ -2,17 +2,17 @@ package cluster
 
 import "github.com/pulsemq/pulsemq/clients/go/internal/conn"
 
-// EventKind is what has happened to a connection.
+// EventKind is the type of a connection event.
 type EventKind uint8
 
 // The kinds of events.
 const (
 	ConnectionMade   EventKind = iota
 	ConnectionEnded            // Err says why
-	ConnectionFailed           // Err says why; it is tried again when somebody needs the broker
+	ConnectionFailed           // Err says why; retried when the broker is next needed
 )
 
-// Event is something that has happened to a connection.
+// Event describes a change in a connection's state.
 type Event struct {
 	Kind    EventKind
 	Address string
@@ -30,7 +30,7 @@ func (c *Cluster) tell(e Event) {
 	c.hook(e)
 }
 
-// tellOf tells that there is a connection, and later that it has ended.
+// tellOf reports a new connection to the hook, and later reports its end.
 func (c *Cluster) tellOf(live *conn.Conn) {
 	if c.hook == nil {
 		return

@@ -9,28 +9,28 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A leader that is dead or cut off cannot say who follows it. So while a broker is suspected, the
-// others are asked whether the metadata have changed. That is one small request for the client,
-// however many partitions wait, and none of them has to sit out its back-off.
+// A dead or partitioned leader cannot name its successor. While a broker is suspected, the client
+// therefore polls the others for metadata changes. That takes one small request, however many
+// partitions are waiting, and none of them has to wait out its backoff.
 const (
-	// suspectFor is how long after the last sign of trouble the others are asked.
+	// suspectFor is how long polling continues after the suspect's last failure.
 	suspectFor = 3 * time.Second
 
-	// pollMin is the pause between two questions at first. It grows with the outage, to pollMax.
+	// The interval between polls starts at pollMin and grows with the outage, up to pollMax.
 	pollMin, pollMax = 25 * time.Millisecond, time.Second
 
 	// pollWait is how long a broker may take before the next one is asked.
 	pollWait = time.Second
 )
 
-// Several says whether the cluster is known to have more than one broker.
+// Several reports whether the cluster is known to have more than one broker.
 func (c *Cluster) Several() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.brokers) > 1
 }
 
-// Suspect says that a broker does not answer, or does not lead what it is known to lead.
+// Suspect records that a broker is unresponsive or no longer leads a partition as expected.
 func (c *Cluster) Suspect(node uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -47,8 +47,8 @@ func (c *Cluster) suspectLocked(node uint32) {
 	c.suspects[node] = time.Now()
 }
 
-// pollAbout asks the other brokers until a suspect leads nothing that could go elsewhere, or has
-// given no trouble for a while.
+// pollAbout polls the other brokers until the suspect leads no replicated partition, or has not
+// failed for a while.
 func (c *Cluster) pollAbout(node uint32) {
 	for began := time.Now(); ; {
 		answered := c.poll(node)
@@ -66,7 +66,7 @@ func (c *Cluster) pollAbout(node uint32) {
 		}
 		c.mu.Unlock()
 		for _, live := range stalled {
-			live.GiveUp() // what waits there is sent to the new leaders
+			live.GiveUp() // its pending requests are retried on the new leaders
 		}
 		if over {
 			return
@@ -75,7 +75,7 @@ func (c *Cluster) pollAbout(node uint32) {
 	}
 }
 
-// leadsLocked says whether a broker leads a known partition that has other replicas.
+// leadsLocked reports whether a broker leads a known partition that has other replicas.
 func (c *Cluster) leadsLocked(node uint32) bool {
 	for _, t := range c.topics {
 		if slices.ContainsFunc(t.Partitions, func(p Partition) bool {
@@ -87,7 +87,7 @@ func (c *Cluster) leadsLocked(node uint32) bool {
 	return false
 }
 
-// poll brings the known topics up to date at another broker, and says whether that has worked.
+// poll refreshes the known topics from another broker and reports whether it succeeded.
 func (c *Cluster) poll(suspect uint32) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, pollWait)
 	defer cancel()
@@ -120,16 +120,16 @@ func (c *Cluster) poll(suspect uint32) bool {
 	return true
 }
 
-// Moved is closed when the metadata next show another leader of a known partition.
+// Moved returns a channel that is closed at the next leader change of a known partition.
 func (c *Cluster) Moved() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.moved
 }
 
-// Leader is the connection to a broker that leads partitions. It does not wait for one any longer
-// when leaders have changed: the caller looks anew. In a cluster the caller does the backing off,
-// so that it looks at the metadata between two tries.
+// Leader returns the connection to a partition leader. It stops waiting if leaders change, so that
+// the caller can look up the leader again. In a cluster, the caller handles backoff, so that it
+// checks the metadata between attempts.
 func (c *Cluster) Leader(ctx context.Context, role Role, node uint32) (*conn.Conn, error) {
 	l := c.Link(role, node)
 	if l.Current() == nil && c.Several() {

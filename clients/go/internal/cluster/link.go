@@ -17,10 +17,10 @@ const (
 	RoleConsume
 )
 
-// Link is the way to one broker in one role: a connection, or the attempt to make one.
+// Link manages the connection to one broker in one role, including attempts to connect.
 //
-// Invariant: at most one attempt runs at a time, and none before the back-off of the last failure
-// is over.
+// Invariant: at most one attempt runs at a time, and none dials before the last failure's backoff
+// has expired.
 type Link struct {
 	cluster *Cluster
 	role    Role
@@ -35,7 +35,7 @@ type Link struct {
 	lastErr  error
 }
 
-// attempt is one try to connect, that any number of callers wait for.
+// attempt is one connection attempt, shared by any number of waiting callers.
 type attempt struct {
 	done chan struct{}
 	wake context.CancelFunc // ends its back-off
@@ -43,7 +43,7 @@ type attempt struct {
 	err  error
 }
 
-// Current is the connection, or nil when there is none now.
+// Current returns the open connection, or nil.
 func (l *Link) Current() *conn.Conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -57,10 +57,10 @@ func (l *Link) currentLocked() *conn.Conn {
 	return l.current
 }
 
-// Get is the connection, after at most one attempt to make it. The attempt goes on when ctx ends.
+// Get returns the connection, making at most one attempt to connect. The attempt outlives ctx.
 func (l *Link) Get(ctx context.Context) (*conn.Conn, error) { return l.get(ctx, nil) }
 
-// Probe is Get without the back-off, for who wants to know whether the broker is there now.
+// Probe is Get without the backoff, to check whether the broker is reachable now.
 func (l *Link) Probe(ctx context.Context) (*conn.Conn, error) {
 	l.hurry()
 	return l.Get(ctx)
@@ -101,8 +101,8 @@ func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, erro
 	}
 }
 
-// Want starts an attempt when there is no connection and none runs; notify is called when there is
-// an outcome, or without an error when leaders have changed.
+// Want starts an attempt unless the link is connected or connecting. notify is called with the
+// outcome, or with nil if leaders change.
 func (l *Link) Want(notify func(error)) {
 	moved := l.cluster.Moved()
 	l.mu.Lock()
@@ -135,7 +135,7 @@ func (l *Link) attemptLocked() (*attempt, error) {
 	return a, nil
 }
 
-// try waits for the back-off to end, dials, and tells everyone.
+// try waits for the backoff, dials, and notifies the waiters.
 func (l *Link) try(ctx context.Context, a *attempt) {
 	l.mu.Lock()
 	wait := time.Until(l.notUntil)
@@ -166,7 +166,7 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 		a.err, l.lastErr = err, err
 	} else {
 		l.failures, l.lastErr = 0, nil
-		// A broker that accepts and hangs up at once is not asked again without a pause either.
+		// Also back off from a broker that accepts connections and immediately closes them.
 		l.notUntil = time.Now().Add(l.cluster.backoff.After(1))
 		a.conn, l.current = c, c
 	}
@@ -175,8 +175,8 @@ func (l *Link) try(ctx context.Context, a *attempt) {
 	close(a.done)
 }
 
-// dial connects to where the broker says that it is. It may be wrong about that, in a container or
-// behind a mapped port: then the address that has answered as this broker before is as good.
+// dial connects to the broker's advertised address. That may be wrong in a container or with port
+// mapping, so it falls back to the address at which the broker responded before.
 func (l *Link) dial(ctx context.Context) (*conn.Conn, error) {
 	if l.node == 0 {
 		return l.dialAt(ctx, l.seed)
@@ -253,7 +253,7 @@ func (l *Link) dialAt(ctx context.Context, address string) (*conn.Conn, error) {
 	c, err := l.dialThrough(ctx, address)
 	if err != nil {
 		log.Debug("could not connect", "broker", address, "error", err)
-		if ctx.Err() == nil { // else nobody wants it any more
+		if ctx.Err() == nil { // otherwise the dial was canceled
 			l.cluster.tell(Event{Kind: ConnectionFailed, Address: address, Node: l.node, Err: err})
 		}
 		return nil, err

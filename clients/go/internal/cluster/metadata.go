@@ -11,15 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// lookup is a question about one topic that is on its way, and that any number of callers wait for.
+// lookup is an in-flight metadata request for one topic, shared by any number of callers.
 type lookup struct {
 	done  chan struct{}
 	topic *Topic
 	err   error
 }
 
-// Topic is what is known of a topic; the broker is asked when nothing is. Knowledge that is old is
-// returned and refreshed beside.
+// Topic returns a topic's metadata, fetching it if it is not cached. Stale metadata is returned and
+// refreshed in the background.
 func (c *Cluster) Topic(ctx context.Context, name string) (*Topic, error) {
 	if t := c.Cached(name); t != nil {
 		return t, nil
@@ -27,7 +27,7 @@ func (c *Cluster) Topic(ctx context.Context, name string) (*Topic, error) {
 	return c.Refresh(ctx, name)
 }
 
-// Cached is what is known of a topic, nil when nothing is. Old knowledge is refreshed beside.
+// Cached returns a topic's cached metadata, or nil. Stale metadata is refreshed in the background.
 func (c *Cluster) Cached(name string) *Topic {
 	c.mu.Lock()
 	t := c.topics[name]
@@ -38,8 +38,8 @@ func (c *Cluster) Cached(name string) *Topic {
 	return t
 }
 
-// Refresh asks for a topic, together with everyone who does so at the same time. It asks until an
-// answer comes or ctx ends; the answer may be a refusal.
+// Refresh fetches a topic's metadata. Concurrent callers share one request. It retries until it
+// gets a response, which may be an error, or ctx is done.
 func (c *Cluster) Refresh(ctx context.Context, name string) (*Topic, error) {
 	l := c.lookup(name)
 	if l == nil {
@@ -49,7 +49,7 @@ func (c *Cluster) Refresh(ctx context.Context, name string) (*Topic, error) {
 	case <-l.done:
 		return l.topic, l.err
 	case <-ctx.Done():
-		// What keeps the answer is worth more than that time is up.
+		// The connection error is more useful than the timeout.
 		if err := c.unreachable(); err != nil {
 			return nil, gaveUp(ctx.Err(), err)
 		}
@@ -57,16 +57,15 @@ func (c *Cluster) Refresh(ctx context.Context, name string) (*Topic, error) {
 	}
 }
 
-// Expect asks for a topic until it has so many partitions, which a broker has said that it has: a
-// question that was already on its way may be answered without them, and so may one to a broker
-// that has not heard of them yet.
+// Expect refreshes a topic until it has the partition count that a broker reported. A response may
+// lack the new partitions if its request was already in flight or the broker is lagging.
 func (c *Cluster) Expect(ctx context.Context, name string, partitions uint32) error {
 	for failures := 1; ; failures++ {
 		t, err := c.Refresh(ctx, name)
 		if err != nil || len(t.Partitions) >= int(partitions) {
 			return err
 		}
-		if failures > 1 { // the first may have been on its way
+		if failures > 1 { // the first request may have been in flight already
 			if err := sleep(ctx, c.backoff.After(failures-1)); err != nil {
 				return err
 			}
@@ -74,10 +73,10 @@ func (c *Cluster) Expect(ctx context.Context, name string, partitions uint32) er
 	}
 }
 
-// RefreshLater asks for a topic without waiting; watchers hear of it.
+// RefreshLater refreshes a topic in the background. Watchers are notified of the result.
 func (c *Cluster) RefreshLater(name string) { c.lookup(name) }
 
-// unreachable is why no broker answers; nil when one is connected or nothing has failed yet.
+// unreachable returns why no broker is reachable, or nil if one is connected or none has failed.
 func (c *Cluster) unreachable() error {
 	var failures []error
 	for _, l := range c.candidates() {
@@ -97,8 +96,7 @@ func (c *Cluster) unreachable() error {
 	return allFailed(failures)
 }
 
-// lookup joins the question about a topic that is on its way or asks it; nil when the cluster is
-// closed.
+// lookup joins or starts a metadata request for a topic. It returns nil after Close.
 func (c *Cluster) lookup(name string) *lookup {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,8 +125,7 @@ func (c *Cluster) fetch(ctx context.Context, name string) (*Topic, error) {
 		if ctx.Err() != nil {
 			return nil, conn.ErrClosed
 		}
-		// Only a broker's own word that repeating is useless ends it: whoever waits has a deadline
-		// of their own.
+		// Stop only on a non-retriable error from a broker. Waiters have their own deadlines.
 		var code proto.Code
 		if err == nil || errors.Is(err, conn.ErrClosed) ||
 			errors.As(err, &code) && !code.Retriable() {
@@ -171,7 +168,7 @@ func (c *Cluster) ask(ctx context.Context, name string) (*Topic, error) {
 		name, answer.Name, response.ClusterID)
 }
 
-// Learn takes in a METADATA answer. One that is older than what is known is dropped.
+// Learn applies a METADATA response, unless it is older than the cached metadata.
 func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	now := time.Now()
 	c.mu.Lock()
@@ -218,8 +215,8 @@ func (c *Cluster) Learn(m *proto.MetadataResponse) {
 	}
 }
 
-// keepNewerLeaders keeps what a refusal has said since the metadata was made, and says whether a
-// leader has changed.
+// keepNewerLeaders preserves leaders learned from error responses that are newer than the metadata.
+// It reports whether a leader changed.
 func (t *Topic) keepNewerLeaders(old *Topic) (moved bool) {
 	for i := range min(len(t.Partitions), len(old.Partitions)) {
 		if old.Partitions[i].LeaderEpoch > t.Partitions[i].LeaderEpoch {
@@ -230,7 +227,7 @@ func (t *Topic) keepNewerLeaders(old *Topic) (moved bool) {
 	return moved
 }
 
-// LearnLeader takes in the leader that a refusal names; false when it names none that is news.
+// LearnLeader applies the leader hint in an error response and reports whether it was new.
 func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	hint *proto.LeaderHint) bool {
 	c.mu.Lock()
@@ -256,8 +253,8 @@ func (c *Cluster) LearnLeader(topic string, id [16]byte, partition uint32,
 	return true
 }
 
-// Watch calls f with each topic that is learned, from whatever goroutine learns it; f must not
-// block. The function returned ends it.
+// Watch calls f with each topic update, on the goroutine that applies it. f must not block. The
+// returned function stops the watch.
 func (c *Cluster) Watch(f func(*Topic)) (stop func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,6 @@
 package cluster
 
-// FollowerIn is a replica in a rack that the leader is not in; 0 when there is none.
+// FollowerIn returns a replica in the rack, or 0 if there is none or the leader is in that rack.
 func (c *Cluster) FollowerIn(rack string, p Partition) uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,8 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Topic is what was known of a topic at one moment. It is never changed: a newer one takes its
-// place.
+// Topic is an immutable snapshot of a topic's metadata.
 type Topic struct {
 	Name       string
 	ID         [16]byte
@@ -16,7 +15,7 @@ type Topic struct {
 	Epoch      uint64 // of the metadata it came from
 }
 
-// Partition is who leads a partition.
+// Partition holds a partition's leader and replicas.
 type Partition struct {
 	Leader      uint32 // 0 when there is none
 	LeaderEpoch int32  // -1 when unknown
@@ -34,7 +33,7 @@ func newTopic(m *proto.MetadataTopic, epoch uint64, now time.Time) *Topic {
 	return t
 }
 
-// withLeader is the topic with another leader of one partition.
+// withLeader returns a copy of the topic with a new leader for one partition.
 func (t *Topic) withLeader(partition uint32, leader uint32, epoch int32) *Topic {
 	c := *t
 	c.Partitions = append([]Partition(nil), t.Partitions...)
