@@ -26,28 +26,27 @@ type Cluster struct {
 	leases  map[leaseKey]*lease
 	settled map[proto.Settlement]int
 
-	// LeaseTimeout is how long a lease lasts that says nothing else, DeliveriesMax how often a
-	// record is delivered.
+	// LeaseTimeout is the default lease duration. DeliveriesMax limits the deliveries of a record.
 	LeaseTimeout  time.Duration
 	DeliveriesMax int
 
-	// What HELLO says. Set before the first connection.
+	// The values in the HELLO response. Set them before the first connection.
 	Limits         proto.Limits
 	KeepaliveMs    uint32
 	WindowBytes    uint64
 	WindowRequests uint32
 	Commands       []proto.CommandRange
 
-	// Durability is what produce answers name.
+	// Durability is the durability that produce responses report.
 	Durability proto.Durability
 
-	// FrameBatches is the number of batches in each frame of an answer to FETCH; 0 is one.
+	// FrameBatches is the number of batches per frame of a FETCH response; 0 means one.
 	FrameBatches int
 
-	// PageTopics is the number of topics on a page of METADATA; 0 is all.
+	// PageTopics is the number of topics per METADATA page; 0 means all.
 	PageTopics int
 
-	replicas []uint32 // of every partition; nil: its leader alone
+	replicas []uint32 // of every partition; nil means only the leader
 }
 
 // topic is a topic with its logs.
@@ -58,7 +57,7 @@ type topic struct {
 	partitions []*partition
 }
 
-// New makes a cluster of so many nodes on 127.0.0.1, numbered from 1.
+// New starts a cluster with the given number of nodes on 127.0.0.1, numbered from 1.
 func New(nodes int) *Cluster {
 	c := &Cluster{
 		id:       fmt.Sprintf("fake-%x", random()),
@@ -100,10 +99,10 @@ func random() (id [16]byte) {
 	return id
 }
 
-// Node is the node with a number from 1.
+// Node returns the node with the given ID, counting from 1.
 func (c *Cluster) Node(id uint32) *Node { return c.nodes[id-1] }
 
-// Addresses is the broker list.
+// Addresses returns the broker list.
 func (c *Cluster) Addresses() string {
 	s := "mq://"
 	for i, n := range c.nodes {
@@ -122,14 +121,14 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Requests is how many requests of a command have come in.
+// Requests returns the number of requests received for a command.
 func (c *Cluster) Requests(command proto.Command) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.requests[command]
 }
 
-// Create makes a topic whose partitions are led by the nodes in turn.
+// Create creates a topic and assigns its partition leaders round-robin.
 func (c *Cluster) Create(name string, partitions int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,7 +152,7 @@ func (c *Cluster) grow(t *topic, partitions int) {
 	c.epoch++
 }
 
-// Replicate has METADATA name every node as a replica of every partition.
+// Replicate makes METADATA list every node as a replica of every partition.
 func (c *Cluster) Replicate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -203,7 +202,7 @@ func (c *Cluster) MoveLeader(name string, partition int, node uint32) {
 	c.moveQueues(proto.TopicPartition{TopicID: c.topics[name].id, Partition: uint32(partition)})
 }
 
-// Partition gives f the log of a partition to look at or to change.
+// Partition calls f with a partition's log, which f may inspect or modify.
 func (c *Cluster) Partition(name string, partition int, f func(*Log)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,8 +229,8 @@ func (c *Cluster) names() []string {
 	return names
 }
 
-// find is the partition that a request is about, or why this node cannot serve it. Called with the
-// lock held.
+// find returns a request's partition, or an error if this node cannot serve it. The caller holds
+// the lock.
 func (c *Cluster) find(node uint32, id [16]byte, number uint32, epoch int32) (*partition,
 	*proto.Error) {
 	t := c.byID(id)

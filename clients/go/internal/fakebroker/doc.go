@@ -1,5 +1,5 @@
-// Package fakebroker is a cluster in memory that speaks the protocol over real sockets: for tests
-// of the client. It keeps records, checks sequences and remembers producers as a broker does, moves
-// leaders, listens at new addresses, and fails on request: see Fault. It shares no code with the
-// broker and none with the client but package proto.
+// Package fakebroker is an in-memory cluster for client tests that speaks the protocol over real
+// sockets. It stores records, checks sequences and tracks producers like a real broker. Tests can
+// move leaders, change addresses and inject failures (see Fault). It shares no code with the broker
+// or the client except package proto.
 package fakebroker

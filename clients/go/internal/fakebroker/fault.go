@@ -6,21 +6,21 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Fault is what goes wrong with one request. The zero value is nothing.
+// Fault is a failure to inject into one request. The zero value injects nothing.
 type Fault struct {
 	Delay      time.Duration // before anything else
-	DropBefore bool          // end the connection, carry nothing out
-	DropAfter  bool          // carry it out, end the connection without an answer
-	// carry it out, send so many bytes of the answer, end the connection; 0 is off
+	DropBefore bool          // close the connection without executing the request
+	DropAfter  bool          // execute it, then close without responding
+	// execute it, send this many bytes of the response, then close; 0 disables this
 	CutAnswer  int
-	Silent     bool         // carry it out, never answer
-	Refuse     *proto.Error // carry nothing out, answer with this
-	Disown     *proto.Error // carry it out, answer with this
+	Silent     bool         // execute it, but never respond
+	Refuse     *proto.Error // return this error without executing it
+	Disown     *proto.Error // execute it, but return this error
 	CorruptCRC bool         // FETCH and DELIVER: flip a bit in the records
 }
 
-// SetFault decides about each request from now on, on every node; nil is no fault. HELLO is not
-// asked about. It is called from many goroutines.
+// SetFault installs f to choose the fault for each request except HELLO, on every node. f is called
+// concurrently. A nil f disables faults.
 func (c *Cluster) SetFault(f func(request proto.Message) Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// fetch waits for records and answers in frames of FrameBatches batches.
+// fetch waits for records and responds in frames of FrameBatches batches.
 func (s *session) fetch(id uint64, r *proto.FetchRequest, fault Fault) {
 	c := s.cluster
 	deadline := time.After(time.Duration(r.MaxWaitMs) * time.Millisecond)
@@ -73,7 +73,7 @@ func (s *session) answerFetch(id uint64, frame proto.FetchResponse, batches []pr
 		frame.Batches = b
 		if fault.CorruptCRC {
 			frame.Batches = append([]byte(nil), b...)
-			frame.Batches[len(b)-2] ^= 1 // in the last value: only the checksum tells
+			frame.Batches[len(b)-2] ^= 1 // in the last value, so only the checksum detects it
 		}
 		if fault.CutAnswer > 0 && !frame.More {
 			s.send(id, fault.CutAnswer, &frame)

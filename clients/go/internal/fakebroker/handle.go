@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// handle carries out a request other than FETCH. It returns the answer, or a *proto.Error, or
-// nothing to say.
+// handle executes a request other than FETCH. It returns a response, a *proto.Error, or neither if
+// there is nothing to send.
 func (s *session) handle(id uint64, request proto.Message, fault Fault) (proto.Message, error) {
 	c := s.cluster
 	switch r := request.(type) {

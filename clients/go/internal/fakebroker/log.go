@@ -9,7 +9,7 @@ import (
 // dedupBatches is how many batches of a producer are remembered.
 const dedupBatches = 5
 
-// Log is the records of one partition.
+// Log holds the records of one partition.
 type Log struct {
 	Start   int64
 	End     int64
@@ -27,7 +27,7 @@ type partition struct {
 	changed     chan struct{} // closed at the next change
 }
 
-// producer is what is remembered of a producer.
+// producer is the deduplication state of one producer.
 type producer struct {
 	epoch int16
 	next  int32 // the sequence expected
@@ -49,7 +49,7 @@ func (p *partition) wake() {
 	p.changed = make(chan struct{})
 }
 
-// append stores a batch, or finds that it has been stored.
+// append stores a batch unless it is a duplicate.
 func (p *partition) append(b proto.Batch) (base int64, duplicate bool, refusal *proto.Error) {
 	if err := proto.ValidateHeader(b, len(b)); err != nil {
 		return 0, false, proto.AsError(err)
@@ -108,10 +108,10 @@ func (l *Log) Append(b proto.Batch, epoch int32) {
 	l.End = b.NextOffset()
 }
 
-// Forget drops everything remembered of producers.
+// Forget drops all producer state.
 func (l *Log) Forget() { clear(l.producers) }
 
-// Truncate drops the batches from an offset on, as losing power does; what comes next has a higher
+// Truncate drops the batches from an offset on, like a power loss. Later batches have a higher
 // epoch.
 func (l *Log) Truncate(end int64) {
 	for i, b := range l.Batches {
@@ -123,7 +123,7 @@ func (l *Log) Truncate(end int64) {
 	l.End = end
 }
 
-// Records decodes everything.
+// Records decodes and returns all records.
 func (l *Log) Records() []proto.Record {
 	var all []proto.Record
 	for _, b := range l.Batches {
@@ -140,7 +140,7 @@ func (l *Log) Records() []proto.Record {
 	return all
 }
 
-// read is the batches from an offset on, at least one when there is any.
+// read returns the batches from an offset on, at least one if any exist.
 func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, refusal *proto.Error) {
 	if offset < l.Start || offset > l.End {
 		return nil, &proto.Error{Code: proto.CodeOffsetOutOfRange,
@@ -170,12 +170,12 @@ func (l *Log) read(offset int64, bytesMax int) (batches []proto.Batch, refusal *
 	return batches, nil
 }
 
-// diverged says where a reader's log and this one part; nil when they do not.
+// diverged returns an error with the point where a consumer's log diverges from this one, or nil.
 func (p *partition) diverged(offset int64, lastEpoch int32) *proto.Error {
 	if lastEpoch < 0 {
 		return nil
 	}
-	// The largest epoch here that is not above the reader's, and where it ends.
+	// Find the highest epoch that does not exceed the consumer's, and its end offset.
 	epoch, end := int32(-1), p.Start
 	for _, b := range p.Batches {
 		if b.LeaderEpoch() <= lastEpoch {

@@ -17,7 +17,7 @@ type Node struct {
 	address  string
 	sessions map[*session]struct{}
 	running  sync.WaitGroup
-	stalled  chan struct{} // not nil while the node does nothing
+	stalled  chan struct{} // non-nil while the node is stalled
 }
 
 // Start listens. The node keeps its number and the cluster's state.
@@ -54,7 +54,7 @@ func (n *Node) Start(address string) error {
 	return nil
 }
 
-// Stop closes the listener and every connection and waits until nothing runs. Records stay.
+// Stop closes the listener and every connection and waits for their goroutines. Records are kept.
 func (n *Node) Stop() {
 	n.Resume()
 	n.mu.Lock()
@@ -82,8 +82,8 @@ func (n *Node) DropAll() {
 	}
 }
 
-// Stall makes the node do nothing, as if it were stopped by a signal: the kernel still takes bytes,
-// nobody answers.
+// Stall freezes the node as SIGSTOP would: the kernel still accepts data, but the node does not
+// respond.
 func (n *Node) Stall() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,35 +112,35 @@ func (n *Node) waitStall() {
 	}
 }
 
-// Address is where the node listens, or did last.
+// Address returns the node's current or most recent listen address.
 func (n *Node) Address() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.address
 }
 
-// Sessions is the number of connections.
+// Sessions returns the number of connections.
 func (n *Node) Sessions() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.sessions)
 }
 
-// Credit grants every connection another window.
+// Credit grants every connection a new window.
 func (n *Node) Credit(bytes uint64, requests uint32) {
 	for _, s := range n.open() {
 		s.credit(bytes, requests)
 	}
 }
 
-// Ping asks the client of every connection for a sign of life.
+// Ping sends a PING on every connection.
 func (n *Node) Ping() {
 	for _, s := range n.open() {
 		s.send(proto.ServerIDBit|2, 0, &proto.PingRequest{Opaque: 7})
 	}
 }
 
-// open are the connections there are now.
+// open returns the open connections.
 func (n *Node) open() []*session {
 	n.mu.Lock()
 	defer n.mu.Unlock()

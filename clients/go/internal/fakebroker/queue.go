@@ -13,7 +13,7 @@ import (
 // Queue groups: every member is assigned every partition that it reads, and records are leased one
 // by one.
 
-// member of a group. The fake removes none for its silence: see RemoveMember.
+// member is a group member. Its session never times out; use RemoveMember instead.
 type member struct {
 	epoch    int64
 	instance string
@@ -21,26 +21,26 @@ type member struct {
 	pattern  string
 }
 
-// queueKey is a group's place in a partition.
+// queueKey identifies a group's queue in a partition.
 type queueKey struct {
 	group     string
 	topic     [16]byte
 	partition uint32
 }
 
-// queue is how a group stands in a partition.
+// queue is a group's state in a partition.
 type queue struct {
 	high    int64 // nothing from here on has been leased
 	records map[int64]*queued
 }
 
-// queued is a record between the first lease and the outcome.
+// queued is a record that has been leased at least once and is not yet settled.
 type queued struct {
 	attempt uint32
-	lease   *lease // nil while nobody has it
+	lease   *lease // nil while not leased
 	member  string
-	until   time.Time // of the lease, or of the delay
-	dead    string    // the reason; records that are dead stay
+	until   time.Time // end of the lease or retry delay
+	dead    string    // the dead-letter reason; such records are kept
 }
 
 // lease is a subscription of LEASE.
@@ -54,7 +54,7 @@ type lease struct {
 	parts   map[proto.TopicPartition]bool
 }
 
-// join makes a member. Called with the lock held.
+// join adds a member to a group. Called with the lock held.
 func (c *Cluster) join(r *proto.JoinGroupRequest) (proto.Message, error) {
 	g := c.groups[r.Group]
 	if g == nil {
@@ -91,7 +91,7 @@ func (c *Cluster) assignment(m *member) proto.GroupAssignment {
 	return a
 }
 
-// heartbeat waits for another assignment.
+// heartbeat waits for the assignment to change.
 func (s *session) heartbeat(id uint64, r *proto.HeartbeatRequest) {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Duration(r.WaitMs)*time.Millisecond)
 	defer cancel()
@@ -135,14 +135,14 @@ func (c *Cluster) member(group, id, instance string, epoch int64) (*member, *pro
 	return nil, proto.CodeUnknownMember.Errorf("no member %s", id)
 }
 
-// RemoveMember removes a member, as if it had been silent for too long.
+// RemoveMember removes a member, as if its session had timed out.
 func (c *Cluster) RemoveMember(group, id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.groups[group], id)
 }
 
-// Members are the ids of a group's members.
+// Members returns the IDs of a group's members.
 func (c *Cluster) Members(group string) (ids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,8 +153,7 @@ func (c *Cluster) Members(group string) (ids []string) {
 	return ids
 }
 
-// Leased is how many records of a group are leased, Dead the reasons of those that are dead, by
-// offset and all partitions together.
+// Leased returns the number of a group's leased records across all partitions.
 func (c *Cluster) Leased(group string) (n int) {
 	c.each(group, func(_ int64, r *queued) {
 		if r.lease != nil {
@@ -164,7 +163,7 @@ func (c *Cluster) Leased(group string) (n int) {
 	return n
 }
 
-// Dead are the reasons of the dead records of a group, by offset.
+// Dead returns the reasons for a group's dead-lettered records, by offset.
 func (c *Cluster) Dead(group string) map[int64]string {
 	dead := map[int64]string{}
 	c.each(group, func(at int64, r *queued) {
@@ -175,7 +174,7 @@ func (c *Cluster) Dead(group string) map[int64]string {
 	return dead
 }
 
-// Unsettled is how many records that a group has begun have no outcome.
+// Unsettled returns the number of records that a group has received but not settled.
 func (c *Cluster) Unsettled(group string) (n int) {
 	c.each(group, func(int64, *queued) { n++ })
 	return n
@@ -193,7 +192,7 @@ func (c *Cluster) each(group string, f func(int64, *queued)) {
 	}
 }
 
-// lease makes or changes a subscription. Called with the lock held.
+// lease creates or updates a subscription. Called with the lock held.
 func (s *session) lease(id uint64, r *proto.LeaseRequest) (proto.Message, error) {
 	c := s.cluster
 	l := c.leases[leaseKey{s, r.Subscription}]
@@ -244,7 +243,7 @@ type leaseKey struct {
 	id      uint64
 }
 
-// endLease gives everything back. Called with the lock held.
+// endLease releases all of a subscription's records. Called with the lock held.
 func (c *Cluster) endLease(l *lease) {
 	delete(c.leases, leaseKey{l.session, l.id})
 	for _, q := range c.queues {
@@ -256,7 +255,7 @@ func (c *Cluster) endLease(l *lease) {
 	}
 }
 
-// giveBack ends a lease without an outcome.
+// giveBack releases a leased record without settling it.
 func (c *Cluster) giveBack(r *queued, reason string) {
 	r.lease, r.member, r.until = nil, "", time.Time{}
 	if int(r.attempt) >= c.DeliveriesMax {
@@ -286,7 +285,7 @@ func (c *Cluster) moveQueues(tp proto.TopicPartition) {
 	c.pumpQueues()
 }
 
-// endSession gives back what a connection leased.
+// endSession releases the records that a connection has leased.
 func (c *Cluster) endSession(s *session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -298,7 +297,7 @@ func (c *Cluster) endSession(s *session) {
 	c.pumpQueues()
 }
 
-// settle takes outcomes. Called with the lock held.
+// settle applies the outcomes in a SETTLE request. Called with the lock held.
 func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 	c := s.cluster
 	if _, refusal := c.find(s.node.ID, r.TopicID, r.Partition, -1); refusal != nil {
@@ -354,14 +353,14 @@ func (s *session) settle(r *proto.SettleRequest) (proto.Message, error) {
 	return answer, nil
 }
 
-// Settled is how often an outcome has been taken.
+// Settled returns how many times an outcome has been applied.
 func (c *Cluster) Settled(outcome proto.Settlement) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.settled[outcome]
 }
 
-// pumpQueues leases what can be leased. Called with the lock held.
+// pumpQueues leases out all available records. Called with the lock held.
 func (c *Cluster) pumpQueues() {
 	now := time.Now()
 	var later time.Duration
@@ -425,7 +424,7 @@ func (c *Cluster) pumpQueues() {
 	}
 }
 
-// leased sends a push; the lock of the cluster is held, so it does not wait for the socket.
+// leased sends a push asynchronously, because the cluster's lock is held.
 func (s *session) leased(id uint64, push *proto.LeasedPush) {
 	last := s.pushed
 	done := make(chan struct{})
@@ -439,7 +438,7 @@ func (s *session) leased(id uint64, push *proto.LeasedPush) {
 	}()
 }
 
-// takes is the subscription that a record goes to: that with the most credit.
+// takes returns the subscription with the most credit, which gets the next record.
 func (c *Cluster) takes(group string, tp proto.TopicPartition, leader uint32) *lease {
 	var best *lease
 	for _, l := range c.leases {

@@ -20,9 +20,9 @@ type session struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	pushed        chan struct{} // when the last LEASED is sent; guarded by the cluster's lock
+	pushed        chan struct{} // closed once the last LEASED is sent; guarded by the cluster's lock
 	write         sync.Mutex
-	subscriptions map[uint64]*subscription // of the reader alone
+	subscriptions map[uint64]*subscription // used only by the reader
 }
 
 func newSession(n *Node, nc net.Conn) *session {
@@ -61,7 +61,7 @@ func (s *session) run() {
 		}
 		s.node.waitStall()
 		if h.Answer {
-			continue // of a PING
+			continue // a PING response
 		}
 		request := proto.NewRequest(h.Command)
 		if request == nil {
@@ -81,7 +81,7 @@ func (s *session) run() {
 	}
 }
 
-// serve carries a request out; false ends the connection.
+// serve executes a request. It returns false to close the connection.
 func (s *session) serve(id uint64, request proto.Message) bool {
 	if _, ok := request.(*proto.HelloRequest); ok {
 		s.send(id, 0, s.hello())
@@ -142,7 +142,7 @@ func (s *session) send(id uint64, cut int, m proto.Message) {
 	defer s.write.Unlock()
 	s.net.Write(frame)
 	if cut > 0 {
-		s.net.Close() // what another goroutine sent behind it would be read as its rest
+		s.net.Close() // or the next frame would be read as the rest of this one
 	}
 }
 

@@ -129,7 +129,7 @@ func (s *session) push(sub *subscription, add proto.SubscribePartition, stop cha
 	}
 }
 
-// take waits for credit and takes it, overdrawing by at most this once.
+// take waits for credit and consumes it. Only this one call may overdraw the balance.
 func (sub *subscription) take(bytes int64, stop chan struct{}, done <-chan struct{}) bool {
 	for {
 		sub.mu.Lock()
