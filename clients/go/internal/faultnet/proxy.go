@@ -1,5 +1,5 @@
-// Package faultnet is a TCP proxy on loopback for tests: it forwards connections to a broker and
-// does to them what networks do.
+// Package faultnet is a loopback TCP proxy for tests. It forwards connections to a broker and
+// injects network faults.
 package faultnet
 
 import (
@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Direction is a way through the proxy.
+// Direction is a direction of traffic through the proxy.
 type Direction uint8
 
 // The directions.
@@ -20,7 +20,7 @@ const (
 // pieceBytes is how much is forwarded at a time.
 const pieceBytes = 32 << 10
 
-// Proxy forwards connections. Faults are done to the connections that there are: new ones work.
+// Proxy forwards connections. Faults other than Delay affect only existing connections.
 type Proxy struct {
 	listener net.Listener
 	running  sync.WaitGroup
@@ -28,8 +28,8 @@ type Proxy struct {
 
 	mu    sync.Mutex
 	delay time.Duration
-	links map[*link]struct{} // that are forwarded
-	dead  []*link            // forgotten, and still open on both sides
+	links map[*link]struct{} // being forwarded
+	dead  []*link            // blackholed by Forget, but still open on both sides
 }
 
 // link is one forwarded connection: that of the client, and the proxy's own to the broker.
@@ -40,7 +40,7 @@ type link struct {
 	forgotten chan struct{}
 }
 
-// New listens on a free port. Connections wait until Forward has said where to.
+// New listens on a free port. Connections wait until Forward sets the target.
 func New() (*Proxy, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,16 +49,16 @@ func New() (*Proxy, error) {
 	return &Proxy{listener: l, closed: make(chan struct{}), links: map[*link]struct{}{}}, nil
 }
 
-// Address is where clients connect to.
+// Address returns the address that clients connect to.
 func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
-// Port is the port of Address.
+// Port returns the port of Address.
 func (p *Proxy) Port() string {
 	_, port, _ := net.SplitHostPort(p.Address())
 	return port
 }
 
-// Forward begins to take connections, for a broker at an address.
+// Forward starts accepting connections and forwarding them to target.
 func (p *Proxy) Forward(target string) {
 	p.running.Go(func() {
 		for {
@@ -91,15 +91,14 @@ func (p *Proxy) pump(l *link, way Direction) {
 		n, err := from.Read(piece)
 		select {
 		case <-l.stopped[way]:
-			// What comes is not taken any more, until the other direction finds out that one side
-			// has gone.
+			// Stop reading until the other direction detects that one side has closed.
 			select {
 			case <-l.forgotten:
 			case <-p.closed:
 			}
 			return
 		case <-l.forgotten:
-			return // neither side is told anything
+			return // without notifying either side
 		default:
 		}
 		p.mu.Lock()
@@ -140,7 +139,7 @@ func (p *Proxy) end(l *link, reset bool) {
 	}
 }
 
-// all are the connections that are forwarded now.
+// all returns the connections that are being forwarded.
 func (p *Proxy) all() []*link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -151,7 +150,7 @@ func (p *Proxy) all() []*link {
 	return all
 }
 
-// Drop closes every connection; what was on its way is lost.
+// Drop closes every connection. Data in flight is lost.
 func (p *Proxy) Drop() {
 	for _, l := range p.all() {
 		p.end(l, false)
@@ -165,8 +164,8 @@ func (p *Proxy) Reset() {
 	}
 }
 
-// Forget lets nothing through on any connection from now on, and neither side is told, as with a
-// firewall that has forgotten them.
+// Forget silently stops all traffic on existing connections, like a firewall that has lost their
+// state.
 func (p *Proxy) Forget() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,14 +179,14 @@ func (p *Proxy) Forget() {
 	clear(p.links)
 }
 
-// Stall lets nothing through in one direction of every connection from now on.
+// Stall blocks one direction of every existing connection.
 func (p *Proxy) Stall(way Direction) {
 	for _, l := range p.all() {
 		l.stop[way].Do(func() { close(l.stopped[way]) })
 	}
 }
 
-// Delay holds each piece back for so long, on new connections as well; 0 ends it.
+// Delay delays each chunk by d, including on new connections. 0 disables the delay.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
