@@ -20,7 +20,7 @@ func appendBytes[T string | []byte](b []byte, v T) []byte {
 	return append(b, v...)
 }
 
-// appendTag appends the head of a tagged field: its tag and the size of its value.
+// appendTag appends the header of a tagged field: its tag and the size of its value.
 func appendTag(b []byte, tag uint64, bodyBytes int) []byte {
 	b = binary.AppendUvarint(b, tag)
 	return binary.AppendUvarint(b, uint64(bodyBytes))
@@ -32,7 +32,7 @@ func sizeUvarint(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 // sizeBytes is the size of n bytes with their length.
 func sizeBytes(n int) int { return sizeUvarint(uint64(n)) + n }
 
-// sizeTag is the size of a tagged field with its head.
+// sizeTag returns the size of a tagged field, including its header.
 func sizeTag(tag uint64, bodyBytes int) int {
 	return sizeUvarint(tag) + sizeUvarint(uint64(bodyBytes)) + bodyBytes
 }

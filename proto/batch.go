@@ -29,7 +29,8 @@ const (
 	// the attributes.
 	BatchCoveredHeaderBytes = BatchHeaderBytes - batchAttributesAt
 
-	// batchLengthUncounted is what the length field does not count: the base offset and itself.
+	// batchLengthUncounted is the size of the base offset and length fields, which the length
+	// excludes.
 	batchLengthUncounted = batchLengthAt + 4
 
 	batchMagic = 2
@@ -231,7 +232,7 @@ func (b Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 
 func (b Batch) coveredHeader() []byte { return b[batchAttributesAt:BatchHeaderBytes] }
 
-// setCRC writes the checksum that the header and the records' own checksum make.
+// setCRC sets the batch's checksum, computed from the header and the checksum of the records.
 func (b Batch) setCRC(records uint32) {
 	crc := CRCCombine(CRC(b.coveredHeader()), records, len(b)-BatchHeaderBytes)
 	binary.BigEndian.PutUint32(b[batchCRCAt:], crc)

@@ -48,7 +48,7 @@ func (b Batch) putProducer(id int64, epoch int16, baseSequence int32, marked boo
 	if marked && id>>56 > storedMark {
 		epoch = storedMarkEpoch
 	} else if marked {
-		// Readers want neither of the two negative beside an id.
+		// Consumers reject a negative epoch or sequence if there is a producer ID.
 		id, epoch, baseSequence = storedMark<<56+id+1, max(epoch, 0), max(baseSequence, 0)
 	}
 	binary.BigEndian.PutUint64(b[batchProducerIDAt:], uint64(id))

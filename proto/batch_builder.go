@@ -10,7 +10,7 @@ import (
 // builder does not allocate once its buffers have grown.
 type BatchBuilder struct {
 	codec         Codec
-	flags         uint16 // the attributes of the batch beside its codec
+	flags         uint16 // batch attributes other than the codec
 	plain         []byte // header and records, uncompressed
 	packed        []byte // header and records, compressed
 	count         int32

@@ -13,7 +13,7 @@ type BatchFilter struct {
 	raw    rawRecord
 	record Record
 	plain  []byte // the record area, decompressed
-	left   []byte // the records that stay
+	left   []byte // the records that are kept
 }
 
 // Append appends a copy of the batch to dst with only the records for which keep returns true, and
@@ -56,7 +56,7 @@ func (f *BatchFilter) Append(dst []byte, b Batch, recordBytesMax int,
 	return dst, count, err
 }
 
-// encode appends the batch's header with what changes, and the records that stay.
+// encode appends the updated batch header and the kept records.
 func (f *BatchFilter) encode(dst []byte, b Batch, count int, latest int64) ([]byte, error) {
 	start := len(dst)
 	dst = append(dst, b[:BatchHeaderBytes]...)

@@ -32,14 +32,15 @@ func ValidateStoredHeader(b []byte, batchBytes int) error {
 	return validateHeader(b, batchBytes, 0)
 }
 
-// validateHeader lets the allowed bits of the attributes pass beside those of every batch.
+// validateHeader checks a header, accepting the attribute bits in allowed as well as the usual
+// ones.
 func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 	if len(b) < BatchHeaderBytes || batchBytes < BatchHeaderBytes {
 		return batchErrorf(CodeCorruptBatch, 0, "the batch is %d bytes long; the minimum is %d",
 			min(len(b), batchBytes), BatchHeaderBytes)
 	}
 	h := Batch(b)
-	// Magic comes first: in another version the other fields lie elsewhere.
+	// Check the magic first, because other versions have a different layout.
 	if magic := int8(b[batchMagicAt]); magic != batchMagic {
 		return batchErrorf(CodeCorruptBatch, batchMagicAt,
 			"magic %d is not supported; it must be 2", magic)
@@ -72,7 +73,7 @@ func validateHeader(b []byte, batchBytes int, allowed uint16) error {
 			"base timestamp %d and max timestamp %d must not be negative", base, top)
 	}
 	id, epoch, sequence := h.ProducerID(), h.ProducerEpoch(), h.BaseSequence()
-	// Without an id the other two mean nothing: several clients leave them at 0.
+	// Without a producer ID, epoch and sequence are ignored. Several clients leave them at 0.
 	if id != ProducerIDNone && (id < 0 || epoch < 0 || sequence < 0) {
 		return batchErrorf(CodeCorruptBatch, batchProducerIDAt,
 			"producer ID %d, epoch %d and sequence %d must not be negative, unless the ID is -1",

@@ -87,8 +87,8 @@ func Decompress(dst []byte, c Codec, src []byte, bytesMax int) ([]byte, error) {
 	return dst, nil
 }
 
-// growBounded makes room for n more bytes after dst. It grows in large steps, but never past end,
-// the most that dst may hold.
+// growBounded grows dst to fit n more bytes. It grows in large steps, but never past the maximum
+// length end.
 func growBounded(dst []byte, n, end int) []byte {
 	if len(dst)+n <= cap(dst) {
 		return dst

@@ -21,8 +21,8 @@ func (w *sliceWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// readBounded appends everything from r to dst, at most bytesMax bytes. The room grows with what
-// has really come out, so a stream that claims much and holds little costs little.
+// readBounded appends everything from r to dst, at most bytesMax bytes. The buffer grows with the
+// actual output, not with the size that the stream declares.
 func readBounded(dst []byte, r io.Reader, bytesMax int) ([]byte, error) {
 	start := len(dst)
 	for {

@@ -9,9 +9,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// LZ4 is written by the library and its frames are read here, block by block into the caller's
-// buffer. The library's own reader makes room for the largest block that a frame's header names, 4
-// MiB from seven bytes; this one knows how long a block becomes before it makes any room.
+// The library writes LZ4 frames, but this file reads them, block by block into the caller's buffer.
+// The library's reader allocates the maximum block size in the frame header, so seven bytes of
+// input can cost 4 MiB. This reader computes each block's decompressed size before allocating.
 //
 //	frame:  magic u32 | flags u8 | block size u8 | [content bytes u64] | header checksum u8 | blocks | 0 u32 | [checksum u32]
 //	block:  bytes u32, top bit set when not compressed | data | [checksum u32]
@@ -46,13 +46,13 @@ type lz4Writer struct {
 	out sliceWriter
 }
 
-// Blocks of 64 KiB that do not refer to each other and no checksum of the content: what Kafka's
-// clients write. The batch has its own checksum.
+// lz4Writers pools writers that match Kafka's clients: independent 64 KiB blocks and no content
+// checksum. The batch has its own checksum.
 var lz4Writers = sync.Pool{New: func() any {
 	z := lz4.NewWriter(nil)
 	if err := z.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false),
 		lz4.ConcurrencyOption(1)); err != nil {
-		panic(err) // options of our own that the library does not take: a bug
+		panic(err) // a bug: the library rejected our fixed options
 	}
 	return &lz4Writer{z: z}
 }}
@@ -187,13 +187,13 @@ func lz4ParseHeader(b []byte) (h lz4Header, rest []byte, err error) {
 	return h, b[n+1:], nil
 }
 
-// lz4BlockBytes is how long a block becomes, from its lengths alone; -1 when they do not add up. A
-// block is a row of sequences: a token with two lengths of four bits, literals, and a match of
-// which the last sequence has none. A length of 15 goes on in the bytes after it, as long as they
-// are 255.
+// lz4BlockBytes computes a block's decompressed size from its length fields, or -1 if they are
+// inconsistent. A block is a series of sequences, each with a token of two 4-bit lengths, literals
+// and a match. The last sequence has no match. A length of 15 continues in the following bytes, as
+// long as they are 255.
 func lz4BlockBytes(b []byte) int {
 	total := 0
-	// more adds the bytes that a length goes on in.
+	// more adds a length's continuation bytes.
 	more := func(n int) int {
 		if n < 15 {
 			return n
@@ -224,7 +224,7 @@ func lz4BlockBytes(b []byte) int {
 		if len(b) < 2 {
 			return -1
 		}
-		b = b[2:] // how far back the match begins; the library checks it
+		b = b[2:] // the match offset, which the library checks
 		match := more(int(token & 15))
 		if match < 0 {
 			return -1
@@ -239,7 +239,7 @@ func xxh32(b []byte) uint32 {
 	const p1, p2, p3, p4, p5 = 2654435761, 2246822519, 3266489917, 668265263, 374761393
 	h := uint32(len(b))
 	if len(b) >= 16 {
-		// The seeds p1+p2, p2, 0 and -p1, as 32 bits hold them.
+		// The seeds p1+p2, p2, 0 and -p1, modulo 2^32.
 		v := [4]uint32{606290984, p2, 0, 1640531535}
 		for ; len(b) >= 16; b = b[16:] {
 			for i := range v {

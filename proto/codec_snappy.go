@@ -13,12 +13,12 @@ import (
 //
 //	0x82 "SNAPPY" 0x00 | version i32 = 1 | compatible version i32 = 1 | blocks: (bytes i32 | one Snappy block)
 //
-// Some write one bare Snappy block. Both are read, the first is written.
+// Some write a single unframed block. This package reads both forms and writes the framed one.
 var snappyMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const (
 	snappyHeaderBytes = 16
-	snappyBlockBytes  = 32 << 10 // of input per block, as xerial has it
+	snappyBlockBytes  = 32 << 10 // input bytes per block, as in xerial
 )
 
 var errSnappyFraming = errors.New("invalid framing")
@@ -65,9 +65,9 @@ func snappyDecompress(dst, src []byte, bytesMax int) ([]byte, error) {
 	return dst, nil
 }
 
-// snappyBlock appends one block, so that dst is at most end bytes long. A block says first how long
-// it will be, and one byte of it makes at most 64: what claims more is refused before any room is
-// made.
+// snappyBlock appends one decompressed block, keeping dst within end bytes. A block starts with its
+// decompressed size, and one input byte expands to at most 64. A block that declares more is
+// rejected before any allocation.
 func snappyBlock(dst, block []byte, end, bytesMax int) ([]byte, error) {
 	n, err := snappy.DecodedLen(block)
 	if err != nil {

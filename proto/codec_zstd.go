@@ -8,12 +8,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// zstdWindowBytesMax bounds the window that a frame may ask for: that of a window log of 27, which
-// every level stays within and which decoders elsewhere take by default. It costs no memory, since
-// what is decompressed is the window.
+// zstdWindowBytesMax limits a frame's window size. It equals a window log of 27, which every
+// compression level stays within and other decoders accept by default. It costs no memory, because
+// the output buffer serves as the window.
 const zstdWindowBytesMax = 128 << 20
 
-// zstdWindowBytes is the window that compressed records ask for; 0 when they do not say.
+// zstdWindowBytes returns the window size that compressed records declare, or 0 if they don't.
 func zstdWindowBytes(records []byte) uint64 {
 	var h zstd.Header
 	if h.Decode(records) != nil || h.Skippable {
@@ -22,8 +22,8 @@ func zstdWindowBytes(records []byte) uint64 {
 	return h.WindowSize
 }
 
-// One encoder and one decoder serve all callers: both keep a set of states inside and are safe for
-// many goroutines.
+// All callers share one encoder and one decoder. Both pool their state and are safe for concurrent
+// use.
 var (
 	zstdEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 		return zstd.NewWriter(nil, zstd.WithWindowSize(1<<20), zstd.WithEncoderCRC(false),
@@ -43,13 +43,13 @@ func zstdCompress(dst, src []byte) ([]byte, error) {
 	return e.EncodeAll(src, dst), nil
 }
 
-// zstdBlockBytesMax is the most that one block of a frame becomes.
+// zstdBlockBytesMax is the maximum decompressed size of a block.
 const zstdBlockBytesMax = 128 << 10
 
-// zstdDecompress lets the decoder fill the room that dst has and no more. Most frames say how long
-// they become: they get that much room. The others, and those that lie, get room that doubles up to
-// the bound, and a block more: the decoder fails in one way when a block does not fit and when it
-// is broken, but one that had room for a whole block was broken.
+// zstdDecompress limits the decoder to the capacity of dst. Most frames declare their decompressed
+// size and get that capacity. If the size is missing or wrong, the capacity doubles up to the limit
+// plus one block. The decoder returns the same error for a block that does not fit and for a
+// corrupt one, so a failure with a whole block to spare means corruption.
 func zstdDecompress(dst, src []byte, bytesMax int) ([]byte, error) {
 	d, err := zstdDecoder()
 	if err != nil {

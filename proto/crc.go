@@ -2,11 +2,11 @@ package proto
 
 import "hash/crc32"
 
-// Every checksum here is CRC32C (Castagnoli): the processor computes it, and two of them can be
-// combined without looking at the bytes again. That is how a batch whose header is patched gets its
-// new checksum, and how storage makes the checksum of a frame from those of its batches.
+// All checksums are CRC32C (Castagnoli). CPUs compute it in hardware, and two checksums can be
+// combined without rereading the data. That is how a batch gets a new checksum after a header
+// change, and how storage derives a frame's checksum from those of its batches.
 
-// crcPolynomial is Castagnoli's, bit-reversed as the register holds it.
+// crcPolynomial is the Castagnoli polynomial in bit-reversed form.
 const crcPolynomial = crc32.Castagnoli
 
 var crcTable = crc32.MakeTable(crcPolynomial)
@@ -36,7 +36,7 @@ func crcMultiply(a, b uint32) uint32 {
 	return product
 }
 
-// crcShift is what a checksum becomes when n more bytes follow, but for those bytes' own checksum.
+// crcShift advances a checksum over n more bytes, excluding those bytes' own contribution.
 func crcShift(crc uint32, n int) uint32 {
 	for k := 0; n > 0; k, n = k+1, n>>4 {
 		if digit := n & 15; digit != 0 {

@@ -9,11 +9,11 @@ const (
 	// FrameHeaderBytes is the size of a frame's header on the wire.
 	FrameHeaderBytes = 14
 
-	// frameLengthMin is what the length field counts of the header: version, command and request
-	// id.
+	// frameLengthMin is the size of the header fields that the length includes: version, command
+	// and request ID.
 	frameLengthMin = FrameHeaderBytes - 4
 
-	// answerBit marks the command byte of an answer.
+	// answerBit is set in the command byte of a response.
 	answerBit = 0x80
 
 	// ServerIDBit is the top bit of a request ID. It is set only in requests that the broker

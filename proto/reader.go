@@ -22,8 +22,8 @@ func (e *DecodeError) Error() string {
 // Unwrap returns the error code that the broker responds with.
 func (e *DecodeError) Unwrap() error { return CodeMalformedRequest }
 
-// reader walks over a payload. After the first failure every read returns zero and nothing moves,
-// so that the generated code checks once at the end, and inside loops.
+// reader decodes a payload. After the first failure, every read returns zero without advancing, so
+// generated code only has to check for errors at the end and inside loops.
 //
 // Invariant: 0 <= off <= end <= len(b). end is below len(b) only while a tagged field is read.
 type reader struct {
@@ -55,7 +55,7 @@ func (r *reader) finish(what string) error {
 	return r.finishHead(what)
 }
 
-// finishHead ends the reading of what comes before bulk bytes.
+// finishHead finishes reading the part of a payload before the bulk bytes.
 func (r *reader) finishHead(what string) error {
 	if r.err == nil {
 		return nil
@@ -64,7 +64,7 @@ func (r *reader) finishHead(what string) error {
 	return r.err
 }
 
-// take moves over n bytes and returns them, or nil when there are not as many.
+// take consumes and returns n bytes, or nil if fewer remain.
 func (r *reader) take(field string, n int) []byte {
 	if r.err != nil {
 		return nil
@@ -121,8 +121,8 @@ func (r *reader) topicID(field string) (id [16]byte) {
 	return id
 }
 
-// uvarint reads a length, count or tag. It has one form only: padding with zero groups is refused,
-// and so is what does not fit in 31 bits, because no count of anything here needs more.
+// uvarint reads a length, count or tag. It rejects non-canonical encodings (zero padding) and
+// values over 31 bits, which no count needs.
 func (r *reader) uvarint(field string) int {
 	start := r.off
 	var v uint64
@@ -152,8 +152,7 @@ func (r *reader) bytes(field string) []byte {
 	return r.take(field, r.uvarint(field))
 }
 
-// string copies: a string that lives on in a map must not keep a network buffer alive or change
-// with it.
+// string returns a copy, because a long-lived string must not pin or alias a network buffer.
 func (r *reader) string(field string) string {
 	b := r.bytes(field)
 	if !utf8.Valid(b) {
@@ -164,8 +163,8 @@ func (r *reader) string(field string) string {
 	return string(b)
 }
 
-// count reads the number of items of a list, each of at least bytesMin bytes, so that a count which
-// the bytes cannot hold costs no memory.
+// count reads the length of a list whose items are at least bytesMin bytes each. It rejects a count
+// that cannot fit in the remaining bytes, before anything is allocated.
 func (r *reader) count(field string, bytesMin int) int {
 	start := r.off
 	n := r.uvarint(field)
@@ -183,8 +182,7 @@ func (r *reader) count(field string, bytesMin int) int {
 	return n
 }
 
-// grow returns s with n items, keeping the items it has so that the slices inside them are used
-// again.
+// grow resizes s to n items. It keeps existing items so that the slices inside them are reused.
 func grow[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]
@@ -198,7 +196,7 @@ func grow[T any](s []T, n int) []T {
 //
 //	count uvarint | count x (tag uvarint | size uvarint | value)
 //
-// Tags rise; one that is not known is skipped by its size.
+// Tags are in ascending order. Unknown tags are skipped using their size.
 type tagReader struct {
 	owner string
 	left  int

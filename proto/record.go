@@ -32,8 +32,8 @@ type RecordIterator struct {
 	raw    rawRecord
 	record Record
 	left   int    // records still to come
-	index  int    // of the record that Next reads now
-	buffer []byte // decompressed records, used again
+	index  int    // index of the next record to read
+	buffer []byte // decompressed records, reused between batches
 	err    error
 }
 

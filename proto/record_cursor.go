@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// rawRecord is a record as it lies in the record area.
+// rawRecord is a record's fields as encoded in the record area.
 type rawRecord struct {
 	timestampDelta int64
 	offsetDelta    int32
@@ -14,7 +14,7 @@ type rawRecord struct {
 	headers        []byte // the headers after their count
 }
 
-// recordOrigin is what a batch's header says of all its records.
+// recordOrigin holds the batch header fields that apply to all of its records.
 type recordOrigin struct {
 	baseOffset    int64
 	lastDelta     int32
@@ -39,8 +39,8 @@ type recordCursor struct {
 	off int
 }
 
-// recordProblem is what a walk finds wrong. It is a number, not an error, so that a walk over good
-// records pays nothing for it.
+// recordProblem identifies a decoding failure. It is a number rather than an error, so that
+// decoding valid records has no overhead.
 type recordProblem uint8
 
 const (
@@ -69,11 +69,11 @@ var recordProblemTexts = [...]string{
 	problemOffsetOutside: "the offset delta is outside the batch",
 }
 
-// String is the problem for people.
+// String returns a description of the problem.
 func (p recordProblem) String() string { return recordProblemTexts[p] }
 
-// nextOf reads one record of a stored batch into r, whose bytes are slices of the cursor's. raw is
-// room to work in, so that none is allocated.
+// nextOf reads one record of a stored batch into r, whose byte slices alias the cursor's buffer.
+// raw is scratch space that avoids an allocation.
 func (c *recordCursor) nextOf(o *recordOrigin, raw *rawRecord, r *Record) recordProblem {
 	if problem := c.next(raw); problem != problemNone {
 		return problem
@@ -92,14 +92,13 @@ func (c *recordCursor) nextOf(o *recordOrigin, raw *rawRecord, r *Record) record
 	}
 	headers := recordCursor{b: raw.headers}
 	for range raw.headerCount {
-		key, value, _ := headers.header() // next has been over them once
+		key, value, _ := headers.header() // already validated by next
 		r.Headers = append(r.Headers, Header{Key: key, Value: value})
 	}
 	return problemNone
 }
 
-// next reads one record and moves behind it. When there is a problem off stands at about where it
-// is.
+// next reads one record and advances past it. On failure, off is near the invalid bytes.
 func (c *recordCursor) next(r *rawRecord) recordProblem {
 	if c.nextPlain(r) {
 		return problemNone
@@ -107,7 +106,7 @@ func (c *recordCursor) next(r *rawRecord) recordProblem {
 	return c.nextAny(r)
 }
 
-// nextAny is next for every record.
+// nextAny is the general path of next, which handles any record.
 func (c *recordCursor) nextAny(r *rawRecord) recordProblem {
 	length, problem := c.varint32()
 	if problem != problemNone {
@@ -123,8 +122,8 @@ func (c *recordCursor) nextAny(r *rawRecord) recordProblem {
 	return problem
 }
 
-// nextPlain is nextAny for a good record without headers, as most are, and faster. It does nothing
-// and returns false for every other one.
+// nextPlain is the fast path for the common case of a valid record without headers. For any other
+// record, it returns false without advancing.
 func (c *recordCursor) nextPlain(r *rawRecord) bool {
 	b := c.b
 	length, off := uvarintAt(b, c.off)
@@ -159,8 +158,7 @@ func (c *recordCursor) nextPlain(r *rawRecord) bool {
 	return true
 }
 
-// uvarintAt reads a varint and returns where the next field begins; a negative place when there is
-// a problem.
+// uvarintAt reads a varint and returns the offset of the next field, which is negative on failure.
 func uvarintAt(b []byte, off int) (uint64, int) {
 	if uint(off) < uint(len(b)) && b[off] < 0x80 {
 		return uint64(b[off]), off + 1
@@ -180,8 +178,8 @@ func uvarintLongAt(b []byte, off int) (uint64, int) {
 	return v, c.off
 }
 
-// nullableAt reads a length and as many bytes and returns where the next field begins; a negative
-// place when there is a problem.
+// nullableAt reads length-prefixed bytes and returns the offset of the next field, which is
+// negative on failure.
 func nullableAt(b []byte, off int) ([]byte, int) {
 	n, off := uvarintAt(b, off)
 	switch {
@@ -196,7 +194,7 @@ func nullableAt(b []byte, off int) ([]byte, int) {
 	return b[off:end:end], end
 }
 
-// fields reads everything of a record after its length and checks that it fills c.
+// fields reads a record's fields after its length and checks that they fill c exactly.
 func (c *recordCursor) fields(r *rawRecord) (problem recordProblem) {
 	if c.off == len(c.b) {
 		return problemEnd
@@ -247,7 +245,7 @@ func (c *recordCursor) header() (key, value []byte, problem recordProblem) {
 	return key, value, problem
 }
 
-// nullable reads a length and as many bytes; nil stands for null, which -1 marks.
+// nullable reads length-prefixed bytes. A length of -1 means null and returns nil.
 func (c *recordCursor) nullable() ([]byte, recordProblem) {
 	n, problem := c.varint32()
 	switch {
@@ -280,8 +278,8 @@ func (c *recordCursor) varint64() (int64, recordProblem) {
 	return int64(v>>1) ^ -int64(v&1), problem
 }
 
-// uvarint reads a varint of up to 64 bits. Nearly all in records are of one or two bytes. Writers
-// use the shortest form, so a longer one is no writer's.
+// uvarint reads a varint of up to 64 bits. Nearly all varints in records are one or two bytes long.
+// Writers use the shortest encoding, so a longer one is invalid.
 func (c *recordCursor) uvarint() (uint64, recordProblem) {
 	b := c.b[c.off:]
 	if len(b) > 0 && b[0] < 0x80 {

@@ -15,8 +15,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The client's side of SCRAM-SHA-256 (RFC 5802, RFC 7677), on the standard library: the broker's
-// library for it would come into every application, with its tables of Unicode.
+// This file implements the client side of SCRAM-SHA-256 (RFC 5802, RFC 7677) with the standard
+// library. The broker's SCRAM library would add its Unicode tables to every application.
 
 // iterationsMax bounds the work that a broker can ask of a client.
 const iterationsMax = 1 << 16
@@ -26,7 +26,8 @@ var (
 	escapeName      = strings.NewReplacer("=", "=3D", ",", "=2C")
 )
 
-// converse proves the secret, and has the broker prove that it holds its verifier.
+// converse runs the SCRAM exchange. The client proves that it knows the password, and the broker
+// that it has the verifier.
 func converse(user, secret, nonce string, ask Ask) (*proto.AuthResponse, error) {
 	first := "n=" + escapeName.Replace(user) + ",r=" + nonce
 	answer, err := ask(&proto.AuthRequest{Mechanism: proto.MechanismSCRAM,
