@@ -101,8 +101,8 @@ func (l *Link) get(ctx context.Context, moved <-chan struct{}) (*conn.Conn, erro
 	}
 }
 
-// Want starts an attempt unless the link is connected or connecting. notify is called with the
-// outcome, or with nil if leaders change.
+// Want joins the current connection attempt or starts one, without blocking. notify is called with
+// the outcome, or with nil if leaders change.
 func (l *Link) Want(notify func(error)) {
 	moved := l.cluster.Moved()
 	l.mu.Lock()

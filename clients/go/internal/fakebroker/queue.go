@@ -174,7 +174,8 @@ func (c *Cluster) Dead(group string) map[int64]string {
 	return dead
 }
 
-// Unsettled returns the number of records that a group has received but not settled.
+// Unsettled returns the number of records that a group has received but not completed, including
+// dead-lettered ones.
 func (c *Cluster) Unsettled(group string) (n int) {
 	c.each(group, func(int64, *queued) { n++ })
 	return n
