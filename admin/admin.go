@@ -18,8 +18,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Timeouts of the admin port. A profile takes as long as it is asked to, which is
-// why the time to write is long.
+// Timeouts of the admin port. The write timeout is long because a profile runs for as long as the
+// caller requests.
 const (
 	adminReadHeaderTime = 5 * time.Second
 	adminReadTime       = 10 * time.Second
@@ -28,7 +28,7 @@ const (
 	adminHeaderBytesMax = 16 << 10
 )
 
-// Port is the HTTP port for operators: metrics, health, profiles.
+// Port is the admin HTTP port, which serves metrics, health checks and profiles.
 type Port struct {
 	log      *slog.Logger
 	server   *http.Server
@@ -44,18 +44,18 @@ type MetricsPage interface {
 	Write(io.Writer) error
 }
 
-// Options makes a Port.
+// Options configures a Port.
 type Options struct {
 	Config  core.AdminConfig
 	Metrics MetricsPage
 	Health  *Health
 	Log     *slog.Logger
 
-	// Settings is the configuration in effect, for whoever has to say what a broker ran with.
+	// Settings is the effective configuration, for tools that report how a broker was run.
 	Settings []core.ConfigValue
-	// Guard has the TLS and the logins of the port; nil leaves it plain and open.
+	// Guard provides TLS and authentication. If it is nil, the port has neither.
 	Guard *Guard
-	// Connections bounds those that are open; 0 is ConnectionsMax.
+	// Connections limits open connections. Zero means ConnectionsMax.
 	Connections int
 }
 
@@ -78,7 +78,7 @@ func New(o Options) *Port {
 	})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_ = o.Metrics.Write(w) // a scraper that is gone needs no page
+		_ = o.Metrics.Write(w) // fails only if the scraper has disconnected
 	})
 	if admin.Pprof {
 		mux.HandleFunc("/debug/pprof/", pprof.Index)
@@ -122,10 +122,10 @@ func (a *Port) Start() error {
 	return nil
 }
 
-// Address is where the port listens.
+// Address returns the address that the port listens on.
 func (a *Port) Address() net.Addr { return a.listener.Addr() }
 
-// Shutdown ends it, waiting for requests under way until the context ends.
+// Shutdown closes the port and waits for in-flight requests until ctx is done.
 func (a *Port) Shutdown(ctx context.Context) error {
 	if err := a.server.Shutdown(ctx); err != nil {
 		return errors.Join(err, a.server.Close())

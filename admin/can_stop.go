@@ -16,13 +16,12 @@ const (
 	// stopWaitersMax bounds the requests that wait, because they need no authentication. Further
 	// requests get the result of one check.
 	stopWaitersMax = 4
-	// stopCheckTimeout is how long one check may take, and stopCheckPoll how often its result is
-	// looked for.
+	// stopCheckTimeout limits one check, and stopCheckPoll is the polling interval for its result.
 	stopCheckTimeout = 3 * time.Second
 	stopCheckPoll    = 20 * time.Millisecond
 )
 
-// ClusterProbes is what the health probes can learn from a cluster node; see mail.Probes.
+// ClusterProbes gives the health probes access to a cluster node's state; see mail.Probes.
 type ClusterProbes interface {
 	Waiting() string
 	WantStopCheck()

@@ -7,18 +7,18 @@ import (
 	"sync"
 )
 
-// ConnectionsMax bounds the connections of the port, those that shake hands included. It is twice
-// the requests that the API takes at a time, so that probes and Prometheus find room.
+// ConnectionsMax limits the port's connections, including those still in the handshake. It is twice
+// the API's concurrent request limit, which leaves room for probes and Prometheus.
 const ConnectionsMax = 2048
 
-// connectionLimit bounds a server's connections. At the bound the one that has waited longest for a
-// request gives way, so that silent sockets keep nobody out; that is the new one when all others
-// are being served.
+// connectionLimit caps a server's connections. At the limit, it closes the connection that has been
+// idle longest, so that silent sockets cannot lock clients out. If all others are active, it closes
+// the new connection.
 type connectionLimit struct {
 	most int
 
 	mu    sync.Mutex
-	open  map[net.Conn]uint64 // the clock when it began to wait; 0 while it is served
+	open  map[net.Conn]uint64 // clock value when it became idle; 0 while active
 	clock uint64
 }
 
@@ -26,7 +26,7 @@ func newConnectionLimit(most int) *connectionLimit {
 	return &connectionLimit{most: most, open: map[net.Conn]uint64{}}
 }
 
-// note is the server's ConnState.
+// note is the server's ConnState hook.
 func (l *connectionLimit) note(c net.Conn, state http.ConnState) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,7 +56,7 @@ func (l *connectionLimit) evict() {
 		}
 	}
 	delete(l.open, oldest)
-	if secured, is := oldest.(*tls.Conn); is { // whose Close may wait for the other side
+	if secured, is := oldest.(*tls.Conn); is { // its Close may wait for the peer
 		oldest = secured.NetConn()
 	}
 	oldest.Close()

@@ -23,7 +23,7 @@ const (
 	ofGroup     = "group"
 )
 
-// declaration is a metric with its field.
+// declaration ties a metric to its struct field.
 type declaration struct {
 	name, help string
 	kind       kind
@@ -39,13 +39,13 @@ type sample struct {
 	value float64
 }
 
-// samples are the values of one series each, in the order of their declaration.
+// samples holds one value per series, in declaration order.
 type samples []sample
 
-// declarations are those of each type, by tag.
+// declarations caches each type's declarations, by tag.
 var declarations = map[string]*sync.Map{ofProcess: {}, ofTopic: {}, ofPartition: {}, ofGroup: {}}
 
-// declarationsOf reads what a struct and those that it embeds or holds declare.
+// declarationsOf returns the metrics declared by a struct and its embedded or nested structs.
 func declarationsOf(t reflect.Type, tag string) []*declaration {
 	if known, ok := declarations[tag].Load(t); ok {
 		return known.([]*declaration)
@@ -84,7 +84,7 @@ func declare(f reflect.StructField, text string) *declaration {
 	return d
 }
 
-// add adds what a struct has counted.
+// add adds the values of a struct's metric fields.
 func (s *samples) add(from any, tag string) {
 	v := reflect.Indirect(reflect.ValueOf(from))
 	declarations := declarationsOf(v.Type(), tag)
@@ -94,14 +94,14 @@ func (s *samples) add(from any, tag string) {
 	}
 }
 
-// merge adds others.
+// merge adds the values of others to s.
 func (s *samples) merge(others samples) {
 	for i, o := range others {
 		s.count(o.declaration, i, o.value)
 	}
 }
 
-// count adds one value. It probably stands at a place.
+// count adds one value. place is a hint for its index in s.
 func (s *samples) count(d *declaration, place int, value float64) {
 	if place >= len(*s) || (*s)[place].declaration != d {
 		place = slices.IndexFunc(*s, func(known sample) bool { return known.declaration == d })
@@ -117,7 +117,7 @@ func (s *samples) count(d *declaration, place int, value float64) {
 	}
 }
 
-// number is a field's value; true is 1.
+// number returns a field's value as a float. True is 1.
 func number(v reflect.Value) float64 {
 	switch {
 	case v.Kind() == reflect.Bool:
@@ -148,7 +148,7 @@ func (p *page) one(d *declaration, value float64, labels []label) {
 	p.family(d.name, d.kind, d.help).add("", value, labels...)
 }
 
-// declared writes what one struct has counted.
+// declared writes the metric fields of one struct.
 func (p *page) declared(from any, tag string, labels ...label) {
 	v := reflect.Indirect(reflect.ValueOf(from))
 	for _, d := range declarationsOf(v.Type(), tag) {
@@ -156,7 +156,7 @@ func (p *page) declared(from any, tag string, labels ...label) {
 	}
 }
 
-// of is the metric's value in a struct.
+// of returns the metric's value in a struct.
 func (d *declaration) of(v reflect.Value) float64 {
 	if len(d.field) == 1 {
 		return number(v.Field(d.field[0])) / d.per

@@ -1,7 +1,7 @@
-// Package admin is the operators' port: HTTP pages for health, metrics, settings and profiles.
+// Package admin implements the admin port: HTTP endpoints for health, metrics, settings and
+// profiles.
 //
-// Reactors and shards leave pictures of what they have counted; a page is made of the newest
-// ones when somebody asks for it, so that measuring costs the hot paths no lock. What a metric is
-// called and means stands at the field that counts it (declared.go), and docs/operations/metrics.md
-// is made of that.
+// Reactors and shards publish snapshots of their counters. Each scrape is built from the latest
+// snapshots, so hot paths need no locks. A metric's name and help text are declared on the field
+// that counts it (see declared.go), and docs/operations/metrics.md is generated from them.
 package admin

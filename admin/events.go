@@ -14,18 +14,18 @@ import (
 const (
 	eventsMax = 1000
 
-	// eventBytesMax bounds the values of one event's fields together.
+	// eventBytesMax limits the total size of one event's field values.
 	eventBytesMax = 512
 )
 
-// Events keeps the newest lines of the log from INFO on, whatever log.level says: what was changed
-// and by whom, and what went wrong.
+// Events keeps the most recent log lines at INFO level and above, regardless of log.level. They
+// record changes, who made them, and failures.
 type Events struct {
 	mu     sync.Mutex
 	newest core.Queue[report.Event]
 }
 
-// Handler is the handler that fills it.
+// Handler returns the slog handler that records events in e.
 func (e *Events) Handler() slog.Handler { return eventHandler{events: e} }
 
 func (e *Events) add(event report.Event) {
@@ -62,7 +62,7 @@ func (h eventHandler) Handle(_ context.Context, r slog.Record) error {
 	room := eventBytesMax
 	note := func(a slog.Attr) bool {
 		text := a.Value.Resolve().String()
-		if most := room / 2; len(text) > most { // who it was stands last, and needs room too
+		if most := room / 2; len(text) > most { // leave room for the principal, which is last
 			text = strings.ToValidUTF8(text[:most], "") + "…"
 		}
 		room = max(0, room-len(text))

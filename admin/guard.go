@@ -18,28 +18,28 @@ import (
 )
 
 const (
-	// provedTime is how long credentials are not checked again. Whether their user or secret has
-	// ended is looked at with every request.
+	// provedTime is how long verified credentials are cached. Every request still checks that the
+	// user and password remain valid.
 	provedTime = time.Minute
 	provedMax  = 1024
-	// checksPerHostMax bounds the checks under way for one address. A failed one takes
-	// login.FailureDelay, which bounds guesses.
+	// checksPerHostMax limits concurrent credential checks per address. A failed check takes
+	// login.FailureDelay, which limits the rate of guessing.
 	checksPerHostMax = 4
 )
 
-// Guard holds requests of the HTTP port to the users and rights of the cluster. A nil Guard lets
-// all pass.
+// Guard authenticates and authorizes admin port requests against the cluster's users and
+// permissions. A nil Guard allows every request.
 type Guard struct {
 	Logins *login.Authenticator
-	TLS    *secure.Store // nil: the port is plain
+	TLS    *secure.Store // nil if the port does not use TLS
 	Audit  core.Auditor
-	// Policy is nil until the metadata are recovered.
+	// Policy returns nil until the metadata has been recovered.
 	Policy func() *access.Policy
 	// MetricsTokenFile is security.metrics-token-file.
 	MetricsTokenFile string
 
 	mu       sync.Mutex
-	proved   map[[sha256.Size]byte]*access.Identity // by the header Authorization
+	proved   map[[sha256.Size]byte]*access.Identity // by Authorization header
 	provedAt time.Time
 	checking map[string]int // by host
 }
@@ -50,10 +50,11 @@ var (
 	errLoginFailed   = errors.New("wrong user name or password, or invalid token; the broker's audit log has the reason")
 )
 
-// Required says whether callers have to log in. During a start that is so unless it is ruled out.
+// Required reports whether callers must authenticate. During startup, it returns true unless
+// authentication is known to be off.
 func (g *Guard) Required() bool { return g != nil && g.Logins.Required(g.Policy()) }
 
-// Require serves a route to those who have a right on the cluster.
+// Require restricts a route to callers with the given cluster permission.
 func (g *Guard) Require(right proto.Right, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !g.Required() || g.admit(w, r, right) {
@@ -62,7 +63,7 @@ func (g *Guard) Require(right proto.Right, next http.Handler) http.Handler {
 	})
 }
 
-// admit answers the request itself when it returns false.
+// admit reports whether the request is allowed. If not, it has already sent the response.
 func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right) bool {
 	policy := g.Policy()
 	if policy == nil {
@@ -129,8 +130,8 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 	return id, nil
 }
 
-// Certificate is the login at the API that a request's client certificate makes; zero without one,
-// and where neither a login nor a certificate is required.
+// Certificate returns the API login for a request's client certificate. It returns the zero Login
+// if there is no certificate, or if neither authentication nor a certificate is required.
 func (g *Guard) Certificate(r *http.Request) (api.Login, error) {
 	if g == nil || !g.Required() && !g.TLS.Mutual() {
 		return api.Login{}, nil
@@ -149,7 +150,7 @@ func (g *Guard) Certificate(r *http.Request) (api.Login, error) {
 	return login, nil
 }
 
-// certificate is asked with every request, because a connection outlives a revocation.
+// certificate runs on every request, because a connection can outlive a revocation.
 func (g *Guard) certificate(r *http.Request, policy *access.Policy) (*access.Identity, error) {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
 		return nil, errNoCredentials
@@ -175,7 +176,7 @@ func (g *Guard) recall(key [sha256.Size]byte) *access.Identity {
 	return g.proved[key]
 }
 
-// count changes the number of checks under way for a host, and returns it.
+// count adjusts and returns the number of in-flight checks for a host.
 func (g *Guard) count(host string, by int) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -193,7 +194,7 @@ func (g *Guard) record(r *http.Request, id *access.Identity, event, outcome, det
 		Remote: r.RemoteAddr, Object: "http:" + r.URL.Path, Detail: detail})
 }
 
-// routes guards the whole port. A route that is not named here needs operate.
+// routes guards the whole port. Routes not listed here require the operate permission.
 func (g *Guard) routes(next http.Handler) http.Handler {
 	if g == nil {
 		return next
@@ -201,11 +202,11 @@ func (g *Guard) routes(next http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", g.Require(proto.RightOperate, next))
 	mux.Handle("/debug/", g.Require(proto.RightSecure, next)) // profiles show memory
-	// These ask the broker as their caller, whose rights decide there.
+	// These routes call the broker with the caller's credentials, so the broker authorizes them.
 	mux.Handle("/api/", next)
 	mux.Handle("/console/", next)
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) {
-		if fromBrowser(r) { // it is only led to the console
+		if fromBrowser(r) { // a browser is only redirected to the console
 			next.ServeHTTP(w, r)
 		} else {
 			g.Require(proto.RightOperate, next).ServeHTTP(w, r)
@@ -237,7 +238,7 @@ func (g *Guard) lacksCertificate(r *http.Request) bool {
 	return g.TLS.Mutual() && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0)
 }
 
-// statusOnly answers a probe without the details.
+// statusOnly responds to a probe with the status code and no details.
 type statusOnly struct{ http.ResponseWriter }
 
 func (statusOnly) Write(p []byte) (int, error) { return len(p), nil }

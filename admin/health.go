@@ -7,10 +7,11 @@ import (
 	"sync/atomic"
 )
 
-// Progress is how far the start has come, and then how the broker stands.
+// Progress describes the progress of startup, and afterward the broker's state.
 type Progress struct {
 	Ready bool `json:"ready"`
-	// for people: "starting", "journal", "metadata", "partitions", "listening", "ready", "stopping"
+	// Stage is human-readable: "starting", "journal", "metadata", "partitions", "listening",
+	// "ready" or "stopping".
 	Stage           string `json:"stage"`
 	PartitionsDone  int    `json:"partitions_done"`
 	PartitionsTotal int    `json:"partitions_total"`
@@ -18,32 +19,32 @@ type Progress struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Health answers whether the broker lives and whether it serves.
+// Health reports the broker's liveness and readiness.
 //
-// The two differ at the start: a broker that recovers a large data folder lives,
-// and killing it would only begin the recovery anew.
+// The two differ during startup. A broker that is recovering a large data directory is live but not
+// ready, and killing it would only restart the recovery.
 type Health struct {
 	// Cluster is nil on a standalone broker. It must be set before the admin port opens.
 	Cluster ClusterProbes
 
 	progress atomic.Pointer[Progress]
 	checks   []func() error
-	// partitions counts those there are once the broker serves; nil before.
+	// partitions returns the partition count. It is nil until the broker is ready.
 	partitions atomic.Pointer[func() int]
 	stale      atomic.Pointer[func() string]
 	stopping   atomic.Bool
 }
 
-// NewHealth returns a Health that is not ready. Checks say why the process should
-// be restarted, nil while it should not.
+// NewHealth returns a Health that is not ready. Each check returns an error if the process should
+// be restarted.
 func NewHealth(checks ...func() error) *Health {
 	h := &Health{checks: checks}
 	h.SetProgress(Progress{Stage: "starting"})
 	return h
 }
 
-// SetProgress may be called from any goroutine. Ready is final: what a thread tells
-// of its start may come after the broker has told that it serves.
+// SetProgress records startup progress and may be called from any goroutine. The ready state is
+// final, because a thread's progress update can arrive after the broker has become ready.
 func (h *Health) SetProgress(p Progress) {
 	for {
 		last := h.progress.Load()
@@ -53,7 +54,8 @@ func (h *Health) SetProgress(p Progress) {
 	}
 }
 
-// Serve ends the start. partitions says how many there are; it is called from any goroutine.
+// Serve marks startup as complete. partitions returns the partition count and may be called from
+// any goroutine.
 func (h *Health) Serve(partitions func() int) {
 	h.partitions.Store(&partitions)
 	h.SetProgress(Progress{Ready: true, Stage: "ready"})
@@ -63,11 +65,11 @@ func (h *Health) Serve(partitions func() int) {
 // cluster. It does not affect liveness, because a restart would not help.
 func (h *Health) WatchCluster(stale func() string) { h.stale.Store(&stale) }
 
-// Stop says that the end has begun: who looks for a broker that serves finds another one
-// before this one refuses.
+// Stop marks the start of shutdown, so that clients are routed to another broker before this one
+// refuses them.
 func (h *Health) Stop() { h.stopping.Store(true) }
 
-// Progress is the newest.
+// Progress returns the latest progress.
 func (h *Health) Progress() Progress {
 	p := *h.progress.Load()
 	if count := h.partitions.Load(); p.Ready && count != nil {
@@ -118,5 +120,5 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v) // a client that is gone needs no answer
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }

@@ -12,31 +12,30 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// latencyWindow is how old what the quantiles speak of may get at least: with a
-// scraper that comes often they cover the last one to two of these.
+// latencyWindow is the minimum period that quantiles cover. With frequent scrapes, they cover the
+// last one to two windows.
 const latencyWindow = time.Minute
 
-// quantiles that the page shows.
+// quantiles lists the quantiles on the metrics page.
 var quantiles = []struct {
 	percentile float64
 	label      string
 }{{50, "0.5"}, {95, "0.95"}, {99, "0.99"}, {99.9, "0.999"}, {99.99, "0.9999"}}
 
-// latencies turns histograms that count since the start into quantiles of the
-// last time. Histograms come as whole pictures, so that the threads which fill
-// them never have to reset anything.
+// latencies computes recent quantiles from cumulative histograms. It works on whole snapshots, so
+// the threads that record latencies never have to reset anything.
 type latencies struct {
 	mu     sync.Mutex
 	stages map[string]*latencyStage
 }
 
-// latencyStage keeps two earlier pictures; quantiles are of what came after the older.
+// latencyStage keeps two earlier snapshots. Quantiles cover the time since the older snapshot.
 type latencyStage struct {
 	older, newer *hdrhistogram.Snapshot
-	taken        time.Time // of newer
+	taken        time.Time // when newer was taken
 }
 
-// write adds one stage's summary to a page, from pictures that are merged.
+// write merges histogram snapshots and adds one stage's summary to a page.
 func (l *latencies) write(p *page, stage string, now time.Time,
 	pictures ...*hdrhistogram.Histogram) {
 	total := netio.NewLatency()
@@ -51,7 +50,7 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 		"Time that requests spend in each stage. Quantiles cover the last one to two minutes; count and sum cover the time since startup.")
 	at := label{"stage", stage}
 	for _, q := range quantiles {
-		seconds := math.NaN() // without a request there is none, and 0 would be a very good one
+		seconds := math.NaN() // undefined without requests; 0 would look very fast
 		if recent.TotalCount() > 0 {
 			seconds = float64(recent.ValueAtQuantile(q.percentile)) / 1e9
 		}
@@ -67,8 +66,8 @@ func (l *latencies) write(p *page, stage string, now time.Time,
 var bucketBounds = []float64{0.0001, 0.0002, 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1,
 	0.2, 0.5, 1, 2, 5, 10, 30, math.Inf(1)}
 
-// bucketEnds says for each bound how many of a histogram's counts begin at or below it. To ask the
-// histogram for its bars each time would be most of a page's garbage.
+// bucketEnds holds, for each bound, the number of histogram buckets that start at or below it.
+// Calling the histogram for its bars on every scrape would cause most of the scrape's garbage.
 var bucketEnds = sync.OnceValue(func() (ends []int) {
 	for _, bound := range bucketBounds {
 		h := netio.NewLatency()
@@ -83,7 +82,7 @@ var bucketEnds = sync.OnceValue(func() (ends []int) {
 	return ends
 })
 
-// writeBuckets adds a stage's histogram, which unlike quantiles can be added up over brokers.
+// writeBuckets adds a stage's histogram. Unlike quantiles, it can be summed across brokers.
 func writeBuckets(p *page, at label, counts []int64, sum float64) {
 	f := p.family("pulsemq_stage_seconds", histogram, "Time that requests spend in each stage.")
 	next, count := 0, int64(0)
@@ -97,7 +96,7 @@ func writeBuckets(p *page, at label, counts []int64, sum float64) {
 	f.add("_count", float64(count), at)
 }
 
-// recent is what total counts beyond the older picture.
+// recent returns the difference between total and the older snapshot.
 func (l *latencies) recent(stage string, now time.Time, total *hdrhistogram.Histogram,
 	picture *hdrhistogram.Snapshot) *hdrhistogram.Histogram {
 	l.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// Metrics writes the metrics page from what its sources last left.
+// Metrics writes the metrics page from the latest snapshots of its sources.
 type Metrics struct {
 	options   MetricsOptions
 	latencies latencies
@@ -27,14 +27,14 @@ type Metrics struct {
 	seconds *metrics.FloatCounter
 }
 
-// ServerSource says what the reactors have counted.
+// ServerSource provides the reactors' counters.
 type ServerSource interface {
 	Stats() []*netio.Stats
 	ConnectionsRefused() uint64
 	AcceptFailures() uint64
 }
 
-// MetricsOptions makes Metrics. Sources may be nil.
+// MetricsOptions configures Metrics. Sources may be nil.
 type MetricsOptions struct {
 	Server ServerSource
 	Shards []ShardSource
@@ -89,7 +89,7 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	}
 }
 
-// server writes what the reactors count.
+// server writes the reactors' metrics.
 func (m *Metrics) server(p *page, now time.Time) {
 	var sum samples
 	var failures [len(netio.Stats{}.Failures)]uint64
@@ -124,7 +124,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 		"Failures to accept a connection, for example because file descriptors ran out.",
 		float64(m.options.Server.AcceptFailures()))
 	for code, n := range failures {
-		// INTERNAL is always there: an alert on it must not miss its first occurrence.
+		// INTERNAL is always exported, so that an alert cannot miss its first occurrence.
 		if n > 0 || proto.Code(code) == proto.CodeInternal {
 			p.counter("pulsemq_request_failures_total", "Errors sent to clients by code.",
 				float64(n), label{"code", proto.Code(code).String()})
@@ -135,7 +135,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 	m.latencies.write(p, "other", now, other...)
 }
 
-// shards writes what the shards count.
+// shards writes the shards' metrics.
 func (m *Metrics) shards(p *page, now time.Time) {
 	var ring, write, sync, total []*hdrhistogram.Histogram
 	var waiting []schedule.Stats

@@ -9,19 +9,18 @@ import (
 )
 
 const (
-	// groupSeriesMax bounds the groups with series of their own: the first ones by name, so
-	// that series stay. The others are added up under groupOthers.
+	// groupSeriesMax limits the groups that get their own series. The first groups by name are
+	// chosen, so the set is stable. The rest are summed under groupOthers.
 	groupSeriesMax = 1_000
 	groupOthers    = alarm.Others
 )
 
-// groupSums adds up over shards what is known of each group. There is one sum for a group, and
-// no series for each of its partitions, which would be as many as groups times partitions:
-// `pulsectl group lag` tells the partitions.
+// groupSums sums each group's metrics across shards. There are no per-partition series, because
+// their number would be groups times partitions. `pulsectl group lag` shows each partition.
 type groupSums struct {
 	byName map[string]*groupSum
 	others groupSum
-	groups int // that there are
+	groups int // total number of groups
 }
 
 type groupSum struct {
@@ -29,14 +28,14 @@ type groupSum struct {
 	samples samples
 }
 
-// backlog is a group's lag without the windows of a queue: behind one job that waits for its retry
-// the lag grows, though all others are done.
+// backlog is a group's lag excluding queue windows. One job that is waiting for a retry makes the
+// lag grow even if all later jobs are done.
 type backlog struct {
 	Records int64 `group:"pulsemq_group_backlog_records Messages waiting for a group: the lag of a consumer group, or the jobs that a queue group has not yet delivered."`
 }
 
-// add takes what a shard knows. What it does not name belongs to groups that come behind
-// groupSeriesMax others.
+// add adds a shard's snapshot. Totals that the snapshot does not attribute to a named group belong
+// to groups that sort after the first groupSeriesMax.
 func (g *groupSums) add(s *shard.Snapshot) {
 	if g.byName == nil {
 		g.byName = make(map[string]*groupSum)

@@ -2,11 +2,11 @@ package admin
 
 import "runtime/metrics"
 
-// heapObjectsSample is the runtime's name of it.
+// heapObjectsSample is the runtime/metrics name of the heap allocation count.
 const heapObjectsSample = "/gc/heap/allocs:objects"
 
-// heapObjects is how many objects the process has put on the Go heap so far. The paths of PRODUCE
-// and FETCH put none there: when this grows with the number of requests, one of them has begun to.
+// heapObjects returns the number of objects allocated on the Go heap so far. The PRODUCE and FETCH
+// paths allocate nothing, so growth in step with requests indicates a regression.
 func heapObjects() float64 {
 	sample := [1]metrics.Sample{{Name: heapObjectsSample}}
 	metrics.Read(sample[:])

@@ -7,7 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// scheduled writes what waits for each topic whose schedule topic this node leads.
+// scheduled writes the scheduled-message metrics of each topic whose schedule topic this node
+// leads.
 func scheduled(p *page, list []schedule.Stats) {
 	slices.SortFunc(list, func(a, b schedule.Stats) int {
 		return strings.Compare(a.Topic, b.Topic)

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// sampleAgeMax is how old the figures of a report may be. All who look share the samples.
+	// sampleAgeMax is the maximum age of a report's metrics. All callers share the same samples.
 	sampleAgeMax = time.Second
 
 	// reactorWait bounds the wait for a reactor.
 	reactorWait = 5 * time.Second
 )
 
-// Monitor keeps the broker's history and answers the operators' commands of the protocol.
+// Monitor keeps the broker's metric history and serves the protocol's admin commands.
 type Monitor struct {
 	ready chan struct{} // closed when Run has its sources
 	MonitorSources
@@ -40,17 +40,17 @@ type Monitor struct {
 	connections connectionList
 }
 
-// MonitorSources is what a Monitor looks at.
+// MonitorSources holds a Monitor's data sources.
 type MonitorSources struct {
 	Config    *core.Config
-	Metrics   *Metrics // its own, with series per topic
+	Metrics   *Metrics // a separate instance, with per-topic series
 	Server    *netio.Server
 	Events    *Events
 	Log       *slog.Logger
-	StartTime time.Duration // that the start took
+	StartTime time.Duration // how long startup took
 }
 
-// NewMonitor returns one whose answers wait for Run.
+// NewMonitor returns a Monitor. Its responses block until Run is called.
 func NewMonitor() *Monitor {
 	return &Monitor{ready: make(chan struct{}), page: newPage(), history: history.New(keep),
 		began: time.Now()}
@@ -74,7 +74,7 @@ func (m *Monitor) Run(ctx context.Context, sources MonitorSources) {
 	}
 }
 
-// sample adds the metrics' values to the history, unless that has just been done.
+// sample adds the current metrics to the history, unless the last sample is still fresh.
 func (m *Monitor) sample() {
 	if time.Since(m.sampled) < sampleAgeMax {
 		return
@@ -99,7 +99,7 @@ func record(h *history.Store, now time.Duration, values map[history.Key]float64)
 	h.Add(now, values)
 }
 
-// keep says for how long a series is kept.
+// keep returns the resolutions at which a series is retained.
 func keep(key history.Key) []history.Resolution {
 	switch strings.TrimPrefix(key.Metric, "pulsemq_") {
 	case "messages_produced_total", "messages_consumed_total", "bytes_produced_total",

@@ -14,13 +14,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// connectionID is node, reactor, slot and serial.
+// connectionID is the format of a connection ID: node, reactor, slot and serial number.
 const connectionID = "%d.%d.%d.%d"
 
-// connectionList has two earlier looks at the connections; rates are since the older one.
+// connectionList keeps two earlier snapshots of the connections. Rates cover the time since the
+// older snapshot.
 type connectionList struct {
 	older, newer map[netio.ConnID]connectionCount
-	taken        time.Time // of newer
+	taken        time.Time // when newer was taken
 }
 
 type connectionCount struct {

@@ -16,7 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The windows of the figures in a status.
+// Time windows of the metrics in a status report.
 const (
 	rateWindow        = 10 * time.Second
 	trendWindow       = time.Minute
@@ -24,7 +24,7 @@ const (
 	forecastWindowMin = alarm.ForecastHistoryMin
 )
 
-// stages are those of latency, in the order in which people read them.
+// stages lists the latency stages in display order.
 var stages = []string{"produce", "ring", "write", "sync", "shard", "fetch", "other"}
 
 func (m *Monitor) status() report.Status {
@@ -83,13 +83,13 @@ func (m *Monitor) broker() report.Broker {
 	return b
 }
 
-// diskForecast is for how many seconds the free space lasts, or else why that cannot be said.
+// diskForecast returns the seconds until the disk is full, or the reason there is no estimate.
 func diskForecast(h *history.Store) (seconds float64, whyNot string) {
 	free := seriesKey("disk_free_bytes", "")
 	switch change, in := h.Delta(free, forecastWindow); {
 	case h.Last(free) == 0:
 		return 0, "the disk is full, or the file system does not report its free space"
-	case in < forecastWindowMin: // files grow by extents: a few of those are no pace
+	case in < forecastWindowMin: // files grow by extents; a few don't show a rate
 		return 0, fmt.Sprintf("a forecast needs %s of history, and only %s is available so far",
 			words.Seconds(forecastWindowMin.Seconds()), words.Seconds(math.Floor(in.Seconds())))
 	case change >= 0:

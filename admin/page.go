@@ -25,29 +25,29 @@ const (
 	histogram kind = "histogram"
 )
 
-// page gathers series into families: the text format wants all series of a
-// family together, while they come from one source after the other. With many
-// partitions a page has megabytes and is made anew every few seconds, which is
-// why its buffers are pooled.
+// page groups series into families, because the text format requires a family's series to be
+// adjacent and they arrive source by source. With many partitions, a page is megabytes in size and
+// is rebuilt every few seconds, so its buffers are pooled.
 type page struct {
 	families map[string]*family
 
-	// A page for the history has numbers in place of text, who reads which topic, and how often
-	// the groups that this node coordinates have lost their last member; nil else.
+	// These fields are set only when sampling for the history. They hold numeric values instead of
+	// text, the groups that read each topic, and how often each group coordinated by this node has
+	// lost its last member.
 	values     map[history.Key]float64
 	readers    map[group.Reader]int64
 	desertions map[string]uint64
 	texts      texts
 }
 
-// texts keeps the names of series from one sample to the next: a broker under load puts little else
-// on its heap.
+// texts interns series names across samples. They would otherwise be most of the heap allocations
+// of a broker under load.
 type texts struct {
 	known   map[string]string
 	scratch []byte
 }
 
-// of is a string of the bytes, which came from scratch.
+// of returns the interned string for b, which was built in scratch.
 func (t *texts) of(b []byte) string {
 	t.scratch = b[:0]
 	text, ok := t.known[string(b)]
@@ -68,9 +68,9 @@ type family struct {
 
 func newPage() *page { return &page{families: make(map[string]*family)} }
 
-// beginSample readies a page for the history, which may have had the sample before.
+// beginSample prepares a page for a history sample. The page may be reused from the last sample.
 func (p *page) beginSample() {
-	// Names of topics and groups that are gone are forgotten when they are the greater part.
+	// Forget the names of deleted topics and groups once they make up most of the map.
 	if p.texts.known == nil || len(p.texts.known) > 4*len(p.values) {
 		p.texts.known = map[string]string{}
 	}
@@ -78,7 +78,7 @@ func (p *page) beginSample() {
 	p.readers, p.desertions = map[group.Reader]int64{}, map[string]uint64{}
 }
 
-// family finds or makes a family.
+// family returns the named family, creating it if needed.
 func (p *page) family(name string, k kind, help string) *family {
 	f := p.families[name]
 	if f == nil {
@@ -94,7 +94,7 @@ func (p *page) family(name string, k kind, help string) *family {
 // label is one label of a series.
 type label struct{ name, value string }
 
-// add writes one series of a family; suffix is empty but for parts of a summary.
+// add writes one series of a family. suffix is empty except for the parts of a summary.
 func (f *family) add(suffix string, value float64, labels ...label) {
 	if f.page.values != nil {
 		f.collect(suffix, value, labels)
@@ -122,7 +122,7 @@ func (f *family) add(suffix string, value float64, labels ...label) {
 	f.lines.B = append(b, '\n')
 }
 
-// collect keeps a series as a number. Shards are combined, but for how busy each is.
+// collect stores a series as a number. Shards are combined, except for their utilization.
 func (f *family) collect(suffix string, value float64, labels []label) {
 	t, values := &f.page.texts, f.page.values
 	key := history.Key{Metric: t.of(append(append(t.scratch, f.name...), suffix...))}
@@ -141,8 +141,8 @@ func (f *family) collect(suffix string, value float64, labels []label) {
 	}
 }
 
-// appendLabelValue escapes what the text format escapes and replaces what is not
-// UTF-8, so that no name can break the page.
+// appendLabelValue escapes a value for the text format and replaces invalid UTF-8, so that no name
+// can break the page.
 func appendLabelValue(b []byte, value string) []byte {
 	for _, r := range strings.ToValidUTF8(value, "\uFFFD") {
 		switch r {
@@ -168,7 +168,7 @@ func (p *page) gauge(name, help string, value float64, labels ...label) {
 	p.family(name, gauge, help).add("", value, labels...)
 }
 
-// write puts the families out in the order of their names.
+// write writes the families, sorted by name.
 func (p *page) write(w io.Writer) error {
 	names := make([]string, 0, len(p.families))
 	for name := range p.families {
@@ -188,7 +188,7 @@ func (p *page) write(w io.Writer) error {
 	return nil
 }
 
-// release gives the buffers back.
+// release returns the buffers to the pool.
 func (p *page) release() {
 	for _, f := range p.families {
 		bytebufferpool.Put(f.lines)

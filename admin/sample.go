@@ -5,15 +5,14 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// ShardSource hands over pictures of one shard. It is called by the admin port's
-// goroutines and must not make the shard's thread wait: it returns the newest
-// picture that the shard has left, nil before the first, and asks for a newer
-// one. A picture is never changed after it was handed over.
+// ShardSource provides snapshots of one shard. The admin port's goroutines call it, and it must not
+// block the shard's thread. It returns the latest published snapshot (nil before the first) and
+// requests a new one. Published snapshots are immutable.
 type ShardSource interface {
 	ShardSample() *ShardSample
 }
 
-// ShardSample is a picture of one shard, and how it reaches its disk.
+// ShardSample is a snapshot of one shard, including its disk I/O mode.
 type ShardSample struct {
 	*shard.Snapshot
 	Uring        bool `metric:"pulsemq_disk_io_uring 1 if disk I/O uses io_uring, 0 if it uses worker threads."`
@@ -21,12 +20,12 @@ type ShardSample struct {
 	ScrubLate    bool `metric:"pulsemq_scrub_late 1 if some stored data was last scrubbed more than two scrub intervals ago (storage.scrub-interval)."`
 }
 
-// NodeSource tells about the process and its machine.
+// NodeSource provides metrics of the process and its machine.
 type NodeSource interface {
 	NodeSample() NodeSample
 }
 
-// NodeSample is a picture of the process.
+// NodeSample is a snapshot of the process.
 type NodeSample struct {
 	MemoryLimitBytes   int64      `metric:"pulsemq_memory_limit_bytes Memory that the broker may use (memory.limit)."`
 	ArenaReservedBytes int64      `metric:"pulsemq_arena_reserved_bytes Memory budget for message payloads."`
@@ -38,7 +37,7 @@ type NodeSample struct {
 	DiskFreeBytes      int64      `metric:"pulsemq_disk_free_bytes Free space on the data directory's file system."`
 }
 
-// SecuritySample is what is counted outside of the reactors.
+// SecuritySample holds the security counters that are kept outside the reactors.
 type SecuritySample struct {
 	HandshakeFailures uint64 `metric:"pulsemq_tls_handshake_failures_total Failed TLS handshakes with clients."`
 	ReloadFailures    uint64 `metric:"pulsemq_certificate_reload_failures_total Failed reloads of the TLS files. The previous certificates stay in use."`

@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// mountWeb adds console and API. Neither needs a guard: the console is files that are the same
-// everywhere, and the API logs each caller in at the broker.
+// mountWeb mounts the console and the API. Neither needs a guard: the console is static files, and
+// the API authenticates each caller with the broker.
 func (a *Port) mountWeb(mux *http.ServeMux, admin *core.AdminConfig) {
 	if admin.Console {
 		mux.Handle("GET "+console.Path, console.Handler())
@@ -42,13 +42,13 @@ func fromBrowser(r *http.Request) bool {
 // ServeAPI is called once the broker serves clients.
 func (a *Port) ServeAPI(handler http.Handler) { a.api.Store(&handler) }
 
-// OnLoopback says whether only this machine reaches the port.
+// OnLoopback reports whether the port is reachable only from this machine.
 func (a *Port) OnLoopback() bool {
 	return a.listener != nil && a.listener.Addr().(*net.TCPAddr).IP.IsLoopback()
 }
 
-// checkHost holds the API to the allowed names. Prometheus, probes and proxies have always asked
-// for the other pages by names that nobody has told the broker.
+// checkHost restricts the API to the allowed host names. Other endpoints are exempt, because
+// Prometheus, probes and proxies have always used names that the broker doesn't know.
 func checkHost(admin *core.AdminConfig, pages http.Handler) http.Handler {
 	checked := api.CheckHost(append(strings.Split(admin.AllowedHosts, ","), admin.Host), pages)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
