@@ -1,8 +1,8 @@
-// Package alarm is the one list of what needs an operator. It feeds pulsectl health, the API and
-// the console, the rules for Prometheus and the table in the manual.
+// Package alarm defines all alerts. It is the source for pulsectl health, the API, the console, the
+// Prometheus rules and the table in the manual.
 //
-// Each broker measures signals in its own history. Who asks judges them, over all brokers: a
-// group's members and its lag are known to different ones.
+// Each broker computes signals from its own history. The caller evaluates them across all brokers,
+// because a group's members and its lag may be known to different brokers.
 package alarm
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 )
 
-// Severity says how soon somebody has to look.
+// Severity is the urgency of an alert.
 type Severity string
 
 // The severities. They sort by urgency.
@@ -25,7 +25,7 @@ const (
 	Watch Severity = "watch"
 )
 
-// Scope says what an alarm is about.
+// Scope is the kind of subject that an alert applies to.
 type Scope string
 
 // The scopes.
@@ -36,14 +36,14 @@ const (
 	Group   Scope = "group"
 )
 
-// ReplayGroupPrefix begins the names of the groups that keep how far a replay of dead letters has
-// come. They never have members, and raise no alarm.
+// ReplayGroupPrefix is the name prefix of the groups that store the progress of dead-letter
+// replays. These groups never have members and raise no alerts.
 const ReplayGroupPrefix = "dlq-replay."
 
 // Others is the name under which topics or groups without series of their own are added up.
 const Others = "(others)"
 
-// Alarm is one kind of trouble.
+// Alarm defines one alert.
 type Alarm struct {
 	Name     string
 	Severity Severity
@@ -51,15 +51,15 @@ type Alarm struct {
 	Summary  string // %s is the node, topic or group
 	Meaning  string // when it fires, in words
 	Check    string // how to investigate; shown only in the runbook
-	Next     string // what to do, with commands in backticks; %s as in Summary
-	Page     string // below docs/
+	Next     string // what to do; commands in backticks, %s as in Summary
+	Page     string // relative to docs/
 
-	when   []condition            // all must hold; the first one never holds for 0
-	detail func([]float64) string // of the conditions' values; nil: the Meaning
-	others string                 // the Next about Others, where that has a command with %s
+	when   []condition            // all must be true; the first is never true for 0
+	detail func([]float64) string // formats the conditions' values; nil uses Meaning
+	others string                 // replaces Next for Others if Next has a command with %s
 }
 
-// Finding is an alarm that fires.
+// Finding is a firing alert.
 type Finding struct {
 	Alarm    string   `json:"alarm"`
 	Severity Severity `json:"severity" enum:"act,watch"`
@@ -71,7 +71,7 @@ type Finding struct {
 	Page     string   `json:"page" doc:"The manual page with more information."`
 }
 
-// Judge returns the findings of a cluster, the urgent ones first.
+// Judge returns a cluster's firing alerts, most urgent first.
 func Judge(brokers []report.Status) []Finding {
 	findings := []Finding{}
 	for _, s := range brokers {
@@ -90,7 +90,7 @@ func Judge(brokers []report.Status) []Finding {
 	return findings
 }
 
-// Urgent says whether any finding wants action now.
+// Urgent reports whether any alert requires immediate action.
 func Urgent(findings []Finding) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Severity == Act })
 }
@@ -130,12 +130,12 @@ func (a *Alarm) finding(subject, detail string) Finding {
 		Page: "docs/" + a.Page}
 }
 
-// SummaryOf is the Summary about a subject.
+// SummaryOf returns Summary formatted for a subject.
 func (a *Alarm) SummaryOf(subject string) string {
 	return strings.Replace(a.Summary, "%s", subject, 1)
 }
 
-// NextOf is the Next about a subject.
+// NextOf returns Next formatted for a subject.
 func (a *Alarm) NextOf(subject string) string {
 	if subject == Others && a.others != "" {
 		return a.others
@@ -150,7 +150,7 @@ func (a *Alarm) NextOf(subject string) string {
 // freely, so advice shows a placeholder for any other name.
 var shellWord = regexp.MustCompile(`^\w[\w.:@/-]*$`)
 
-// Label is the label of Prometheus that names the alarm's subject.
+// Label returns the Prometheus label that identifies the alert's subject.
 func (a *Alarm) Label() string {
 	if a.Scope == Node {
 		return "instance"
@@ -158,7 +158,7 @@ func (a *Alarm) Label() string {
 	return string(a.Scope)
 }
 
-// PromQL is the alarm as an expression. One job of Prometheus is one cluster.
+// PromQL returns the alert's expression. Each Prometheus job is treated as one cluster.
 func (a *Alarm) PromQL() string {
 	if a == down {
 		return "max by (job, instance) (max_over_time(up[1m])) == 0\n" +

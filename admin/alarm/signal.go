@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/report"
 )
 
-// function is how a signal is made of a metric's history; it has PromQL's name.
+// function derives a signal from a metric's history. Functions are named as in PromQL.
 type function string
 
 const (
@@ -20,7 +20,7 @@ const (
 	delta    function = "delta"
 	lowest   function = "min_over_time"
 	highest  function = "max_over_time"
-	// forecast is the value after forecastWindows more changes like that of the last window.
+	// forecast extrapolates the last window's change forecastWindows windows ahead.
 	forecast function = "forecast"
 
 	forecastWindows = 8
@@ -29,23 +29,23 @@ const (
 // ForecastHistoryMin is the least history that a forecast is made from.
 const ForecastHistoryMin = 5 * time.Minute
 
-// unless holds while a signal is not above its threshold, also where there is no such series.
+// unless is true while a signal is at or below its threshold, or the series does not exist.
 const unless = "unless"
 
 // shown marks a condition that always holds. It only supplies a value for the alert's detail.
 const shown = "shown"
 
-// condition compares a signal with a threshold. It is stated once and read twice: by Measure and
-// Judge, and as PromQL.
+// condition compares a signal with a threshold. The same definition drives Measure and Judge and
+// generates the PromQL.
 type condition struct {
 	function  function
 	series    string // a metric, perhaps with one label: a_total{code="OVERLOADED"}
-	minutes   int    // of the window
+	minutes   int    // window length
 	operator  string // ">", "<", "==", "!=", unless or shown
 	threshold float64
 }
 
-// signal is the PromQL of what is compared, before shards and brokers are added up.
+// signal returns the PromQL for the compared value, before aggregation across shards and brokers.
 func (c condition) signal() string {
 	switch c.function {
 	case last:
@@ -75,7 +75,7 @@ func (c condition) measure(h *history.Store, key history.Key) float64 {
 	case c.function == forecast && in >= ForecastHistoryMin:
 		return h.Last(key) + forecastWindows*window.Seconds()*history.PerSecond(change, in)
 	case c.function == lowest && len(values) > 0 && !h.Covers(key, window):
-		return 0 // nothing has held for the whole window yet
+		return 0 // the history doesn't cover the window yet
 	case c.function == lowest && len(values) > 0:
 		// Each value is from the end of its step, so one more is needed to reach the window's start.
 		values, _ = h.Window(key, window+step)
@@ -102,7 +102,7 @@ func (c condition) holds(value float64) bool {
 	return value == c.threshold
 }
 
-// NeedsHistory says whether an alarm looks at earlier values of a series.
+// NeedsHistory reports whether any alert uses past values of a series.
 func NeedsHistory(key history.Key) bool {
 	return windowed()[key] || windowed()[history.Key{Metric: key.Metric}]
 }

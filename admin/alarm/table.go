@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/words"
 )
 
-// down has no condition: a broker that does not answer has no signals.
+// down has no condition, because an unreachable broker reports no signals.
 var down = &Alarm{
 	Name: "NodeDown", Severity: Act, Scope: Node, Page: "operations/recovery.md",
 	Summary: "Node %s is down",
@@ -16,7 +16,7 @@ var down = &Alarm{
 	Next:    "Read the end of the node's log to find the cause, then start it again.",
 }
 
-// Table has every alarm. After a change, make generate writes rules and manual anew.
+// Table lists all alerts. After a change, run make generate to update the rules and the manual.
 var Table = []*Alarm{down, {
 	Name: "DiskFull", Severity: Act, Scope: Node, Page: "operations/retention.md",
 	Summary: "The disk on node %s is full",
