@@ -26,7 +26,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Prefix begins every path.
+// Prefix is the path prefix of all routes.
 const Prefix = "/api/v1"
 
 const (
@@ -48,13 +48,15 @@ const (
 type Options struct {
 	// Connect opens a client with a caller's login, which is zero for a caller without one.
 	Connect func(context.Context, Login) (*pulsemq.Client, error)
-	// Certificate is the login of a request that has no other, or zero. It may be nil.
+	// Certificate returns the login for a request without other credentials, or the zero Login. It
+	// may be nil.
 	Certificate func(*http.Request) (Login, error)
 	// SSO is the identity provider for single sign-on. It may be nil.
 	SSO *sso.Provider
 	// Anonymous bounds what callers without a login may do; the broker may allow them less.
 	Anonymous core.AnonymousAccess
-	// TraceURL is where the console links traces to, with {trace} for the id; "": nowhere.
+	// TraceURL is the console's link template for traces, with {trace} for the ID. Empty disables
+	// the links.
 	TraceURL string
 	// MemoryLimit is the broker's memory.limit. 0 is unlimited.
 	MemoryLimit int
@@ -64,12 +66,12 @@ type Options struct {
 type API struct {
 	options Options
 
-	// Routes and their schemas take megabytes, so the first request makes them.
+	// Routes and their schemas take megabytes, so they are built on the first request.
 	made    sync.Once
 	handler http.Handler
 	routes  huma.API
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
@@ -153,9 +155,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.handler.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// Close ends streams and replays, gives leased jobs back, and closes every client.
+// Close stops streams and replays, releases leased jobs, and closes every client.
 func (a *API) Close() {
-	a.replays.mu.Lock() // none begins from here on
+	a.replays.mu.Lock() // no replay starts after this point
 	a.cancel()
 	a.replays.mu.Unlock()
 	a.running.Wait()
@@ -175,7 +177,7 @@ func operation(pattern, id, summary string) huma.Operation {
 		Tags: []string{strings.Split(path, "/")[1]}, MaxBodyBytes: bodyBytesMax}
 }
 
-// creation is an operation that answers 201.
+// creation describes an operation that responds with 201.
 func creation(pattern, id, summary string) huma.Operation {
 	op := operation(pattern, id, summary)
 	op.DefaultStatus = http.StatusCreated
@@ -270,7 +272,7 @@ func (a *API) admitStranger(ctx huma.Context, next func(huma.Context)) {
 	next(ctx)
 }
 
-// response is an answer with a body of JSON.
+// response is a response with a JSON body.
 type response[T any] struct {
 	Status int
 	Body   T

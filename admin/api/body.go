@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// bodyTokensMax bounds the names, values and brackets of a body. It is decoded whole before it is
-// validated, and bodyBytesMax of empty objects would take hundreds of megabytes.
+// bodyTokensMax limits the JSON tokens in a body. A body is fully decoded before validation, and
+// bodyBytesMax bytes of empty objects would take hundreds of megabytes.
 const bodyTokensMax = 100_000
 
 var boundedJSON = huma.Format{Marshal: marshalEscaped, Unmarshal: unmarshalBounded}
@@ -28,7 +28,7 @@ func unmarshalBounded(body []byte, into any) error {
 	tokens := json.NewDecoder(bytes.NewReader(body))
 	tokens.UseNumber() // a number out of range must not end the count
 	for range bodyTokensMax + 1 {
-		if _, err := tokens.Token(); err != nil { // the end, or what Unmarshal refuses too
+		if _, err := tokens.Token(); err != nil { // EOF, or input that Unmarshal also rejects
 			return json.Unmarshal(body, into)
 		}
 	}
@@ -43,7 +43,8 @@ const (
 	sparseValuesMax  = 16 << 10
 )
 
-// isDense counts the objects, lists and values of JSON, outside of its strings.
+// isDense reports whether a JSON body is dense. It counts objects, arrays and values outside
+// strings.
 func isDense(body []byte) bool {
 	objects, values, quoted := 0, 0, false
 	for i := 0; i < len(body); i++ {

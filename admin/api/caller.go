@@ -33,8 +33,8 @@ const (
 	renewalTime = time.Second
 )
 
-// identity is who the broker has found a login to be. Logins with equal identities have the same
-// permissions and can share a client.
+// identity is the result of authenticating a login with the broker. Logins with equal identities
+// have the same permissions and can share a client.
 type identity struct {
 	principal string // "" for an anonymous caller
 	proof     digest // of a token's groups, or of any other login's credentials
@@ -97,7 +97,7 @@ func (p *callers) acquire(ctx context.Context, login Login) (*caller, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	// A caller that hangs up does not shorten the delay of a failed login.
+	// Disconnecting must not shorten the delay after a failed login.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTime/3)
 	defer cancel()
 	c, err := p.signIn(ctx, login, login.Address)

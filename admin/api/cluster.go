@@ -36,19 +36,19 @@ type PartitionPath struct {
 	Partition uint32 `path:"partition"`
 }
 
-// NewReplicas says where a partition is to be.
+// NewReplicas specifies a partition's new replicas.
 type NewReplicas struct {
 	To []uint32 `json:"to" minItems:"1" maxItems:"100" doc:"The node IDs, one for each replica."`
 	Confirmation
 }
 
-// NewLeader says who is to lead a partition.
+// NewLeader specifies a partition's new leader.
 type NewLeader struct {
 	To uint32 `json:"to" minimum:"1" doc:"The ID of a node that has a replica of the partition."`
 	Confirmation
 }
 
-// NewFactor says how many replicas each partition of a topic is to have.
+// NewFactor specifies a topic's new replication factor.
 type NewFactor struct {
 	Replicas uint16 `json:"replicas" minimum:"1"`
 	Confirmation

@@ -42,7 +42,7 @@ type Replay struct {
 	Error   string            `json:"error,omitempty"`
 }
 
-// replays are those that run and the last that have ended.
+// replays tracks running and recently finished replays.
 type replays struct {
 	mu   sync.Mutex
 	list []*replay
@@ -77,7 +77,7 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 	}
 	ctx, cancel := context.WithTimeout(ctx, operate.ReplayCountTime)
 	defer cancel()
-	counts, _ := operate.CountReplayed(ctx, c.Admin(), topics) // the list is good without them
+	counts, _ := operate.CountReplayed(ctx, c.Admin(), topics) // the list is useful without them
 	var all []DeadLetterTopic
 	for i, d := range topics {
 		all = append(all, DeadLetterTopic{*d, counts[i]})
@@ -118,7 +118,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		return nil, err
 	}
 	defer a.reads.leave(c.principal)
-	if o.Execute { // where it begins is read with the lock held, when no namesake runs
+	if o.Execute { // read the start under the lock, when no identical replay is running
 		a.replays.mu.Lock()
 		defer a.replays.mu.Unlock()
 	}

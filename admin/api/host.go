@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// CheckHost refuses requests for other hosts than IP addresses, localhost and the allowed names.
-// Without it any web page could reach a port on loopback, by having its own name resolve to
-// 127.0.0.1 (DNS rebinding).
+// CheckHost rejects requests unless their host is an IP address, localhost or an allowed name. This
+// prevents DNS rebinding, in which a web page reaches a loopback port by making its own name
+// resolve to 127.0.0.1.
 func CheckHost(allowed []string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host := (&url.URL{Host: r.Host}).Hostname()

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Lease asks for jobs.
+// Lease is a request for jobs.
 type Lease struct {
 	Topic        string `json:"topic"`
 	Max          int    `json:"max,omitempty" default:"1" minimum:"1" maximum:"100" doc:"The maximum number of jobs to return."`
@@ -39,7 +39,7 @@ type Outcome struct {
 // leaseSecondsMax is the longest lease, as for an SDK worker.
 const leaseSecondsMax = proto.LeaseTimeoutMsMax / 1000
 
-// fault says why an outcome would not do what its sender expects.
+// fault returns an error if the outcome would not have the effect that its sender expects.
 func (o *Outcome) fault() error {
 	switch {
 	case o.Outcome == "reject" && o.Seconds > 0:
@@ -95,7 +95,7 @@ func leaseJobs(ctx context.Context, c *caller, in *struct {
 			cmp.Or(time.Duration(in.Body.LeaseSeconds)*time.Second, message.AckTimeout))
 		jobs.Items = append(jobs.Items, Job{receipt, message.Attempt, message.Last,
 			operate.NewMessage(&message.Record, math.MaxInt)})
-		// It is kept for its lease, which may be hours; its bytes are not needed for that.
+		// The message is retained for its lease, which may last hours, so drop its contents.
 		message.Key, message.Value, message.Headers = nil, nil, nil
 	}
 	return jobs, err
@@ -108,7 +108,7 @@ func settleJobs(ctx context.Context, c *caller, in *struct {
 	sent := make([]*pulsemq.QueueOutcome, len(in.Body.Jobs))
 	errs := make([]error, len(sent))
 	for i, o := range in.Body.Jobs {
-		if errs[i] = o.fault(); errs[i] == nil { // a fault must not cost the other jobs their acks
+		if errs[i] = o.fault(); errs[i] == nil { // an invalid outcome must not block other acks
 			sent[i] = c.queues.settle(in.Group, o)
 		}
 	}

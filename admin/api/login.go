@@ -26,7 +26,7 @@ type Login struct {
 	Secret string `json:"secret,omitempty" maxLength:"1024" doc:"The user's password."`
 	Token  string `json:"token,omitempty" maxLength:"16384" doc:"A token, as an alternative to user and secret."`
 
-	// Chain has the certificates that TLS has proved, in DER, the caller's first. No body sets it.
+	// Chain is the TLS-verified certificate chain in DER, leaf first. A request body cannot set it.
 	Chain string `json:"-"`
 	// Address is the caller's IP address, for the audit log. It is set only for Options.Connect, and
 	// is empty if the client will serve several addresses.
@@ -90,7 +90,7 @@ func (l Login) explain(err error) error {
 	return p
 }
 
-// admit returns the caller of a request, which has to be released.
+// admit returns the request's caller, which must be released.
 func (a *API) admit(ctx context.Context, r *http.Request, needs core.AnonymousAccess) (*caller,
 	error) {
 	login, err := a.loginOf(r)

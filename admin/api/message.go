@@ -34,12 +34,12 @@ type NewMessage struct {
 	Priority     uint8     `json:"priority,omitempty" maximum:"3" doc:"Queue groups deliver higher priorities first. The topic's queue.priorities sets the number of levels."`
 }
 
-// NewMessages are sent in their order.
+// NewMessages is a list of messages to send in order.
 type NewMessages struct {
 	Messages []NewMessage `json:"messages" minItems:"1" maxItems:"1000"`
 }
 
-// Stored says where a message is.
+// Stored is the location of a stored message.
 type Stored struct {
 	Partition  uint32 `json:"partition"`
 	Offset     int64  `json:"offset"`
@@ -202,12 +202,12 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 	}}, nil
 }
 
-// sendEvent gives each event its own time to be written: the server's is for whole answers.
+// sendEvent sets a write deadline per event, because the server's timeout covers whole responses.
 func sendEvent(w http.ResponseWriter, name string, data any) error {
 	stream := http.NewResponseController(w)
 	_ = stream.SetWriteDeadline(time.Now().Add(requestTime))
 	_, startErr := fmt.Fprintf(w, "event: %s\ndata: ", name)
-	err := marshalEscaped(w, data) // it ends the line
+	err := marshalEscaped(w, data) // writes the trailing newline
 	_, endErr := fmt.Fprintln(w)
 	return errors.Join(startErr, err, endErr, stream.Flush())
 }

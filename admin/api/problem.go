@@ -38,7 +38,7 @@ type Fault struct {
 
 func init() {
 	huma.DefaultArrayNullable = false
-	// The library's own errors repeat what was given, which may be a secret.
+	// Huma's own errors echo the input, which may contain a secret.
 	huma.NewError = func(status int, detail string, errs ...error) huma.StatusError {
 		p := problemf(status, "%s", detail)
 		for _, err := range errs[:min(len(errs), faultsMax)] {
@@ -57,33 +57,33 @@ func problemf(status int, format string, args ...any) *Problem {
 
 func (p *Problem) Error() string { return p.Detail }
 
-// GetStatus is for huma.
+// GetStatus implements huma.StatusError.
 func (p *Problem) GetStatus() int { return p.Status }
 
-// ContentType is for huma.
+// ContentType implements huma.ContentTypeFilter.
 func (p *Problem) ContentType(string) string { return problemType }
 
-// GetHeaders is for huma.
+// GetHeaders implements huma.HeadersError.
 func (p *Problem) GetHeaders() http.Header {
 	switch p.Status {
 	case http.StatusServiceUnavailable:
 		return http.Header{"Retry-After": {"1"}}
-	case http.StatusUnauthorized: // Basic would have browsers ask in a window of their own
+	case http.StatusUnauthorized: // Basic would open the browser's login dialog
 		return http.Header{"Www-Authenticate": {`Bearer realm="PulseMQ"`}}
 	}
 	return nil
 }
 
-// WriteProblem answers a request with an error.
+// WriteProblem sends an error response.
 func WriteProblem(w http.ResponseWriter, err error) {
 	p := problemOf(err)
 	maps.Copy(w.Header(), p.GetHeaders())
 	w.Header().Set("Content-Type", problemType)
 	w.WriteHeader(p.Status)
-	_ = marshalEscaped(w, p) // a client that is gone needs no answer
+	_ = marshalEscaped(w, p) // fails only if the client has disconnected
 }
 
-// statuses are those of the codes that are neither retriable nor about a wrong value.
+// statuses maps error codes to HTTP statuses, except for retriable and invalid-value codes.
 var statuses = map[proto.Code]int{
 	proto.CodeUnauthenticated:   http.StatusUnauthorized,
 	proto.CodeNotAllowed:        http.StatusForbidden,

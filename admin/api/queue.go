@@ -52,7 +52,7 @@ type heldJob struct {
 	expired bool
 }
 
-// joinQueue returns the caller's member of a group, which has to be released.
+// joinQueue returns the caller's member of a group. The member must be released.
 func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, error) {
 	// Without this check, a consumer would wait forever for a misspelled topic.
 	if _, err := c.Admin().ListOffsets(ctx, key.topic, pulsemq.OffsetLatest(), 0); err != nil {
@@ -77,7 +77,7 @@ func (c *caller) joinQueue(ctx context.Context, key queueKey) (*queueMember, err
 	}
 	consumer, err := c.NewQueueConsumer(key.group, pulsemq.QueueTopics(key.topic),
 		pulsemq.QueueOnDemand(), pulsemq.QueueHandleTimeout(7*24*time.Hour),
-		pulsemq.QueueOnError(func(*pulsemq.QueueMessage, error) {})) // settling tells
+		pulsemq.QueueOnError(func(*pulsemq.QueueMessage, error) {})) // reported when settling
 	if err != nil {
 		return nil, operate.Inputf("%w", err)
 	}
@@ -109,7 +109,7 @@ func (m *queueMember) retire() {
 	maps.DeleteFunc(q.members, func(_ queueKey, other *queueMember) bool { return other == m })
 }
 
-// leave ends a member that nothing uses.
+// leave removes an unused member from its group.
 func (m *queueMember) leave() {
 	q := &m.caller.queues
 	q.mu.Lock()
@@ -122,7 +122,7 @@ func (m *queueMember) leave() {
 	if unused {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTime)
 		defer cancel()
-		_ = m.consumer.Close(ctx) // else its session times out
+		_ = m.consumer.Close(ctx) // on failure, its session times out
 		m.caller.release()
 	}
 }
@@ -156,7 +156,7 @@ func (q *queues) expire(receipt string) {
 	}
 }
 
-// settle sends an outcome on its way; nil when the receipt is not one of a held job.
+// settle starts sending an outcome. It returns nil if the receipt does not match a held job.
 func (q *queues) settle(group string, o Outcome) *pulsemq.QueueOutcome {
 	seconds := time.Duration(o.Seconds) * time.Second
 	q.mu.Lock()

@@ -12,7 +12,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// countTime is how long the dry run of a cancel looks through what waits.
+// countTime limits how long the dry run of a cancel scans scheduled messages.
 const countTime = 2 * time.Second
 
 // Schedules summarizes a topic's scheduled messages and cron schedules, without their contents.
@@ -97,7 +97,7 @@ func (a *API) scheduleRoutes() {
 		"Delete a cron schedule"), deleteSchedule)
 }
 
-// unsent is a message that waits, in the form in which it can be sent again.
+// unsent converts a scheduled message to a form that can be sent again.
 func unsent(m *pulsemq.Message) NewMessage {
 	record := pulsemq.Record{Key: m.Key, Value: m.Value, Headers: m.Headers}
 	n := NewMessage{Content: operate.NewMessage(&record, math.MaxInt).Content, ID: m.ID,
@@ -199,7 +199,8 @@ func setSchedule(ctx context.Context, c *caller, in *struct {
 	return Schedule{b.Recurrence, next.UTC()}, err
 }
 
-// find gets the schedule's message only when it asks for messages, which takes the right consume.
+// find fetches the schedule's message only if messages is not zero, which requires the consume
+// permission.
 func (p *SchedulePath) find(ctx context.Context, c *caller, messages int) (pulsemq.Schedule,
 	error) {
 	d, err := c.Admin().DescribeScheduled(ctx, p.Topic, messages, nil)

@@ -23,7 +23,7 @@ const (
 	loginBytesMax = 20 << 10
 )
 
-// sessions keep the logins of browsers in memory, so that no page has to keep a secret.
+// sessions keeps browser logins in memory, so that pages never have to store a secret.
 type sessions struct {
 	mu       sync.Mutex
 	byCookie map[digest]session
@@ -48,7 +48,7 @@ func (a *API) sessionRoutes() {
 	route(a, view, operation("GET /session", "getSession", "Get the current user"),
 		func(ctx context.Context, c *caller, _ *struct{}) (Session, error) {
 			login, _ := a.loginOf(exchangeOf(ctx).r)
-			_, err := c.Admin().Brokers(ctx) // the login may have ended, or be required by now
+			_, err := c.Admin().Brokers(ctx) // the login may have expired or become required
 			anonymous := login == Login{}
 			if login.Token != "" {
 				login.User = c.principal
@@ -85,14 +85,14 @@ func (a *API) signIn(ctx context.Context, login Login) error {
 		return err
 	}
 	defer c.release()
-	if err := c.confirm(ctx); err != nil { // its client may be from before the login ended
+	if err := c.confirm(ctx); err != nil { // its client may predate a revocation
 		return login.explain(err)
 	}
 	a.sessions.begin(exchangeOf(ctx), login, c.principal)
 	return nil
 }
 
-// cookieFor is the session's cookie without its value. Browsers take __Host- over TLS only.
+// cookieFor returns the session cookie without a value. Browsers accept __Host- only over TLS.
 func cookieFor(r *http.Request) *http.Cookie {
 	c := &http.Cookie{Name: "pulsemq", Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
@@ -109,7 +109,7 @@ func cookieOf(r *http.Request) digest {
 	return sha256.Sum256([]byte(c.Value))
 }
 
-// find is the login of a request's session; zero without one.
+// find returns the login of a request's session, or the zero Login.
 func (s *sessions) find(r *http.Request) Login {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -82,7 +82,7 @@ type AlteredTopic struct {
 	operate.Losses
 }
 
-// Trim says which records to delete.
+// Trim selects the records to delete.
 type Trim struct {
 	Before    string  `json:"before" doc:"The first message to keep: an offset, a time such as -1h or 2026-01-31T12:00:00Z, or end."`
 	Partition *uint32 `json:"partition,omitempty" doc:"Trim only this partition. The default is all partitions."`
