@@ -1,5 +1,5 @@
-// Package audit writes the audit log: JSON lines that say who logged in, who was refused and who
-// changed what, in a bounded number of files.
+// Package audit writes the audit log: JSON lines that record logins, denials and changes, in a
+// bounded number of files.
 package audit
 
 import (
@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// queueMax bounds the events that wait for the disk. Logins and uses of rights get half of it:
-	// strangers cause those, and must not crowd out the line of a change.
+	// queueMax limits the events waiting to be written. Logins and permission checks may use only
+	// half, because outsiders can trigger them and must not crowd out records of changes.
 	queueMax = 8192
-	// repeatsMax bounds the different denials of a minute that get lines of their own.
+	// repeatsMax limits the distinct denials per minute that get their own line.
 	repeatsMax = 1024
-	// sourceRepeatsMax bounds those of one source, so that it cannot hide the denials of others.
+	// sourceRepeatsMax is the limit per source, so that one source cannot hide others' denials.
 	sourceRepeatsMax = 64
 	// summariesMax bounds the lines that count the further denials of a source.
 	summariesMax = 1024
-	// textBytesMax bounds a text that a client has chosen.
+	// textBytesMax limits the length of client-supplied text.
 	textBytesMax = 1024
 
 	syncEvery    = time.Second
@@ -33,13 +33,13 @@ const (
 // line is an event as it is written.
 type line struct {
 	Time string      `json:"time"`
-	Seq  uint64      `json:"seq"` // from 1 at each start; a gap is what was dropped
+	Seq  uint64      `json:"seq"` // restarts at 1 on startup; gaps are dropped events
 	Node core.NodeID `json:"node"`
 	core.AuditEvent
-	Repeats int `json:"repeats,omitempty"` // of a denial, since its own line
+	Repeats int `json:"repeats,omitempty"` // repeats since the denial was first logged
 }
 
-// Log is a core.Auditor. It makes its folder with the first event.
+// Log is a core.Auditor. It creates its directory on the first event.
 type Log struct {
 	node    core.NodeID
 	log     *slog.Logger
@@ -47,14 +47,14 @@ type Log struct {
 	done    chan struct{}
 	dropped atomic.Uint64
 
-	mu      sync.Mutex // never held while the disk is waited for
+	mu      sync.Mutex // never held during disk I/O
 	seq     uint64
 	repeats map[core.AuditEvent]int
-	sources map[source]int // how many different denials of this minute each has in repeats
+	sources map[source]int // distinct denials in repeats this minute
 	closed  bool
 }
 
-// Open starts the goroutine that writes.
+// Open returns a Log and starts its writer goroutine.
 func Open(c core.AuditConfig, node core.NodeID, log *slog.Logger) *Log {
 	l := &Log{node: node, log: log, queue: make(chan *line, queueMax), done: make(chan struct{}),
 		repeats: make(map[core.AuditEvent]int)}
@@ -62,7 +62,7 @@ func Open(c core.AuditConfig, node core.NodeID, log *slog.Logger) *Log {
 	return l
 }
 
-// Record queues an event. A denial like one of the same minute from the same host is only counted.
+// Record queues an event. A denial that repeats within a minute from the same host is only counted.
 func (l *Log) Record(e core.AuditEvent) {
 	e.Object, e.Detail = shorten(e.Object), shorten(e.Detail)
 	l.mu.Lock()
@@ -75,7 +75,7 @@ func (l *Log) Record(e core.AuditEvent) {
 			l.repeats[like] = count + 1
 			return
 		}
-		if !l.hasRoom(like) { // a flood of them must not push history out
+		if !l.hasRoom(like) { // a flood of denials must not rotate out history
 			l.summarize(like)
 			return
 		}
@@ -84,8 +84,8 @@ func (l *Log) Record(e core.AuditEvent) {
 	l.enqueue(e, 0)
 }
 
-// source is who causes denials: a principal, or the address of a client that failed to authenticate.
-// Such a client can claim any name.
+// source is the origin of denials: a principal, or the address of a client that failed to
+// authenticate, because such a client can claim any name.
 type source struct{ principal, host string }
 
 func sourceOf(e core.AuditEvent) source {
@@ -189,10 +189,10 @@ func (l *Log) write(to *files) {
 	}
 }
 
-// Dropped counts the events that found the queue full or the disk failing.
+// Dropped returns the number of events lost to a full queue or a disk error.
 func (l *Log) Dropped() uint64 { return l.dropped.Load() }
 
-// Close writes what waits, and syncs.
+// Close writes the queued events and fsyncs.
 func (l *Log) Close() {
 	l.flushRepeats()
 	l.mu.Lock()

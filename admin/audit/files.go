@@ -11,8 +11,7 @@ import (
 
 const fileName = "audit-%08d.jsonl"
 
-// files are the numbered files of the log. They are never renamed, so that what ships them
-// elsewhere loses no line.
+// files manages the log's numbered files. They are never renamed, so log shippers lose no lines.
 type files struct {
 	audit core.AuditConfig
 	file  *os.File // nil before the first line, and after a failure
@@ -32,7 +31,7 @@ func (f *files) append(line []byte) error {
 	return nil
 }
 
-// open goes on with the newest file unless that is full: starts must not push history out.
+// open appends to the newest file unless it is full, so that restarts don't rotate out history.
 func (f *files) open() error {
 	if err := os.MkdirAll(f.audit.Dir, 0o700); err != nil {
 		return err
@@ -53,14 +52,14 @@ func (f *files) open() error {
 	}
 	for _, number := range numbers {
 		if number <= newest-f.audit.Files {
-			_ = os.Remove(f.path(number)) // tried again with the next file
+			_ = os.Remove(f.path(number)) // retried at the next rotation
 		}
 	}
 	f.file, err = os.OpenFile(f.path(newest), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil || f.bytes == 0 {
 		return err
 	}
-	// Half a line from a crash or a full disk must not spoil the next one.
+	// A partial line left by a crash or a full disk must not corrupt the next line.
 	var last [1]byte
 	if _, err = f.file.ReadAt(last[:], f.bytes-1); err == nil && last[0] != '\n' {
 		_, err = f.file.WriteString("\n")
@@ -68,7 +67,7 @@ func (f *files) open() error {
 	return err
 }
 
-// numbers are those of the files, ascending.
+// numbers returns the file numbers in ascending order.
 func (f *files) numbers() (numbers []int, err error) {
 	entries, err := os.ReadDir(f.audit.Dir)
 	for _, entry := range entries {
