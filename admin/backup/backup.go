@@ -20,25 +20,25 @@ import (
 type Job struct {
 	Client  *pulsemq.Client
 	Folder  string
-	Topics  []string      // none: all
-	Timeout time.Duration // of each step
+	Topics  []string      // empty means all topics
+	Timeout time.Duration // per step
 
-	// SkipDamaged has a backup go on behind records that the broker's disk has lost.
+	// SkipDamaged makes a backup continue past records that are corrupt on the broker's disk.
 	SkipDamaged bool
 
 	// Copied counts the records so far; any goroutine may read it.
 	Copied atomic.Int64
 }
 
-// within runs one step.
+// within runs one step with the job's timeout.
 func within[T any](ctx context.Context, j *Job, step func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
 	return step(ctx)
 }
 
-// Backup adds to the folder what it does not have yet, up to where each partition ends now. With
-// an error it returns the topics that were completed.
+// Backup adds missing records to the directory, up to the current end of each partition. On error,
+// it returns the topics that were completed.
 func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err := os.MkdirAll(j.Folder, 0o700); err != nil {
 		return nil, err
@@ -56,13 +56,14 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Places before ends: a restored group reads some records again, and misses none.
+	// Read committed offsets before end offsets, so a restored group may reread records but misses
+	// none.
 	began := time.Now().UTC()
 	groups, err := j.groupsByTopic(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// For the same reason what is scheduled comes before the ends.
+	// For the same reason, read scheduled messages before end offsets.
 	var scheduled map[pulsemq.TopicID]Scheduled
 	if m.Queues, err = j.queueSettings(ctx); err == nil {
 		scheduled, err = j.backUpScheduled(ctx, m)
@@ -89,7 +90,7 @@ func (j *Job) Backup(ctx context.Context) (done []Summary, err error) {
 		if err != nil {
 			return done, fmt.Errorf("topic %s: %w", d.Name, err)
 		}
-		_ = os.Remove(replaced) // there may be none
+		_ = os.Remove(replaced) // the file may not exist
 		done = append(done, s)
 	}
 	return done, nil
@@ -192,7 +193,7 @@ func (j *Job) backUpTopic(ctx context.Context, t *Topic, d *pulsemq.TopicDescrip
 	return s, syncFolder(folder)
 }
 
-// copyPartition returns how many offsets could not be read any more.
+// copyPartition copies a partition and returns the number of offsets that were no longer readable.
 func (j *Job) copyPartition(ctx context.Context, w *writer, topic string,
 	p *pulsemq.PartitionDescription) (missed int64, err error) {
 	switch {

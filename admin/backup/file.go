@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// What a batch holds at most, unless one record is larger.
+// Batch limits. A single larger record may exceed them.
 const (
 	batchBytes   = 256 << 10
 	batchRecords = 1000
@@ -25,17 +25,17 @@ type writer struct {
 	*Partition
 	file    *os.File
 	builder proto.BatchBuilder
-	base    int64         // of the batch that is being built
-	kind    attributeKind // the same
+	base    int64         // base offset of the current batch
+	kind    attributeKind // kind of the current batch
 }
 
-// attributeKind says what the headers of a record need of its batch.
+// attributeKind is the kind of batch that a record's headers require.
 type attributeKind uint8
 
 const (
 	attributesNone   attributeKind = iota
-	attributesActive               // they are to count after a restore
-	attributesInert                // they only look like attributes, or their message is scheduled or dead-lettered
+	attributesActive               // the attributes take effect after a restore
+	attributesInert                // lookalike headers, or a scheduled or dead-lettered message
 )
 
 // kindOf infers from a record's headers whether they were in effect. Both a dead letter and a
@@ -53,7 +53,7 @@ func kindOf(headers []proto.Header) attributeKind {
 	return attributesNone
 }
 
-// newWriter cuts off what a backup has written that did not end.
+// newWriter opens a partition's file and truncates any data left by an unfinished backup.
 func newWriter(name string, p *Partition) (*writer, error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -118,7 +118,8 @@ func (w *writer) flush() error {
 
 func (w *writer) close() error { return errors.Join(w.flush(), w.file.Sync(), w.file.Close()) }
 
-// readBatches passes on the batches of a partition's file, and fails when it is not whole.
+// readBatches calls each for every batch in a partition's file. It fails if the file is incomplete
+// or corrupt.
 func readBatches(name string, p *Partition, each func(proto.Batch) error) error {
 	f, err := os.Open(name)
 	if err != nil {
@@ -127,7 +128,7 @@ func readBatches(name string, p *Partition, each func(proto.Batch) error) error 
 	defer f.Close()
 	in, sum := bufio.NewReader(f), uint32(0)
 	for at := int64(0); at < p.Bytes; {
-		head, _ := in.Peek(proto.BatchHeaderBytes) // what is too short is no batch below
+		head, _ := in.Peek(proto.BatchHeaderBytes) // a short read fails validation below
 		size, _ := proto.BatchBytes(head)
 		data, err := io.ReadAll(io.LimitReader(in, min(size, int64(p.BatchBytesMax))))
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// lock keeps other backups out of a folder until it is closed, or the process ends.
+// lock locks a directory against other backups until the file is closed or the process exits.
 func lock(folder string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(folder, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

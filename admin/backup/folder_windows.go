@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// lock keeps other backups out of a folder until it is closed, or the process ends: Windows does
-// not remove a file that is open.
+// lock locks a directory against other backups until the file is closed or the process exits. It
+// relies on Windows refusing to remove an open file.
 func lock(folder string) (*os.File, error) {
 	name := filepath.Join(folder, "lock")
 	_ = os.Remove(name)

@@ -23,18 +23,18 @@ import (
 	"time"
 )
 
-// Format is the version of the folder's layout. Later releases read all earlier ones. A folder
-// stays at 1 until it has attributes, schedules or settings of queue groups, which releases that
-// read only 1 would drop.
+// Format is the version of the directory layout. Later releases read all earlier versions. A backup
+// stays at version 1 until it contains attributes, schedules or queue group settings, which
+// releases that read only version 1 would drop.
 const Format = 2
 
 const manifestName = "backup.json"
 
-// Manifest says what a folder holds.
+// Manifest describes the contents of a backup directory.
 type Manifest struct {
 	Format int      `json:"format"`
 	Topics []*Topic `json:"topics"`
-	// Queues are the own settings of queue groups, by group.
+	// Queues holds the explicitly configured settings of each queue group.
 	Queues map[string]map[string]string `json:"queues,omitempty"`
 }
 
@@ -42,8 +42,8 @@ type Manifest struct {
 type Topic struct {
 	Name       string            `json:"name"`
 	ID         string            `json:"id"`
-	Time       time.Time         `json:"time"`     // all that it held then is in the copy
-	Settings   map[string]string `json:"settings"` // its own
+	Time       time.Time         `json:"time"`     // the copy is complete as of this time
+	Settings   map[string]string `json:"settings"` // explicitly configured settings
 	Partitions []Partition       `json:"partitions"`
 	Groups     []Group           `json:"groups"`
 	Scheduled  Scheduled         `json:"scheduled,omitzero"`
@@ -51,30 +51,30 @@ type Topic struct {
 
 // Partition describes a file.
 type Partition struct {
-	Next          int64  `json:"next"` // the offset at which the next backup goes on
+	Next          int64  `json:"next"` // offset at which the next backup resumes
 	Records       int64  `json:"records"`
 	Bytes         int64  `json:"bytes"`
-	CRC           uint32 `json:"crc32"` // IEEE, of those bytes: a batch's own leaves its offset out
+	CRC           uint32 `json:"crc32"` // IEEE CRC of the file; batch CRCs omit the offset
 	BatchBytesMax int    `json:"batch_bytes_max"`
-	Attributes    bool   `json:"attributes,omitempty"` // some of its batches have them
+	Attributes    bool   `json:"attributes,omitempty"` // some batches have attributes
 }
 
-// Group is how far a group had come in a topic.
+// Group holds a group's committed offsets in a topic.
 type Group struct {
 	Name      string           `json:"name"`
 	Queue     bool             `json:"queue"`
 	Committed map[uint32]int64 `json:"committed"` // by partition
 }
 
-// Summary is what a backup or a restore has done with one topic.
+// Summary is the result of backing up or restoring one topic.
 type Summary struct {
 	Topic   string `json:"topic"`
-	Records int64  `json:"records"` // in the folder
+	Records int64  `json:"records"` // in the backup
 	Copied  int64  `json:"copied"`  // by this run
-	Missed  int64  `json:"missed"`  // offsets that were damaged, or deleted since the run before
+	Missed  int64  `json:"missed"`  // offsets that were corrupt, or deleted since the last run
 	Groups  int    `json:"groups"`
 
-	Scheduled int64 `json:"scheduled,omitempty"` // messages that wait for their times
+	Scheduled int64 `json:"scheduled,omitempty"` // messages that are not due yet
 	Schedules int   `json:"schedules,omitempty"`
 }
 

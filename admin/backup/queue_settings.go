@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// queueSettings are the own settings of the queue groups that have some.
+// queueSettings returns the explicitly configured settings of each queue group that has any.
 func (j *Job) queueSettings(ctx context.Context) (map[string]map[string]string, error) {
 	all := map[string]map[string]string{}
 	groups, err := within(ctx, j, j.Client.Admin().ConfiguredQueues)
@@ -30,8 +30,8 @@ func (j *Job) queueSettings(ctx context.Context) (map[string]map[string]string, 
 	return all, err
 }
 
-// restoreQueueSettings leaves groups alone that have settings already. When topics are named, it
-// takes only the groups that read them.
+// restoreQueueSettings skips groups that already have settings. If the job names topics, it
+// restores only the groups that read them.
 func (j *Job) restoreQueueSettings(ctx context.Context, m *Manifest) error {
 	wanted := map[string]map[string]string{}
 	if len(j.Topics) == 0 {

@@ -20,7 +20,7 @@ const (
 	pollTime      = 20 * time.Millisecond
 )
 
-// Verify reads all that the folder has of the job's topics. It needs no client.
+// Verify checks all backup files of the job's topics. It needs no client.
 func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
 	m, err := j.verified(ctx)
 	if err != nil {
@@ -32,7 +32,7 @@ func (j *Job) Verify(ctx context.Context) (done []Summary, err error) {
 	return done, nil
 }
 
-// verified is the manifest with the job's topics only.
+// verified verifies the backup and returns its manifest, reduced to the job's topics.
 func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	m, err := readManifest(j.Folder)
 	if err != nil {
@@ -61,16 +61,16 @@ func (j *Job) verified(ctx context.Context) (*Manifest, error) {
 	return m, nil
 }
 
-// Restore makes the topics anew, with their records and their groups' places. Before it changes
-// anything it verifies the files, and that nothing is in the way. With an error it returns the
-// topics that were completed.
+// Restore recreates the topics with their records and committed offsets. Before changing anything,
+// it verifies the files and checks for conflicts. On error, it returns the topics that were
+// completed.
 func (j *Job) Restore(ctx context.Context) (done []Summary, err error) {
 	m, err := j.verified(ctx)
 	if err != nil {
 		return nil, err
 	}
 	topics := m.Topics
-	// A dead-letter topic has to be there before a topic names it.
+	// A dead-letter topic must exist before another topic refers to it.
 	slices.SortStableFunc(topics, func(a, b *Topic) int {
 		return strings.Compare(a.Settings[deadLetterKey], b.Settings[deadLetterKey])
 	})
@@ -122,8 +122,8 @@ func (j *Job) checkRoom(ctx context.Context, topics []*Topic) error {
 	return nil
 }
 
-// loadingSettings are a topic's while it is filled: records keep their times, and none is refused
-// or dropped.
+// loadingSettings returns the topic settings to use during a restore, so that records keep their
+// timestamps and none is rejected or dropped.
 func (t *Topic) loadingSettings() map[string]string {
 	largest := batchBytes
 	for _, p := range t.Partitions {
@@ -173,11 +173,11 @@ func (j *Job) restoreTopic(ctx context.Context, t *Topic) error {
 	if err != nil || t.Scheduled.Run == 0 {
 		return err
 	}
-	return j.restoreScheduled(ctx, t) // last, since what is due is appended at once
+	return j.restoreScheduled(ctx, t) // last, because due messages are appended immediately
 }
 
-// restorePartition also translates the groups' places. Offsets begin at 0 and have no gaps, so a
-// place becomes the number of records before it.
+// restorePartition restores a partition and translates committed offsets. Restored offsets start at
+// 0 and have no gaps, so a committed offset becomes the number of records before it.
 func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) error {
 	places, next := make([]int64, len(t.Groups)), int64(0)
 	err := readBatches(t.file(j.Folder, int(number)), &t.Partitions[number],
@@ -189,7 +189,7 @@ func (j *Job) restorePartition(ctx context.Context, t *Topic, number uint32) err
 			b.SetBaseOffset(0)
 			base, err := within(ctx, j, func(ctx context.Context) (int64, error) {
 				for ; ; time.Sleep(pollTime) {
-					// A batch that was stored twice by this shows in its offset.
+					// If this stores a batch twice, the returned offset reveals it.
 					base, err := j.Client.Admin().AppendBatch(ctx, t.Name, number, b)
 					if !pulsemq.Retriable(err) || errors.Is(err, pulsemq.ErrStorageFull) ||
 						ctx.Err() != nil {

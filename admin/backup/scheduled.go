@@ -17,15 +17,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Scheduled is what was still to come to a topic at its last backup; zero when nothing was.
+// Scheduled holds a topic's pending scheduled messages and schedules as of its last backup. It is
+// zero if there were none.
 type Scheduled struct {
-	// Run names the file, so that the one before stays whole until the manifest is replaced.
+	// Run is part of the file name, so the previous file stays intact until the manifest is
+	// replaced.
 	Run       int        `json:"run"`
 	File      Partition  `json:"file"`
 	Schedules []Schedule `json:"schedules"`
 }
 
-// Schedule is a recurring one.
+// Schedule is a recurring schedule.
 type Schedule struct {
 	Name     string          `json:"name"`
 	Cron     string          `json:"cron"`
@@ -38,7 +40,7 @@ func (s *Scheduled) file(folder, topicID string) string {
 	return filepath.Join(folder, topicID, fmt.Sprintf("scheduled-%d.batches", s.Run))
 }
 
-// recordOf puts attributes and a fixed partition into headers, as the protocol has them.
+// recordOf encodes a message's attributes and fixed partition as headers, as the protocol does.
 func recordOf(m *pulsemq.Message) *pulsemq.Record {
 	r := &pulsemq.Record{Timestamp: m.DeliverAt, Key: m.Key, Value: m.Value, Headers: m.Headers}
 	a := proto.Attributes{ID: []byte(m.ID), Priority: m.Priority,
@@ -75,7 +77,7 @@ func messageOf(topic string, r *proto.Record) (pulsemq.Message, error) {
 	return m, err
 }
 
-// backUpScheduled writes new files, which count once the manifest names them.
+// backUpScheduled writes new files, which take effect once the manifest refers to them.
 func (j *Job) backUpScheduled(ctx context.Context, m *Manifest) (map[pulsemq.TopicID]Scheduled,
 	error) {
 	all := map[pulsemq.TopicID]Scheduled{}
@@ -97,7 +99,8 @@ func (j *Job) backUpScheduled(ctx context.Context, m *Manifest) (map[pulsemq.Top
 	return all, err
 }
 
-// scheduledPage returns when what the page leaves out for being due has reached the topic.
+// scheduledPage fetches a page of scheduled messages. The page omits messages that are due, so it
+// returns only after they have reached the topic.
 func (j *Job) scheduledPage(ctx context.Context, topic string, cursor []byte) (pulsemq.Scheduled,
 	error) {
 	return within(ctx, j, func(ctx context.Context) (pulsemq.Scheduled, error) {
@@ -112,7 +115,7 @@ func (j *Job) scheduledPage(ctx context.Context, topic string, cursor []byte) (p
 	})
 }
 
-// awaitDelivery waits until nothing that was due up to a time is on its way, or waits again.
+// awaitDelivery waits until no message due by upTo is still in flight or waiting for redelivery.
 func awaitDelivery(ctx context.Context, upTo time.Time,
 	describe func() (pulsemq.Scheduled, error)) error {
 	behind := func(due time.Time) bool { return due.IsZero() || due.After(upTo) }
@@ -129,7 +132,7 @@ func awaitDelivery(ctx context.Context, upTo time.Time,
 	}
 }
 
-// copyScheduled goes on from the first page.
+// copyScheduled copies scheduled messages, starting with the first page, which is already fetched.
 func (j *Job) copyScheduled(ctx context.Context, s *Scheduled, d *pulsemq.TopicDescription,
 	page pulsemq.Scheduled) error {
 	for _, one := range page.Schedules {
