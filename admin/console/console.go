@@ -1,5 +1,5 @@
-// Package console is the web console: files that are built from src/ by npm run build, and speak to
-// the admin API. docs/operations/console.md says how to work on it.
+// Package console serves the web console: static files that npm run build generates from src/ and
+// that call the admin API. See docs/operations/console.md for how to develop it.
 package console
 
 import (
@@ -8,13 +8,13 @@ import (
 	"net/http"
 )
 
-// Path is where it is served.
+// Path is the console's URL path.
 const Path = "/console/"
 
 //go:embed dist
 var dist embed.FS
 
-// policy lets the page load and send nothing but from and to its own origin.
+// policy is the Content-Security-Policy, which restricts the page to its own origin.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
