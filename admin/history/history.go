@@ -1,5 +1,5 @@
-// Package history keeps the recent past of some metrics in memory of a bounded size. It is lost
-// with the process: long memory is Prometheus's job.
+// Package history keeps recent values of selected metrics in bounded memory. The history is lost
+// when the process exits; use Prometheus for long-term storage.
 package history
 
 import (
@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Key names a series: a metric, and the values of its labels with slashes between them.
+// Key identifies a series by its metric and its slash-separated label values.
 type Key struct{ Metric, Subject string }
 
 // Resolution is how many values are kept, and how far apart.
@@ -17,37 +17,37 @@ type Resolution struct {
 	Points int
 }
 
-// How long series are kept, the finest resolution first. All begin with the same step, so that
-// the present rates of topics add up to the node's.
+// Retention tiers, each with its finest resolution first. All start with the same step, so that the
+// topics' current rates add up to the node's.
 var (
 	Day     = []Resolution{{2 * time.Second, 300}, {10 * time.Second, 360}, {time.Minute, 1440}}
 	Hour    = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 360}}
 	Minutes = []Resolution{{2 * time.Second, 6}, {10 * time.Second, 31}} // enough for alarms
 )
 
-// TenMinutes is for a counter of which no present rate is shown.
+// TenMinutes is for counters whose current rate is not displayed.
 var TenMinutes = []Resolution{{time.Minute, 11}}
 
 // CoarseHour is for a counter of rare events that an alert looks back an hour for.
 var CoarseHour = []Resolution{{5 * time.Minute, 13}}
 
 const (
-	// longSeriesMax bounds the series that are kept for an Hour, seriesMax all: with 150 series
-	// for a Day the values take 5 MB at most.
+	// longSeriesMax limits the series kept for an Hour, and seriesMax limits all series. With 150
+	// series kept for a Day, the values take at most 5 MB.
 	longSeriesMax = 1_600
 	seriesMax     = 11_000
 )
 
-// Store is the history. It is not safe for use by several goroutines.
+// Store holds the history. It is not safe for concurrent use.
 type Store struct {
 	keep   func(Key) []Resolution
 	series map[Key]*series
 	long   int           // series that are kept for an Hour
-	now    time.Duration // of the newest sample, since the counters were 0
+	now    time.Duration // time of the newest sample, since the counters were 0
 	newest map[Key]float64
 }
 
-// series has a ring for each resolution. Of a counter they hold its growth per second.
+// series has one ring per resolution. For a counter, the rings hold its per-second rate.
 type series struct {
 	since time.Duration
 	rings []ring
@@ -55,8 +55,8 @@ type series struct {
 	seen  time.Duration // when it last had a value
 }
 
-// New returns an empty store. keep says for how long a series is kept; with nil only its newest
-// value is.
+// New returns an empty store. keep returns the resolutions for a series; if it returns nil, only
+// the newest value is kept.
 func New(keep func(Key) []Resolution) *Store {
 	return &Store{keep: keep, series: map[Key]*series{}}
 }
@@ -91,13 +91,14 @@ func (s *Store) Add(now time.Duration, values map[Key]float64) {
 			if one = s.begin(key); one == nil {
 				continue
 			}
-			one.since = now // a gauge says nothing of the time before; a counter was 0 then
+			one.since = now // a gauge's past is unknown; a counter was 0
 			if counter {
 				one.since = s.now + 1
 			}
 		}
 		if one.seen = now; counter {
-			// A topic's sum falls when a partition leaves the node; the rest of it is not new.
+			// A topic's sum drops when a partition leaves the node. Don't count the remainder as
+			// growth.
 			value = max(0, value-s.newest[key]) / (now - s.now).Seconds()
 		}
 		for i := range one.rings {
@@ -157,7 +158,7 @@ func (s *Store) Rebase(key Key, value float64) {
 	s.newest[key] = value
 }
 
-// Subjects are those of a metric's series, sorted.
+// Subjects returns the sorted subjects of a metric's series.
 func (s *Store) Subjects(metric string) (subjects []string) {
 	for key := range s.newest {
 		if key.Metric == metric {
@@ -168,10 +169,11 @@ func (s *Store) Subjects(metric string) (subjects []string) {
 	return subjects
 }
 
-// Last is a series' newest value, 0 when it has none.
+// Last returns a series' newest value, or 0 if it has none.
 func (s *Store) Last(key Key) float64 { return s.newest[key] }
 
-// Window is a series' values in the last span, oldest first, as fine as they are kept for so long.
+// Window returns a series' values over the last span, oldest first, at the finest resolution that
+// covers the span.
 func (s *Store) Window(key Key, span time.Duration) (values []float32, step time.Duration) {
 	one := s.series[key]
 	if one == nil {
@@ -190,10 +192,10 @@ func (s *Store) Covers(key Key, span time.Duration) bool {
 	return one != nil && s.now-one.since >= span
 }
 
-// LastStep is the time that the newest value of a Window has had of its step.
+// LastStep returns how much of its step the newest value of a Window covers.
 func (s *Store) LastStep(step time.Duration) time.Duration { return (s.now-1)%max(step, 1) + 1 }
 
-// Increase is by how much a counter has grown in about the last span, and in what time exactly.
+// Increase returns a counter's growth over roughly the last span, and the exact duration covered.
 func (s *Store) Increase(key Key, span time.Duration) (sum float64, in time.Duration) {
 	values, step := s.Window(key, span)
 	for i, v := range values {
@@ -206,7 +208,7 @@ func (s *Store) Increase(key Key, span time.Duration) (sum float64, in time.Dura
 	return sum, in
 }
 
-// Delta is by how much a gauge has changed in about the last span, and in what time exactly.
+// Delta returns a gauge's change over roughly the last span, and the exact duration covered.
 func (s *Store) Delta(key Key, span time.Duration) (change float64, in time.Duration) {
 	values, step := s.Window(key, span)
 	if len(values) < 2 {
@@ -216,7 +218,7 @@ func (s *Store) Delta(key Key, span time.Duration) (change float64, in time.Dura
 		time.Duration(len(values)-2)*step + s.LastStep(step)
 }
 
-// PerSecond makes a rate of what Increase or Delta return.
+// PerSecond converts the result of Increase or Delta to a rate.
 func PerSecond(amount float64, in time.Duration) float64 {
 	return amount / max(in.Seconds(), 1)
 }

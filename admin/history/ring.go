@@ -2,7 +2,7 @@ package history
 
 import "time"
 
-// ring has a value for each of the last steps. Slot n is the time above n steps up to n+1.
+// ring holds one value for each recent step. Slot n covers the interval (n, n+1], in steps.
 type ring struct {
 	step   time.Duration
 	values []float32
@@ -12,8 +12,9 @@ func (r *ring) span() time.Duration { return r.step * time.Duration(len(r.values
 
 func (r *ring) slot(t time.Duration) int { return int((t - 1) / r.step) }
 
-// fill takes the time between two samples. A rate was its value all the while, and a slot has its
-// mean; a gauge has moved evenly from its value before, and a slot has that at its end.
+// fill records the interval between two samples. A rate is taken as constant over the interval, and
+// each slot stores its mean. A gauge is interpolated linearly from before, and each slot stores its
+// final value.
 func (r *ring) fill(from, to time.Duration, before, value float64, rate bool) {
 	last := r.slot(to)
 	for n := max(r.slot(from+1), last-len(r.values)+1); n <= last; n++ {
