@@ -16,17 +16,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// stragglerWait is how long the other brokers are waited for once one has answered.
+// stragglerWait is how long to wait for the remaining brokers after the first response.
 const stragglerWait = 3 * time.Second
 
-// answer is one broker's report, or why there is none.
+// answer is one broker's report or error.
 type answer[T any] struct {
 	pulsemq.Broker
 	document T
 	err      error
 }
 
-// askAll asks every broker for a report. It fails when none gives it.
+// askAll requests a report from every broker. It fails only if no broker returns one.
 func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any) ([]answer[T],
 	error) {
 	brokers, err := a.Brokers(ctx)
@@ -71,7 +71,8 @@ func askAll[T any](ctx context.Context, a *pulsemq.Admin, name string, query any
 	return answers, nil
 }
 
-// GetHistory adds up the history of the brokers that answer, or of one node; 0 is all.
+// GetHistory returns the history of one node, or if node is 0, the sum over all brokers that
+// respond.
 func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 	q report.HistoryQuery) (report.History, error) {
 	answers, err := askAll[report.History](ctx, a, report.OfHistory, q)
@@ -97,7 +98,7 @@ func GetHistory(ctx context.Context, a *pulsemq.Admin, node uint32,
 	return sum, err
 }
 
-// ListEvents returns the events of the brokers that answer, the newest first.
+// ListEvents returns the events of the brokers that respond, newest first.
 func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, err error) {
 	answers, err := askAll[[]report.Event](ctx, a, report.OfEvents, nil)
 	for _, one := range answers {
@@ -110,7 +111,7 @@ func ListEvents(ctx context.Context, a *pulsemq.Admin) (events []report.Event, e
 	return events, err
 }
 
-// ListSettings returns the settings of the brokers that answer, by node.
+// ListSettings returns the settings of the brokers that respond, by node.
 func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Setting, error) {
 	answers, err := askAll[[]report.Setting](ctx, a, report.OfSettings, nil)
 	settings := map[uint32][]report.Setting{}
@@ -122,7 +123,7 @@ func ListSettings(ctx context.Context, a *pulsemq.Admin) (map[uint32][]report.Se
 	return settings, err
 }
 
-// ListConnections returns the busiest connections of the brokers that answer.
+// ListConnections returns the busiest connections of the brokers that respond.
 func ListConnections(ctx context.Context, a *pulsemq.Admin,
 	q report.ConnectionQuery) (report.Connections, error) {
 	answers, err := askAll[report.Connections](ctx, a, report.OfConnections, q)
@@ -135,7 +136,7 @@ func ListConnections(ctx context.Context, a *pulsemq.Admin,
 	return list, err
 }
 
-// ErrNoConnection says that a connection is not open.
+// ErrNoConnection means that the connection is not open.
 var ErrNoConnection = errors.New("no such connection")
 
 // CloseConnection finds a connection, and closes it when execute is set.

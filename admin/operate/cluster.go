@@ -11,13 +11,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ClusterState is one look at a cluster.
+// ClusterState is a snapshot of a cluster.
 type ClusterState struct {
 	pulsemq.ClusterDescription
 	Partitions []pulsemq.PartitionReplicas // by topic and number
 }
 
-// LookAtCluster asks all nodes. It works while any of them answers.
+// LookAtCluster queries all nodes. It succeeds as long as any node responds.
 func LookAtCluster(ctx context.Context, a *pulsemq.Admin) (*ClusterState, error) {
 	d, err := a.DescribeCluster(ctx)
 	if err != nil {
@@ -27,7 +27,7 @@ func LookAtCluster(ctx context.Context, a *pulsemq.Admin) (*ClusterState, error)
 	return &ClusterState{d, partitions}, err
 }
 
-// Partition is empty when there is no such partition.
+// Partition returns a partition's replicas. The result is empty if the partition does not exist.
 func (c *ClusterState) Partition(topic string, number uint32) *pulsemq.PartitionReplicas {
 	i, found := sort.Find(len(c.Partitions), func(i int) int {
 		p := &c.Partitions[i]
@@ -39,7 +39,7 @@ func (c *ClusterState) Partition(topic string, number uint32) *pulsemq.Partition
 	return &pulsemq.PartitionReplicas{}
 }
 
-// Node has the id 0 when there is no such node.
+// Node returns the node with the given ID, or a Node with ID 0 if there is none.
 func (c *ClusterState) Node(id uint32) pulsemq.Node {
 	for _, n := range c.Nodes {
 		if n.ID == id {
@@ -49,7 +49,7 @@ func (c *ClusterState) Node(id uint32) pulsemq.Node {
 	return pulsemq.Node{}
 }
 
-// ClusterInfo is a cluster in JSON output. Partitions include those that keep the groups.
+// ClusterInfo is a cluster in JSON output. Partition counts include those that store group state.
 type ClusterInfo struct {
 	Cluster         string `json:"cluster"`
 	Nodes           int    `json:"nodes"`
@@ -57,13 +57,13 @@ type ClusterInfo struct {
 	Topics          int    `json:"topics"`
 	Partitions      int    `json:"partitions"`
 	Unavailable     int    `json:"unavailable"`      // without a leader
-	UnderReplicated int    `json:"under_replicated"` // with one
+	UnderReplicated int    `json:"under_replicated"` // with a leader
 	Moving          int    `json:"moving"`
 	Controller      uint32 `json:"controller"`
 	Level           uint16 `json:"level"`
 }
 
-// Info counts.
+// Info returns the cluster's summary counts.
 func (c *ClusterState) Info() ClusterInfo {
 	info := ClusterInfo{Cluster: c.ID, Nodes: len(c.Nodes), Partitions: len(c.Partitions),
 		Moving: len(c.Moves), Controller: c.Controller, Level: c.Level}
@@ -97,7 +97,7 @@ type ClusterNode struct {
 	Rack     string `json:"rack"`
 }
 
-// ListNodes lists them in the order of Nodes.
+// ListNodes returns the nodes in the order of Nodes.
 func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
 	for _, n := range c.Nodes {
 		role := "learner"
@@ -112,14 +112,14 @@ func (c *ClusterState) ListNodes() (nodes []ClusterNode) {
 	return nodes
 }
 
-// ClusterHealth is a verdict in JSON output.
+// ClusterHealth is the result of a health check, in JSON output.
 type ClusterHealth struct {
 	Healthy bool `json:"healthy"`
 	ClusterInfo
 	Problems []string `json:"problems"`
 }
 
-// Health says whether every node is there and every partition has its replicas.
+// Health reports whether every node is up and every partition is fully replicated.
 func (c *ClusterState) Health() ClusterHealth {
 	h := ClusterHealth{ClusterInfo: c.Info(), Problems: []string{}}
 	problem := func(format string, args ...any) {

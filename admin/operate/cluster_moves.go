@@ -9,7 +9,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// transferLookEvery is the pause between two looks at a leader that is being transferred.
+// transferLookEvery is the polling interval during a leader transfer.
 const transferLookEvery = 50 * time.Millisecond
 
 // PlannedMove is a partition that gets other replicas, or another leader.
@@ -23,8 +23,8 @@ type PlannedMove struct {
 	Bytes        uint64   `json:"bytes"`
 }
 
-// MovesLeft are the moves that concern an order, or all for nil, with the bytes that their new
-// replicas still lack.
+// MovesLeft returns the pending moves that match concerns (all moves if it is nil), and the bytes
+// that their new replicas still have to copy.
 func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []PlannedMove,
 	total uint64) {
 	moves = []PlannedMove{}
@@ -55,7 +55,8 @@ func (c *ClusterState) MovesLeft(concerns func(pulsemq.Move) bool) (moves []Plan
 	return moves, total
 }
 
-// TransferLeader asks until there is nothing left to do: the cluster does not remember the order.
+// TransferLeader repeats the request until the transfer is complete, because the cluster does not
+// persist it.
 func TransferLeader(ctx context.Context, a *pulsemq.Admin, topic string,
 	partition, to uint32) error {
 	for wait := transferLookEvery; ; wait *= 2 {

@@ -34,14 +34,14 @@ type partitionName struct {
 	number uint32
 }
 
-// PartitionFilter says which partitions are listed; the zero value takes all.
+// PartitionFilter selects partitions to list. The zero value matches all partitions.
 type PartitionFilter struct {
 	Topics            []string
 	Node              uint32
 	Unhealthy, Moving bool
 }
 
-// ListPartitions lists those that a filter takes.
+// ListPartitions returns the partitions that match a filter.
 func (c *ClusterState) ListPartitions(f PartitionFilter) (list []ClusterPartition, err error) {
 	for _, topic := range f.Topics {
 		if c.Partition(topic, 0).Topic == "" {

@@ -15,7 +15,7 @@ import (
 type Quorum struct {
 	Voters []Voter `json:"voters"`
 	Wanted int     `json:"wanted" doc:"How many voters the cluster should have."`
-	// Tolerates is 0 without a majority too.
+	// Tolerates is also 0 if the quorum is already lost.
 	Tolerates     int      `json:"tolerates" doc:"How many more voters can fail before the cluster loses its controller."`
 	CriticalRacks []string `json:"critical_racks" doc:"The racks whose loss would leave no majority of the voters."`
 	Summary       string   `json:"summary"`

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// StopCheck says whether a node can be stopped, in JSON output.
+// StopCheck reports whether a node can be stopped, in JSON output.
 type StopCheck struct {
 	Node     uint32   `json:"node"`
 	Safe     bool     `json:"safe"`

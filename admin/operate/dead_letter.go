@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// DeadLetterTopic is a topic that others name as theirs.
+// DeadLetterTopic is a topic that other topics use for dead-lettered messages.
 type DeadLetterTopic struct {
 	Topic   string   `json:"topic"`
 	Sources []string `json:"sources"`
@@ -20,10 +20,10 @@ type DeadLetterTopic struct {
 	Partitions []pulsemq.PartitionDescription `json:"-"`
 }
 
-// describersMax bounds the topics that are described at a time.
+// describersMax limits the topics that are described concurrently.
 const describersMax = 16
 
-// DeadLetterTopics are the topics that others name, by name.
+// DeadLetterTopics returns the dead-letter topics, sorted by name.
 func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic, error) {
 	var mu sync.Mutex
 	var failed error
@@ -43,7 +43,7 @@ func DeadLetterTopics(ctx context.Context, a *pulsemq.Admin) ([]*DeadLetterTopic
 			mu.Lock()
 			defer mu.Unlock()
 			if errors.Is(err, pulsemq.ErrUnknownTopic) {
-				return // it was deleted in this moment
+				return // it was just deleted
 			}
 			if err != nil {
 				failed = errors.Join(failed, err)
@@ -96,10 +96,11 @@ func settingOf(d *pulsemq.TopicDescription, key string) string {
 	return ""
 }
 
-// ErrNoDeadLetters says that no other topic names a topic: its records are somebody's data.
+// ErrNoDeadLetters means that no topic uses this topic for dead letters, so its records are
+// ordinary data.
 var ErrNoDeadLetters = errors.New("is not a dead-letter topic (no topic's dead.letter.topic setting refers to it)")
 
-// Purge counts the letters of a dead-letter topic, and deletes them with execute.
+// Purge counts the messages in a dead-letter topic, and deletes them if execute is set.
 func Purge(ctx context.Context, a *pulsemq.Admin, topic string, execute bool) (int64, error) {
 	if _, err := a.DescribeTopic(ctx, topic); err != nil {
 		return 0, err

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// reasonLettersMax bounds the letters that are read for their reasons: the newest ones.
+	// reasonLettersMax limits how many of the newest dead-lettered messages are read to count
+	// reasons.
 	reasonLettersMax = 20_000
 	reasonsMax       = 50
 )
 
-// Reason is why some letters died.
+// Reason is a failure reason shared by dead-lettered messages.
 type Reason struct {
 	Topic   string    `json:"topic" doc:"The topic in which the messages failed."`
 	Group   string    `json:"group"`
@@ -28,7 +29,7 @@ type Reason struct {
 	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if its filters are exactly this topic, group, reason and text. Absent if the groups that store replay progress cannot be read."`
 }
 
-// Reasons are the letters of a topic by why they died.
+// Reasons groups a topic's dead-lettered messages by failure reason.
 type Reasons struct {
 	Items   []Reason `json:"items" doc:"The 50 most frequent reasons."`
 	Reasons int      `json:"reasons" doc:"The number of distinct reasons found."`
@@ -36,14 +37,14 @@ type Reasons struct {
 	Looked  int64    `json:"looked" doc:"The number of messages sampled, from the newest 20,000."`
 }
 
-// CountReasons reads the newest letters of a dead-letter topic.
+// CountReasons counts the failure reasons of the newest messages in a dead-letter topic.
 func CountReasons(ctx context.Context, c *pulsemq.Client, topic string) (Reasons, error) {
 	all := Reasons{Items: []Reason{}}
 	partitions, err := partitionsOf(ctx, c.Admin(), topic, AllPartitions)
 	if err != nil {
 		return all, err
 	}
-	replays, _ := replaysOf(ctx, c.Admin(), topic) // who may not see them still learns the reasons
+	replays, _ := replaysOf(ctx, c.Admin(), topic) // reasons don't need permission to see replays
 	places, read := map[Reason]int{}, 0
 	count := func(r *pulsemq.Record) bool {
 		all.Looked++

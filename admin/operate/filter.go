@@ -12,7 +12,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Filter chooses records: all of its terms must hold.
+// Filter selects the records that match all of its terms.
 type Filter []func(*pulsemq.Record) bool
 
 var (
@@ -51,7 +51,7 @@ func ParseFilter(text string) (Filter, error) {
 	return filter, nil
 }
 
-// Holds says whether a record is chosen.
+// Holds reports whether a record matches the filter.
 func (f Filter) Holds(r *pulsemq.Record) bool {
 	return !slices.ContainsFunc(f, func(term func(*pulsemq.Record) bool) bool { return !term(r) })
 }
@@ -94,7 +94,7 @@ func compares(path []string, operator, operand string) func(*pulsemq.Record) boo
 	}
 }
 
-// member is the JSON at a path, nil when there is none.
+// member returns the JSON value at a path, or nil if there is none.
 func member(value json.RawMessage, path []string) json.RawMessage {
 	for _, step := range path {
 		var object map[string]json.RawMessage
@@ -112,7 +112,8 @@ func member(value json.RawMessage, path []string) json.RawMessage {
 	return value
 }
 
-// compare orders two numbers, or two texts. Whole numbers are exact: ids pass 2^53.
+// compare orders two numbers or two strings. Integers are compared exactly, because IDs can exceed
+// 2^53.
 func compare(a, b string) (order int, comparable bool) {
 	i, errA := strconv.ParseInt(a, 10, 64)
 	j, errB := strconv.ParseInt(b, 10, 64)

@@ -7,18 +7,18 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// InputError is a request that cannot be right as it was given.
+// InputError is an error caused by invalid input.
 type InputError struct{ error }
 
 func (e InputError) Unwrap() error { return e.error }
 
-// Inputf makes an InputError.
+// Inputf returns a formatted InputError.
 func Inputf(format string, args ...any) error { return InputError{fmt.Errorf(format, args...)} }
 
-// AllPartitions stands where one partition of a topic may be chosen.
+// AllPartitions selects every partition wherever a single partition can be specified.
 const AllPartitions = -1
 
-// partitionsOf are the chosen partitions of a topic. It fails when one of them cannot be asked.
+// partitionsOf returns the selected partitions of a topic. It fails if any is unavailable.
 func partitionsOf(ctx context.Context, a *pulsemq.Admin, topic string,
 	partition int64) ([]pulsemq.PartitionDescription, error) {
 	d, err := a.DescribeTopic(ctx, topic)

@@ -13,13 +13,13 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// What a sample of keys costs, unless it is given less.
+// Default limits on the cost of a key sample.
 const (
 	KeyMessagesMax = 20_000
 	KeysShownMax   = 1000
 
 	keyTime = 5 * time.Second
-	// keyReadersMax bounds the partitions that are read at a time.
+	// keyReadersMax limits the partitions that are read concurrently.
 	keyReadersMax    = 8
 	keyShownBytesMax = 1 << 10
 	// keyStepMin is how many offsets are read first, to learn how large their messages are.
@@ -28,27 +28,27 @@ const (
 
 // KeySample counts the keys of a topic's newest messages.
 //
-// The newest hundred of each partition would make a key of a quiet partition look as hot as one of
-// a busy partition. So all partitions are read from the same moment on, and one that is not read
-// to its end counts for as many messages as it has had since.
+// Reading a fixed number of messages per partition would make a key in a quiet partition look as
+// hot as a key in a busy partition. So all partitions are sampled from the same point in time, and
+// the counts of a partially read partition are scaled to its message count since then.
 type KeySample struct {
 	Topic     string
 	Partition int64 // or AllPartitions
-	Limit     int   // keys in the answer
+	Limit     int   // maximum keys in the result
 
-	// Every partition that is read gives one message at least, which may pass these.
+	// Each sampled partition contributes at least one message, even if that exceeds these limits.
 	Messages int64
 	Bytes    int
-	Time     time.Duration // after which no further partition is begun
+	Time     time.Duration // no new partition is started after this long
 }
 
-// NewKeySample has the usual bounds.
+// NewKeySample returns a KeySample with the default limits.
 func NewKeySample(topic string, partition int64, limit int) KeySample {
 	return KeySample{Topic: topic, Partition: partition, Limit: limit, Messages: KeyMessagesMax,
 		Bytes: searchBytes, Time: keyTime}
 }
 
-// KeyShare is how frequent a key is in one partition.
+// KeyShare is the frequency of a key in one partition.
 type KeyShare struct {
 	Key       *string `json:"key,omitempty" doc:"The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null."`
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
@@ -72,15 +72,15 @@ type Keys struct {
 	Ahead  bool       `json:"ahead,omitempty" doc:"True if some timestamps are in the future, so their partitions may be overrepresented."`
 }
 
-// stretch is the end of a partition, [base, next), and what was read of it.
+// stretch is the tail of a partition, [base, next), and the results of reading it.
 type stretch struct {
 	partition  uint32
 	base, next int64
 
-	keys           map[string]int64 // nil: it was not read
+	keys           map[string]int64 // nil if the stretch was not read
 	keyless        int64
 	looked         int64
-	messages       float64 // that the whole stretch has, as far as is known
+	messages       float64 // estimated total for the stretch
 	oldest, newest time.Time
 }
 
@@ -107,7 +107,7 @@ func (s KeySample) Run(ctx context.Context, c *pulsemq.Client) (Keys, error) {
 			stored += p.SizeBytes
 		}
 	}
-	if stored > uint64(s.Bytes) { // of large messages fewer, so that it is the newest that are read
+	if stored > uint64(s.Bytes) { // large messages: read fewer, but the newest
 		fit := float64(offsetsIn(stretches)) * float64(s.Bytes) / float64(stored)
 		s.Messages = min(s.Messages, int64(fit)+1)
 	}
@@ -126,15 +126,16 @@ func (s KeySample) Run(ctx context.Context, c *pulsemq.Client) (Keys, error) {
 	return s.rank(stretches), nil
 }
 
-// newest cuts the partitions at one moment, since which they have between half and all of the
-// messages wanted. They have more when too many share a millisecond, and fewer past the deadline.
+// newest picks a point in time after which the partitions hold between half and all of the wanted
+// number of messages. There may be more if many share a millisecond, or fewer if the deadline
+// passes.
 func (s KeySample) newest(ctx context.Context, a *pulsemq.Admin, whole []stretch,
 	deadline time.Time) ([]stretch, error) {
 	last, err := s.lookUp(ctx, a, whole, pulsemq.OffsetMaxTimestamp())
 	if err != nil {
 		return nil, err
 	}
-	// Since early there are too many, since late too few. Steps back grow, then halve what is left.
+	// early gives too many messages and late too few. Step back with growing steps, then bisect.
 	early, late, step := int64(-1), int64(0), time.Second.Milliseconds()
 	for _, o := range last {
 		late = max(late, jsonTime(o.Timestamp).UnixMilli()+1)
@@ -166,7 +167,7 @@ func (s KeySample) newest(ctx context.Context, a *pulsemq.Admin, whole []stretch
 	}
 }
 
-// lookUp leaves out the partitions that have no such record.
+// lookUp omits partitions that have no matching record.
 func (s KeySample) lookUp(ctx context.Context, a *pulsemq.Admin, stretches []stretch,
 	spec pulsemq.OffsetSpec) (map[uint32]pulsemq.PartitionOffset, error) {
 	var numbers []uint32
@@ -186,7 +187,8 @@ func (s KeySample) lookUp(ctx context.Context, a *pulsemq.Admin, stretches []str
 	return found, err
 }
 
-// read gives each partition its part of the bounds. The busiest come first: a hot key is there.
+// read divides the limits among the partitions. It reads the busiest first, because hot keys are
+// most likely there.
 func (s KeySample) read(ctx context.Context, c *pulsemq.Client, stretches []stretch,
 	deadline time.Time) error {
 	slices.SortStableFunc(stretches, func(a, b stretch) int {
@@ -212,14 +214,15 @@ func (s KeySample) read(ctx context.Context, c *pulsemq.Client, stretches []stre
 	return nil
 }
 
-// count reads one partition and says how many bytes that were. It steps back from the end, so that
-// it is the oldest messages for which no bytes are left: compressed ones are larger than they seem.
+// count reads one partition and returns the number of bytes read. It works backward from the end,
+// so the oldest messages are skipped if the budget runs out, as it can when compressed messages
+// expand.
 func (s KeySample) count(ctx context.Context, c *pulsemq.Client, p *stretch,
 	part float64) (read int, err error) {
 	first := max(p.base, p.next-int64(math.Ceil(part*float64(s.Messages))))
 	allowed := int(part * float64(s.Bytes))
 	p.keys = map[string]int64{}
-	var offsets int64 // that were gone through
+	var offsets int64 // number of offsets scanned
 	for base := p.next; base > first && read <= allowed && err == nil; {
 		next := base
 		base = max(first, base-max(keyStepMin, 1+offsets*int64(allowed-read)/int64(max(read, 1))))

@@ -11,15 +11,15 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// Letter is a record of a dead-letter topic. Whoever wrote one without provenance, it was no queue
+// Letter is a record in a dead-letter topic. A record without provenance was not written by a queue
 // group.
 type Letter struct {
 	*pulsemq.Record
 	Provenance deadletter.Provenance
-	Foreign    error // why it is no dead letter
+	Foreign    error // why the record is not a dead-lettered message
 }
 
-// NewLetter reads where a record comes from.
+// NewLetter parses a record's provenance.
 func NewLetter(r *pulsemq.Record) Letter {
 	headers := make([]proto.Header, len(r.Headers))
 	for i, h := range r.Headers {
@@ -30,7 +30,7 @@ func NewLetter(r *pulsemq.Record) Letter {
 	return l
 }
 
-// own are the headers that the record had before it died.
+// own returns the headers that the record had before it was dead-lettered.
 func (l *Letter) own() (headers []pulsemq.Header) {
 	for _, h := range l.Headers {
 		if !strings.HasPrefix(h.Key, deadletter.HeaderPrefix) {
@@ -40,10 +40,10 @@ func (l *Letter) own() (headers []pulsemq.Header) {
 	return headers
 }
 
-// LetterFilter is a condition on letters: a field has exactly a value.
+// LetterFilter matches dead-lettered messages in which a field equals a value.
 type LetterFilter struct{ name, value string }
 
-// letterFields are what a filter may name, besides header.NAME.
+// letterFields lists the fields that a filter can use, in addition to header.NAME.
 var letterFields = []string{"topic", "partition", "offset", "group", "reason", "attempts", "key",
 	"id", "text", messageFilter}
 
@@ -60,7 +60,7 @@ func (f *LetterFilter) position() (partition uint32, offset int64, ok bool) {
 	return partition, offset, err == nil && offset >= 0 && *f == positionFilter(partition, offset)
 }
 
-// NewLetterFilter checks the name.
+// NewLetterFilter validates the field name and returns a filter.
 func NewLetterFilter(name, value string) (LetterFilter, error) {
 	if header, is := strings.CutPrefix(name, "header."); (!is || header == "") &&
 		!slices.Contains(letterFields, name) {
@@ -74,7 +74,7 @@ func NewLetterFilter(name, value string) (LetterFilter, error) {
 	return f, nil
 }
 
-// holds says whether a letter has it. A record without provenance has none of its fields.
+// holds reports whether a message matches. A record without provenance has no provenance fields.
 func (f *LetterFilter) holds(l *Letter) bool {
 	p := &l.Provenance
 	if header, is := strings.CutPrefix(f.name, "header."); is {
@@ -113,7 +113,7 @@ func (f *LetterFilter) holds(l *Letter) bool {
 	return strconv.FormatUint(uint64(p.Attempts), 10) == f.value
 }
 
-// AllHold says whether a letter passes the filters.
+// AllHold reports whether a dead-lettered message matches all filters.
 func AllHold(filters []LetterFilter, l *Letter) bool {
 	for i := range filters {
 		if !filters[i].holds(l) {

@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Verdict is one yes or no before maintenance.
+// Verdict is the result of a pre-maintenance check.
 type Verdict struct {
 	OK         bool     `json:"ok"`
 	Objections []string `json:"objections"`
@@ -32,14 +32,14 @@ func (v *Verdict) note(format string, args ...any) {
 	v.Notes = append(v.Notes, fmt.Sprintf(format, args...))
 }
 
-// Maintenance is what the checks before a restart look at.
+// Maintenance is the cluster state that the pre-restart checks use.
 type Maintenance struct {
 	Overview
 	Cluster *ClusterState
 }
 
-// PrepareMaintenance asks every node. The figures of an overview may be a second old, so replicas
-// are asked for as they stand now.
+// PrepareMaintenance queries every node. An overview's metrics may be a second old, so it fetches
+// the current replica state separately.
 func PrepareMaintenance(ctx context.Context, a *pulsemq.Admin) (m Maintenance, err error) {
 	if m.Overview, err = GetOverview(ctx, a); err == nil {
 		m.Cluster, err = LookAtCluster(ctx, a)
@@ -47,7 +47,7 @@ func PrepareMaintenance(ctx context.Context, a *pulsemq.Admin) (m Maintenance, e
 	return m, err
 }
 
-// CheckRestart says whether a node may be restarted now; 0 is any of them.
+// CheckRestart reports whether a node can be restarted now. Node 0 means any node.
 func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	v := yes()
 	for _, problem := range m.Cluster.Health().Problems {
@@ -82,8 +82,8 @@ func (m *Maintenance) CheckRestart(node uint32) Verdict {
 	return v
 }
 
-// Outdated are the nodes that are not known to run a version, in the order in which to upgrade
-// them: the controller last, so that it changes once.
+// Outdated returns the nodes that are not known to run a version, in upgrade order. The controller
+// is last, so that it changes only once.
 func (m *Maintenance) Outdated(version string) []uint32 {
 	nodes, last := []uint32{}, []uint32{}
 	for _, n := range m.Cluster.Nodes {
@@ -98,7 +98,7 @@ func (m *Maintenance) Outdated(version string) []uint32 {
 	return append(nodes, last...)
 }
 
-// CheckUpgrade says whether the brokers may be restarted with another build, one after the other.
+// CheckUpgrade reports whether a rolling restart with another build is safe.
 func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdict, error) {
 	m, err := PrepareMaintenance(ctx, a)
 	if errors.Is(err, pulsemq.ErrUnknownCommand) {
@@ -129,8 +129,8 @@ func CheckUpgrade(ctx context.Context, a *pulsemq.Admin, to report.Build) (Verdi
 	return v, cmp.Or(err, v.checkClients(ctx, a, to))
 }
 
-// checkClients objects to a build that drops what connected clients send. Of other clients nothing
-// is known, so whatever it drops is noted.
+// checkClients rejects a build that drops a command version that connected clients use. Nothing is
+// known about other clients, so any dropped version also gets a note.
 func (v *Verdict) checkClients(ctx context.Context, a *pulsemq.Admin, to report.Build) error {
 	var dropped []string
 	for _, c := range proto.Commands() {

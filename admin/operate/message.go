@@ -11,16 +11,17 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// ShownBytesMax is how much of a record a search shows.
+// ShownBytesMax limits the bytes of a record that a search shows.
 const ShownBytesMax = 64 << 10
 
-// Value is bytes in JSON: text when they are UTF-8, else Base64, and neither when they are null.
+// Value represents bytes in JSON: as text if they are UTF-8, otherwise as Base64. Null sets neither
+// field.
 type Value struct {
 	Text   *string `json:"value,omitempty" doc:"The value, if it is valid UTF-8. If both value and value_base64 are absent, the value is null."`
 	Base64 []byte  `json:"value_base64,omitempty"`
 }
 
-// Bytes are the value's.
+// Bytes returns the value's bytes.
 func (v Value) Bytes() []byte {
 	if v.Text != nil {
 		return append([]byte{}, *v.Text...)
@@ -34,7 +35,7 @@ type Header struct {
 	Value
 }
 
-// Content is what a producer gives a record.
+// Content is the part of a record that the producer supplies.
 type Content struct {
 	Key       *string `json:"key,omitempty" doc:"The key, if it is valid UTF-8. If both key and key_base64 are absent, the key is null."`
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
@@ -52,14 +53,14 @@ type Message struct {
 	Cut        bool `json:"cut,omitempty" doc:"True if the message was truncated to 64 KiB for display. The stored message is complete."`
 }
 
-// timeMax is the last that JSON's times can say.
+// timeMax is the latest time that can be encoded in JSON.
 var timeMax = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 
 func jsonTime(t time.Time) time.Time {
 	return time.UnixMilli(min(t.UnixMilli(), timeMax.UnixMilli())).UTC()
 }
 
-// NewMessage copies up to so many bytes of a record.
+// NewMessage copies up to room bytes of a record.
 func NewMessage(r *pulsemq.Record, room int) Message {
 	m := Message{Partition: r.Partition, Offset: r.Offset, Time: jsonTime(r.Timestamp),
 		ValueBytes: len(r.Value)}
@@ -87,7 +88,7 @@ func NewMessage(r *pulsemq.Record, room int) Message {
 	return m
 }
 
-// headerBytes is about what an empty header takes in memory.
+// headerBytes is the approximate memory size of an empty header.
 const headerBytes = 64
 
 func recordBytes(r *pulsemq.Record) int {
@@ -98,8 +99,8 @@ func recordBytes(r *pulsemq.Record) int {
 	return size
 }
 
-// readRange passes on the records of a partition from base up to next, while each returns true.
-// What is damaged or has been deleted meanwhile is passed over.
+// readRange calls each for a partition's records in [base, next), until it returns false. It skips
+// records that are corrupt or have since been deleted.
 func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition uint32,
 	base, next int64, each func(*pulsemq.Record) bool) error {
 	consumer, err := c.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true),
@@ -126,8 +127,8 @@ func readRange(ctx context.Context, c *pulsemq.Client, topic string, partition u
 	return nil
 }
 
-// passedOver says whether a consumer only tells of records that it has left out. A batch
-// that is too large to decompress is intact, so it is an error.
+// passedOver reports whether a consumer error is only a notice of skipped records. A batch that is
+// too large to decompress is intact, so that is a real error.
 func passedOver(err error) bool {
 	about, is := errors.AsType[*pulsemq.PartitionError](err)
 	return is && !about.Stopped && !errors.Is(err, pulsemq.ErrBatchTooLarge)

@@ -8,16 +8,16 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Unix times are told apart by their size: each unit covers 1973 to 5138 (nanoseconds to 2262,
-// where their numbers end) and the ranges do not touch. What is smaller counts milliseconds from
-// 1970 on.
+// The unit of a Unix time is inferred from its magnitude. Each unit covers the years 1973 to 5138
+// (nanoseconds overflow in 2262), and the ranges don't overlap. Smaller values are milliseconds
+// since 1970.
 const (
 	UnixSecondsMin = 100_000_000
 	unixMillisMin  = UnixSecondsMin * 1000
 	unixMicrosMin  = unixMillisMin * 1000
 	unixNanosMin   = unixMicrosMin * 1000
 
-	secondsDigits = 10 // of this age
+	secondsDigits = 10 // for present-day times
 )
 
 func unixMoment(number int64) time.Time {
@@ -38,8 +38,8 @@ var (
 	zonelessLayouts = []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
 )
 
-// ParseMoment reads a TIME. It may begin with the @ that tells a Unix time from an offset where
-// both are allowed. flag is what it was given for.
+// ParseMoment parses a TIME argument. It may start with @, which distinguishes a Unix time from an
+// offset where both are allowed. flag names the argument in errors.
 func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
 	moment := strings.TrimPrefix(text, "@")
 	if moment == "now" {
@@ -50,7 +50,7 @@ func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
 		return unixMoment(number), nil
 	}
 	if whole, fraction, is := strings.Cut(moment, "."); is && len(whole) == secondsDigits {
-		// seconds, as many languages give them
+		// Fractional seconds, as many languages print them.
 		if d, err := time.ParseDuration("0." + fraction + "s"); err == nil {
 			if seconds, err := strconv.ParseInt(whole, 10, 64); err == nil &&
 				seconds >= UnixSecondsMin {
@@ -64,7 +64,7 @@ func ParseMoment(flag, text string, now time.Time) (time.Time, error) {
 		}
 	}
 	if len(moment) > len(time.DateOnly) && moment[len(time.DateOnly)] == ' ' {
-		// as programs print it for people
+		// The human-readable form, with a space instead of the T.
 		moment = moment[:len(time.DateOnly)] + "T" + moment[len(time.DateOnly)+1:]
 	}
 	for _, layout := range momentLayouts {

@@ -7,24 +7,25 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Move is how an offset of one partition changes.
+// Move is a change to one partition's offset.
 type Move struct {
 	Partition uint32 `json:"partition"`
 	From      int64  `json:"from" doc:"The previous offset, or -1 if the group had not committed one."`
 	To        int64  `json:"to"`
 }
 
-// Seek sets how far a group has come in a topic.
+// Seek resets a group's offsets in a topic.
 type Seek struct {
 	Group, Topic string
 	Partition    int64  // or AllPartitions
-	To           *Place // nil: by Shift
+	To           *Place // if nil, Shift is used
 	Shift        int64
 	Force        bool // remove the members
 	Execute      bool
 }
 
-// Run returns the moves, and makes them with Execute. A group that does not exist is made.
+// Run returns the offset changes, and applies them if Execute is set. It creates the group if it
+// does not exist.
 func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 	partitions, err := partitionsOf(ctx, a, s.Topic, s.Partition)
 	if err != nil {
@@ -65,8 +66,8 @@ func (s Seek) Run(ctx context.Context, a *pulsemq.Admin) ([]Move, error) {
 	return moves, err
 }
 
-// Trim returns how the starts of a topic's partitions move when the records before a place are
-// deleted, and deletes them with execute. With an error it returns what was done before.
+// Trim returns how each partition's start offset changes if the records before a position are
+// deleted, and deletes them if execute is set. On error, it returns the changes already made.
 func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, before Place,
 	execute bool) ([]Move, error) {
 	partitions, err := partitionsOf(ctx, a, topic, partition)
@@ -98,7 +99,7 @@ func Trim(ctx context.Context, a *pulsemq.Admin, topic string, partition int64, 
 	return moves, nil
 }
 
-// Distance is the number of offsets that moves pass over.
+// Distance returns the total number of offsets that the moves span.
 func Distance(moves []Move) (sum int64) {
 	for _, m := range moves {
 		sum += m.To - m.From
@@ -106,7 +107,7 @@ func Distance(moves []Move) (sum int64) {
 	return sum
 }
 
-// resolve finds the place in each partition, or the nearest that it holds.
+// resolve finds the position in each partition, clamped to the partition's range.
 func (p Place) resolve(ctx context.Context, a *pulsemq.Admin, topic string,
 	partitions []pulsemq.PartitionDescription) (map[uint32]int64, error) {
 	var timed []pulsemq.PartitionOffset

@@ -1,5 +1,5 @@
-// Package operate is what operators do, as functions on the Go client. The command line and the
-// admin API both call them, so that the two cannot differ.
+// Package operate implements administrative operations on top of the Go client. The CLI and the
+// admin API both use it, so they behave the same.
 package operate
 
 import (
@@ -17,7 +17,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Overview is how a cluster is now.
+// Overview is the current state of a cluster.
 type Overview struct {
 	report.Traffic
 	Time     time.Time              `json:"time"`
@@ -27,7 +27,7 @@ type Overview struct {
 	Groups   []report.GroupActivity `json:"groups" doc:"The first 1,000 by name. The rest are combined under the name (others)."`
 }
 
-// GetOverview asks every broker, adds their figures up and judges them.
+// GetOverview queries every broker, sums their metrics and evaluates the alerts.
 func GetOverview(ctx context.Context, a *pulsemq.Admin) (Overview, error) {
 	answers, err := askAll[report.Status](ctx, a, report.OfStatus, nil)
 	if err != nil {
@@ -89,7 +89,7 @@ func merge(all []report.Status) Overview {
 	return o
 }
 
-// Internal says whether a topic is one of the broker's own.
+// Internal reports whether a topic is internal to the broker.
 func Internal(topic string) bool { return strings.HasPrefix(topic, "__") }
 
 func byName[T any](m map[string]T) []T {

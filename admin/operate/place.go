@@ -8,7 +8,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Place is a place in a log as people name it.
+// Place is a position in a log, as specified by a user.
 type Place struct {
 	kind   placeKind
 	offset int64
@@ -24,10 +24,10 @@ const (
 	placeMoment
 )
 
-// End is behind the last record.
+// End is the position after the last record.
 var End = Place{kind: placeEnd}
 
-// ParsePlace reads start, end, OFFSET or @TIME. A TIME that is no plain number needs no @.
+// ParsePlace parses start, end, OFFSET or @TIME. The @ is optional unless TIME is a plain number.
 func ParsePlace(flag, text string, now time.Time) (Place, error) {
 	switch text {
 	case "start":
@@ -46,7 +46,7 @@ func ParsePlace(flag, text string, now time.Time) (Place, error) {
 	return Place{kind: placeMoment, moment: moment}, err
 }
 
-// Start is where a consumer begins.
+// Start returns the position as a consumer's starting point.
 func (p Place) Start() pulsemq.Start {
 	switch p.kind {
 	case placeStart:
@@ -59,7 +59,7 @@ func (p Place) Start() pulsemq.Start {
 	return pulsemq.StartTime(p.moment)
 }
 
-// Spec is how a place that is no offset is looked up.
+// Spec returns the offset lookup for a position that is not a literal offset.
 func (p Place) Spec() pulsemq.OffsetSpec {
 	switch p.kind {
 	case placeStart:
@@ -70,5 +70,5 @@ func (p Place) Spec() pulsemq.OffsetSpec {
 	return pulsemq.OffsetAtTime(p.moment)
 }
 
-// Offset is the place, if it was given as one.
+// Offset returns the offset, and reports whether the position was given as an offset.
 func (p Place) Offset() (int64, bool) { return p.offset, p.kind == placeOffset }

@@ -120,7 +120,7 @@ func addTopicCounts(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary
 	}
 }
 
-// addDeadLettered counts what waits in the dead-letter topics that the caller may see.
+// addDeadLettered counts the pending messages in the dead-letter topics that the caller may see.
 func addDeadLettered(ctx context.Context, a *pulsemq.Admin, queues []QueueSummary) {
 	names := distinct(queues, func(q QueueSummary) []string { return q.DeadLetterTopics })
 	topics, _ := inParallel(names, func(name string) (*DeadLetterTopic, error) {

@@ -17,35 +17,35 @@ import (
 )
 
 const (
-	// ReplayRoundMax bounds the letters that are sent before how far it came is committed, and with
-	// that the records that come twice after a replay was killed.
+	// ReplayRoundMax limits the messages sent between progress commits, and therefore the
+	// duplicates after a replay is killed.
 	ReplayRoundMax = 500
-	// replayRoundTime is the longest that letters wait for that.
+	// replayRoundTime is the longest that sent messages wait for a progress commit.
 	replayRoundTime = time.Second
-	// replayTopicBytesMax is how much of a topic's name is in the name of its replay's group, which
-	// is bounded.
+	// replayTopicBytesMax limits the topic name within a replay's group name, whose length is
+	// limited.
 	replayTopicBytesMax = 150
 )
 
-// ReplayOptions says which dead letters go where.
+// ReplayOptions selects the dead-lettered messages to replay and their destination.
 type ReplayOptions struct {
 	Topic   string
-	To      string // "": each to the topic that it died in
+	To      string // if empty, the topic in which each message failed
 	Filters []LetterFilter
-	Rate    int // records a second at most; 0: no limit
+	Rate    int // maximum records per second; 0 is unlimited
 	Execute bool
-	Timeout time.Duration // of each step
+	Timeout time.Duration // per step
 
 	// AllGroups delivers each message to every queue group, not only to the one in which it failed.
 	// To implies it.
 	AllGroups bool
 
-	// PassedOver is told of letters that are damaged or were deleted meanwhile. It may be nil.
+	// PassedOver is called for messages that are corrupt or have been deleted. It may be nil.
 	PassedOver func(error)
 }
 
-// replayGroup names the group that keeps how far a replay has come. What makes the replay is in its
-// name.
+// replayGroup returns the name of the group that stores a replay's progress. The name is derived
+// from the parameters that identify the replay.
 func replayGroup(topic, to string, filters []LetterFilter) string {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q %q", topic, to)
@@ -64,11 +64,11 @@ func replayGroup(topic, to string, filters []LetterFilter) string {
 type Replayed struct {
 	Topic    string         `json:"topic"`
 	Group    string         `json:"group"`
-	Before   int64          `json:"before"` // letters that the same replay had behind it
+	Before   int64          `json:"before"` // messages covered by earlier runs of this replay
 	Records  int64          `json:"records"`
 	Targets  []ReplayTarget `json:"targets"`
-	Filtered int64          `json:"filtered"` // letters that the filters leave out
-	Foreign  int64          `json:"foreign"`  // records that are no dead letters
+	Filtered int64          `json:"filtered"` // messages excluded by the filters
+	Foreign  int64          `json:"foreign"`  // records that are not dead-lettered messages
 	Executed bool           `json:"executed"`
 
 	Singles int64 `json:"singles,omitempty" doc:"Messages that are skipped because they were already replayed on their own."`
@@ -78,13 +78,13 @@ type Replayed struct {
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`
 }
 
-// Replay is one run through the letters of a topic.
+// Replay is one pass over a dead-letter topic.
 type Replay struct {
 	options  ReplayOptions
 	consumer *pulsemq.Consumer
 	client   *pulsemq.Client
 	producer *pulsemq.Producer // nil in a dry run
-	topics   map[string]int    // all that there are, with their partitions
+	topics   map[string]int    // partition counts of all topics
 	done     Replayed
 
 	destinations map[string]*destination
@@ -92,17 +92,17 @@ type Replay struct {
 	unlisted     bool            // the groups could not be listed, so earlier lacks the filtered replays
 	only         *letterPosition // the message that a filter names, if one does
 
-	letters   int64        // that there are to go through
-	passed    atomic.Int64 // letters gone through
+	letters   int64        // total messages to process
+	passed    atomic.Int64 // messages processed
 	begun     time.Time
-	round     int              // letters sent since the last commit
-	committed time.Time        // when that was
+	round     int              // messages sent since the last commit
+	committed time.Time        // time of the last commit
 	positions map[uint32]int64 // to be committed
-	failed    chan error       // of a record that was not stored; the first is enough
-	broken    bool             // such a one is in the round, or what is stored is not known
+	failed    chan error       // first error of a record that was not stored
+	broken    bool             // a send in this round failed or has an unknown result
 }
 
-// NewReplay finds out where the same replay has ended. It has to be closed.
+// NewReplay prepares a replay that resumes where the same replay last stopped. It must be closed.
 func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*Replay, error) {
 	if o.To == o.Topic {
 		return nil, Inputf("cannot replay dead-letter topic %s into itself", o.To)
@@ -128,13 +128,13 @@ func NewReplay(ctx context.Context, client *pulsemq.Client, o ReplayOptions) (*R
 	return r, nil
 }
 
-// Group is the one that keeps how far it has come.
+// Group returns the name of the group that stores the replay's progress.
 func (r *Replay) Group() string { return r.done.Group }
 
-// Progress may be called from any goroutine.
+// Progress returns the processed and total message counts. It may be called from any goroutine.
 func (r *Replay) Progress() (passed, letters int64) { return r.passed.Load(), r.letters }
 
-// Run sends the letters, or counts them. It says what was done also with an error.
+// Run sends the messages, or counts them in a dry run. It returns its progress even on error.
 func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
 	if !r.options.Execute {
 		err = r.read(ctx)
@@ -146,10 +146,10 @@ func (r *Replay) Run(ctx context.Context) (done *Replayed, err error) {
 	return &r.done, err
 }
 
-// Close ends it.
+// Close releases the replay's consumer.
 func (r *Replay) Close() { r.consumer.Close() }
 
-// assign begins each partition where the same replay ended.
+// assign starts each partition where the same replay last stopped.
 func (r *Replay) assign(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.options.Timeout)
 	defer cancel()
@@ -254,7 +254,7 @@ func (r *Replay) assignOnly(ctx context.Context, partitions []pulsemq.PartitionD
 		pulsemq.StartOffset(m.offset))
 }
 
-// read goes through the letters until their end.
+// read processes the dead-lettered messages up to the end offsets.
 func (r *Replay) read(ctx context.Context) error {
 	if r.only != nil && r.letters == 0 {
 		return nil
@@ -281,7 +281,7 @@ func (r *Replay) read(ctx context.Context) error {
 	}
 }
 
-// one sends a letter, or counts what would be sent.
+// one sends a single message, or counts it in a dry run.
 func (r *Replay) one(ctx context.Context, record *pulsemq.Record) error {
 	r.passed.Add(1)
 	l := NewLetter(record)
@@ -384,8 +384,8 @@ func (r *Replay) pace(ctx context.Context) error {
 	}
 }
 
-// commit waits until what was sent is stored, and keeps how far that is. An interruption does not
-// end it: what is sent already would be sent again.
+// commit waits until the sent messages are stored, then commits the progress. It ignores
+// cancellation, because those messages would otherwise be sent again.
 func (r *Replay) commit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.options.Timeout)
 	defer cancel()
@@ -411,7 +411,7 @@ func (r *Replay) commit(ctx context.Context) error {
 	return nil
 }
 
-// end commits what is under way, also of a replay that was interrupted or met a letter that it
+// end commits in-flight messages, even if the replay was interrupted or hit a message that it
 // cannot send.
 func (r *Replay) end(ctx context.Context, err error) error {
 	if !r.broken {

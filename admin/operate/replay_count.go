@@ -11,20 +11,22 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// ReplayCountTime is how long a page of dead letters waits for groups, which a lost node may hold.
+// ReplayCountTime is how long a dead-letter listing waits for groups, which may be on a node that
+// is down.
 const ReplayCountTime = 10 * time.Second
 
-// ReplayCount says how many records of a dead-letter topic replays have behind them.
+// ReplayCount counts the records of a dead-letter topic that replays have processed.
 //
-// A replay keeps how far it came, and its filters only as a hash in the name of its group. So what
-// lies behind one with filters may have been sent or left out, and is never called replayed.
+// A replay stores its offsets, but its filters only as a hash in its group name. A record that a
+// filtered replay has passed may have been sent or skipped, so it is never reported as replayed.
 type ReplayCount struct {
 	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read."`
 	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages that were sent by an unfiltered replay or on their own. The sum of waiting and replayed is the total."`
 	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" doc:"The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent."`
 }
 
-// CountReplayed returns a count for each topic, also with an error, which says why one is empty.
+// CountReplayed returns a count for each topic, even on error. The error explains why a count is
+// empty.
 func CountReplayed(ctx context.Context, a *pulsemq.Admin,
 	topics []*DeadLetterTopic) (counts []ReplayCount, failed error) {
 	counts = make([]ReplayCount, len(topics))
@@ -53,10 +55,10 @@ func CountReplayed(ctx context.Context, a *pulsemq.Admin,
 	return counts, failed
 }
 
-// replayGroups are the groups of replays that the caller may see, and where replays may have sent.
+// replayGroups holds the replay groups that the caller may see, and their possible target topics.
 type replayGroups struct {
 	names   []string
-	targets []string // "" is where each letter came from
+	targets []string // "" means each message's original topic
 }
 
 func listReplayGroups(ctx context.Context, a *pulsemq.Admin) (*replayGroups, error) {
@@ -78,14 +80,14 @@ func listReplayGroups(ctx context.Context, a *pulsemq.Admin) (*replayGroups, err
 	return &g, nil
 }
 
-// replayPlaces are how far replays have come, by partition.
+// replayPlaces holds replay offsets by partition.
 type replayPlaces map[uint32]int64
 
-// topicReplays are the places of the replays of one topic.
+// topicReplays holds the progress of one topic's replays.
 type topicReplays struct {
 	byGroup map[string]replayPlaces
-	whole   replayPlaces            // the furthest of those without filters
-	all     replayPlaces            // and of all but singles
+	whole   replayPlaces            // furthest offsets of unfiltered replays
+	all     replayPlaces            // furthest offsets of all replays except singles
 	singles map[letterPosition]bool // messages that were replayed on their own
 }
 
@@ -113,8 +115,8 @@ func (g *replayGroups) of(ctx context.Context, a *pulsemq.Admin,
 	topic string) (*topicReplays, error) {
 	r := &topicReplays{map[string]replayPlaces{}, replayPlaces{}, replayPlaces{},
 		map[letterPosition]bool{}}
-	// The plain replay is asked for also when it is not listed: lists leave out what the caller may
-	// not see, which must not read as "all wait".
+	// Query the unfiltered replay even if it is not listed. Lists omit groups that the caller may
+	// not see, which must not be reported as "nothing replayed".
 	for _, name := range append([]string{replayGroup(topic, "", nil)}, g.names...) {
 		if r.byGroup[name] != nil || !isReplayOf(name, topic) {
 			continue
@@ -138,7 +140,7 @@ func (g *replayGroups) of(ctx context.Context, a *pulsemq.Admin,
 	return r, nil
 }
 
-// replaysOf asks for the replays of one topic.
+// replaysOf fetches the progress of one topic's replays.
 func replaysOf(ctx context.Context, a *pulsemq.Admin, topic string) (*topicReplays, error) {
 	ctx, cancel := context.WithTimeout(ctx, ReplayCountTime)
 	defer cancel()
@@ -149,8 +151,8 @@ func replaysOf(ctx context.Context, a *pulsemq.Admin, topic string) (*topicRepla
 	return groups.of(ctx, a, topic)
 }
 
-// sent says whether a letter was sent for certain: on its own, by a replay without filters, or by
-// one of exactly its reason, as the console begins them.
+// sent reports whether a message was definitely replayed: on its own, by an unfiltered replay, or
+// by a replay filtered on exactly its reason, which is the kind that the console starts.
 func (r *topicReplays) sent(l *Letter) bool {
 	if r.singles[letterPosition{l.Partition, l.Offset}] {
 		return true
@@ -164,7 +166,7 @@ func (r *topicReplays) sent(l *Letter) bool {
 	return l.Offset < max(r.whole[l.Partition], r.byGroup[own][l.Partition])
 }
 
-// isReplayOf compares all of a group's name but its hash.
+// isReplayOf reports whether a group belongs to a replay of the topic, ignoring the name's hash.
 func isReplayOf(group, topic string) bool {
 	plain := replayGroup(topic, "", nil)
 	return len(group) == len(plain) &&
@@ -189,7 +191,7 @@ func (p replayPlaces) advance(to replayPlaces) {
 	}
 }
 
-// behind counts the records that lie before the places and are still kept.
+// behind counts the retained records before the offsets in p.
 func (p replayPlaces) behind(partitions []pulsemq.PartitionDescription) (records int64) {
 	for _, d := range partitions {
 		records += min(max(p[d.Number], d.LogStartOffset), d.HighWatermark) - d.LogStartOffset

@@ -88,7 +88,8 @@ func (r *Replay) summarize(ctx context.Context) {
 	}
 }
 
-// listGroups fills in who would receive the messages. complete says that readers lacks no group.
+// listGroups fills in the groups that would receive the messages. complete indicates that readers
+// includes every group.
 func (t *ReplayTarget) listGroups(readers []reader, failedIn map[string]bool, complete bool) {
 	for _, r := range readers {
 		switch {

@@ -100,7 +100,7 @@ func AlterLosses(ctx context.Context, a *pulsemq.Admin, topic string,
 	}
 	l := TrimLosses(ctx, a, topic, moves)
 	if err = errors.Join(uncounted, err); err != nil {
-		// It matters only if there are jobs.
+		// The error matters only if the topic has queue groups.
 		if groups, listErr := QueueGroupsOf(ctx, a, topic); len(groups) > 0 || listErr != nil {
 			l.Incomplete = err.Error()
 		}

@@ -10,10 +10,10 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// What one answer of a search may cost.
+// Limits on the cost of one search response.
 const (
 	searchTime          = 2 * time.Second
-	searchBytes         = 32 << 20 // read
+	searchBytes         = 32 << 20 // bytes read
 	searchShownBytes    = 4 << 20
 	searchPartitionsMax = 256
 
@@ -21,18 +21,18 @@ const (
 	chunkShownBytes = 256 << 10 // less if all partitions together would exceed searchShownBytes
 )
 
-// Search goes through the records of a topic, its partitions merged by time.
+// Search scans a topic's records, merging its partitions by timestamp.
 type Search struct {
 	Topic     string
 	Partition int64 // or AllPartitions
 	From      Place
 	Backward  bool
-	Cursor    string // of an earlier answer; it replaces From
+	Cursor    string // from an earlier result; overrides From
 	Filter    Filter
 	Limit     int
 }
 
-// Found is one answer of a search.
+// Found is one page of search results.
 type Found struct {
 	Items   []Message  `json:"items"`
 	Looked  int64      `json:"looked" doc:"The number of messages scanned for this response."`
@@ -41,25 +41,26 @@ type Found struct {
 	Next    string     `json:"next,omitempty" doc:"Pass this cursor as the after parameter to continue. Absent on the last page."`
 }
 
-// scan is one partition of a search. Places lie between records: place n is before offset n.
+// scan is a search's state for one partition. Positions are between records: position n is just
+// before offset n.
 type scan struct {
 	partition uint32
-	done      int64 // the place up to which records have been merged
-	read      int64 // and up to which they are in ahead
+	done      int64 // position up to which records have been merged
+	read      int64 // position up to which records are buffered in ahead
 	end       int64
-	chunk     int64 // offsets that the next read takes
-	room      int   // bytes of messages that ahead may have
+	chunk     int64 // number of offsets in the next read
+	room      int   // maximum bytes of messages in ahead
 	ahead     []scanned
 }
 
 type scanned struct {
 	offset  int64
 	time    time.Time
-	message *Message // nil when the filter leaves it out
-	bytes   int      // of that
+	message *Message // nil if the filter excludes it
+	bytes   int      // size of message
 }
 
-// Run looks until it has Limit messages, has spent its budget, or is at the end.
+// Run searches until it finds Limit messages, exhausts its budget, or reaches the end.
 func (s *Search) Run(ctx context.Context, c *pulsemq.Client) (Found, error) {
 	scans, err := s.begin(ctx, c.Admin())
 	if err != nil {
@@ -72,7 +73,7 @@ merge:
 		var next *scan
 		for _, p := range scans {
 			for began := p.read; len(p.ahead) == 0 && p.read != p.end; {
-				advanced := found.Looked > 0 || p.read != began // as over records that have expired
+				advanced := found.Looked > 0 || p.read != began // for example, past expired records
 				if advanced && (read >= searchBytes || time.Now().After(deadline)) {
 					break merge
 				}
@@ -119,7 +120,7 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 	cursor := strings.Split(s.Cursor, ".")
 	for i, p := range partitions {
 		at, end := places[p.Number], p.HighWatermark
-		if s.Cursor != "" && i < len(cursor) { // the others were added since
+		if s.Cursor != "" && i < len(cursor) { // later partitions are newer than the cursor
 			if at, err = strconv.ParseInt(cursor[i], 36, 64); err != nil {
 				return nil, Inputf("%.40q is not a valid cursor; use the value of next from the previous response", s.Cursor)
 			}
@@ -135,8 +136,8 @@ func (s *Search) begin(ctx context.Context, a *pulsemq.Admin) (scans []*scan, er
 	return scans, nil
 }
 
-// fill reads a partition's next chunk and says how many bytes that were. Logs are read forwards
-// only, so going backwards takes chunks, which grow while records are small.
+// fill reads a partition's next chunk and returns the number of bytes read. Logs can only be read
+// forward, so a backward search reads in chunks, which grow while records are small.
 func (s *Search) fill(ctx context.Context, c *pulsemq.Client, p *scan) (read int, err error) {
 	p.done = p.read
 	base, next := p.read, min(p.read+p.chunk, p.end)
@@ -151,7 +152,8 @@ func (s *Search) fill(ctx context.Context, c *pulsemq.Client, p *scan) (read int
 				min(recordBytes(r), ShownBytesMax)
 		}
 		p.ahead = append(p.ahead, one)
-		// What is too much to hold is left for the next chunk, at the end that is merged last.
+		// If the buffer is too large, drop the records that would be merged last. The next chunk
+		// rereads them.
 		for shown += one.bytes; shown > p.room; p.ahead = p.ahead[1:] {
 			if !s.Backward {
 				next = r.Offset + 1

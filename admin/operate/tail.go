@@ -7,7 +7,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// What a tail may cost in each round. A topic that is faster is sampled.
+// Limits on each round of a tail. A topic that exceeds them is sampled.
 const (
 	tailRound    = 500 * time.Millisecond
 	tailBytes    = 2 << 20
@@ -30,7 +30,7 @@ type Tail struct {
 	consumer  *pulsemq.Consumer
 }
 
-// NewTail begins behind what is there when it returns. It has to be closed.
+// NewTail returns a Tail that starts at the end of the topic as of its return. It must be closed.
 func NewTail(ctx context.Context, c *pulsemq.Client, topic string, partition int64,
 	filter Filter) (*Tail, error) {
 	t := &Tail{client: c, topic: topic, partition: partition, filter: filter}
@@ -59,7 +59,7 @@ func (t *Tail) toEnd(ctx context.Context) error {
 	return err
 }
 
-// Next takes one round, and returns what has arrived in it.
+// Next waits for one round and returns the records that arrived during it.
 func (t *Tail) Next(ctx context.Context) (Arrivals, error) {
 	round, cancel := context.WithTimeout(ctx, tailRound)
 	defer cancel()
@@ -87,7 +87,7 @@ func (t *Tail) Next(ctx context.Context) (Arrivals, error) {
 	return arrived, ctx.Err()
 }
 
-// Close ends it.
+// Close stops the tail.
 func (t *Tail) Close() {
 	if t.consumer != nil {
 		t.consumer.Close()
