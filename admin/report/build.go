@@ -1,6 +1,6 @@
 package report
 
-// Build is what a broker's program can do: the output of pulsemq version -o json.
+// Build describes a broker binary's capabilities. It is the output of pulsemq version -o json.
 type Build struct {
 	Version  string              `json:"version"`
 	LevelMax int                 `json:"level_max"` // the newest feature level that it reads
@@ -8,7 +8,7 @@ type Build struct {
 	Commands map[string][2]uint8 `json:"commands"` // the oldest and newest version of each
 }
 
-// Serves says whether it takes a version of a command.
+// Serves reports whether the build supports a version of a command.
 func (b *Build) Serves(command string, version uint8) bool {
 	versions, known := b.Commands[command]
 	return known && versions[0] <= version && version <= versions[1]

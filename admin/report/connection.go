@@ -9,14 +9,14 @@ import (
 // ConnectionsMax bounds the connections of one report.
 const ConnectionsMax = 1000
 
-// ConnectionQuery chooses connections.
+// ConnectionQuery selects connections.
 type ConnectionQuery struct {
 	Text  string `json:"text"`  // part of the id, name, user or address
-	Topic string `json:"topic"` // that it has produced to
+	Topic string `json:"topic"` // a topic that the connection has produced to
 	Limit int    `json:"limit"`
 }
 
-// Matches says whether a connection is one of those asked for.
+// Matches reports whether a connection matches the query.
 func (q *ConnectionQuery) Matches(c *Connection) bool {
 	return (q.Topic == "" || slices.Contains(c.Writes, q.Topic)) &&
 		slices.ContainsFunc([]string{c.ID, c.Name, c.User, c.Address}, func(s string) bool {
@@ -24,7 +24,7 @@ func (q *ConnectionQuery) Matches(c *Connection) bool {
 		})
 }
 
-// Connections are those that match a query.
+// Connections lists the connections that match a query.
 type Connections struct {
 	Items []Connection `json:"items" doc:"The matching connections, busiest first."`
 	Total int          `json:"total" doc:"The number of matching connections, including those beyond the limit."`

@@ -5,7 +5,7 @@ import "strings"
 // SeriesMax bounds the series of one HistoryQuery.
 const SeriesMax = 100
 
-// HistoryQuery asks for the recent past of some series.
+// HistoryQuery requests the recent values of some series.
 type HistoryQuery struct {
 	// Series are names of metrics, followed by a colon and the values of their labels if they have
 	// any: pulsemq_group_lag_seconds:billing. Shards are added up.
@@ -13,7 +13,7 @@ type HistoryQuery struct {
 	Seconds int      `json:"seconds"`
 }
 
-// History has a Series for each that was asked for, in that order.
+// History has one Series for each requested series, in request order.
 type History struct {
 	Series []Series `json:"series"`
 }
@@ -29,7 +29,7 @@ type Series struct {
 // of the sum.
 func IsAge(metric string) bool { return strings.HasSuffix(metric, "_seconds") }
 
-// Combine is a metric's value over two shards or brokers.
+// Combine merges a metric's values from two shards or brokers.
 func Combine[F float32 | float64](metric string, a, b F) F {
 	if IsAge(metric) {
 		return max(a, b)

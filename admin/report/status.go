@@ -29,7 +29,7 @@ type Status struct {
 // Signals are the values that alerts evaluate, by PromQL expression and then by topic, group or "".
 type Signals map[string]map[string]float64
 
-// Traffic is per second, over the last ten seconds.
+// Traffic holds per-second rates over the last ten seconds.
 type Traffic struct {
 	MessagesIn  float64 `json:"messages_in" doc:"Messages stored per second."`
 	MessagesOut float64 `json:"messages_out" doc:"Messages delivered to consumers per second."`
@@ -37,7 +37,7 @@ type Traffic struct {
 	BytesOut    float64 `json:"bytes_out"`
 }
 
-// Add adds another broker's.
+// Add adds another broker's traffic to t.
 func (t *Traffic) Add(o Traffic) {
 	t.MessagesIn += o.MessagesIn
 	t.MessagesOut += o.MessagesOut
@@ -77,7 +77,7 @@ type Broker struct {
 	Threads []Thread `json:"threads"`
 }
 
-// Stage is how many seconds requests took in one stage, in the last one to two minutes.
+// Stage is the latency of one request stage in seconds, over the last one to two minutes.
 type Stage struct {
 	Name string  `json:"name"`
 	P50  float64 `json:"p50"`
@@ -119,7 +119,7 @@ type GroupActivity struct {
 	Jobs *Jobs `json:"jobs,omitempty" doc:"The depth of a queue group. Absent for consumer groups."`
 }
 
-// Jobs counts a queue group's unfinished jobs by state, and says how fast they are finished.
+// Jobs holds a queue group's unfinished jobs by state, and its completion rate.
 type Jobs struct {
 	Ready    int64 `json:"ready" doc:"Jobs that are waiting for a worker. With priorities, this is an upper bound."`
 	InFlight int64 `json:"in_flight" doc:"Jobs that are leased to a worker."`
@@ -138,7 +138,7 @@ func (j *Jobs) Plus(o *Jobs) *Jobs {
 		j.Acks + o.Acks, j.Failures + o.Failures}
 }
 
-// Setting is a key of the configuration with the value in effect.
+// Setting is a configuration key with its effective value.
 type Setting struct {
 	Key     string `json:"key"`
 	Value   string `json:"value"`
@@ -146,7 +146,7 @@ type Setting struct {
 	Doc     string `json:"doc"`
 }
 
-// Event is a line of the log.
+// Event is a log line.
 type Event struct {
 	Time    time.Time         `json:"time"`
 	Node    uint32            `json:"node"`
