@@ -40,8 +40,8 @@ const (
 	exchangesMax = 32
 )
 
-// ErrUnavailable means that the provider could not be asked, so the caller can try again. Its
-// cause is only logged, because the caller may be anonymous.
+// ErrUnavailable means that the provider could not be reached, so the caller can retry. The cause
+// is only logged, because the caller may be anonymous.
 var ErrUnavailable = errors.New("the identity provider is not available; the broker's log has the reason")
 
 // Provider is the console's client at oidc.issuer. It is safe for concurrent use.
