@@ -1,4 +1,4 @@
-// Package words writes figures as people read them at a glance.
+// Package words formats numbers in a short, human-readable form.
 package words
 
 import (
@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Count is 7, 0.4, 1,295, 339 k or 1.2 M.
+// Count formats a number, for example 7, 0.4, 1,295, 339 k or 1.2 M.
 func Count(n float64) string {
 	switch {
 	case n >= 999_500:
@@ -22,7 +22,7 @@ func Count(n float64) string {
 	return short(n)
 }
 
-// Bytes is 512 B or 1.5 GiB.
+// Bytes formats a size, for example 512 B or 1.5 GiB.
 func Bytes(n float64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	for ; n >= 1024 && len(units) > 1; units = units[1:] {
@@ -31,7 +31,7 @@ func Bytes(n float64) string {
 	return short(n) + " " + units[0]
 }
 
-// Seconds is 250 µs, 2.9 ms, 45 s, 17 min, 5 h or 3 d.
+// Seconds formats a duration, for example 250 µs, 2.9 ms, 45 s, 17 min, 5 h or 3 d.
 func Seconds(s float64) string {
 	switch {
 	case s == 0:
@@ -50,7 +50,7 @@ func Seconds(s float64) string {
 	return short(s/86400) + " d"
 }
 
-// short has one decimal below ten, unless that is 0.
+// short formats a number below ten with one decimal place, unless that digit is 0.
 func short(n float64) string {
 	if math.Abs(n) >= 10 {
 		return strconv.FormatFloat(n, 'f', 0, 64)
@@ -58,7 +58,7 @@ func short(n float64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', 1, 64), ".0")
 }
 
-// Counted is "1 replica" or "3 replicas".
+// Counted formats a count with its noun, for example "1 replica" or "3 replicas".
 func Counted[N ~int | ~int64 | ~uint16 | ~uint32 | ~uint64](n N, noun string) string {
 	if n == 1 {
 		return "1 " + noun
