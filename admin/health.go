@@ -61,8 +61,8 @@ func (h *Health) Serve(partitions func() int) {
 	h.SetProgress(Progress{Ready: true, Stage: "ready"})
 }
 
-// WatchCluster makes /readyz fail while stale returns a reason why the node is out of touch with its
-// cluster. It does not affect liveness, because a restart would not help.
+// WatchCluster makes /readyz fail while stale returns a reason why the node is out of touch with
+// its cluster. It does not affect liveness, because a restart would not help.
 func (h *Health) WatchCluster(stale func() string) { h.stale.Store(&stale) }
 
 // Stop marks the start of shutdown, so that clients are routed to another broker before this one
