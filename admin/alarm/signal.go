@@ -77,7 +77,8 @@ func (c condition) measure(h *history.Store, key history.Key) float64 {
 	case c.function == lowest && len(values) > 0 && !h.Covers(key, window):
 		return 0 // the history doesn't cover the window yet
 	case c.function == lowest && len(values) > 0:
-		// Each value is from the end of its step, so one more is needed to reach the window's start.
+		// Each value is from the end of its step, so one more is needed to reach the window's
+		// start.
 		values, _ = h.Window(key, window+step)
 		return float64(slices.Min(values))
 	case c.function == highest && len(values) > 0:
