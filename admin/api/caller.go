@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// callersMax limits the API's clients, and principalCallersMax those of one principal. At either
-	// limit, the client that has been idle longest is closed.
+	// callersMax limits the API's clients, and principalCallersMax those of one principal. At
+	// either limit, the client that has been idle longest is closed.
 	callersMax          = 256
 	principalCallersMax = 32
 	// addressesMax is how many of a principal's addresses get a client of their own, and

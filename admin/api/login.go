@@ -28,8 +28,8 @@ type Login struct {
 
 	// Chain is the TLS-verified certificate chain in DER, leaf first. A request body cannot set it.
 	Chain string `json:"-"`
-	// Address is the caller's IP address, for the audit log. It is set only for Options.Connect, and
-	// is empty if the client will serve several addresses.
+	// Address is the caller's IP address, for the audit log. It is set only for Options.Connect,
+	// and is empty if the client will serve several addresses.
 	Address string `json:"-"`
 
 	newest *atomic.Pointer[string] // replaces Token after a renewal
