@@ -89,7 +89,7 @@ type Replay struct {
 
 	destinations map[string]*destination
 	earlier      *topicReplays   // the other replays of the topic; empty if they cannot be read
-	unlisted     bool            // the groups could not be listed, so earlier lacks the filtered replays
+	unlisted     bool            // listing groups failed, so earlier lacks filtered replays
 	only         *letterPosition // the message that a filter names, if one does
 
 	letters   int64        // total messages to process
