@@ -1,9 +1,10 @@
-// Package sso signs console users in at an OpenID Connect provider, with the authorization code flow
-// and PKCE, and renews their tokens. It only obtains tokens. The broker verifies them like any
+// Package sso signs console users in at an OpenID Connect provider, with the authorization code
+// flow and PKCE, and renews their tokens. It only obtains tokens. The broker verifies them like any
 // other client's.
 //
-// The package keeps nothing for a sign-in that has not finished, so anonymous callers can't fill its
-// memory. The browser tab keeps the PKCE verifier, from which the state and the nonce are derived.
+// The package keeps nothing for a sign-in that has not finished, so anonymous callers can't fill
+// its memory. The browser tab keeps the PKCE verifier, from which the state and the nonce are
+// derived.
 package sso
 
 import (
