@@ -8,14 +8,15 @@ import (
 	"sync"
 )
 
-// A metric is declared once, where it is counted: by a tag of its field that names it, with labels
-// that it always has, and says what it means.
+// Each metric is declared once, in a struct tag on the field that counts it. The tag gives the
+// metric's name, any constant labels, and its help text.
 //
 //	Duplicates uint64 `metric:"pulsemq_duplicates_total Retried batches that had been stored before."`
 //
-// metric is for a whole shard or reactor; topic, partition and group for one of them. Names say the
-// rest: those that end in _total are counters, the others gauges; integers whose names speak of
-// seconds are nanoseconds. Sums of an age are the greatest one.
+// The "metric" tag is for a whole shard or reactor. The "topic", "partition" and "group" tags are
+// for a single topic, partition or group. The name determines the rest: names that end in _total
+// are counters, and all others are gauges. An integer field with "seconds" in its metric name holds
+// nanoseconds. Ages are combined by taking the maximum instead of the sum.
 const (
 	ofProcess   = "metric"
 	ofTopic     = "topic"
