@@ -1,14 +1,14 @@
-// Package backup copies topics of a running cluster into a folder and back, through the public
-// protocol.
+// Package backup backs up a running cluster's topics to a directory and restores them, using the
+// public protocol.
 //
 //	backup.json                      the Manifest
-//	users.json                       users, roles, grants and quotas, if they were asked for
-//	<topic id>/<partition>.batches   record batches (docs/protocol/record-batch.md), one after the other
-//	<topic id>/scheduled-<n>.batches the same of scheduled messages, written anew by each backup
+//	users.json                       users, roles, grants and quotas, if requested
+//	<topic id>/<partition>.batches   concatenated record batches (docs/protocol/record-batch.md)
+//	<topic id>/scheduled-<n>.batches scheduled messages in the same format, rewritten by each backup
 //
-// Each batch has consecutive records under their original offsets. Files are only appended to, and
-// count up to the length that the manifest says, which is replaced in one step: a backup that is
-// cut short leaves the one before it whole.
+// Each batch holds consecutive records with their original offsets. Files are append-only and are
+// valid up to the length recorded in the manifest. The manifest is replaced atomically, so an
+// interrupted backup leaves the previous backup intact.
 package backup
 
 import (
