@@ -20,12 +20,12 @@ var (
 	filterComparison = regexp.MustCompile(`^value\.([^<>=!]+)(<=|>=|!=|<|>|=)(.*)$`)
 )
 
-// ParseFilter reads terms with spaces between them; double quotes keep spaces inside a term.
+// ParseFilter parses space-separated terms. Use double quotes for a term that contains spaces.
 //
-//	TEXT               is part of the key, the value or a header's value
-//	key:TEXT           is the key
-//	header:NAME=TEXT   the record has this header; without =TEXT with any value
-//	value.a.0.b>300    a member of a JSON value compares so: = != < <= > >=
+//	TEXT               the key, the value or a header value contains TEXT
+//	key:TEXT           the key equals TEXT
+//	header:NAME=TEXT   the record has this header; without =TEXT, any value matches
+//	value.a.0.b>300    compares a field of a JSON value, using = != < <= > >=
 func ParseFilter(text string) (Filter, error) {
 	if strings.Count(text, `"`)%2 != 0 {
 		return nil, Inputf("filter %q: missing closing double quote", text)
