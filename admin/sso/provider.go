@@ -1,9 +1,10 @@
-// Package sso signs console users in at an OpenID Connect provider, with the authorization code flow
-// and PKCE, and renews their tokens. It only obtains tokens. The broker verifies them like any
+// Package sso signs console users in at an OpenID Connect provider, with the authorization code
+// flow and PKCE, and renews their tokens. It only obtains tokens. The broker verifies them like any
 // other client's.
 //
-// The package keeps nothing for a sign-in that has not finished, so anonymous callers can't fill its
-// memory. The browser tab keeps the PKCE verifier, from which the state and the nonce are derived.
+// The package keeps nothing for a sign-in that has not finished, so anonymous callers can't fill
+// its memory. The browser tab keeps the PKCE verifier, from which the state and the nonce are
+// derived.
 package sso
 
 import (
@@ -40,8 +41,8 @@ const (
 	exchangesMax = 32
 )
 
-// ErrUnavailable means that the provider could not be asked, so the caller can try again. Its
-// cause is only logged, because the caller may be anonymous.
+// ErrUnavailable means that the provider could not be reached, so the caller can retry. The cause
+// is only logged, because the caller may be anonymous.
 var ErrUnavailable = errors.New("the identity provider is not available; the broker's log has the reason")
 
 // Provider is the console's client at oidc.issuer. It is safe for concurrent use.
