@@ -1,5 +1,5 @@
-// Package credentials is the flags by which pulsectl and pulsebench encrypt and log in. They name
-// files: arguments and the environment can be read by others.
+// Package credentials defines the TLS and authentication flags of pulsectl and pulsebench. Secrets
+// are passed in files, because other users can read arguments and the environment.
 package credentials
 
 import (
@@ -12,7 +12,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Flags are as they were given; empty is not given.
+// Flags holds the flag values. An empty value means that the flag was not set.
 type Flags struct {
 	CA         string `yaml:"ca,omitempty" json:"ca,omitempty"`
 	Cert       string `yaml:"cert,omitempty" json:"cert,omitempty"`
@@ -32,12 +32,12 @@ func (f *Flags) Register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.TokenFile, "token-file", "", "authenticate with the bearer token in this `file`")
 }
 
-// Files are the flags that name files.
+// Files lists the flags that name files.
 func (f *Flags) Files() []*string {
 	return []*string{&f.CA, &f.Cert, &f.CertKey, &f.SecretFile, &f.TokenFile}
 }
 
-// Check says what does not go together, and which file is missing.
+// Check returns an error for conflicting flags or a missing file.
 func (f *Flags) Check() error {
 	switch {
 	case (f.Cert == "") != (f.CertKey == ""):
@@ -47,7 +47,7 @@ func (f *Flags) Check() error {
 	case f.User != "" && f.TokenFile != "":
 		return errors.New("--user and --token-file cannot be used together")
 	}
-	// Without the name, which may be the secret itself.
+	// Omit the file name, which may be the secret itself.
 	if file := f.SecretFile + f.TokenFile; file != "" {
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 			return errors.New("--secret-file and --token-file must be the path of an existing regular file, not the password or token itself")
@@ -56,12 +56,12 @@ func (f *Flags) Check() error {
 	return nil
 }
 
-// Encrypts says whether brokers are spoken to with TLS.
+// Encrypts reports whether connections to brokers use TLS.
 func (f *Flags) Encrypts(brokers string) bool {
 	return f.CA != "" || f.Cert != "" || strings.HasPrefix(strings.ToLower(brokers), "mqs://")
 }
 
-// Options are for a client of any broker of the cluster that a broker list leads to.
+// Options returns client options for any broker in the cluster that the broker list points to.
 func (f *Flags) Options(brokers string) (options []pulsemq.ClientOption) {
 	if f.Encrypts(brokers) {
 		options = append(options, pulsemq.ClientCA(f.CA),
