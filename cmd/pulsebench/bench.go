@@ -18,8 +18,8 @@ const (
 	runsDefault = 5
 	runsMax     = 100
 
-	// benchDurationDefault is that of one run of one side; warmupDefault that of the run before the
-	// first, which is not counted: memory and files are touched for the first time then.
+	// benchDurationDefault is the length of one run of one side. warmupDefault is the length of the
+	// unmeasured warm-up run, which touches memory and files for the first time.
 	benchDurationDefault = 6 * time.Second
 	warmupDefault        = 2 * time.Second
 )
@@ -51,7 +51,7 @@ func addRuns(cmd *cobra.Command, b *table.Bench) {
 	flags.DurationVar(&b.Duration, "duration", benchDurationDefault, "duration of each run")
 }
 
-// validateBench reports every fault at once.
+// validateBench reports all invalid flags at once.
 func validateBench(b *table.Bench) error {
 	var faults []error
 	if b.Runs < 1 || b.Runs > runsMax {
@@ -83,7 +83,7 @@ func validateBench(b *table.Bench) error {
 	return nil
 }
 
-// findProgram takes the broker that lies beside this program when none was named.
+// findProgram defaults to the broker binary next to this program.
 func findProgram(b *table.Bench) error {
 	if b.Brokers != "" || b.Program != "" {
 		return nil
@@ -100,7 +100,7 @@ func findProgram(b *table.Bench) error {
 	return nil
 }
 
-// parseRun reads the arguments as the command that they begin with would.
+// parseRun parses the arguments with the flags of the command that they start with.
 func parseRun(args []string) (*workload.Workload, error) {
 	w := &runFlags{Workload: workload.Workload{Producers: 1, Consumers: 1}}
 	cmd := &cobra.Command{Use: args[0], SilenceUsage: true, SilenceErrors: true}
@@ -122,7 +122,7 @@ func parseRun(args []string) (*workload.Workload, error) {
 	return &w.Workload, w.validate(cmd)
 }
 
-// write prints a table and writes its JSON where that was asked for.
+// write prints a table, and writes it as JSON if requested.
 func (s *session) write(jsonFile string, c *report.Comparison) error {
 	to := s.out
 	switch jsonFile {

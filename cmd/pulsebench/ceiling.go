@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// fileSizeDefault is larger than what disks keep in memory of their own.
+	// fileSizeDefault is larger than a disk's own cache.
 	fileSizeDefault = "1GiB"
 	fileBytesMin    = 16 << 20
 )
 
-// ceilingFlags say what is measured of the machine.
+// ceilingFlags selects the machine limits to measure.
 type ceilingFlags struct {
 	table.Ceiling
 	fileSize string

@@ -24,7 +24,7 @@ To run a standard set of workloads, use pulsebench table.`,
   pulsebench compare --brokers 127.0.0.1:9090 --admin 127.0.0.1:9080 --runs 3`,
 		Args: cobra.NoArgs,
 	}
-	// The load's flags are those of produce, but for what compare decides itself.
+	// The load takes the flags of produce, except those that compare sets itself.
 	load := &cobra.Command{Use: "produce"}
 	w.addShared(load)
 	w.addSending(load)

@@ -8,8 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/ceiling"
 )
 
-// loopsDefault is how many event loops the broker has by default: the processors that are not
-// shards.
+// loopsDefault is the broker's default number of event loops: one per CPU not used by a shard.
 func loopsDefault() int { return max(runtime.NumCPU()-max(runtime.NumCPU()/2, 1), 1) }
 
 func newEcho(s *session) *cobra.Command {

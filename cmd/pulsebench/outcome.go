@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/workload"
 )
 
-// finish writes the result everywhere it was asked for, and judges it.
+// finish writes the result to every requested output and checks whether the run passed.
 func (w *runFlags) finish(s *session, result *report.Result,
 	latency *hdrhistogram.Histogram) error {
 	table := s.out
@@ -37,7 +37,7 @@ func (w *runFlags) finish(s *session, result *report.Result,
 	return workload.Judge(result)
 }
 
-// run does one run as the flags say, and tells what came of it.
+// run performs one run and reports its result.
 func (w *runFlags) run(ctx context.Context, s *session,
 	measure func(*workload.Run, context.Context) (*report.Result, *hdrhistogram.Histogram,
 		error)) error {

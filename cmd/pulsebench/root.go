@@ -23,7 +23,7 @@ type streams struct {
 	out, err io.Writer
 }
 
-// usageError is a call that cannot be right whatever the broker says.
+// usageError is an invalid invocation, regardless of the broker's state.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }

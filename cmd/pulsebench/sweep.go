@@ -83,7 +83,7 @@ for only one. If the topic already exists, it is used and kept.`,
 	return cmd
 }
 
-// addSweeper declares how the knee is looked for, and what a good step is.
+// addSweeper declares the flags for the saturation search and for when a step passes.
 func addSweeper(cmd *cobra.Command, sw *table.Sweeper) {
 	flags := cmd.Flags()
 	flags.Float64Var(&sw.From, "from", sweepFromDefault, "starting `rate` in records per second")

@@ -29,7 +29,8 @@ const (
 	stepDurationDefault   = 60 * time.Second
 	settleDefault         = 5 * time.Second
 
-	// The knee is looked for with shorter steps, from a rate that every machine of today bears.
+	// The saturation search uses shorter steps, starting at a rate that any modern machine
+	// sustains.
 	scoutDefault     = 6 * time.Second
 	tableFromDefault = 50_000
 )
@@ -167,8 +168,8 @@ func (t *tableFlags) validate() ([]table.Row, error) {
 	return rows, nil
 }
 
-// command is what measures the table again, without the folders and addresses of this machine: make
-// bench, unless something was asked for that it has no variable for.
+// command returns the command that reproduces the table, without this machine's directories and
+// addresses. It is make bench, unless an option has no make variable.
 func (t *tableFlags) command(cmd *cobra.Command) string {
 	arguments, plain := []string{"bin/pulsebench", "table"}, true
 	makes := []string{"make", "bench"}

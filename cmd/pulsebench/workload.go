@@ -27,7 +27,7 @@ const (
 	// connectionsMax bounds memory: each connection has a histogram and an account of its own.
 	connectionsMax = 1024
 
-	// recordBytesMax is far above what a broker takes as one batch, and keeps the batch's size from
+	// recordBytesMax is far above a broker's batch limit, and keeps the batch size from
 	// overflowing.
 	recordBytesMax = 64 << 20
 	batchMax       = 1 << 20
@@ -37,7 +37,7 @@ const (
 	prefetchMax = 100_000
 )
 
-// runFlags is what the flags of produce, consume and e2e say.
+// runFlags holds the flags of produce, consume and e2e.
 type runFlags struct {
 	workload.Workload
 
@@ -137,7 +137,7 @@ func complete(cmd *cobra.Command) {
 	}
 }
 
-// validate reports every fault at once and fills in the rest.
+// validate reports all invalid flags at once and fills in the remaining fields.
 func (w *runFlags) validate(cmd *cobra.Command) error {
 	w.changed = cmd.Flags().Changed
 	var faults []error
