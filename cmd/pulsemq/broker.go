@@ -23,12 +23,12 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// windowShare is the part of memory.limit that all connections together may have
-// unanswered; the ingest arenas hold that in slabs of twice the size, beside what shards keep.
+// windowShare is the share of memory.limit that in-flight requests may use across all connections.
+// The ingest arenas hold them in slabs of twice the size, in addition to the data that shards
+// retain.
 const windowShare = 16
 
-// broker is the running process: the shards, the clients' listener, the
-// operators' port.
+// broker is the running process: the shards, the client listener and the admin port.
 type broker struct {
 	config   *core.Config
 	log      *slog.Logger
@@ -38,7 +38,7 @@ type broker struct {
 	progress *startProgress
 	node     *reactor.Node
 	nodes    *peer.Nodes      // nil without a cluster
-	kafka    []netio.Listener // one, or none when its clients are not served
+	kafka    []netio.Listener // empty if the Kafka listener is off
 	members  *mail.Views      // nil without a cluster
 	probes   mail.Probes
 	server   *netio.Server
@@ -48,12 +48,12 @@ type broker struct {
 	operators operators
 }
 
-// run recovers the data folder, serves until ctx ends, and stops cleanly. An
-// error means that it could not start, or had to end.
+// run recovers the data directory, serves until ctx is done, and shuts down cleanly. It returns an
+// error if the broker could not start or had to exit.
 func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	b := &broker{config: &cfg}
 	log = b.keepEvents(log)
-	// Payload memory lies outside of the Go heap; what it leaves of the limit is the heap's.
+	// Payload memory is outside the Go heap. The heap gets the remainder of the limit.
 	debug.SetMemoryLimit(reactor.HeapBytes(&cfg))
 	limit, err := descriptorLimit()
 	if err != nil {
@@ -81,7 +81,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	defer b.security.close()
 	if err := b.start(ctx); err != nil {
 		stopped := errors.Is(err, reactor.ErrStopped)
-		if stopped { // as it was told to
+		if stopped { // a requested shutdown
 			err = nil
 		}
 		err = errors.Join(err, b.stop())
@@ -105,8 +105,8 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	return nil
 }
 
-// start opens the operators' port first, so that a long recovery can be watched,
-// and the clients' listener last. A start that takes long ends with ctx.
+// start opens the admin port first, so that a long recovery can be monitored, and the client
+// listener last. Canceling ctx aborts a long startup.
 func (b *broker) start(ctx context.Context) error {
 	began := time.Now()
 	b.clock = core.NewSystemClock()
@@ -144,8 +144,8 @@ func (b *broker) start(ctx context.Context) error {
 	}
 	b.node = node
 	health.WatchCluster(node.Views.Stale)
-	// The replay has kept up to a tail cache of the journal on the heap, which would grow to twice
-	// that before it is collected.
+	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
+	// the next garbage collection.
 	debug.FreeOSMemory()
 	windows := int64(b.config.Memory.Limit) / windowShare / int64(len(node.Links))
 	listeners := []netio.Listener{native.NewListener(b.config, windows, b.log)}
@@ -200,7 +200,7 @@ func (b *broker) start(ctx context.Context) error {
 	return nil
 }
 
-// partitions is how many topics have, with those of the broker's own.
+// partitions returns the number of partitions, including those of internal topics.
 func (b *broker) partitions() (count int) {
 	b.node.Views.Load().TopicsAfter("", func(t *core.Topic) bool {
 		count += len(t.Partitions)
@@ -209,9 +209,9 @@ func (b *broker) partitions() (count int) {
 	return count
 }
 
-// alive says why the process should be restarted; nil while it should not.
+// alive returns an error if the process should be restarted.
 func (b *broker) alive() error {
-	// The fields are set once, before progress tells that they are.
+	// The fields are set once, before progress reports that they are ready.
 	if !b.progress.isReady() {
 		return nil
 	}
@@ -230,11 +230,11 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	})
 }
 
-// handOverMax is how long a stop waits for other nodes to lead: they may be stopping too.
+// handOverMax limits the wait for leadership transfer at shutdown: other nodes may be stopping too.
 const handOverMax = 3 * time.Second
 
-// stop answers what is under way, then syncs everything. It is also called when
-// the start failed half way. A failed node answers nothing any more: it only ends.
+// stop completes in-flight requests, then syncs everything. It is also called after a failed
+// startup. A failed node exits without responding.
 func (b *broker) stop() error {
 	began := time.Now()
 	if b.progress != nil {
@@ -258,7 +258,7 @@ func (b *broker) stop() error {
 	}
 	var err error
 	if b.node != nil {
-		// Syncing gets the time that is left, and a little when nothing is.
+		// Syncing gets the remaining time, or a short grace period if none is left.
 		err = b.node.Stop(max(timeout-time.Since(began), time.Second))
 	}
 	if b.admin != nil {
@@ -271,7 +271,7 @@ func (b *broker) stop() error {
 	return err
 }
 
-// addressOf is the first address, as a client on this machine writes it.
+// addressOf returns the first address in the form that a local client would use.
 func addressOf(addresses []net.Addr) string {
 	if len(addresses) == 0 {
 		return ""

@@ -19,21 +19,21 @@ import (
 
 const (
 	reloadEvery = 10 * time.Second
-	// expiryWarning is from when on the log tells each day that a certificate expires.
+	// expiryWarning is how long before a certificate expires the daily log warning starts.
 	expiryWarning = 14 * core.Day
 	// expiryAlert is how long before a certificate expires the CertificateExpires alert fires.
 	expiryAlert = 7 * core.Day
 
-	// tlsConnectionBytes is the heap of a connection that has read a full record. All of them
-	// together get a part of the heap.
+	// tlsConnectionBytes is the heap used by a connection that has read a full TLS record. All TLS
+	// connections together are limited to a share of the heap.
 	tlsConnectionBytes = 32 << 10
 	tlsHeapShare       = 4
 )
 
-// certificates keeps the files of TLS up to date while the broker runs.
+// certificates reloads the TLS files while the broker runs.
 type certificates struct {
 	clients  *secure.Store // nil without TLS
-	nodes    *secure.Store // the same
+	nodes    *secure.Store // nil without TLS
 	watched  []*watchedStore
 	log      *slog.Logger
 	failures atomic.Uint64
@@ -44,7 +44,7 @@ type watchedStore struct {
 	*secure.Store
 	file    string
 	failure string    // the last one, which is logged once
-	warned  time.Time // of the expiry
+	warned  time.Time // time of the last expiry warning
 }
 
 func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err error) {
@@ -80,7 +80,7 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 	return all, nil
 }
 
-// apart keeps a client's certificate from being a node's.
+// apart prevents a client certificate from being accepted as a node certificate.
 func apart(s *secure.Set, other *secure.Store) error {
 	if other != nil && s.SharesAuthority(other.Current()) {
 		return errors.New("cluster.ca-file and tls.client-ca-file contain the same CA: use a separate CA for nodes")

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// cluster is how this broker takes part in a cluster; nil: it is alone.
+// cluster returns the broker's cluster configuration, or nil for a standalone broker.
 func (b *broker) cluster() (*reactor.Cluster, error) {
 	c := b.config
 	if !c.Cluster.Enabled() {

@@ -23,8 +23,8 @@ const (
 // runner serves until ctx is done and then stops cleanly.
 type runner func(ctx context.Context, cfg core.Config, log *slog.Logger) error
 
-// failure ends the program with a code. Whoever makes it has told the user already,
-// or leaves that to execute by setting err.
+// failure ends the program with an exit code. If err is set, execute prints it. Otherwise the error
+// has already been reported.
 type failure struct {
 	code int
 	err  error
@@ -48,7 +48,7 @@ func execute(root *cobra.Command, args []string) int {
 	if err == nil {
 		return exitOK
 	}
-	// What no command of ours returned is cobra's word on flags and arguments.
+	// Any error that our commands did not return is cobra's, about flags or arguments.
 	f := failure{exitUsage, err}
 	if errors.As(err, &f) && f.err == nil {
 		return f.code
@@ -143,7 +143,7 @@ configuration. An internal bug aborts the process with SIGABRT (134 in a shell).
 
 // serve loads the configuration and runs the broker until it is told to stop.
 func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
-	// How to log is not known before the configuration is.
+	// The log settings are unknown until the configuration is loaded.
 	log := newLogger(cmd.ErrOrStderr(), &core.Config{})
 	loaded, code, err := load(sources)
 	if err != nil {
@@ -173,7 +173,7 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 	return nil
 }
 
-// load reads the configuration for this machine. On an error it says the exit code too.
+// load reads the configuration for this machine. On error it also returns the exit code.
 func load(sources config.Sources) (*config.Loaded, int, error) {
 	machine, err := config.Machine()
 	if err != nil {

@@ -47,7 +47,7 @@ comment. The output is YAML that you can pass to --config.`,
 	}
 }
 
-// loadOrTell is load for people: faults are plain lines.
+// loadOrTell is like load, but prints errors as plain lines.
 func loadOrTell(stderr io.Writer, sources config.Sources) (*config.Loaded, error) {
 	loaded, code, err := load(sources)
 	var faults core.Faults

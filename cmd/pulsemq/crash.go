@@ -7,13 +7,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashBySignal has a panic on any goroutine, and whatever else the Go runtime gives up
-// for, end the process by SIGABRT, after the stacks of all goroutines. Its own exit code
-// would be 2, which means here that the configuration is wrong, and that a restart does not
-// help.
+// crashBySignal makes a panic or fatal runtime error dump all goroutine stacks and end the process
+// with SIGABRT. Go would otherwise exit with 2, which here means that the configuration is invalid
+// and a restart won't help.
 //
-// It would leave a core file, too, as large as memory.limit and with messages in it: only who
-// asks for one with GOTRACEBACK=crash gets it.
+// Core dumps are disabled unless GOTRACEBACK=crash is set, because they can be as large as
+// memory.limit and contain messages.
 func crashBySignal() {
 	if os.Getenv("GOTRACEBACK") == "crash" {
 		return

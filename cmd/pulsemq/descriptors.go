@@ -11,35 +11,35 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// File descriptors are shared out at the start, as memory is: else a flood of
-// connections would leave the disk none, and every partition would stand still.
+// File descriptors are budgeted at startup, like memory. Otherwise a flood of connections could
+// leave none for storage and stall every partition.
 const (
-	// descriptorsOwn are the process's: standard streams, folder and lock, listeners,
-	// pollers, and operatorsLeast connections of the operators' port.
+	// descriptorsOwn is reserved for the process: standard streams, data directory and lock,
+	// listeners, pollers, and operatorsLeast admin port connections.
 	descriptorsOwn = 32
 	operatorsLeast = 8
 
-	// descriptorsOfShard are a shard's besides its journal and its segments: ring,
-	// waker, and what its workers open for a moment.
+	// descriptorsOfShard is reserved per shard, in addition to its journal and segments: the ring,
+	// the waker, and files that its workers open briefly.
 	descriptorsOfShard = 12
 
 	// segmentFilesMin and segmentFilesMax bound the segments that a shard keeps open.
 	segmentFilesMin = 8
 	segmentFilesMax = 512
 
-	// connectionsLeast is with how few connections it is still worth starting.
+	// connectionsLeast is the minimum number of connections that the broker needs to start.
 	connectionsLeast = 4
 )
 
-// descriptors is who may have how many.
+// descriptors is the file descriptor budget.
 type descriptors struct {
 	segmentFiles int // of each shard
 	connections  int
-	operators    int // connections of the operators' port
+	operators    int // admin port connections
 }
 
-// shareDescriptors divides a limit: a quarter of what is left for segments, a sixteenth for
-// operators, an eighth for refused connections that are being told so, the rest for connections.
+// shareDescriptors divides the unreserved descriptors: a quarter for segments, a sixteenth for the
+// admin port, an eighth for connections being rejected, and the remainder for clients.
 func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	shards := c.Broker.Shards
 	own := descriptorsOwn + shards*(descriptorsOfShard+int(c.Storage.JournalSize/c.Storage.JournalFileSize))
@@ -56,8 +56,8 @@ func shareDescriptors(limit int, c *core.Config) (descriptors, error) {
 	return d, nil
 }
 
-// descriptorLimit is how many the process may have. The Go runtime has raised the
-// soft limit to the hard one.
+// descriptorLimit returns the open file limit. The Go runtime has already raised the soft limit to
+// the hard limit.
 func descriptorLimit() (int, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -66,8 +66,8 @@ func descriptorLimit() (int, error) {
 	return int(min(uint64(limit.Cur), math.MaxInt32)), nil
 }
 
-// capConnections lowers network.max-connections to what there are descriptors for:
-// a connection above it is told so, which one that cannot be accepted is not.
+// capConnections lowers network.max-connections to fit the budget. A connection over that limit
+// gets an error, while a connection that cannot be accepted gets no response.
 func (d descriptors) capConnections(c *core.Config, log *slog.Logger) {
 	if d.connections >= c.Network.MaxConnections {
 		return

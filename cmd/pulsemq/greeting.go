@@ -10,18 +10,17 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// greeting is what a person who has started the broker on a terminal reads instead of the
-// line "ready": where it is, and what to try.
+// greeting replaces the "ready" log line on a terminal. It shows addresses and commands to try.
 type greeting struct {
 	clients, admin string // addresses
-	kafka          string // that for clients of Kafka; empty when they are not served
+	kafka          string // Kafka address; empty if that listener is off
 	console        bool
 	dataDir        string
 	journalBytes   core.Size
 	pulsectl       string // as it is called from here
 }
 
-// newGreeting says how things are called from the folder in which program was started.
+// newGreeting builds a greeting whose commands work from the current directory.
 func newGreeting(c *core.Config, clients, admin, program string) greeting {
 	clients, admin = here(clients), here(admin)
 	g := greeting{clients: clients, admin: admin, dataDir: c.Storage.DataDir,
@@ -29,8 +28,7 @@ func newGreeting(c *core.Config, clients, admin, program string) greeting {
 	if absolute, err := filepath.Abs(g.dataDir); err == nil {
 		g.dataDir = absolute
 	}
-	// A program that was found in PATH has no folder in its name, and its neighbours are there,
-	// too.
+	// A program found in PATH has no directory in its name. Its sibling programs are in PATH too.
 	if beside := filepath.Join(filepath.Dir(program), g.pulsectl); strings.ContainsRune(program,
 		filepath.Separator) {
 		if _, err := os.Stat(beside); err == nil {
@@ -46,8 +44,7 @@ func newGreeting(c *core.Config, clients, admin, program string) greeting {
 	return g
 }
 
-// here is how an address is reached from this machine: a listener on all addresses has none
-// that can be dialled.
+// here returns an address that can be dialed locally, which a wildcard address cannot.
 func here(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
@@ -81,7 +78,7 @@ Press Ctrl-C to stop.
 `, core.Version, g.clients, g.dataDir, g.journalBytes, g.admin, g.pulsectl, more)
 }
 
-// journalBytes is what the journals of all shards take on the disk, from the first start on.
+// journalBytes returns the disk space that all shards' journals use from the first startup.
 func journalBytes(c *core.Config) core.Size {
 	return core.Size(c.Broker.Shards) * c.Storage.JournalSize
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/netio/kafka"
 )
 
-// bindKafka takes the port for clients of Kafka, and returns what other nodes are told of it:
-// nothing when they are not served. A node of a cluster does so before it says who it is.
+// bindKafka binds the Kafka port and returns the details to advertise to other nodes, which are
+// empty if the listener is off. A cluster node calls it before announcing itself.
 func (b *broker) bindKafka() ([]core.Listener, error) {
 	c := &b.config.Kafka
 	if c.Port == core.KafkaOff {

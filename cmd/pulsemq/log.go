@@ -13,9 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// newLogger writes one JSON object per line, or what a person reads more easily. Both
-// escape what could break a line, so foreign names and texts may be attributes but never
-// the message.
+// newLogger returns a JSON or text logger. Both escape line breaks in attributes, so untrusted text
+// may go in attributes but never in the message.
 func newLogger(w io.Writer, c *core.Config) *slog.Logger {
 	options := &slog.HandlerOptions{Level: c.Log.Level}
 	if forPeople(w, c.Log.Format) {
@@ -24,7 +23,7 @@ func newLogger(w io.Writer, c *core.Config) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(core.C1Escaper{Writer: w}, options))
 }
 
-// forPeople says whether a log is written as text.
+// forPeople reports whether the log is written as text.
 func forPeople(w io.Writer, format core.LogFormat) bool {
 	if format != core.LogAuto {
 		return format == core.LogText

@@ -1,7 +1,7 @@
-// Pulsemq is the broker. Started without a command it serves until SIGTERM.
+// Pulsemq is the broker. Without a subcommand, it serves until SIGTERM.
 //
-// It exits with 0 after a clean stop, with 1 when it failed, and with 2 when it was
-// called or configured wrongly. A bug ends it by SIGABRT. Its log is on standard error.
+// It exits with 0 after a clean shutdown, 1 on failure, and 2 for invalid arguments or
+// configuration. A bug aborts it with SIGABRT. It logs to standard error.
 package main
 
 import (

@@ -7,8 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin"
 )
 
-// metricsPage is the page that the operators' port serves: nearly empty during a
-// long start, the whole one after it.
+// metricsPage is the admin port's metrics page. It is nearly empty until startup completes.
 type metricsPage struct{ newest atomic.Pointer[admin.Metrics] }
 
 func newMetricsPage() *metricsPage {

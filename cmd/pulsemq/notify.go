@@ -12,11 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/admin"
 )
 
-// notifyEvery is how often systemd is told how a start goes on.
+// notifyEvery is how often startup progress is reported to systemd.
 const notifyEvery = time.Second
 
-// notifier tells systemd how the broker is, as sd_notify(3) describes. Without systemd it does
-// nothing.
+// notifier reports the broker's status to systemd; see sd_notify(3). Without systemd it is a no-op.
 type notifier struct {
 	socket   string
 	watchdog time.Duration // 0: systemd has none
@@ -27,7 +26,7 @@ func newNotifier() notifier {
 	return notifier{os.Getenv("NOTIFY_SOCKET"), time.Duration(microseconds) * time.Microsecond}
 }
 
-// send gives up silently: systemd acts on what it does not hear.
+// send ignores errors, because systemd acts on missing notifications.
 func (n notifier) send(state string) {
 	if n.socket == "" {
 		return

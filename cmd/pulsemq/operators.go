@@ -16,17 +16,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// operators is what the broker keeps for those who run it.
+// operators holds the state for the admin API and the console.
 type operators struct {
 	events       admin.Events
 	monitor      *admin.Monitor
 	api          *api.API
 	decompressor *api.Decompressor  // shared by all of the API's clients
-	cancel       context.CancelFunc // ends what runs; nil before the broker serves
+	cancel       context.CancelFunc // stops background work; nil until serving
 	running      sync.WaitGroup
 }
 
-// keepEvents gives the broker a log whose newest lines operators can ask for.
+// keepEvents sets up a log whose most recent lines operators can query.
 func (b *broker) keepEvents(log *slog.Logger) *slog.Logger {
 	b.operators.monitor = admin.NewMonitor()
 	b.log = slog.New(slog.NewMultiHandler(log.Handler(), b.operators.events.Handler()))
@@ -55,8 +55,7 @@ func (b *broker) serveOperators(startTime time.Duration) {
 	b.admin.ServeAPI(o.api)
 }
 
-// connectAs opens a client of this broker for a caller of the API, at the port that all clients
-// use.
+// connectAs connects to this broker's regular client port on behalf of an API caller.
 func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Client, error) {
 	chain, err := x509.ParseCertificates([]byte(login.Chain))
 	if err != nil {
@@ -82,7 +81,8 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 	case required && !given:
 		return nil, proto.CodeUnauthenticated.Errorf("authentication required: sign in with a user name and password, or a token")
 	case given && !required:
-		// The client would connect without proving it, and the caller be beyond admin.anonymous.
+		// The client would connect without authenticating, letting the caller bypass
+		// admin.anonymous.
 		return nil, proto.CodeUnauthenticated.Errorf("authentication is not enabled on this broker")
 	case login.User != "":
 		options = append(options, pulsemq.ClientUser(login.User, login.Secret))

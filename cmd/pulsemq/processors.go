@@ -10,12 +10,12 @@ import (
 // that the garbage collector never waits for one of them.
 const unpinnedThreads = 2
 
-// processors spreads shards and reactors over the processors that the process may use:
-// shards from the last one down, reactors from the first up. Without enough of them, or
-// without pinning, both are nil and the kernel decides.
+// processors assigns the available CPUs to shards, from the last down, and to reactors, from the
+// first up. If pinning is off or there are too few CPUs, both results are nil and the kernel
+// decides.
 //
-// So it is with a quota of processor time, too: it says how much, not where, and two
-// containers that bind themselves to the same processors would share those.
+// They are also nil under a CPU quota. A quota does not reserve particular CPUs, so two containers
+// could pin themselves to the same ones.
 func processors(b *core.BrokerConfig, allowed []int, quota bool) (shards, reactors []int) {
 	if need := b.Shards + b.Reactors + unpinnedThreads; runtime.GOMAXPROCS(0) < need {
 		runtime.GOMAXPROCS(need)

@@ -20,17 +20,16 @@ type shardSamples struct {
 	clock  core.Clock
 	wait   time.Duration
 	scrub  time.Duration                  // storage.scrub-interval
-	last   atomic.Pointer[shard.Snapshot] // that this reader was given
+	last   atomic.Pointer[shard.Snapshot] // last one returned to this reader
 }
 
 const (
-	// sampleFresh is the age up to which a snapshot is shown as it is; a shard
-	// makes one in that time for the page, and one for the history.
+	// sampleFresh is the maximum age at which a snapshot is reused. In that period, a shard makes
+	// one snapshot for the metrics page and one for the history.
 	sampleFresh = time.Second
 
-	// sampleWait is how long a page waits for a newer one. A shard leaves it at the
-	// end of its turn, so it takes this long only when the shard hangs, and then the
-	// old one is shown.
+	// sampleWait is how long a scrape waits for a newer snapshot before using the old one. A shard
+	// publishes it at the end of its turn, so the wait expires only if the shard hangs.
 	sampleWait = 50 * time.Millisecond
 	samplePoll = time.Millisecond
 
@@ -38,8 +37,8 @@ const (
 	historyWait = 2 * time.Second
 )
 
-// newest asks the shard for a snapshot and waits a moment for it: else each page
-// would show what was true when the page before it was read.
+// newest requests a snapshot from the shard and waits briefly for it. Otherwise each scrape would
+// return the values as of the previous scrape.
 func (s *shardSamples) newest() *shard.Snapshot {
 	asked := s.clock.Monotonic()
 	if last := s.last.Load(); last != nil && asked-last.Taken < int64(sampleFresh) {
@@ -55,7 +54,7 @@ func (s *shardSamples) newest() *shard.Snapshot {
 	}
 }
 
-// ShardSample is nil while the shard has left no snapshot.
+// ShardSample returns nil until the shard has published a snapshot.
 func (s *shardSamples) ShardSample() *admin.ShardSample {
 	snapshot := s.newest()
 	if snapshot == nil {
@@ -66,7 +65,7 @@ func (s *shardSamples) ShardSample() *admin.ShardSample {
 		ScrubLate:    snapshot.ScrubAgeNanos/2 > int64(s.scrub)}
 }
 
-// nodeSamples tells about the process.
+// nodeSamples provides process-level metrics.
 type nodeSamples struct {
 	config *core.Config
 	node   *reactor.Node

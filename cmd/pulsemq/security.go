@@ -97,7 +97,7 @@ func (s *security) policy() *access.Policy {
 	return nil
 }
 
-// member says whether a node's certificate is of one that belongs to the cluster now.
+// member reports whether a certificate belongs to a current member of the cluster.
 func (s *security) member(certificate *x509.Certificate) bool {
 	id, err := peer.NodeOf(certificate)
 	views := s.views.Load()
@@ -105,7 +105,7 @@ func (s *security) member(certificate *x509.Certificate) bool {
 		slices.ContainsFunc(views.Load().Brokers(), func(b core.Broker) bool { return b.ID == id }))
 }
 
-// guard is that of the operators' port; nil leaves it open.
+// guard returns the admin port's guard, or nil if the port is unprotected.
 func (s *security) guard() *admin.Guard {
 	if !s.config.AdminProtected() {
 		return nil
@@ -114,7 +114,7 @@ func (s *security) guard() *admin.Guard {
 		MetricsTokenFile: s.config.Security.MetricsTokenFile}
 }
 
-// serve opens the socket in the data folder, and says how the broker is protected.
+// serve opens the socket in the data directory and logs how the broker is protected.
 func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.Views) error {
 	c := s.config
 	s.server = server
@@ -150,7 +150,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	return nil
 }
 
-// settings are those that an auditor asks about.
+// settings returns the settings that are relevant to an audit.
 func (s *security) settings() string {
 	var list []string
 	for _, v := range s.config.List(nil) {
@@ -181,8 +181,8 @@ func (s *security) createAdministrator(ctx context.Context, socket string) error
 		return err
 	}
 	defer client.Close()
-	// Nodes that start together all try, and one that is too late sees the user a moment after its
-	// refusal. A user who exists is left as it is.
+	// Nodes that start together race to create the user. A node that loses sees the user shortly
+	// after its own request is rejected. An existing user is left unchanged.
 	for tries := 1; s.policy().Entry(access.User+name) == nil; tries++ {
 		_, err = client.Admin().CreateUser(ctx, name, secret, access.RoleAdmin)
 		if err == nil || ctx.Err() != nil || !s.config.Cluster.Enabled() ||
@@ -194,7 +194,7 @@ func (s *security) createAdministrator(ctx context.Context, socket string) error
 	return nil
 }
 
-// gaps are the protections that a broker which others can reach neither has nor has declined.
+// gaps lists the protections that an exposed broker has neither enabled nor explicitly declined.
 func (s *security) gaps() (gaps []string) {
 	c := s.config
 	if !c.Confidential() {
@@ -239,8 +239,8 @@ func (s *security) sample() admin.SecuritySample {
 		KeysFailing: s.Logins.KeysFailing(), Unprotected: len(s.gaps())}
 }
 
-// clientOptions let a client within this process reach the brokers at plain HOST:PORT addresses.
-// They hold no login but the certificates of a caller, if any.
+// clientOptions lets an in-process client reach brokers at plain HOST:PORT addresses. The options
+// carry no credentials other than the caller's certificates, if any.
 func (s *security) clientOptions(caller []*x509.Certificate) []pulsemq.ClientOption {
 	if s.TLS == nil {
 		return nil
@@ -260,7 +260,7 @@ func (s *security) clientOptions(caller []*x509.Certificate) []pulsemq.ClientOpt
 		})}
 }
 
-// verifyBroker knows this broker's own certificate under any address, as on loopback.
+// verifyBroker accepts this broker's own certificate at any address, such as loopback.
 func (s *security) verifyBroker(host string, chain []*x509.Certificate) error {
 	if chain[0].Equal(s.TLS.Current().Own.Leaf) {
 		return nil

@@ -8,13 +8,13 @@ import (
 	"syscall"
 )
 
-// untilStopped returns a context that ends when the broker is told to stop, and what gives
-// the signals back. The others do nothing: SIGPIPE comes when the reader of the log has
-// gone, which is no reason for the messages to go.
+// untilStopped returns a context that is canceled by a shutdown signal, and a function that
+// releases the signals. Other signals are ignored: SIGPIPE only means that the log reader has
+// exited, which must not stop the broker.
 //
-// A terminal that is closed sends SIGHUP, often twice, and its broker stops as cleanly as
-// on SIGTERM. A service has no terminal, and is sent one to read its settings anew, which
-// this broker does not do: it says so. Under nohup it is ignored.
+// Closing a terminal sends SIGHUP, often twice, and its broker shuts down as on SIGTERM. A service
+// has no terminal, and there SIGHUP asks for a settings reload; the broker logs that it doesn't
+// support that. Under nohup, SIGHUP is ignored.
 func untilStopped(ctx context.Context, log *slog.Logger, onTerminal bool) (context.Context,
 	func()) {
 	signal.Ignore(syscall.SIGPIPE)
@@ -43,7 +43,7 @@ func untilStopped(ctx context.Context, log *slog.Logger, onTerminal bool) (conte
 	}
 }
 
-// hasTerminal says whether the process was started from a terminal, wherever its log goes.
+// hasTerminal reports whether the process was started from a terminal, wherever its log goes.
 func hasTerminal() bool {
 	terminal, err := os.Open("/dev/tty")
 	if err != nil {

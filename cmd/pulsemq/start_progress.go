@@ -27,14 +27,14 @@ type startProgress struct {
 	stages stageTimes
 }
 
-// stageTimes says how long a start was in each of its stages.
+// stageTimes records the duration of each startup stage.
 type stageTimes struct {
 	stage string // empty before the first
 	since time.Time
 	took  map[string]time.Duration
 }
 
-// enter ends the stage before.
+// enter starts a stage and ends the previous one.
 func (t *stageTimes) enter(stage string, now time.Time) {
 	if stage == t.stage {
 		return
@@ -45,7 +45,7 @@ func (t *stageTimes) enter(stage string, now time.Time) {
 	t.stage, t.since = stage, now
 }
 
-// fields are the log's: "journal_ms", 12, "metadata_ms", 3 and so on, for every stage.
+// fields returns log fields for every stage: "journal_ms", 12, "metadata_ms", 3 and so on.
 func (t *stageTimes) fields() (fields []any) {
 	for _, stage := range startStages {
 		if stage != "ready" {
@@ -61,7 +61,7 @@ func newStartProgress(health *admin.Health, log *slog.Logger) *startProgress {
 		stages: stageTimes{took: map[string]time.Duration{}}}
 }
 
-// startStages are the stages in their order; a node is in that of its slowest shard.
+// startStages lists the stages in order. A node is in the stage of its slowest shard.
 var startStages = []string{"journal", "metadata", "partitions", "ready"}
 
 // note takes one shard's report. Shards call it from their own threads.
@@ -96,13 +96,13 @@ func (p *startProgress) note(one reactor.Progress) {
 	}
 }
 
-// ready is called once everything serves; partitions counts those there are.
+// ready is called once the broker is serving. partitions is the total partition count.
 func (p *startProgress) ready(partitions func() int) {
 	p.health.Serve(partitions)
 	p.served.Store(true)
 }
 
-// stageFields say how long each stage took, for the log.
+// stageFields returns the duration of each stage as log fields.
 func (p *startProgress) stageFields() []any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
