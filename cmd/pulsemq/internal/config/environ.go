@@ -15,13 +15,12 @@ import (
 // PULSEMQ_PORT_9090_TCP_ADDR and their like. They are not ours.
 var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_|$)|_PORT_[0-9]+_(TCP|UDP)(_|$)`)
 
-// serviceLinkValue matches the value of the one that is named like a key,
-// as PULSEMQ_ADMIN_PORT is for a service named pulsemq-admin.
+// serviceLinkValue matches the value of a service link variable that collides with a setting, such
+// as PULSEMQ_ADMIN_PORT for a service named pulsemq-admin.
 var serviceLinkValue = regexp.MustCompile(`^(tcp|udp)://`)
 
-// readEnviron turns the variables with our prefix into settings, in the order of
-// their names. One that no key has becomes a setting of its own name, which
-// core.ParseConfig then refuses by naming the nearest key.
+// readEnviron turns the variables with our prefix into settings, sorted by name. An unknown
+// variable keeps its own name, so that core.ParseConfig rejects it and suggests the nearest key.
 func readEnviron(environ []string) []core.Setting {
 	keys := make(map[string]string)
 	for _, key := range core.Keys() {

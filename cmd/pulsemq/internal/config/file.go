@@ -50,7 +50,7 @@ func foldCase(key, value string) string {
 	return value
 }
 
-// readYAML is readFile behind the file; name stands in the sources.
+// readYAML parses a file's contents for readFile. name is recorded as each setting's source.
 func readYAML(name, text string) ([]core.Setting, core.Faults) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	var document, further yaml.Node

@@ -13,8 +13,8 @@ type Sources struct {
 	Environ []string // as os.Environ gives it
 	Sets    []string // key=value of each --set, in order
 
-	// The other flags; nil when not given. An empty text was given, often by a
-	// script whose variable is not set, and is a fault.
+	// The other flags, nil if not set. An empty value is an error: it often comes from an unset
+	// variable in a script.
 	File    *string // path of the YAML file
 	DataDir *string
 	Listen  *string
@@ -30,7 +30,7 @@ type Loaded struct {
 // List describes every key with its effective value and source.
 func (l *Loaded) List() []core.ConfigValue { return l.Config.List(l.Settings) }
 
-// Load reads all sources and reports every fault in them at once.
+// Load reads all sources and reports all errors at once.
 func Load(s Sources, machine core.Machine) (*Loaded, core.Faults) {
 	var l Loaded
 	var faults core.Faults
@@ -77,7 +77,7 @@ func readSets(sets []string) (settings []core.Setting, faults core.Faults) {
 	return settings, faults
 }
 
-// readAddress splits host:port; an IPv6 address stands in brackets.
+// readAddress splits host:port. An IPv6 address must be in brackets.
 func readAddress(flag string, address *string, hostKey, portKey string) ([]core.Setting,
 	core.Faults) {
 	if address == nil {

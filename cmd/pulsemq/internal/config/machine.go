@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Machine describes what the broker runs on. GOMAXPROCS follows the affinity mask
-// and the control group's processor quota, so it is asked before it is changed.
+// Machine describes the broker's host. GOMAXPROCS reflects the affinity mask and the cgroup CPU
+// quota, so it is read before it is changed.
 func Machine() (core.Machine, error) {
 	memory, err := memoryBytes()
 	if err != nil {

@@ -16,7 +16,7 @@ func memoryBytes() (core.Size, error) {
 	return core.Size(bytes), nil
 }
 
-// Processors are those that the process may run on, and whether its time on them is bounded.
+// Processors returns the CPUs that the process may run on, and whether it has a CPU quota.
 func Processors() (allowed []int, quota bool) {
 	for cpu := range runtime.NumCPU() {
 		allowed = append(allowed, cpu)

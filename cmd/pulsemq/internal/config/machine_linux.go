@@ -45,8 +45,7 @@ func memoryBytesOf(root fs.FS) (core.Size, error) {
 	return memory, nil
 }
 
-// Processors are those that the process may run on, and whether a control group bounds the
-// time that it gets of them.
+// Processors returns the CPUs that the process may run on, and whether it has a cgroup CPU quota.
 func Processors() (allowed []int, quota bool) {
 	var set unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &set); err != nil { // more processors than a set holds
@@ -60,7 +59,7 @@ func Processors() (allowed []int, quota bool) {
 	return allowed, quotaIn(os.DirFS("/"))
 }
 
-// quotaIn says whether a control group that this process is in has a quota of processor time.
+// quotaIn reports whether any cgroup of this process has a CPU quota.
 func quotaIn(root fs.FS) bool {
 	quota := false
 	for _, g := range controlGroups(root, "cpu") {
@@ -74,13 +73,13 @@ func quotaIn(root fs.FS) bool {
 	return quota
 }
 
-// controlGroup is one that this process is in.
+// controlGroup is a cgroup that this process belongs to.
 type controlGroup struct {
 	mount, path string
 	unified     bool // version 2
 }
 
-// controlGroups are those of a controller; none with a kernel without control groups.
+// controlGroups returns a controller's cgroups, or none if the kernel has no cgroup support.
 func controlGroups(root fs.FS, controller string) (list []controlGroup) {
 	text, err := fs.ReadFile(root, "proc/self/cgroup")
 	if err != nil {
@@ -101,8 +100,8 @@ func controlGroups(root fs.FS, controller string) (list []controlGroup) {
 	return list
 }
 
-// each reads a file, named by the version, from the group up to the root: each bounds what
-// is below it. Inside a container the lower folders may not be visible.
+// each reads a file, whose name depends on the cgroup version, at every level up to the root,
+// because each level limits its descendants. In a container, the lower directories may be hidden.
 func (g controlGroup) each(root fs.FS, unified, legacy string, read func(text string)) {
 	file := legacy
 	if g.unified {
