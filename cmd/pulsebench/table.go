@@ -35,7 +35,7 @@ const (
 	tableFromDefault = 50_000
 )
 
-// tableFlags say which rows are measured, and with how much work.
+// tableFlags selects the rows to measure and the size of their workloads.
 type tableFlags struct {
 	table.Table
 	rows        []string
@@ -108,7 +108,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.fileSize, "file-size", fileSizeDefault,
 		"`size` of the test file for disk baselines")
 	addSweeper(cmd, &t.Sweeper)
-	from := flags.Lookup("from") // a later flag of that name would be a fault
+	from := flags.Lookup("from") // redeclaring it would be a bug
 	t.Sweeper.From, from.DefValue = tableFromDefault, fmt.Sprint(tableFromDefault)
 	flags.DurationVar(&t.Settle, "settle", settleDefault,
 		"how long the idle rows observe the broker")
