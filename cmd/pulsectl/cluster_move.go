@@ -17,7 +17,7 @@ type partitionName struct {
 	number uint32
 }
 
-// partitionArguments reads TOPIC PARTITION.
+// partitionArguments parses TOPIC PARTITION.
 func partitionArguments(args []string) (partitionName, error) {
 	if len(args) != 2 {
 		return partitionName{}, usagef("expected the arguments TOPIC and PARTITION, got %q", args)
@@ -88,7 +88,7 @@ func balanceOrder(change pulsemq.ClusterChange) *clusterOrder {
 	}}
 }
 
-// replicasOrder gives each partition of a topic so many replicas.
+// replicasOrder returns an order that sets a topic's replication factor.
 func replicasOrder(topic string, replicas uint16) *clusterOrder {
 	return &clusterOrder{
 		change:   pulsemq.SetReplicas(topic, replicas),
@@ -104,7 +104,7 @@ func replicasOrder(topic string, replicas uint16) *clusterOrder {
 	}
 }
 
-// warnOfTwoReplicas says what few expect.
+// warnOfTwoReplicas warns that a partition with two replicas cannot fail over.
 func (s *session) warnOfTwoReplicas(replicas uint16) {
 	if replicas == 2 {
 		fmt.Fprintln(s.err,
