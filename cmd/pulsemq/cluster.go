@@ -44,7 +44,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 	}, nil
 }
 
-// connect begins to talk to other nodes.
+// connect starts communicating with other nodes.
 func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{

@@ -36,8 +36,8 @@ func forPeople(w io.Writer, format core.LogFormat) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// textHandler writes the time of day, the level where it is no common one, the message, and
-// the attributes as key=value.
+// textHandler writes the time of day, the level unless it is routine, the message, and the
+// attributes as key=value.
 type textHandler struct {
 	out    *textOutput
 	fields slog.Handler // writes attributes into out.line
@@ -57,7 +57,7 @@ func newTextHandler(w io.Writer, options *slog.HandlerOptions) slog.Handler {
 		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey ||
 				a.Key == slog.MessageKey) {
-				return slog.Attr{} // stands in front of the attributes
+				return slog.Attr{} // already written before the attributes
 			}
 			return a
 		},

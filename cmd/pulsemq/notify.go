@@ -18,7 +18,7 @@ const notifyEvery = time.Second
 // notifier reports the broker's status to systemd; see sd_notify(3). Without systemd it is a no-op.
 type notifier struct {
 	socket   string
-	watchdog time.Duration // 0: systemd has none
+	watchdog time.Duration // 0 if disabled
 }
 
 func newNotifier() notifier {
@@ -38,7 +38,8 @@ func (n notifier) send(state string) {
 	}
 }
 
-// watch asks for more time while the broker starts, and then feeds the watchdog while it is alive.
+// watch extends systemd's timeout during startup, then pings the watchdog while the broker is
+// alive.
 func (n notifier) watch(ctx context.Context, progress func() admin.Progress, alive func() error) {
 	for pause := notifyEvery; n.socket != ""; {
 		switch p := progress(); {

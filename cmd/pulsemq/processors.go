@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// unpinnedThreads is what the Go scheduler needs beside the pinned threads, so
-// that the garbage collector never waits for one of them.
+// unpinnedThreads is the number of threads that the Go scheduler needs in addition to the pinned
+// ones, so that the garbage collector never waits for a pinned thread.
 const unpinnedThreads = 2
 
 // processors assigns the available CPUs to shards, from the last down, and to reactors, from the
