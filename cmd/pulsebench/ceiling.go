@@ -20,7 +20,7 @@ type ceilingFlags struct {
 	table.Ceiling
 	fileSize string
 	jsonFile string
-	shape    runFlags // its flags say what the frames look like
+	shape    runFlags // its flags define the frames
 }
 
 func newCeiling(s *session) *cobra.Command {

@@ -18,7 +18,7 @@ const (
 	exitUsage
 )
 
-// streams are the standard streams of a call.
+// streams are the standard streams of an invocation.
 type streams struct {
 	out, err io.Writer
 }
@@ -30,13 +30,13 @@ func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// session is what every command of one call shares.
+// session is the state shared by the commands of one invocation.
 type session struct {
 	streams
-	started bool // the arguments were right and a command runs
+	started bool // the arguments were valid and a command is running
 }
 
-// execute runs one call and returns its exit code.
+// execute runs one invocation and returns its exit code.
 func execute(ctx context.Context, s streams, args []string) int {
 	call := &session{streams: s}
 	root := newRoot(call)

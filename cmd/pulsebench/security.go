@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// withLogin gives a command that loads the brokers of --brokers the flags for TLS and logins.
+// withLogin adds the TLS and authentication flags to a command that uses --brokers.
 func withLogin(cmd *cobra.Command) *cobra.Command {
 	var flags credentials.Flags
 	flags.Register(cmd.Flags())

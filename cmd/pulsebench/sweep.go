@@ -117,7 +117,7 @@ func validateSweeper(sw *table.Sweeper) error {
 	return nil
 }
 
-// writeSweep prints the table, and writes the files that were asked for.
+// writeSweep prints the table and writes the requested files.
 func writeSweep(s *session, out *report.Sweep, jsonFile, svgFile string) error {
 	to := s.out
 	switch jsonFile {
