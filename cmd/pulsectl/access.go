@@ -19,16 +19,16 @@ func newAccess(s *session) *cobra.Command {
 		newAccessExport(s), newAccessApply(s, "diff"), newAccessApply(s, "apply"))
 }
 
-// allowance is a grant by which a principal may do something.
+// allowance is a grant that permits a principal's action.
 type allowance struct {
 	Principal string    `json:"principal"`
-	Through   string    `json:"through"` // who has the grant: the principal, its group or its role
+	Through   string    `json:"through"` // grant holder: the principal, its group or its role
 	Grant     string    `json:"grant"`
 	By        string    `json:"granted_by,omitempty"`
 	At        time.Time `json:"granted_at,omitzero"`
 }
 
-// allowances asks each grant by the code that brokers ask.
+// allowances evaluates each grant with the same code that brokers use.
 func allowances(p *access.Policy, id *access.Identity, wanted *access.Grant) (list []allowance) {
 	for _, e := range p.Sources(id) {
 		for _, g := range e.Grants {

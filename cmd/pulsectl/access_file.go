@@ -16,8 +16,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// declaration is a principal in a file, which maps names to them. It has no secrets, so it can lie
-// in Git.
+// declaration is a principal's entry in an access file, keyed by name. It contains no secrets, so
+// the file can be kept in Git.
 type declaration struct {
 	Disabled bool      `yaml:"disabled,omitempty" json:"disabled,omitempty"`
 	Roles    []string  `yaml:"roles,omitempty,flow" json:"roles,omitempty"`
@@ -82,7 +82,7 @@ func newAccessExport(s *session) *cobra.Command {
 	}
 }
 
-// newAccessApply is the command apply, or diff, which only shows what that would do.
+// newAccessApply builds the apply command, or the diff command, which only previews the changes.
 func newAccessApply(s *session, verb string) *cobra.Command {
 	var file string
 	var prune bool
@@ -131,7 +131,7 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 	if err := in.Decode(&all); err != nil && err != io.EOF {
 		return nil, err
 	}
-	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete who is not read
+	if len(all) == 0 || in.Decode(new(any)) != io.EOF { // --prune would delete unread entries
 		return nil, errors.New("the file must contain a single YAML document with at least one principal")
 	}
 	entries := map[string]*access.Entry{}
@@ -149,7 +149,8 @@ func readDeclarations(path string) (map[string]*access.Entry, error) {
 	return entries, nil
 }
 
-// planAccess lists the changes that lead to what is wanted. Roles are there before they are given.
+// planAccess lists the changes needed to reach the desired state. Roles are created before they are
+// assigned.
 func planAccess(p *access.Policy, wanted map[string]*access.Entry,
 	prune bool) []proto.AccessChange {
 	var first, rest []proto.AccessChange

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/backup"
 )
 
-// usersChoice says whether a backup or a restore includes users.
+// usersChoice selects whether a backup or a restore includes users.
 type usersChoice struct{ with, only bool }
 
 func (u *usersChoice) declare(cmd *cobra.Command, verb string) {
@@ -29,7 +29,7 @@ func (u *usersChoice) check(job *backup.Job) error {
 	return nil
 }
 
-// copyUsers runs the users' part of a backup or a restore.
+// copyUsers backs up or restores users.
 func (s *session) copyUsers(ctx context.Context, job *backup.Job, verb string,
 	run func(context.Context) (backup.UsersSummary, error)) error {
 	client, err := s.connect(ctx)

@@ -7,19 +7,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// change says whether a command that destroys or moves something does it. All of them take
-// --execute, which does it, and --dry-run, which only shows it. Without either most only show it;
-// those that scripts were written for before there was the rule do it at once, and ask when a
-// person types them.
+// change decides whether a command that destroys or moves data takes effect. All such commands
+// accept --execute and --dry-run. With neither flag, most do a dry run. Older commands act
+// immediately, for compatibility with scripts, but ask for confirmation when run interactively.
 type change struct {
 	atOnce          bool
 	execute, dryRun bool
 }
 
-// errDeclined is the end of a command whose question was not answered with yes.
+// errDeclined is returned when the user does not confirm.
 var errDeclined = errors.New("nothing was changed")
 
-// changeHelp is for the help of commands that act at once.
+// changeHelp is help text for commands that act immediately.
 const changeHelp = `This command asks for confirmation when you type it in a terminal, but not in a script.
 Use --execute to skip the prompt, or --dry-run to preview the change.`
 
@@ -43,10 +42,10 @@ func (c *change) flags(cmd *cobra.Command) {
 	}
 }
 
-// asks says whether a person typed a command that acts at once, and has not said that it should.
+// asks reports whether to prompt: the command acts immediately and was typed without --execute.
 func (s *session) asks(c *change) bool { return c.atOnce && !c.execute && !c.dryRun && s.typed() }
 
-// confirm ends a command whose question is not answered with yes.
+// confirm prompts the user and returns an error unless the answer is yes.
 func (s *session) confirm(ctx context.Context, what string) error {
 	yes, err := s.ask(ctx, what+"?")
 	if err == nil && !yes {

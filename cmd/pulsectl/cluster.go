@@ -30,7 +30,7 @@ Changes require a majority of the voters.`,
 	return cmd
 }
 
-// lookAtCluster asks all nodes, within the timeout.
+// lookAtCluster queries all nodes, within the timeout.
 func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate.ClusterState,
 	error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
@@ -38,7 +38,7 @@ func (s *session) lookAtCluster(ctx context.Context, a *pulsemq.Admin) (*operate
 	return operate.LookAtCluster(ctx, a)
 }
 
-// showCluster is a command that looks once.
+// showCluster builds a command that queries the cluster once.
 func (s *session) showCluster(show func(*operate.ClusterState) error) func(*cobra.Command,
 	[]string) error {
 	return func(cmd *cobra.Command, _ []string) error {
@@ -112,7 +112,7 @@ func nodeStateText(n *pulsemq.Node) string {
 	return text
 }
 
-// nodeList is "1,2,3", or "-" for nobody.
+// nodeList formats node IDs as "1,2,3", or "-" if there are none.
 func nodeList(nodes ...uint32) string {
 	var words []string
 	for _, node := range nodes {

@@ -48,7 +48,7 @@ cluster.force-controller.`,
 	})
 }
 
-// abandonWarning says what the moves of an abandonment cost.
+// abandonWarning describes the cost of the moves that abandoning a node causes.
 func abandonWarning(moves []operate.PlannedMove) string {
 	emptied := 0
 	for _, m := range moves {

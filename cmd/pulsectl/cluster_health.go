@@ -14,7 +14,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// lookEvery is the pause between two looks at a cluster that is watched.
+// lookEvery is the polling interval when watching a cluster.
 const lookEvery = 250 * time.Millisecond
 
 func newClusterHealth(s *session) *cobra.Command {
@@ -40,7 +40,7 @@ restart, use --exit-when-healthy to wait before you restart the next node.`,
 	return cmd
 }
 
-// watchHealth prints each verdict that differs from the one before, until one is enough.
+// watchHealth prints the health status whenever it changes, until it is acceptable.
 func (s *session) watchHealth(ctx context.Context, enough func(healthy bool) bool) error {
 	var client *pulsemq.Client
 	defer func() {
@@ -97,12 +97,12 @@ func (s *session) printHealth(h *operate.ClusterHealth) error {
 	return err
 }
 
-// passing says whether the next look at a cluster may go better.
+// passing reports whether an error is transient, so that the next poll may succeed.
 func passing(err error) bool {
 	return pulsemq.Retriable(err) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// pause is false when ctx has ended first.
+// pause sleeps, and returns false if ctx is done first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// nodeArgument reads a node's id.
+// nodeArgument parses a node ID.
 func nodeArgument(text string) (uint32, error) {
 	id, err := strconv.ParseUint(text, 10, 31)
 	if err != nil || id == 0 {
@@ -21,7 +21,7 @@ func nodeArgument(text string) (uint32, error) {
 	return uint32(id), nil
 }
 
-// leaving is for the moves that take something from a node.
+// leaving returns a filter for the moves away from a node.
 func leaving(node uint32) func(pulsemq.Move) bool {
 	return func(m pulsemq.Move) bool {
 		return m.Leader == node && m.NextLeader != 0 ||

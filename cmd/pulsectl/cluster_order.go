@@ -13,28 +13,28 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// orderHelp is for the help of commands that move data.
+// orderHelp is help text for commands that move data.
 const orderHelp = `By default, this command only shows what would move. With --execute, it starts the change
 and shows progress until it is done. If you interrupt the command, the change continues in
 the background.`
 
-// progressLineEvery is how often progress is told where no line can be written anew.
+// progressLineEvery is how often progress is printed when the line cannot be updated in place.
 const progressLineEvery = 5 * time.Second
 
-// clusterOrder is a change that the cluster carries out by itself, and how to tell when it has.
+// clusterOrder is a change that the cluster applies asynchronously, with a check for completion.
 type clusterOrder struct {
 	change pulsemq.ClusterChange
-	// concerns says whether a move is part of this order; nil: all are.
+	// concerns reports whether a move belongs to this order. If it is nil, all moves do.
 	concerns func(pulsemq.Move) bool
-	// outcome is asked when nothing moves any more. It says what was reached; "": not yet.
+	// outcome is called once no moves remain. It describes the result, or returns "" if not done.
 	outcome func(*operate.ClusterState) (string, error)
-	// warning says what the moves cost beside copies; may be nil.
+	// warning describes any cost of the moves other than copying. It may be nil.
 	warning func([]operate.PlannedMove) string
 
 	dryRun, noWait bool
 }
 
-// ordering makes cmd a command that gives the order of its arguments.
+// ordering makes cmd submit the order built from its arguments.
 func (s *session) ordering(cmd *cobra.Command,
 	order func(args []string) (*clusterOrder, error)) *cobra.Command {
 	var doing change
@@ -75,7 +75,7 @@ type orderResult struct {
 	Moves    []operate.PlannedMove `json:"moves"`
 }
 
-// give gives an order, shows what moves unless the output is JSON, and waits for the outcome.
+// give submits an order, shows the moves unless the output is JSON, and waits for the outcome.
 func (s *session) give(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (*orderResult,
 	error) {
 	s.outage.mute()
@@ -132,7 +132,7 @@ func (s *session) printMoves(r *orderResult) error {
 	return err
 }
 
-// await looks at the cluster until an order has its outcome, through failovers too.
+// await polls the cluster until an order completes, even across failovers.
 func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) (string, error) {
 	defer s.err.hide()
 	began, told, most := time.Now(), time.Now(), uint64(0)
@@ -165,7 +165,7 @@ func (s *session) await(ctx context.Context, a *pulsemq.Admin, o *clusterOrder) 
 	return "", fmt.Errorf("%w; the change continues in the background", ctx.Err())
 }
 
-// movesLeft tells progress. The time is what the rest takes at the rate so far.
+// movesLeft describes progress, estimating the remaining time from the rate so far.
 func movesLeft(moves int, bytes, copied uint64, took time.Duration) string {
 	size := fmt.Sprintf("%.1f MB", float64(bytes)/1e6)
 	if bytes > 0 && bytes < 1e5 {

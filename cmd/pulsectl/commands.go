@@ -91,6 +91,6 @@ func nearestCommands(parent *cobra.Command, name string) (near []string) {
 	if len(near) > 0 {
 		return near
 	}
-	parent.SuggestionsMinimumDistance = 2 // letters that may differ
+	parent.SuggestionsMinimumDistance = 2 // maximum edit distance
 	return parent.SuggestionsFor(name)
 }

@@ -37,7 +37,7 @@ random key, so other users of this machine cannot open it.`,
 }
 
 func (s *session) serveConsole(ctx context.Context, port uint16) error {
-	// A wrong address is told here, and not in the browser.
+	// Report a wrong address here rather than in the browser.
 	if err := s.admin(ctx, func(context.Context, *pulsemq.Admin) error { return nil }); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (s *session) serveConsole(ctx context.Context, port uint16) error {
 			return s.connect(ctx)
 		}})
 	defer routes.Close()
-	// The key is a part of the path: a cookie would go to every port of the machine.
+	// The key is part of the path, because a cookie would be sent to every port on the host.
 	key, mux := "/"+rand.Text(), http.NewServeMux()
 	mux.Handle(key+api.Prefix+"/", http.StripPrefix(key, routes))
 	mux.Handle("GET "+key+web.Path, http.StripPrefix(key, web.Handler()))

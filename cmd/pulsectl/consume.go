@@ -169,8 +169,8 @@ func (s *session) assign(ctx context.Context, consumer *pulsemq.Consumer, f *con
 	return consumer.AssignTopic(ctx, f.topic, from)
 }
 
-// printRecords prints until the end that the flags ask for. A partition that
-// cannot be read ends it: skipping silently would look like an empty log.
+// printRecords prints records until the stop condition in the flags. It fails on an unreadable
+// partition, because skipping it silently would look like an empty log.
 func (s *session) printRecords(ctx context.Context, consumer *pulsemq.Consumer,
 	printer recordPrinter, f *consumeFlags) error {
 	left := f.count
@@ -184,7 +184,7 @@ func (s *session) printRecords(ctx context.Context, consumer *pulsemq.Consumer,
 			if lost.Stopped {
 				return err
 			}
-			if err := printer.flush(); err != nil { // so that both streams tell the same order
+			if err := printer.flush(); err != nil { // keep stdout and stderr in order
 				return fmt.Errorf("write: %w", err)
 			}
 			fmt.Fprintf(s.err, "pulsectl: %s; skipped, continuing at offset %d\n", s.tell(err),

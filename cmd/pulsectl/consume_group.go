@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// consumeGroup prints messages as a member of a group. Each is committed once it is printed,
-// unless --ack none says that nothing is.
+// consumeGroup prints messages as a member of a consumer group. Each message is committed after it
+// is printed, unless --ack none disables commits.
 func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsemq.Start,
 	printer recordPrinter) error {
 	client, err := s.connect(ctx)
@@ -20,7 +20,7 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 		return err
 	}
 	defer client.Close()
-	name, _ := os.Hostname() // it is for people alone
+	name, _ := os.Hostname() // informational only
 	every := time.Second
 	if f.ack == "none" {
 		every = 0
@@ -36,12 +36,12 @@ func (s *session) consumeGroup(ctx context.Context, f *consumeFlags, from pulsem
 	}
 	err = s.printGroup(ctx, consumer, printer, f)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = nil // an interrupt is how it ends
+		err = nil // an interrupt is a normal exit
 	}
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
 	if f.ack != "none" && err == nil {
-		err = printer.flush() // before it is committed
+		err = printer.flush() // before the commit
 	}
 	return errors.Join(err, consumer.Close(bound))
 }
@@ -63,18 +63,18 @@ func (s *session) printGroup(ctx context.Context, consumer *pulsemq.GroupConsume
 		if err := printer.print(record); err != nil {
 			return fmt.Errorf("write: %w", err)
 		}
-		if err := printer.flush(); err != nil { // what counts as processed has been shown
+		if err := printer.flush(); err != nil { // print before marking as processed
 			return fmt.Errorf("write: %w", err)
 		}
 		if left--; f.countGiven && left == 0 {
-			stop() // and not return, which would leave this one unprocessed
+			stop() // returning would leave this record unprocessed
 		}
 	}
 	return ctx.Err()
 }
 
-// sayAbsent tells whom a member waits for when its topic does not exist, which may be a mistyped
-// name. Whatever else keeps it from reading is told by the reading.
+// sayAbsent warns that the consumer is waiting for a topic that does not exist, which may be a
+// typo. Other errors are reported when reading.
 func (s *session) sayAbsent(ctx context.Context, client *pulsemq.Client, topic string) {
 	if _, err := client.Admin().DescribeTopic(ctx, topic); errors.Is(err, pulsemq.ErrUnknownTopic) {
 		near := ""

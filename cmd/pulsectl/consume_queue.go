@@ -9,8 +9,8 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// consumeQueue prints messages as a member of a queue group. Each is acknowledged once it is
-// printed, or with --ack none before.
+// consumeQueue prints messages as a worker in a queue group. Each message is acknowledged after it
+// is printed, or before with --ack none.
 func (s *session) consumeQueue(ctx context.Context, f *consumeFlags, from pulsemq.Start,
 	printer recordPrinter) error {
 	client, err := s.connect(ctx)
@@ -18,7 +18,7 @@ func (s *session) consumeQueue(ctx context.Context, f *consumeFlags, from pulsem
 		return err
 	}
 	defer client.Close()
-	name, _ := os.Hostname() // it is for people alone
+	name, _ := os.Hostname() // informational only
 	options := []pulsemq.QueueOption{pulsemq.QueueTopics(f.topic), pulsemq.QueueStart(from),
 		pulsemq.QueueClientName("pulsectl " + name)}
 	if f.ack == "none" {
@@ -31,7 +31,7 @@ func (s *session) consumeQueue(ctx context.Context, f *consumeFlags, from pulsem
 	}
 	err = s.printQueue(ctx, consumer, printer, f)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		err = nil // an interrupt is how it ends
+		err = nil // an interrupt is a normal exit
 	}
 	bound, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
 	defer cancel()
@@ -47,7 +47,7 @@ func (s *session) printQueue(ctx context.Context, consumer *pulsemq.QueueConsume
 		}
 		err = printer.print(&m.Record)
 		if err == nil {
-			err = printer.flush() // what is acknowledged has been shown
+			err = printer.flush() // print before acknowledging
 		}
 		if err != nil {
 			m.Release()

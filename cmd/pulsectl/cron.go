@@ -138,7 +138,7 @@ func newCronList(s *session) *cobra.Command {
 		Short:   "List a topic's cron schedules",
 		Example: "  pulsectl cron list jobs",
 	}, func(ctx context.Context, a *pulsemq.Admin, topic string) error {
-		d, err := a.DescribeScheduled(ctx, topic, 1, nil) // with 0 their messages are left out
+		d, err := a.DescribeScheduled(ctx, topic, 1, nil) // a limit of 0 would omit the messages
 		if err != nil {
 			return err
 		}

@@ -16,8 +16,8 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// csvDelimiters are what programs put between columns; a comma is where a spreadsheet's country
-// writes 1.5, a semicolon where it writes 1,5.
+// csvDelimiters are the recognized column separators. Spreadsheets use a comma in locales that
+// write 1.5, and a semicolon in those that write 1,5.
 const csvDelimiters = ",;\t|"
 
 // csvSource reads rows of comma-separated values, as RFC 4180 and spreadsheets write them.
@@ -26,7 +26,7 @@ type csvSource struct {
 	counter *lineCounter
 	rows    *csv.Reader
 	begun   int   // lines before the first row
-	skipped int64 // and their bytes
+	skipped int64 // bytes before the first row
 
 	columns []csvColumn
 	first   int
@@ -34,7 +34,7 @@ type csvSource struct {
 	headers []pulsemq.Header
 }
 
-// csvColumn is what a column is for.
+// csvColumn is the role of a column.
 type csvColumn struct {
 	role   csvRole
 	header string
@@ -47,7 +47,7 @@ const (
 	csvKey
 	csvValue
 	csvTimestamp
-	csvNameless // a column without a name, which spreadsheets leave at the right
+	csvNameless // an unnamed column, as spreadsheets leave at the end of a row
 )
 
 // newCSVSource reads the first row, which names the columns.
@@ -57,7 +57,7 @@ func newCSVSource(f *produceFlags, in io.Reader) (*csvSource, error) {
 	delimiter := f.delimiter
 	head := peekLine(buffer)
 	if mark, is := strings.CutPrefix(strings.TrimSpace(head), "sep="); is && len(mark) == 1 {
-		// Excel's own first line
+		// Excel's sep= line
 		if delimiter == 0 {
 			delimiter = rune(mark[0])
 		}
@@ -83,7 +83,7 @@ func newCSVSource(f *produceFlags, in io.Reader) (*csvSource, error) {
 	return s, s.name(names)
 }
 
-// csvDelimiter finds what separates the columns in the row that names them.
+// csvDelimiter detects the column separator in the header row.
 func csvDelimiter(head string) (rune, error) {
 	found := ""
 	quoted := false
@@ -103,7 +103,7 @@ func csvDelimiter(head string) (rune, error) {
 		found)
 }
 
-// row is the next row, valid until the next call.
+// row returns the next row, which is valid until the next call.
 func (s *csvSource) row() ([]string, error) {
 	row, err := s.rows.Read()
 	for errors.Is(err, csv.ErrFieldCount) && len(row) == 1 && strings.TrimSpace(row[0]) == "" ||
@@ -129,7 +129,7 @@ func (s *csvSource) row() ([]string, error) {
 	return row, nil
 }
 
-// name finds out what each column is for.
+// name assigns each column a role based on its name.
 func (s *csvSource) name(names []string) error {
 	key, value := "key", "value"
 	if s.flags.keyColumn != "" {
@@ -169,8 +169,8 @@ func (s *csvSource) name(names []string) error {
 
 func (s *csvSource) lines() (first, last int) { return s.first, s.last }
 
-// next makes a row a message. An empty cell is a value without bytes, but no key, no time and no
-// header.
+// next converts a row to a message. An empty value cell gives an empty value, while an empty key,
+// time or header cell is omitted.
 func (s *csvSource) next(m *pulsemq.Message) error {
 	row, err := s.row()
 	if err != nil {

@@ -35,7 +35,7 @@ run:
 // deadLetterTopic is a dead-letter topic in JSON output of list.
 type deadLetterTopic struct {
 	*operate.DeadLetterTopic
-	// when the first of them was buried; null when there is none
+	// when the oldest message was dead-lettered; null if there is none
 	Oldest *time.Time `json:"oldest"`
 	operate.ReplayCount
 }
@@ -71,7 +71,7 @@ replay's group, its messages count as waiting again.`,
 					return err
 				}
 				counts, err := operate.CountReplayed(ctx, a, topics)
-				if err != nil { // the list is good without them
+				if err != nil { // the list is useful without them
 					fmt.Fprintf(s.err, "pulsectl: replay counts are unavailable: %s\n",
 						s.tell(err))
 				}
@@ -84,7 +84,7 @@ replay's group, its messages count as waiting again.`,
 	}
 }
 
-// sourcesShown is how many of the topics that name a dead-letter topic a table shows.
+// sourcesShown limits the source topics that the table shows for each dead-letter topic.
 const sourcesShown = 3
 
 func (s *session) printDeadLetterTopics(all []*deadLetterTopic) error {
@@ -128,7 +128,7 @@ func (s *session) oldestLetters(ctx context.Context, all []*deadLetterTopic) err
 			}
 			at, err := recordTime(ctx, client, d.Topic, p.Number, p.LogStartOffset)
 			if errors.Is(err, pulsemq.ErrEndOfLog) {
-				continue // they were deleted in this moment
+				continue // deleted concurrently
 			}
 			if err != nil {
 				return fmt.Errorf("topic %s partition %d: %w", d.Topic, p.Number, err)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// peekMax bounds the letters that one peek shows.
+	// peekMax limits the number of messages that one peek shows.
 	peekMax = 10_000
 	// peekCellBytes is how much of a key, a value or a reason a table shows.
 	peekCellBytes = 60
@@ -32,7 +32,7 @@ type peekFlags struct {
 	partitionGiven bool
 }
 
-// peekedLetter is a letter in JSON output of peek, around the record.
+// peekedLetter is a dead-lettered message's metadata in JSON output of peek.
 type peekedLetter struct {
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
@@ -160,7 +160,7 @@ func (s *session) hintAtDeadLetterTopic(ctx context.Context, a *pulsemq.Admin, t
 	fmt.Fprintf(s.err, "pulsectl: %s is not a dead-letter topic; %s\n", topic, advice)
 }
 
-// peekPrinter shows letters: as lines at once, or as a table at the end.
+// peekPrinter prints dead-lettered messages, either line by line or as a table at the end.
 type peekPrinter struct {
 	session *session
 	lines   *recordLines
@@ -209,8 +209,7 @@ func (p *peekPrinter) finish() error {
 		"VALUE"}, p.rows)
 }
 
-// cell is the beginning of some bytes on one line of a terminal: - for null, quoted when they are
-// not plain text.
+// cell formats a prefix of some bytes as one terminal line: - for null, quoted if not plain text.
 func cell(b []byte) string {
 	if b == nil {
 		return "-"

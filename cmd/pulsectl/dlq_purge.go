@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// purged is what dlq purge says of a topic in JSON output.
+// purged is a topic in JSON output of dlq purge.
 type purged struct {
 	Topic    string `json:"topic"`
 	Records  int64  `json:"records"`

@@ -140,7 +140,7 @@ func (s *session) printReplayed(done *operate.Replayed) error {
 	return err
 }
 
-// replaySummary says what was replayed, and what was skipped if anything was.
+// replaySummary describes the messages that were replayed, and any that were skipped.
 func replaySummary(done *operate.Replayed) string {
 	var b strings.Builder
 	switch {
@@ -185,7 +185,7 @@ func replaySummary(done *operate.Replayed) string {
 	return b.String()
 }
 
-// replayReceivers says which groups would receive the messages of a dry run.
+// replayReceivers reports which groups would receive the messages of a dry run.
 func replayReceivers(t *operate.ReplayTarget) string {
 	var b strings.Builder
 	list := func(format string, groups []string) {

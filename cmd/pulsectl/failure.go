@@ -14,15 +14,15 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// usageError is a call that cannot be right whatever the broker says.
+// usageError is an invalid invocation, regardless of the broker's state.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// tell is an error in the words of the command line. The client library names
-// itself and the calls of a program, which mean nothing here.
+// tell formats an error for the command line. It removes the client library's references to itself
+// and its API, which mean nothing to a CLI user.
 func (s *session) tell(err error) string {
 	var p *pulsemq.PartitionError
 	if errors.As(err, &p) {
@@ -84,7 +84,7 @@ func (s *session) authenticationFailure() string {
 	return "Authentication is required. Use --user with --secret-file, or --token-file, or --cert."
 }
 
-// flagFault says what a flag wants in place of what the number parser says of it.
+// flagFault replaces a number parser's error with a description of the values the flag accepts.
 func flagFault(cmd *cobra.Command, err error) error {
 	// The flags of a misspelled subcommand are unknown too, but the subcommand is the cause.
 	if args := cmd.Flags().Args(); cmd.HasSubCommands() && len(args) > 0 {
@@ -104,7 +104,7 @@ func flagFault(cmd *cobra.Command, err error) error {
 	return usagef("%s: must be %s", strings.TrimSuffix(err.Error(), ": "+number.Error()), wants)
 }
 
-// oneArgument wants exactly the argument that is called name in the usage.
+// oneArgument requires exactly one argument, called name in the usage text.
 func oneArgument(name string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -118,7 +118,7 @@ func oneArgument(name string) cobra.PositionalArgs {
 	}
 }
 
-// noArgument wants a command behind this one, or nothing.
+// noArgument accepts only a subcommand or no arguments.
 func noArgument(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

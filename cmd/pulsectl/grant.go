@@ -72,7 +72,7 @@ func newGrantChange(s *session, whom string, ofGrant, ofRole proto.AccessOp,
 	return cmd
 }
 
-// grantWords are the flags that say how RIGHT [NAME] is read.
+// grantWords are the flags that control how RIGHT [NAME] is interpreted.
 type grantWords struct {
 	on    string
 	exact bool
@@ -99,7 +99,7 @@ func (w grantWords) readAll(rights string, name []string, group string) ([]*acce
 	return append(grants, g), err
 }
 
-// read makes a grant of a right and at most one name.
+// read builds a grant from a permission and an optional name.
 func (w grantWords) read(right string, name []string) (*access.Grant, error) {
 	switch {
 	case w.on != "":

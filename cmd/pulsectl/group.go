@@ -140,7 +140,7 @@ func groupMembers(d *pulsemq.GroupDescription) []groupMember {
 	return members
 }
 
-// partitionsText is "orders 0,2,5; clicks 1".
+// partitionsText formats partitions as "orders 0,2,5; clicks 1".
 func partitionsText(list []groupPartition) string {
 	var b strings.Builder
 	for i, p := range list {

@@ -35,7 +35,7 @@ again.
 				question := fmt.Sprintf("%sDelete group %s and its committed offsets for %s",
 					held.rerunText(), held.Group, counted(held.Partitions, "partition"))
 				if held.Members > 0 {
-					// The broker refuses it, and says why.
+					// The broker rejects the request with the reason.
 				} else if err := s.confirm(cmd.Context(), question); err != nil {
 					return err
 				}
@@ -63,11 +63,11 @@ func (s *session) deleteGroup(ctx context.Context, name string) error {
 	})
 }
 
-// heldGroup is what would be deleted, in JSON output of a dry run.
+// heldGroup is a group in JSON output of a dry run of delete.
 type heldGroup struct {
 	Group      string `json:"group"`
-	Members    int    `json:"members"`    // with any, it cannot be deleted
-	Partitions int    `json:"partitions"` // that it has committed to
+	Members    int    `json:"members"`    // must be 0 to delete the group
+	Partitions int    `json:"partitions"` // with committed offsets
 	Deleted    bool   `json:"deleted"`
 	operate.ResetEffect
 }

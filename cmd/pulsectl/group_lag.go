@@ -15,13 +15,13 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// groupLag is a partition in JSON output of lag. LagSeconds is the age of the oldest record
-// that is not committed; null when it could not be read.
+// groupLag is a partition in JSON output of lag. LagSeconds is the age of the oldest uncommitted
+// record, or null if that record could not be read.
 type groupLag struct {
 	Group      string   `json:"group"`
 	Topic      string   `json:"topic"`
 	Partition  uint32   `json:"partition"`
-	Committed  int64    `json:"committed"` // -1: nothing
+	Committed  int64    `json:"committed"` // -1 if there is no commit
 	End        int64    `json:"end"`
 	Lag        int64    `json:"lag"`
 	LagSeconds *float64 `json:"lag_seconds"`
@@ -91,8 +91,9 @@ with 1.`,
 	return cmd
 }
 
-// look is admin for a command that only shows groups. It shows what the living nodes know, and then
-// fails if that was not all: a script must not take the sum for the whole.
+// look is like admin, for commands that only display groups. It shows the data from reachable
+// nodes, then fails if any is missing, so that a script does not mistake a partial sum for the
+// total.
 func (s *session) look(ctx context.Context, do func(context.Context, *pulsemq.Admin) error) error {
 	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
 		a = a.Partial()
@@ -115,7 +116,7 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 	for _, group := range groups {
 		lags, err := lagOf(ctx, a, group)
 		if errors.Is(err, pulsemq.ErrUnknownGroup) && len(named) == 0 {
-			continue // it was deleted in this moment
+			continue // deleted concurrently
 		}
 		if err != nil {
 			return err
@@ -140,7 +141,7 @@ func (s *session) printLag(ctx context.Context, a *pulsemq.Admin, named []string
 		"CONSUMER"}, rows)
 }
 
-// lagOf gathers a group's offsets and who reads each partition.
+// lagOf collects a group's offsets and the consumer of each partition.
 func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, error) {
 	d, err := a.DescribeGroup(ctx, group)
 	if err != nil {
@@ -172,7 +173,7 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	var lags []groupLag
 	for _, o := range offsets {
 		if o.Topic == "" || o.Err != nil {
-			continue // the topic was deleted in this moment
+			continue // the topic was deleted concurrently
 		}
 		lags = append(lags, groupLag{Group: group, Topic: o.Topic, Partition: o.Partition,
 			Committed: o.Committed, End: o.HighWatermark, Lag: o.Lag(),
@@ -184,10 +185,10 @@ func lagOf(ctx context.Context, a *pulsemq.Admin, group string) ([]groupLag, err
 	return lags, nil
 }
 
-// lagReadersMax bounds the partitions whose oldest record is read at a time.
+// lagReadersMax limits the number of partitions whose oldest record is read concurrently.
 const lagReadersMax = 16
 
-// lagSeconds reads the oldest record that is not committed of each partition that has one.
+// lagSeconds reads the oldest uncommitted record of each partition that has one.
 func (s *session) lagSeconds(ctx context.Context, all []groupLag) {
 	client, err := s.connect(ctx)
 	if err != nil {
@@ -215,8 +216,8 @@ func (s *session) lagSeconds(ctx context.Context, all []groupLag) {
 	readers.Wait()
 }
 
-// recordTime is the time of the first record at or behind an offset; ErrEndOfLog when there is none
-// any more.
+// recordTime returns the timestamp of the first record at or after an offset, or ErrEndOfLog if
+// there is none.
 func recordTime(ctx context.Context, client *pulsemq.Client, topic string, partition uint32,
 	offset int64) (time.Time, error) {
 	consumer, err := client.NewConsumer(pulsemq.ConsumerFetchRecords(1),
@@ -233,7 +234,7 @@ func recordTime(ctx context.Context, client *pulsemq.Client, topic string, parti
 	for {
 		records, err := consumer.Poll(ctx)
 		if about := (*pulsemq.PartitionError)(nil); errors.As(err, &about) && !about.Stopped {
-			continue // below the log start, or damaged: the next that there is
+			continue // below the log start, or corrupt: try the next available record
 		}
 		if err != nil {
 			return time.Time{}, err

@@ -30,7 +30,7 @@ type soughtPartition struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition uint32 `json:"partition"`
-	Committed int64  `json:"committed"` // before; -1: nothing
+	Committed int64  `json:"committed"` // before the seek; -1 if none
 	Offset    int64  `json:"offset"`
 	Executed  bool   `json:"executed"`
 	operate.ResetEffect
@@ -139,7 +139,7 @@ func (s *session) warnOfUnconsumedTopic(ctx context.Context, a *pulsemq.Admin, g
 	}
 }
 
-// printSought prints the moves. effects is nil unless this is the dry run for a queue group.
+// printSought prints the offset changes. effects is nil except in a dry run for a queue group.
 func (s *session) printSought(f *groupSeekFlags, moves []operate.Move,
 	effects map[uint32]operate.ResetEffect) error {
 	var all []soughtPartition

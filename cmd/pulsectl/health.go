@@ -16,7 +16,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// errFindings ends a command whose answer is no. It has said why.
+// errFindings makes a command fail after it has printed why its check did not pass.
 var errFindings = errors.New("the check failed")
 
 // healthReport is the JSON output of health.

@@ -8,8 +8,8 @@ import (
 // interruptibleBytes is how much is read at a time.
 const interruptibleBytes = 256 << 10
 
-// interruptible is an input whose Read ends with its context. A read of a terminal or a pipe cannot
-// be called off: it goes on in a goroutine, which the end of the process ends.
+// interruptible is a reader whose Read returns when its context is done. A read from a terminal or
+// pipe cannot be canceled, so it continues in a goroutine until the process exits.
 type interruptible struct {
 	ctx    context.Context
 	chunks chan chunk

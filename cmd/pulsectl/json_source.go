@@ -16,8 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// jsonMessage is a message as consume -o json writes it. A member that is missing is nil, null is
-// not.
+// jsonMessage is a message as consume -o json writes it. A missing field is nil; a null one is not.
 type jsonMessage struct {
 	Key         json.RawMessage `json:"key"`
 	KeyBase64   []byte          `json:"key_base64"`
@@ -26,7 +25,7 @@ type jsonMessage struct {
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Headers     []jsonHeader    `json:"headers"`
 
-	// Where the message was read: it gets another place.
+	// The message's original position is ignored, because it gets a new one.
 	Topic      json.RawMessage `json:"topic"`
 	Partition  json.RawMessage `json:"partition"`
 	Offset     json.RawMessage `json:"offset"`
@@ -40,15 +39,14 @@ type jsonHeader struct {
 	ValueBase64 []byte          `json:"value_base64"`
 }
 
-// jsonSource reads JSON values one behind the other, or the elements of arrays when the input
-// begins with one.
+// jsonSource reads a sequence of JSON values, or array elements if the input starts with an array.
 type jsonSource struct {
 	flags     *produceFlags
-	documents bool // each value is the value of a message, and not a message
+	documents bool // each JSON value is a payload, not a whole message
 	counter   *lineCounter
 	decoder   *json.Decoder
 	arrays    bool
-	opened    bool // inside of an array
+	opened    bool // inside an array
 
 	first, last int
 	headers     []pulsemq.Header
@@ -62,7 +60,7 @@ func newJSONSource(f *produceFlags, in io.Reader, documents bool) *jsonSource {
 	for n := 1; ; n++ { // leading space is short, if there is any
 		head, err := buffer.Peek(n)
 		if err != nil {
-			break // it comes again when the input is read
+			break // the next read returns the error again
 		}
 		if c := head[n-1]; !bytes.ContainsRune([]byte(" \t\r\n"), rune(c)) {
 			s.arrays = c == '['
@@ -74,7 +72,7 @@ func newJSONSource(f *produceFlags, in io.Reader, documents bool) *jsonSource {
 
 func (s *jsonSource) lines() (first, last int) { return s.first, s.last }
 
-// value is the next JSON value, exactly as it is written.
+// value returns the next JSON value exactly as written.
 func (s *jsonSource) value() (json.RawMessage, error) {
 	for s.arrays && !(s.opened && s.decoder.More()) {
 		mark, err := s.decoder.Token() // the end of one array, or the beginning of the next
@@ -102,7 +100,7 @@ func (s *jsonSource) value() (json.RawMessage, error) {
 	return raw, nil
 }
 
-// fault is what is wrong with the JSON, and where.
+// fault returns an error that describes the invalid JSON and its position.
 func (s *jsonSource) fault(err error) error {
 	if errors.Is(err, encoding.ErrInvalidUTF8) {
 		return inputError(s.counter.lineRead(), err)
@@ -161,7 +159,7 @@ func (s *jsonSource) fill(m *pulsemq.Message, raw json.RawMessage) error {
 	return nil
 }
 
-// compact is JSON without the space between its parts: a message is one line again when it is read.
+// compact removes insignificant whitespace from JSON, so that a message prints as one line.
 func compact(raw json.RawMessage) []byte {
 	var b bytes.Buffer
 	err := json.Compact(&b, raw)
@@ -169,8 +167,8 @@ func compact(raw json.RawMessage) []byte {
 	return b.Bytes()
 }
 
-// jsonBytes are the bytes of a text, of NAME_base64, or of another value as compact JSON; nil for
-// null.
+// jsonBytes returns the bytes of a string, of NAME_base64, or of any other value as compact JSON.
+// It returns nil for null.
 func jsonBytes(raw json.RawMessage, decoded []byte) []byte {
 	switch {
 	case raw == nil:

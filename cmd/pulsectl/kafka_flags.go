@@ -2,8 +2,8 @@ package main
 
 import "github.com/spf13/pflag"
 
-// kafkaFlags are names of Kafka's tools that mean what a flag of ours does. --bootstrap-server is
-// not among them: it would come with Kafka's port.
+// kafkaFlags maps flag names from Kafka's tools to our equivalents. --bootstrap-server is left out,
+// because users would pass it the Kafka port.
 var kafkaFlags = map[string]string{"replication-factor": "replicas", "max-messages": "count"}
 
 func withKafkaFlags(_ *pflag.FlagSet, name string) pflag.NormalizedName {

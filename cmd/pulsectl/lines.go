@@ -12,8 +12,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// lineReader reads lines of any bytes. A line is what ends with a newline, or
-// what is left at the end of the input.
+// lineReader reads lines of arbitrary bytes. A line ends at a newline or at the end of the input.
 type lineReader struct {
 	in     *bufio.Reader
 	long   []byte // gathers a line that is larger than the reader's buffer
@@ -52,12 +51,12 @@ func (l *lineReader) next() ([]byte, error) {
 	}
 }
 
-// textLines reads the lines of a text file: without the carriage returns that Windows puts before
-// newlines, and without blank lines at its end, which editors leave.
+// textLines reads the lines of a text file. It drops the carriage returns of Windows line endings
+// and any trailing blank lines.
 type textLines struct {
 	*lineReader
-	blank int    // lines that were read, and are messages if another line follows
-	held  []byte // that line; nil for none
+	blank int    // pending blank lines, which become messages if another line follows
+	held  []byte // the line after the blank ones, or nil
 }
 
 func (l *textLines) next() ([]byte, error) {
@@ -89,7 +88,7 @@ type lineSource struct {
 	flags *produceFlags
 	read  func() ([]byte, error)
 	line  func() int
-	hint  func(string) // says once that exact bytes are perhaps not what was meant; nil for text
+	hint  func(string) // warns once that exact bytes may be unintended; nil for text
 
 	blankLast bool // the line before this one was blank, and not the first
 }
@@ -132,7 +131,7 @@ func (s *lineSource) next(m *pulsemq.Message) error {
 
 func (s *lineSource) lines() (first, last int) { return s.line(), s.line() }
 
-// look finds what text files have around their lines, and what became part of the messages.
+// look detects text file artifacts, such as carriage returns, that ended up in the messages.
 func (s *lineSource) look(line []byte) {
 	first := s.line() == 1
 	_, wide := utf16Order(line)

@@ -1,8 +1,7 @@
-// Pulsectl is the command line of PulseMQ: topics, messages in and out, and a
-// look into data folders.
+// Pulsectl is the PulseMQ command-line tool. It manages topics, produces and consumes messages, and
+// inspects data directories.
 //
-// It exits with 0 when all went well, with 1 when something failed, and with 2
-// when it was called wrongly.
+// It exits with 0 on success, 1 on failure, and 2 for invalid arguments.
 package main
 
 import (

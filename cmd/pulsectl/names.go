@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// allTopics are the names of the topics.
+// allTopics returns the names of all topics.
 func allTopics(ctx context.Context, a *pulsemq.Admin) (names []string, err error) {
 	for topic, err := range a.Topics(ctx) {
 		if err != nil {
@@ -24,7 +24,7 @@ func allTopics(ctx context.Context, a *pulsemq.Admin) (names []string, err error
 	return names, nil
 }
 
-// allGroups are the names of the groups.
+// allGroups returns the names of all groups.
 func allGroups(ctx context.Context, a *pulsemq.Admin) (names []string, err error) {
 	for group, err := range a.ListGroups(ctx) {
 		if err != nil {
@@ -37,7 +37,7 @@ func allGroups(ctx context.Context, a *pulsemq.Admin) (names []string, err error
 
 type listNames func(context.Context, *pulsemq.Admin) ([]string, error)
 
-// namesTime bounds the look for names, for which somebody waits who has not asked for it.
+// namesTime limits name lookups, because the user is waiting and did not ask for them.
 const namesTime = 3 * time.Second
 
 func (s *session) names(ctx context.Context, list listNames) (names []string, err error) {
@@ -50,7 +50,7 @@ func (s *session) names(ctx context.Context, list listNames) (names []string, er
 	return names, err
 }
 
-// complete asks for the names that a shell may complete.
+// complete fetches names for shell completion.
 func (s *session) complete(ctx context.Context, list listNames) ([]string,
 	cobra.ShellCompDirective) {
 	names, err := s.names(ctx, list)
@@ -94,11 +94,10 @@ func (s *session) completeFlag(cmd *cobra.Command, flag string, list listNames) 
 		})
 }
 
-// suggestLettersMin is the length from which on a name is like another.
+// suggestLettersMin is the minimum length at which names are considered similar.
 const suggestLettersMin = 3
 
-// suggest ends an error about a topic or a group that does not exist with one that does and is
-// spelled nearly alike.
+// suggest appends a similarly spelled name to an error about an unknown topic or group.
 func (s *session) suggest(ctx context.Context, cmd *cobra.Command, failed error) string {
 	list, flags := allTopics, []string{"topic", "to"}
 	switch {

@@ -10,30 +10,30 @@ import (
 	"time"
 )
 
-// silentMax is how long a broker may take to answer before that is told.
+// silentMax is how long a broker may take to respond before a warning is printed.
 const silentMax = 3 * time.Second
 
-// outage tells when a broker cannot be connected to, at once and once, and when it can again. The
-// client library tries on by itself and says nothing.
+// outage reports once, immediately, when a broker becomes unreachable, and again when it recovers.
+// The client library retries silently.
 type outage struct {
 	session *session
 
 	mu      sync.Mutex
 	muted   bool
-	reached bool            // a broker was
-	gone    map[string]bool // addresses that cannot be reached; true: that was told
+	reached bool            // some broker has been reached
+	gone    map[string]bool // unreachable addresses; true if already reported
 }
 
-// dial connects as the client library does by itself.
+// dial connects the same way as the client library's default dialer.
 func (o *outage) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := (&net.Dialer{}).DialContext(ctx, network, address)
-	if !errors.Is(ctx.Err(), context.Canceled) { // else nobody waits for this broker any more
+	if !errors.Is(ctx.Err(), context.Canceled) { // a canceled dial is not an outage
 		o.note(address, err)
 	}
 	return c, err
 }
 
-// mute is for commands whose output says which brokers are away.
+// mute disables reporting, for commands whose output already shows which brokers are down.
 func (o *outage) mute() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -57,7 +57,7 @@ func (o *outage) note(address string, err error) {
 	if told, known := o.gone[address]; !known || !told {
 		o.gone[address] = false
 	}
-	// At the beginning any broker will do. Later, who is away is missed.
+	// At first, any one broker is enough. After that, every unreachable broker is reported.
 	if o.gone[address] || !o.reached && len(o.gone) < strings.Count(o.session.brokers, ",")+1 {
 		return
 	}
@@ -69,7 +69,7 @@ func (o *outage) note(address string, err error) {
 		strings.TrimPrefix(err.Error(), "connect: "))
 }
 
-// silent tells that a broker was reached and has not answered.
+// silent reports that a broker accepted the connection but has not responded.
 func (o *outage) silent() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

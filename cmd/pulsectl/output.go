@@ -15,13 +15,13 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Ways to print.
+// Output formats.
 const (
 	outputTable = "table"
 	outputJSON  = "json"
 )
 
-// outputBufferBytes gathers lines before they are written.
+// outputBufferBytes is the size of the output buffer.
 const outputBufferBytes = 64 << 10
 
 // table prints rows in aligned columns. It escapes every cell, because clients choose many of the
@@ -54,7 +54,7 @@ func printable(text string) string {
 	return b.String()
 }
 
-// jsonLines prints values as one JSON object a line. HTML characters stay as they are.
+// jsonLines prints one JSON object per line, without escaping HTML characters.
 type jsonLines struct {
 	buffer  *bufio.Writer
 	encoder *json.Encoder
@@ -81,8 +81,8 @@ func printJSON[T any](s *session, values ...T) error {
 	return lines.flush()
 }
 
-// appendJSONBytes appends a member that holds bytes to an open JSON object: NAME as
-// text when it is UTF-8, else NAME_base64, and null for null.
+// appendJSONBytes appends a bytes field to an open JSON object: NAME as a string for valid UTF-8,
+// NAME_base64 otherwise, and null for nil.
 func appendJSONBytes(b []byte, name string, value []byte) []byte {
 	suffix := ""
 	if value != nil && !utf8.Valid(value) {

@@ -15,9 +15,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// This is what the commands about users, roles, grants and quotas share.
+// This file has the helpers shared by the user, role, grant and quota commands.
 
-// parentCommand only holds others.
+// parentCommand builds a command that only groups subcommands.
 func parentCommand(use, short string, below ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{Use: use, Short: short, Example: below[0].Example, Args: noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
@@ -37,7 +37,7 @@ func printList[T any](s *session, list []T, header []string, row func(T) []strin
 	return s.table(header, rows)
 }
 
-// principalOf gives a name without a kind the one that the command is about.
+// principalOf qualifies a bare name with the kind of principal that the command manages.
 func principalOf(kind, name string) string {
 	if access.Kind(name) == "" {
 		return kind + name
@@ -45,7 +45,7 @@ func principalOf(kind, name string) string {
 	return name
 }
 
-// describeAccess also returns what it was told as a policy, to be asked.
+// describeAccess also returns the response as a policy that can be queried.
 func (s *session) describeAccess(ctx context.Context) (told *pulsemq.Access, p *access.Policy,
 	err error) {
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) (err error) {
@@ -57,7 +57,8 @@ func (s *session) describeAccess(ctx context.Context) (told *pulsemq.Access, p *
 	return told, p, err
 }
 
-// wholePolicy fails for who is shown only a part: a list must not look complete then.
+// wholePolicy fails if the caller may see only part of the policy, so that a partial list does not
+// look complete.
 func (s *session) wholePolicy(ctx context.Context) (*access.Policy, error) {
 	told, p, err := s.describeAccess(ctx)
 	if err == nil && !told.Complete {
@@ -101,7 +102,7 @@ func (s *session) printChanges(changes []proto.AccessChange) (err error) {
 	return err
 }
 
-// newPrincipalChange is a command that needs a name and nothing else.
+// newPrincipalChange builds a command that takes only a name.
 func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string) *cobra.Command {
 	verb := strings.ReplaceAll(op.String(), "_", "-")
 	var c change
@@ -123,7 +124,7 @@ func newPrincipalChange(s *session, kind string, op proto.AccessOp, short string
 			}
 			return s.alterAccess(cmd.Context(), changes...)
 		}}
-	if op == proto.AccessOpDelete { // at once: who removes access must not believe so in vain
+	if op == proto.AccessOpDelete { // no dry run by default: a revocation must not be a no-op
 		c.atOnce = true
 		c.flags(cmd)
 	}
@@ -172,7 +173,7 @@ func (l *principalLine) state() string {
 	return "password set " + l.SecretSince.Format(time.DateOnly)
 }
 
-// newPrincipalList lists those of a kind; all when that is empty.
+// newPrincipalList builds a command that lists principals of one kind, or all if kind is empty.
 func newPrincipalList(s *session, parent, kind, short string) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: short, Args: noArgument,
 		Example: "  pulsectl " + parent + " list",

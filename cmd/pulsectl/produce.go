@@ -30,7 +30,7 @@ type produceFlags struct {
 	keySeparator string
 	keyColumn    string
 	valueColumn  string
-	delimiter    rune // 0: found in the first row
+	delimiter    rune // 0: detect from the first row
 	nullValue    string
 	partition    uint32
 	headers      []string
@@ -38,7 +38,7 @@ type produceFlags struct {
 	compression  string
 	attributes   attributeFlags
 
-	fixed []pulsemq.Header // headers, read
+	fixed []pulsemq.Header // parsed headers
 
 	keyGiven, separatorGiven, nullGiven, partitionGiven, timestampGiven bool
 }
@@ -89,7 +89,7 @@ reports which lines were not stored.
 			f.keyGiven, f.separatorGiven, f.nullGiven = changed("key"), changed("key-separator"),
 				changed("null-value")
 			f.partitionGiven, f.timestampGiven = changed("partition"), changed("timestamp")
-			if changed("id") && f.attributes.id == "" { // as from a variable that is not set
+			if changed("id") && f.attributes.id == "" { // likely an unset shell variable
 				fmt.Fprintln(s.err, "pulsectl: --id is empty, so messages are not deduplicated")
 			}
 			if changed("delimiter") {
@@ -133,7 +133,7 @@ reports which lines were not stored.
 	return cmd
 }
 
-// template is the message that the input fills in.
+// template returns the base message that the input fills in.
 func (f *produceFlags) template() (pulsemq.Message, error) {
 	m := pulsemq.Message{Topic: f.topic}
 	if f.keyGiven {
@@ -196,7 +196,7 @@ func (f *produceFlags) fill(m *pulsemq.Message, line []byte) error {
 	return nil
 }
 
-// value is null when it is the text of --null-value.
+// value returns nil if the text equals --null-value.
 func (f *produceFlags) value(value []byte) []byte {
 	if f.nullGiven && value != nil && string(value) == f.nullValue {
 		return nil
@@ -204,7 +204,7 @@ func (f *produceFlags) value(value []byte) []byte {
 	return value
 }
 
-// open is the input, with how much of it there is if that is known.
+// open returns the input, and its size if known.
 func (s *session) open(f *produceFlags) (in io.ReadCloser, size int64, err error) {
 	var stream any = s.in
 	if f.file == "" {
@@ -296,7 +296,7 @@ func (s *session) produce(ctx context.Context, f *produceFlags) error {
 	return results.finish(sendErr)
 }
 
-// send sends until the input ends, what it says is wrong, or a message failed.
+// send sends messages until the input ends, the input is invalid, or a message fails.
 func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source source,
 	template *pulsemq.Message, idFromKey bool, results *receipts) error {
 	for warned := false; !results.failed(); {
@@ -326,11 +326,11 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 	return nil
 }
 
-// failedPatience is how long results may take when a message has failed already.
+// failedPatience is how long to wait for remaining results after a message has failed.
 const failedPatience = 3 * time.Second
 
-// settle waits until every message has its result, as long as some come within each --timeout. The
-// others are given up.
+// settle waits for every message's result, as long as some result arrives within each --timeout.
+// The remaining messages are abandoned.
 func (s *session) settle(producer *pulsemq.Producer, results *receipts) {
 	for {
 		patience := s.timeout
@@ -342,7 +342,7 @@ func (s *session) settle(producer *pulsemq.Producer, results *receipts) {
 		err := producer.Flush(ctx)
 		cancel()
 		if _, left := producer.Buffered(); err == nil || left >= before {
-			_ = producer.Close(ctx) // each message says itself that it was given up
+			_ = producer.Close(ctx) // each abandoned message reports its own error
 			return
 		}
 	}

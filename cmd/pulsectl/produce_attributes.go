@@ -22,7 +22,7 @@ type attributeFlags struct {
 	priority   uint8
 }
 
-// longDuration is a flag that knows days, as the settings of topics do.
+// longDuration is a duration flag that also accepts days, as topic settings do.
 type longDuration struct{ time.Duration }
 
 func (*longDuration) Type() string { return "duration" }
@@ -45,7 +45,7 @@ func (f *attributeFlags) declare(flags *pflag.FlagSet) {
 		"priority in queue groups, 0 to 3 (higher is delivered first)")
 }
 
-// apply sets what holds for every message.
+// apply sets the attributes common to all messages.
 func (f *attributeFlags) apply(m *pulsemq.Message) (err error) {
 	m.ID, m.Delay, m.TTL, m.Priority = f.id, f.delay.Duration, f.ttl.Duration, f.priority
 	switch {
@@ -70,14 +70,14 @@ func (f *attributeFlags) apply(m *pulsemq.Message) (err error) {
 	return nil
 }
 
-// warnOfUnusedPriority says so if the topic has no level for the message's priority.
+// warnOfUnusedPriority warns if the topic has no level for the message's priority.
 func (s *session) warnOfUnusedPriority(ctx context.Context, a *pulsemq.Admin, m *pulsemq.Message) {
 	if m.Priority == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	d, _ := a.DescribeTopic(ctx, m.Topic) // sending reports what is wrong with the topic
+	d, _ := a.DescribeTopic(ctx, m.Topic) // topic errors are reported when sending
 	for _, c := range d.Config {
 		levels, _ := strconv.Atoi(c.Value)
 		if c.Key == proto.TopicConfigQueuePriorities && int(m.Priority) >= levels {

@@ -21,13 +21,13 @@ const (
 	profilesEnv = "PULSECTL_PROFILES"
 )
 
-// profile is a cluster and how to log in there.
+// profile holds a cluster's addresses and credentials.
 type profile struct {
 	Brokers           string `yaml:"brokers" json:"brokers"`
 	credentials.Flags `yaml:",inline"`
 }
 
-// profiles is their file.
+// profiles is the content of the profiles file.
 type profiles struct {
 	Current  string             `yaml:"current"`
 	Profiles map[string]profile `yaml:"profiles"`
@@ -43,7 +43,7 @@ func readProfiles() (*profiles, error) {
 	if err == nil {
 		err = yaml.Unmarshal(text, p)
 	}
-	// Another's home, as under sudo, is none.
+	// Treat another user's home directory, as under sudo, as absent.
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("read profiles from %s: %w", p.path, err)
 	}
@@ -76,8 +76,8 @@ func (p *profiles) find(name string) (profile, error) {
 	return found, nil
 }
 
-// useProfile fills in what the flags leave open. The current profile is not used for brokers that
-// are named otherwise: its token must not go to them.
+// useProfile fills in the settings that flags leave unset. The current profile is not used when
+// brokers are specified another way, because its token must not be sent to them.
 func (s *session) useProfile(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed("brokers")
 	if s.profile == "" && (given || os.Getenv(brokersEnv) != "") {

@@ -54,8 +54,7 @@ type queuePartition struct {
 	Hold          string         `json:"hold,omitempty"`
 }
 
-// queuePlace is where dead records lie that the group has passed over: base up to but not including
-// next.
+// queuePlace is an offset range [base, next) with dead records that the group has moved past.
 type queuePlace struct {
 	Base    int64  `json:"base"`
 	Next    int64  `json:"next"`
@@ -63,8 +62,8 @@ type queuePlace struct {
 	Reason  string `json:"reason"`
 }
 
-// queueBlocker is one of the oldest records that are not settled. UntilMs is when its lease
-// or its delay is over; -1 for neither.
+// queueBlocker is one of the oldest unsettled records. UntilMs is when its lease or delay expires,
+// or -1 if it has neither.
 type queueBlocker struct {
 	Offset  int64  `json:"offset"`
 	Attempt int    `json:"attempt"`
@@ -74,7 +73,7 @@ type queueBlocker struct {
 	Reason  string `json:"reason,omitempty"`
 }
 
-// queueOf gathers how a queue group stands.
+// queueOf collects the state of a queue group.
 func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartition, error) {
 	found, err := a.DescribeQueue(ctx, group)
 	if err != nil {
@@ -83,7 +82,7 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 	var list []queuePartition
 	for _, p := range found {
 		if p.Topic == "" || p.Err != nil {
-			continue // the topic was deleted in this moment
+			continue // the topic was deleted concurrently
 		}
 		one := queuePartition{group, p.Topic, p.Partition, p.LowOffset, p.HighOffset,
 			p.HighWatermark, p.Available, p.Leased, p.Delayed, p.Dying, p.Dead,
@@ -107,8 +106,8 @@ func queueOf(ctx context.Context, a *pulsemq.Admin, group string) ([]queuePartit
 	return list, nil
 }
 
-// wantQueueGroup refuses a group that does not exist, and one of the other kind: it has no records
-// that wait, and would look as if all were well.
+// wantQueueGroup rejects an unknown group or a consumer group, which would show no waiting jobs and
+// so look healthy.
 func wantQueueGroup(ctx context.Context, a *pulsemq.Admin, group string) error {
 	d, err := a.DescribeGroup(ctx, group)
 	if errors.Is(err, pulsemq.ErrUnknownGroup) {
@@ -176,7 +175,7 @@ messages.`,
 	}
 }
 
-// queueTables prints the partitions, and what holds them.
+// queueTables prints the partitions and the records that block them.
 func (s *session) queueTables(list []queuePartition) error {
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	var rows, blockers [][]string
@@ -217,7 +216,7 @@ var holdSentences = map[string]string{
 	"coordinator": "The group is waiting for its coordinator, which enforces its limits.",
 }
 
-// queueHolds says why records that are there are not delivered.
+// queueHolds explains why available records are not being delivered.
 func (s *session) queueHolds(list []queuePartition) {
 	said, waiting := map[string]bool{"": true}, uint64(0)
 	for _, p := range list {

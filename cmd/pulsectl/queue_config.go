@@ -100,8 +100,8 @@ type changedQueue struct {
 	Exists bool   `json:"exists"`
 }
 
-// changeQueue makes a change, and says when there is no such group: a misspelt name would
-// otherwise look like a group that is paused.
+// changeQueue applies a change and warns if the group does not exist. Otherwise, pausing a
+// misspelled name would appear to succeed.
 func (s *session) changeQueue(ctx context.Context, group, result string,
 	change func(*pulsemq.Admin, context.Context, string) error) error {
 	return s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
@@ -158,7 +158,8 @@ func newQueueConfig(s *session) *cobra.Command {
 	}
 }
 
-// queueSettings are all settings of the groups that are named, or else the changed ones of all.
+// queueSettings returns all settings of the named groups. With no names, it returns the changed
+// settings of all groups.
 func queueSettings(ctx context.Context, a *pulsemq.Admin, named []string) (list []queueSetting,
 	err error) {
 	groups := named

@@ -19,8 +19,8 @@ type queueDiscardFlags struct {
 	partitionGiven, offsetGiven bool
 }
 
-// discardedPartition is a partition in JSON output of discard: how many dead records it had,
-// of those that were asked for.
+// discardedPartition is a partition in JSON output of discard, with the number of requested records
+// that were dead.
 type discardedPartition struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
@@ -112,7 +112,7 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 			dead = uint64(n)
 		}
 		if dead == 0 {
-			continue // others were faster
+			continue // another client got there first
 		}
 		total += dead
 		all = append(all, discardedPartition{f.group, f.topic, p.Partition, dead, f.execute})
@@ -138,8 +138,9 @@ func (s *session) discardDead(ctx context.Context, a *pulsemq.Admin, f *queueDis
 	return nil
 }
 
-// knownNotDead says whether a record cannot be dead by what was described: it is outside of what
-// the group has begun, it is told in another state, or all that are dead are others.
+// knownNotDead reports whether the description proves that a record is not dead: it is outside the
+// range the group has started, is listed in another state, or is missing from a complete list of
+// dead records.
 func knownNotDead(p *pulsemq.QueuePartition, offset int64) bool {
 	known, behind := uint64(0), p.LowOffset
 	for _, d := range p.DeadPlaces {

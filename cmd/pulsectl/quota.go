@@ -20,7 +20,7 @@ const (
 	defaultQuota = "default"
 )
 
-// quotaText is a quota as people write it; empty is not said.
+// quotaText is a quota in human-readable form. An empty field is unspecified.
 type quotaText struct {
 	Produce     string `yaml:"produce,omitempty" json:"produce,omitempty"`
 	Fetch       string `yaml:"fetch,omitempty" json:"fetch,omitempty"`
@@ -85,7 +85,7 @@ func (t quotaText) checkUnlimited(defaults quotaText) error {
 	return nil
 }
 
-// applyTo changes what is said.
+// applyTo changes only the specified limits.
 func (t quotaText) applyTo(q *proto.AccessQuota) error {
 	count := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 32) }
 	return errors.Join(parseQuota(&q.ProduceBytes, "produce", t.Produce, core.ParseSize),

@@ -11,11 +11,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// readFiles are the files of a data folder, and how much of them was read.
+// readFiles wraps the files of a data directory and counts the bytes read.
 type readFiles struct {
 	core.FS
 	read atomic.Int64
-	size func() int64 // of all
+	size func() int64 // total size
 }
 
 func newReadFiles(files core.FS) *readFiles {
@@ -23,7 +23,7 @@ func newReadFiles(files core.FS) *readFiles {
 		size: sync.OnceValue(func() int64 { return sizeBelow(files, ".") })}
 }
 
-// OpenRead opens a file whose reads count.
+// OpenRead opens a file whose reads are counted.
 func (f *readFiles) OpenRead(name string) (core.File, error) {
 	file, err := f.FS.OpenRead(name)
 	if err != nil {
@@ -43,14 +43,14 @@ func (f *readFile) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// progress is how far the reading is. Some bytes are read twice.
+// progress describes how much has been read. Some bytes are read twice.
 func (f *readFiles) progress() string {
 	size := f.size()
 	return fmt.Sprintf("%d of %d MiB read", min(f.read.Load(), size)>>20, size>>20)
 }
 
 func sizeBelow(files core.FS, folder string) (size int64) {
-	entries, _ := files.List(folder) // what cannot be read is reported by who reads it
+	entries, _ := files.List(folder) // the reader reports unreadable directories
 	for _, entry := range entries {
 		size += entry.Size
 		if entry.IsDir {

@@ -13,7 +13,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// receipts prints what became of the messages, in the order of the input.
+// receipts prints the result of each message, in input order.
 type receipts struct {
 	session *session
 	queue   chan *receipt
@@ -21,19 +21,19 @@ type receipts struct {
 	printed chan struct{} // closed at the end
 
 	first, last int  // lines of the message sent last
-	ended       bool // the input has no more
+	ended       bool // the input is exhausted
 
 	stored     atomic.Int64
 	partitions map[uint32]struct{}
-	scheduled  bool // they have no partitions yet
-	duplicates int  // of stored
+	scheduled  bool // scheduled messages have no partition yet
+	duplicates int  // included in stored
 	writeErr   error
 	firstErr   error
 	unstored   []lineRange
-	unsure     bool // some of them may be stored all the same
+	unsure     bool // some failed messages may have been stored anyway
 }
 
-// lineRange are the lines at which messages begin that follow each other.
+// lineRange is the range of starting lines of consecutive messages.
 type lineRange struct{ first, last int }
 
 // receipt waits for the result of one message.
@@ -42,7 +42,7 @@ type receipt struct {
 	hasID  bool
 	result pulsemq.Result
 	err    error
-	sure   bool // err says for sure that it is not stored
+	sure   bool // err proves that the message was not stored
 	ready  chan struct{}
 	owner  *receipts
 }
@@ -55,7 +55,7 @@ type receiptJSON struct {
 	Timestamp  int64  `json:"timestamp"`
 	Durability string `json:"durability"`
 	Scheduled  bool   `json:"scheduled,omitempty"`
-	Duplicate  bool   `json:"duplicate,omitempty"` // of a message with an id
+	Duplicate  bool   `json:"duplicate,omitempty"` // only for a message with an ID
 }
 
 func newReceipts(s *session) *receipts {
@@ -65,7 +65,7 @@ func newReceipts(s *session) *receipts {
 	return p
 }
 
-// expect announces the message of some lines; it waits while too many results are outstanding.
+// expect registers the message at the given lines. It blocks while too many results are pending.
 func (p *receipts) expect(first, last int) *receipt {
 	r := &receipt{line: first, ready: make(chan struct{}), owner: p}
 	p.first, p.last = first, last
@@ -73,7 +73,7 @@ func (p *receipts) expect(first, last int) *receipt {
 	return r
 }
 
-// done is the message's result.
+// done records the message's result.
 func (r *receipt) done(result pulsemq.Result, err error) {
 	r.result, r.err = result, err
 	if err != nil {
@@ -82,7 +82,7 @@ func (r *receipt) done(result pulsemq.Result, err error) {
 	close(r.ready)
 }
 
-// refuse is the result of a message that was not even sent.
+// refuse records the failure of a message that was never sent.
 func (r *receipt) refuse(err error) {
 	r.sure = true
 	r.done(pulsemq.Result{}, err)
@@ -130,15 +130,15 @@ func (p *receipts) print() {
 				r.result.Offset, r.result.Timestamp.UnixMilli(), r.result.Durability.String(),
 				r.result.Scheduled, duplicate})
 		}
-		if len(p.queue) == 0 { // the next message may be long in coming
+		if len(p.queue) == 0 { // the next message may take a while
 			p.writeErr = firstError(p.writeErr, lines.flush())
 		}
 	}
 	p.writeErr = firstError(p.writeErr, lines.flush())
 }
 
-// finish waits for all results and sums them up; every message has its result by then. sendErr is
-// why the input was not read to its end.
+// finish waits for all results and summarizes them. Every message has its result by then. sendErr
+// is the error that stopped reading the input early.
 func (p *receipts) finish(sendErr error) error {
 	close(p.queue)
 	<-p.printed
@@ -174,8 +174,8 @@ func (p *receipts) summary() string {
 	return text
 }
 
-// refusal is the broker's word about a message that was given up, without the client's about how
-// that went. It is false when there is none: nobody has said then that the message is not stored.
+// refusal extracts the broker's error for an abandoned message, without the client's wrapping. It
+// returns false if there is none, in which case the message may have been stored.
 func refusal(err error) (error, bool) {
 	var refused *pulsemq.Error
 	if !errors.As(err, &refused) {
@@ -213,11 +213,11 @@ func (p *receipts) missing() string {
 	return "line " + strings.Join(names, ", ") + " and " + rest
 }
 
-// stallMax is how long messages may wait without a result before that is told.
+// stallMax is how long messages may wait without any result before a warning is printed.
 const stallMax = 5 * time.Second
 
-// tellStalls tells once when messages wait and none gets a result: the client library tries on by
-// itself, and what keeps it is known only when it has given up.
+// tellStalls warns once when messages are pending and none completes. The client library retries
+// silently, and reveals the cause only when it gives up.
 func (s *session) tellStalls(producer *pulsemq.Producer, results *receipts) (stop func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
@@ -243,7 +243,7 @@ func (s *session) tellStalls(producer *pulsemq.Producer, results *receipts) (sto
 	return stop
 }
 
-// progress is how far it is, on one line.
+// progress returns a one-line progress report.
 func (p *receipts) progress(read, size int64) string {
 	text := counted(p.stored.Load(), "message") + " acknowledged"
 	if size > 0 {
@@ -252,7 +252,7 @@ func (p *receipts) progress(read, size int64) string {
 	return text
 }
 
-// countedReader counts what was read.
+// countedReader counts the bytes read.
 type countedReader struct {
 	in   io.Reader
 	read atomic.Int64

@@ -10,9 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// recordLines prints each record as a JSON object on a line. It writes the
-// objects itself: a million of them should take seconds, and which members there
-// are depends on the bytes.
+// recordLines prints each record as one line of JSON. It encodes by hand, because a million records
+// should take seconds and the field names depend on the bytes.
 type recordLines struct {
 	out  *bufio.Writer
 	line []byte
@@ -28,7 +27,7 @@ func (l *recordLines) print(r *pulsemq.Record) error {
 	return err
 }
 
-// printWith is print with one more member.
+// printWith is like print, with one extra field.
 func (l *recordLines) printWith(r *pulsemq.Record, name string, v any) error {
 	more, err := json.Marshal(v)
 	if err != nil {

@@ -132,8 +132,8 @@ Exit codes: 0 success, 1 failure, 2 invalid usage, 3 a health or upgrade check f
 	return root
 }
 
-// watch notes when a command begins: what cobra refuses before, such as a missing
-// flag, is a wrong call.
+// watch records when a command starts running. Any earlier error from cobra, such as a missing
+// flag, is a usage error.
 func (s *session) watch(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -154,14 +154,14 @@ func (s *session) connect(ctx context.Context) (*pulsemq.Client, error) {
 	client, err := s.connectTo(ctx, s.brokers, pulsemq.ClientName("pulsectl"),
 		pulsemq.ClientVersion(core.Version),
 		pulsemq.ClientRequestTimeout(s.timeout), pulsemq.ClientDial(s.outage.dial),
-		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))) // it tells in its own words
+		pulsemq.ClientLogger(slog.New(slog.DiscardHandler))) // pulsectl prints its own
 	if err == nil && strings.HasPrefix(s.brokers, "unix:") {
 		s.socketWarning.Do(func() { s.warnOfSocket(ctx, client) })
 	}
 	return client, err
 }
 
-// warnOfSocket keeps healthy nodes from being taken for dead. The socket is the image's default.
+// warnOfSocket warns that healthy nodes may appear down over the socket, the image's default.
 func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
 	if brokers, _ := client.Admin().Brokers(ctx); len(brokers) > 1 {
 		fmt.Fprintf(s.err,
@@ -170,7 +170,7 @@ func (s *session) warnOfSocket(ctx context.Context, client *pulsemq.Client) {
 	}
 }
 
-// connectTo is pulsemq.Connect with the TLS and the login of the call.
+// connectTo calls pulsemq.Connect with this invocation's TLS settings and credentials.
 func (s *session) connectTo(ctx context.Context, brokers string,
 	options ...pulsemq.ClientOption) (*pulsemq.Client, error) {
 	if err := s.login.Check(); err != nil {

@@ -28,7 +28,7 @@ func newScheduled(s *session) *cobra.Command {
 	return cmd
 }
 
-// onTopic makes a command one that does something to the topic which its argument names.
+// onTopic makes a command act on the topic named by its argument.
 func (s *session) onTopic(cmd *cobra.Command,
 	do func(ctx context.Context, a *pulsemq.Admin, topic string) error) *cobra.Command {
 	cmd.Args, cmd.ValidArgsFunction = oneArgument("TOPIC"), s.topicNames
@@ -75,7 +75,7 @@ func newScheduledDescribe(s *session) *cobra.Command {
 	})
 }
 
-// waitingJSON is a message that waits in JSON output.
+// waitingJSON is a pending scheduled message in JSON output.
 type waitingJSON struct {
 	Due       time.Time `json:"due"`
 	ID        string    `json:"id,omitempty"`
@@ -108,7 +108,7 @@ func newScheduledList(s *session) *cobra.Command {
 	return cmd
 }
 
-// listWaiting prints up to count of the messages that are wanted.
+// listWaiting prints up to count matching messages.
 func (s *session) listWaiting(ctx context.Context, a *pulsemq.Admin, topic string, count int,
 	wanted func(*pulsemq.Message) bool) (err error) {
 	var rows [][]string
@@ -167,7 +167,7 @@ not affect cron schedules, and it needs the manage permission and feature level 
 		if all {
 			return s.cancelAllScheduled(ctx, a, topic, c.execute)
 		}
-		if slices.Contains(keys, "") || slices.Contains(ids, "") { // before a part is cancelled
+		if slices.Contains(keys, "") || slices.Contains(ids, "") { // check before canceling any
 			return pulsemq.ErrInvalidRequest.Errorf("--key and --id must not be empty")
 		}
 		if c.dryRun {
@@ -240,7 +240,7 @@ func dueText(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// cellText is the beginning of some bytes, safe for a terminal.
+// cellText returns a prefix of some bytes that is safe to print on a terminal.
 func cellText(b []byte) string {
 	if len(b) == 0 {
 		return "-"

@@ -106,7 +106,7 @@ func verified(topic string, p *pulsemq.PartitionDescription) verifiedPartition {
 	return v
 }
 
-// scrubPoll is how often scrub start --wait asks whether it is done.
+// scrubPoll is the polling interval of scrub start --wait.
 const scrubPoll = 200 * time.Millisecond
 
 func newScrubStart(s *session) *cobra.Command {
@@ -169,7 +169,7 @@ could not check.`,
 	return cmd
 }
 
-// awaitScrub waits until nothing of the topics is being read again, and lists what is damaged.
+// awaitScrub waits for the topics' scrubs to finish, and lists any corruption.
 func (s *session) awaitScrub(ctx context.Context, topics []string) error {
 	var found []damage
 	var skipped []string

@@ -17,7 +17,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Forms of produce's input.
+// Input formats of produce.
 const (
 	inputLines     = "lines"
 	inputText      = "text"
@@ -30,18 +30,18 @@ var inputForms = []string{inputLines, inputText, inputJSON, inputDocuments, inpu
 
 // source reads messages from the input, one after the other.
 type source interface {
-	// next fills in what the input says of a message; the rest stays. Its bytes are valid until the
-	// next call. io.EOF says that there are no more.
+	// next sets the message fields that the input provides and leaves the others unchanged. The
+	// bytes are valid until the next call. It returns io.EOF at the end of the input.
 	next(*pulsemq.Message) error
-	// lines are the first and the last line of the message that next returned last, from 1; none
-	// before the first.
+	// lines returns the first and last line, from 1, of the message that next returned most
+	// recently. There are none before the first message.
 	lines() (first, last int)
 }
 
-// lineBytesMax bounds what is read for one message, far above what a broker takes.
+// lineBytesMax limits the input read for one message. It is far above a broker's limit.
 const lineBytesMax = 64 << 20
 
-// errNotUTF8 is what a text of another encoding ends with.
+// errNotUTF8 is returned for text in another encoding.
 var errNotUTF8 = errors.New("the input is not valid UTF-8; convert it first, for example with iconv -f WINDOWS-1252 -t UTF-8")
 
 func inputError(line int, err error) error {
@@ -51,7 +51,7 @@ func inputError(line int, err error) error {
 	return fmt.Errorf("line %d: %w", line, err)
 }
 
-// inputMoment reads the time of a message. A wrong one is no wrong call.
+// inputMoment parses a message's timestamp. An invalid one is an input error, not a usage error.
 func inputMoment(text string, now time.Time) (time.Time, error) {
 	moment, err := operate.ParseMoment("timestamp", text, now)
 	if err != nil {
@@ -67,8 +67,7 @@ const (
 	markUTF16BE = "\xfe\xff"
 )
 
-// utf16Order says whether a text begins as UTF-16 does: with a byte order mark, or with two letters
-// beside zero bytes.
+// utf16Order detects UTF-16 from a byte order mark, or from two letters paired with zero bytes.
 func utf16Order(head []byte) (order unicode.Endianness, is bool) {
 	switch {
 	case bytes.HasPrefix(head, []byte(markUTF16LE)):
@@ -83,9 +82,8 @@ func utf16Order(head []byte) (order unicode.Endianness, is bool) {
 	return unicode.BigEndian, head[0] == 0 && head[1] != 0 && head[2] == 0 && head[3] != 0
 }
 
-// newTextReader reads a text file as UTF-8 without a byte order mark, with newlines. Bytes that are
-// no text end it with encoding.ErrInvalidUTF8: replacing them would store something else than was
-// given.
+// newTextReader reads a text file as UTF-8, without a byte order mark and with newline endings.
+// Invalid bytes fail with encoding.ErrInvalidUTF8, because replacing them would alter the data.
 func newTextReader(r io.Reader) io.Reader {
 	text := bufio.NewReaderSize(newUTF8Reader(r), returnsLook)
 	_, _ = text.Peek(1)
@@ -98,17 +96,16 @@ func newTextReader(r io.Reader) io.Reader {
 	return text
 }
 
-// returnsLook is how far the line ends of a text are looked at.
+// returnsLook is how much of the input is examined to detect line endings.
 const returnsLook = 64 << 10
 
-// onlyReturns says whether lines end with a carriage return alone, as spreadsheets on a Macintosh
-// save them.
+// onlyReturns reports whether lines end with a bare carriage return, as in Mac spreadsheet exports.
 func onlyReturns(text []byte) bool {
 	at := bytes.IndexByte(text, '\r')
 	return at >= 0 && at < len(text)-1 && bytes.IndexByte(text, '\n') < 0
 }
 
-// returnsReader makes carriage returns newlines.
+// returnsReader converts carriage returns to newlines.
 type returnsReader struct{ in io.Reader }
 
 func (r returnsReader) Read(p []byte) (int, error) {
@@ -123,7 +120,7 @@ func (r returnsReader) Read(p []byte) (int, error) {
 
 func newUTF8Reader(r io.Reader) io.Reader {
 	in := bufio.NewReader(r)
-	// an error comes again when it is read; more is not waited for, since it may be typed
+	// The next read returns any error again. Don't wait for more input, which may be interactive.
 	_, _ = in.Peek(1)
 	head, _ := in.Peek(min(4, in.Buffered()))
 	if order, is := utf16Order(head); is {
@@ -135,14 +132,14 @@ func newUTF8Reader(r io.Reader) io.Reader {
 	return transform.NewReader(in, encoding.UTF8Validator)
 }
 
-// lineCounter tells in which line a place of the input is, and bounds what is read for one message:
-// a quote that is never closed would otherwise take the whole file into memory.
+// lineCounter maps input offsets to line numbers. It also limits the bytes read for one message,
+// because an unclosed quote would otherwise load the whole file into memory.
 type lineCounter struct {
 	in     io.Reader
 	read   int64   // bytes so far
-	until  int64   // how far the message at hand may go
-	ends   []int64 // offsets behind the newlines that were read and not passed
-	passed int     // newlines before
+	until  int64   // offset limit for the current message
+	ends   []int64 // offsets after the newlines that were read but not yet passed
+	passed int     // newlines already passed
 }
 
 func newLineCounter(r io.Reader) *lineCounter { return &lineCounter{in: r, until: lineBytesMax} }
@@ -165,8 +162,7 @@ func (c *lineCounter) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// line is the number of the line with the byte at an offset, which is no less than at the call
-// before.
+// line returns the line number of the byte at an offset. Offsets must not decrease between calls.
 func (c *lineCounter) line(offset int64) int {
 	for len(c.ends) > 0 && c.ends[0] <= offset {
 		c.ends = c.ends[1:]
@@ -176,10 +172,10 @@ func (c *lineCounter) line(offset int64) int {
 	return c.passed + 1
 }
 
-// lineRead is the number of the line that is being read: where an error of the reading stands.
+// lineRead returns the number of the line being read, for use in read errors.
 func (c *lineCounter) lineRead() int { return c.passed + len(c.ends) + 1 }
 
-// peekLine is the first line of an input, or as much of it as fits the buffer. It is not consumed.
+// peekLine returns the first line, or as much as fits in the buffer, without consuming it.
 func peekLine(in *bufio.Reader) string {
 	for {
 		_, err := in.Peek(in.Buffered() + 1)

@@ -13,38 +13,38 @@ import (
 	"golang.org/x/term"
 )
 
-// isTerminal says whether a stream is a terminal. A buffer, a file, a pipe and /dev/null are none.
+// isTerminal reports whether a stream is a terminal. Buffers, files, pipes and /dev/null are not.
 func isTerminal(stream any) bool {
 	file, is := stream.(*os.File)
 	return is && term.IsTerminal(int(file.Fd()))
 }
 
-// ask puts a question on standard error and says whether the answer begins with a y.
+// ask prompts on standard error and reports whether the answer starts with y.
 func (s *session) ask(ctx context.Context, question string) (bool, error) {
 	fmt.Fprintf(s.err, "%s [y/N] ", question)
 	answer, err := bufio.NewReader(newInterruptible(ctx, s.in)).ReadString('\n')
 	if err != nil {
 		fmt.Fprintln(s.err)
 	}
-	if err == io.EOF { // nobody answers
+	if err == io.EOF { // no answer
 		err = nil
 	}
 	return strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y"), err
 }
 
-// console is standard error. On a terminal it can have a last line that is written anew and makes
-// way for all others.
+// console wraps standard error. On a terminal it can show a status line that is updated in place
+// and stays below other output.
 type console struct {
 	out      io.Writer
 	terminal bool
 
 	mu    sync.Mutex
-	shown bool // the last line is there
+	shown bool // the status line is visible
 }
 
 func newConsole(out io.Writer) *console { return &console{out: out, terminal: isTerminal(out)} }
 
-// lineErase takes the cursor to the beginning of its line and clears that.
+// lineErase moves the cursor to the start of the line and clears the line.
 const lineErase = "\r\x1b[K"
 
 func (c *console) Write(p []byte) (int, error) {
@@ -61,7 +61,7 @@ func (c *console) erase() {
 	}
 }
 
-// show writes the last line anew.
+// show redraws the status line.
 func (c *console) show(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,12 +76,12 @@ func (c *console) hide() {
 }
 
 const (
-	progressAfter = time.Second // what is done by then needs no progress
+	progressAfter = time.Second // shorter runs show no progress
 	progressEvery = 250 * time.Millisecond
 )
 
-// progress shows on a terminal how far a long run is, until stop is called. It shows nothing when
-// standard error is no terminal, and when the results come to the same one.
+// progress shows the progress of a long run until stop is called. It shows nothing if standard
+// error is not a terminal, or if the results go to the same terminal.
 func (s *session) progress(text func() string) (stop func()) {
 	if !s.err.terminal || s.output == outputJSON && isTerminal(s.out) {
 		return func() {}

@@ -1,5 +1,5 @@
 package main
 
-// typed says whether a person may have typed this command. Windows has no process groups that
-// would tell a script apart: those give --execute.
+// typed reports whether the command may have been typed interactively. Windows has no process
+// groups that would identify a script, so scripts must pass --execute.
 func (s *session) typed() bool { return isTerminal(s.in) }

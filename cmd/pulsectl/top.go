@@ -61,7 +61,7 @@ json, each snapshot is one line.`,
 				err = s.printPictures(ctx, m, count)
 			} else {
 				m.colour = true
-				s.outage.mute() // the picture says when brokers are gone
+				s.outage.mute() // the screen shows which brokers are down
 				_, err = tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(s.in),
 					tea.WithOutput(s.out)).Run()
 			}
@@ -81,7 +81,7 @@ json, each snapshot is one line.`,
 	return cmd
 }
 
-// topPicture is all that top shows at one time.
+// topPicture is the data for one refresh of top.
 type topPicture struct {
 	operate.Overview
 	pulse   report.History // in and out
@@ -129,7 +129,7 @@ func (s *session) printPictures(ctx context.Context, m *topModel, count uint) (e
 	}
 }
 
-// topModel reacts to pictures and keys.
+// topModel handles refreshes and key presses.
 type topModel struct {
 	take  func(topSubject) topPicture
 	every time.Duration
@@ -138,13 +138,13 @@ type topModel struct {
 	width, height  int
 	colour         bool
 	list           string // "t", "g" or "c"; "": topics and groups
-	order          int    // of topOrders
+	order          int    // index into topOrders
 	filter         string
 	typing, paused bool
 
-	rows    []topSubject // of the lists, as they were drawn last
-	cursor  topSubject   // it stays with its row when the order changes
-	subject topSubject   // whose details are shown
+	rows    []topSubject // list rows as last drawn
+	cursor  topSubject   // follows its row when the sort order changes
+	subject topSubject   // the row whose details are shown
 }
 
 func (m *topModel) Init() tea.Cmd {

@@ -14,18 +14,18 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// keepsUpSeconds is below how far behind a group is not said to be, as in the console.
+// keepsUpSeconds is the lag below which a group counts as keeping up, as in the console.
 const keepsUpSeconds = 15
 
-// topSubject is what a row of top stands for; at most one member is set.
+// topSubject identifies the subject of a row in top. At most one field is set.
 type topSubject struct{ topic, group, connection string }
 
-// topDetail is what brokers are asked only while a subject is shown.
+// topDetail is the data that is fetched only while a subject's details are shown.
 type topDetail struct {
 	of      topSubject
 	tables  []topTable
 	err     error
-	missing error // what the tables lack
+	missing error // why the tables are incomplete
 }
 
 func takeDetail(ctx context.Context, a *pulsemq.Admin, of topSubject) topDetail {
@@ -43,7 +43,7 @@ func takeDetail(ctx context.Context, a *pulsemq.Admin, of topSubject) topDetail 
 	return d
 }
 
-// topicDetail has the fullest partitions first, where a hot key shows.
+// topicDetail lists the largest partitions first, to reveal hot keys.
 func topicDetail(ctx context.Context, a *pulsemq.Admin, topic string) ([]topTable, error) {
 	d, err := a.DescribeTopic(ctx, topic)
 	if err != nil {
@@ -104,7 +104,7 @@ func connectionDetail(ctx context.Context, a *pulsemq.Admin, id string) ([]topTa
 	return []topTable{{connectionColumns, connectionRows([]report.Connection{c})}, more}, err
 }
 
-// outlookTable says what follows from a group's last minute, if each member goes on at its pace.
+// outlookTable forecasts from a group's last minute, assuming each consumer keeps its current rate.
 func outlookTable(g report.GroupActivity) topTable {
 	works, outlook := max(0, g.Arrivals-g.Growth), "not catching up"
 	switch {
@@ -123,7 +123,7 @@ func outlookTable(g report.GroupActivity) topTable {
 	return table
 }
 
-// details begin with the rows of the lists that are about the subject.
+// details renders the detail view, starting with the list rows that relate to the subject.
 func (m *topModel) details(room int) (lines []string) {
 	p, of := &m.picture, m.subject
 	tables := []topTable{

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/words"
 )
 
-// Attributes of a terminal's text.
+// Terminal text attributes.
 const (
 	bold    = "1"
 	faint   = "2"
@@ -27,7 +27,7 @@ const (
 
 const topFindingsMax = 5
 
-// topOrders are those of the lists. For groups the first two are seconds and records behind.
+// topOrders are the sort orders. For groups, the first two are lag in seconds and in records.
 var topOrders = []string{"activity", "size", "name"}
 
 func (m *topModel) paint(attribute, text string) string {
@@ -156,7 +156,7 @@ func responding(brokers []report.Broker) []report.Broker {
 	})
 }
 
-// blocks draws values, one a column.
+// blocks draws a sparkline with one column per value.
 func blocks(values []float32) string {
 	heights, drawn := []rune("▁▂▃▄▅▆▇█"), make([]rune, len(values))
 	most := slices.Max(append([]float32{1}, values...))
@@ -166,7 +166,7 @@ func blocks(values []float32) string {
 	return string(drawn)
 }
 
-// ordered sorts a list that is in the order of names by one of each item's figures, descending.
+// ordered sorts a name-ordered list by one metric, descending.
 func ordered[T any](list []T, order int, figures func(T) [3]float64) []T {
 	return slices.SortedStableFunc(slices.Values(list), func(a, b T) int {
 		return cmp.Compare(figures(b)[order], figures(a)[order])
@@ -247,7 +247,7 @@ func pending(g report.GroupActivity) int64 {
 	return g.Lag
 }
 
-// choices draws the rows that the filter leaves, and lets the cursor reach those that fit.
+// choices draws the rows that match the filter, and makes the visible ones selectable.
 func (m *topModel) choices(room int, all topTable, subject func(row int) topSubject) []string {
 	t, subjects := topTable{header: all.header}, []topSubject{}
 	for i, row := range all.rows {
@@ -263,14 +263,14 @@ func (m *topModel) choices(room int, all topTable, subject func(row int) topSubj
 	return lines
 }
 
-// table takes so many lines at most, with an empty one at its end.
+// table draws a table within a line limit that includes a trailing blank line.
 func (m *topModel) table(room int, t topTable) (lines []string, shown int) {
 	rows, shown := t.rows, len(t.rows)
 	if fit := max(room-3, 0); shown > fit+1 {
 		rows, shown = append(rows[:fit:fit], []string{fmt.Sprintf("and %d more", shown-fit)}), fit
 	}
 	var text strings.Builder
-	_ = (&session{out: &text}).table(t.header, rows) // a builder takes all
+	_ = (&session{out: &text}).table(t.header, rows) // writes to a builder can't fail
 	lines = strings.Split(text.String(), "\n")
 	lines[0] = m.paint(bold, lines[0])
 	return lines, shown

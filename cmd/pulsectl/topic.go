@@ -92,7 +92,7 @@ type topicSummary struct {
 	Replicas   int    `json:"replicas"`
 }
 
-// topicIDText is empty for the id that a dry run does not give.
+// topicIDText formats a topic ID. It returns "" for a dry run, which assigns none.
 func topicIDText(id pulsemq.TopicID) string {
 	if id == (pulsemq.TopicID{}) {
 		return ""

@@ -13,7 +13,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// damage is a damaged range in JSON output.
+// damage is a corrupt range in JSON output.
 type damage struct {
 	Topic      string `json:"topic"`
 	Partition  uint32 `json:"partition"`
@@ -24,7 +24,7 @@ type damage struct {
 	Problem    string `json:"problem"`
 	// Follower is the node with the corrupt replica, unless that is the leader.
 	Follower uint32 `json:"follower,omitempty"`
-	// Unlisted is on the last range of a partition that has more than the broker lists.
+	// Unlisted is set on a partition's last range if there are more ranges than the broker lists.
 	Unlisted uint32 `json:"unlisted,omitempty"`
 }
 
@@ -92,8 +92,8 @@ func (s *session) printDamages(found []damage) error {
 	return s.table([]string{"TOPIC", "PARTITION", "OFFSETS", "FOUND", "FILE", "PROBLEM"}, rows)
 }
 
-// eachTopicName calls do with the names that are given, or with those of all topics. A topic that
-// was deleted meanwhile is left out unless it was named. The timeout is that of each request.
+// eachTopicName calls do with the given names, or with all topic names. A topic deleted in the
+// meantime is skipped unless it was named explicitly. The timeout applies to each request.
 func (s *session) eachTopicName(ctx context.Context, names []string,
 	do func(context.Context, *pulsemq.Admin, string) error) error {
 	client, err := s.connect(ctx)

@@ -59,11 +59,11 @@ schedules.
 	return cmd
 }
 
-// heldTopic is what would be deleted, in JSON output of a dry run.
+// heldTopic is a topic in JSON output of a dry run of delete.
 type heldTopic struct {
 	Topic    string `json:"topic"`
 	ID       string `json:"id"`
-	Records  int64  `json:"records"` // offsets from the logs' starts to their ends
+	Records  int64  `json:"records"` // sum of end minus start offsets
 	Executed bool   `json:"executed"`
 	operate.Losses
 }

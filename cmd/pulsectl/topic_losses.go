@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/admin/operate"
 )
 
-// lossesText lists the pending work that a deletion would destroy, or is empty. atMost says that
+// lossesText lists the pending work that a deletion would destroy, or is empty. atMost means that
 // the job counts are upper bounds.
 func lossesText(l *operate.Losses, atMost bool) string {
 	var lines []string
@@ -33,7 +33,7 @@ func lossesText(l *operate.Losses, atMost bool) string {
 	return "This would lose:\n  " + strings.Join(lines, "\n  ") + "\n"
 }
 
-// resetText says what resetting a queue group's offsets would do to its jobs.
+// resetText describes how resetting a queue group's offsets would affect its jobs.
 func resetText(e operate.ResetEffect) string {
 	var parts []string
 	if e.Dropped > 0 {

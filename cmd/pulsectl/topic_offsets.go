@@ -22,10 +22,10 @@ type partitionOffsets struct {
 	SizeBytes      uint64 `json:"size_bytes"`
 }
 
-// partitionOffsetsAt is the same with --at.
+// partitionOffsetsAt is a partition in JSON output of offsets --at.
 type partitionOffsetsAt struct {
 	partitionOffsets
-	Offset *int64 `json:"offset"` // null: no record is that late
+	Offset *int64 `json:"offset"` // null if all records are older
 }
 
 func newTopicOffsets(s *session) *cobra.Command {

@@ -83,14 +83,14 @@ all).
 	return cmd
 }
 
-// offsetAt is the offset of a place in a partition: its end for a time that no record has reached.
+// offsetAt resolves a position to an offset. A time after the last record resolves to the log end.
 func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
 	at operate.Place) (offset int64, err error) {
 	if offset, is := at.Offset(); is {
 		return offset, nil
 	}
 	err = s.admin(ctx, func(ctx context.Context, a *pulsemq.Admin) error {
-		// The end first: what arrives in between is kept.
+		// Read the log end first, so that records that arrive in between are kept.
 		ends, err := a.ListOffsets(ctx, topic, pulsemq.OffsetLatest())
 		if err != nil {
 			return err
@@ -117,12 +117,12 @@ func (s *session) offsetAt(ctx context.Context, topic string, partition uint32,
 	return offset, err
 }
 
-// trimmedPartition is what would be deleted, in JSON output of a dry run.
+// trimmedPartition is a partition in JSON output of a dry run of trim.
 type trimmedPartition struct {
 	Topic          string `json:"topic"`
 	Partition      uint32 `json:"partition"`
-	LogStartOffset int64  `json:"log_start_offset"` // after it
-	Records        int64  `json:"records"`          // offsets that would go
+	LogStartOffset int64  `json:"log_start_offset"` // after the trim
+	Records        int64  `json:"records"`          // offsets to be removed
 	Executed       bool   `json:"executed"`
 	operate.Losses
 }

@@ -27,11 +27,11 @@ finalize the new one.`,
 	return cmd
 }
 
-// upgradeStatus is the levels of a cluster in JSON output.
+// upgradeStatus is a cluster's feature levels in JSON output.
 type upgradeStatus struct {
 	Finalized uint16        `json:"finalized"`
-	Ready     uint16        `json:"ready"`  // the newest that all nodes read
-	Newest    uint16        `json:"newest"` // that any node reads
+	Ready     uint16        `json:"ready"`  // highest level that all nodes support
+	Newest    uint16        `json:"newest"` // highest level that any node supports
 	Nodes     []upgradeNode `json:"nodes"`
 }
 
@@ -53,8 +53,8 @@ func (s *session) upgradeStatus(ctx context.Context, a *pulsemq.Admin) (*upgrade
 	return u, err
 }
 
-// obstacle is what keeps the newest level from being finalized. A node that is down may be on its
-// way back to the older release.
+// obstacle explains why the newest level cannot be finalized. A node that is down may be in the
+// middle of a rollback to the older release.
 func (u *upgradeStatus) obstacle() error {
 	for _, n := range u.Nodes {
 		switch {

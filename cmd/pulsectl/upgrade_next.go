@@ -15,9 +15,9 @@ import (
 
 // upgradeStep is the JSON output of upgrade next.
 type upgradeStep struct {
-	Node uint32   `json:"node"` // 0: none now
+	Node uint32   `json:"node"` // 0 if no node can be upgraded now
 	Runs string   `json:"runs"` // its version
-	Left []uint32 `json:"left"` // in their order
+	Left []uint32 `json:"left"` // remaining nodes, in upgrade order
 	operate.Verdict
 }
 
@@ -62,7 +62,7 @@ down.`,
 	return cmd
 }
 
-// awaitUpgradeStep tells what stands in the way, whenever that changes.
+// awaitUpgradeStep waits for the next step, printing the obstacle whenever it changes.
 func (s *session) awaitUpgradeStep(ctx context.Context, version string,
 	wait bool) (step upgradeStep, err error) {
 	for told := ""; ; {

@@ -106,7 +106,7 @@ func newUserRotate(s *session) *cobra.Command {
 	return cmd
 }
 
-// newSecret says where a secret comes from and where it goes.
+// newSecret specifies where a new secret comes from and where it is written.
 type newSecret struct{ from, save string }
 
 func (n *newSecret) flags(cmd *cobra.Command) {
@@ -117,8 +117,8 @@ func (n *newSecret) flags(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("new-secret-file", "save")
 }
 
-// give has a secret set, and hands it out. Its file is written first, under another name: a secret
-// that cannot be kept is not set, and one that is refused replaces none.
+// give sets a secret and outputs it. Its file is first written under a temporary name, so a secret
+// that cannot be saved is never set, and a rejected secret does not overwrite the old one.
 func (n *newSecret) give(ctx context.Context, s *session, user string,
 	set func(ctx context.Context, a *pulsemq.Admin, user, secret string) error) (err error) {
 	user = strings.TrimPrefix(user, access.User)

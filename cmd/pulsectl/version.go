@@ -12,7 +12,7 @@ func newVersion() *cobra.Command {
 		Use:   "version",
 		Short: "Print the version",
 		Args:  noArgument,
-		// Like the flag it reads no profile, which may be broken.
+		// Like --version, this skips the profile, which may be invalid.
 		PersistentPreRun: func(*cobra.Command, []string) {},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			root := cmd.Root()
