@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	// fileSizeDefault is larger than what disks keep in memory of their own.
+	// fileSizeDefault is larger than a disk's own cache.
 	fileSizeDefault = "1GiB"
 	fileBytesMin    = 16 << 20
 )
 
-// ceilingFlags say what is measured of the machine.
+// ceilingFlags selects the machine limits to measure.
 type ceilingFlags struct {
 	table.Ceiling
 	fileSize string
 	jsonFile string
-	shape    runFlags // its flags say what the frames look like
+	shape    runFlags // its flags define the frames
 }
 
 func newCeiling(s *session) *cobra.Command {

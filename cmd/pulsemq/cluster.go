@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// cluster is how this broker takes part in a cluster; nil: it is alone.
+// cluster returns the broker's cluster configuration, or nil for a standalone broker.
 func (b *broker) cluster() (*reactor.Cluster, error) {
 	c := b.config
 	if !c.Cluster.Enabled() {
@@ -44,7 +44,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 	}, nil
 }
 
-// connect begins to talk to other nodes.
+// connect starts communicating with other nodes.
 func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{

@@ -13,9 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// newLogger writes one JSON object per line, or what a person reads more easily. Both
-// escape what could break a line, so foreign names and texts may be attributes but never
-// the message.
+// newLogger returns a JSON or text logger. Both escape line breaks in attributes, so untrusted text
+// may go in attributes but never in the message.
 func newLogger(w io.Writer, c *core.Config) *slog.Logger {
 	options := &slog.HandlerOptions{Level: c.Log.Level}
 	if forPeople(w, c.Log.Format) {
@@ -24,7 +23,7 @@ func newLogger(w io.Writer, c *core.Config) *slog.Logger {
 	return slog.New(slog.NewJSONHandler(core.C1Escaper{Writer: w}, options))
 }
 
-// forPeople says whether a log is written as text.
+// forPeople reports whether the log is written as text.
 func forPeople(w io.Writer, format core.LogFormat) bool {
 	if format != core.LogAuto {
 		return format == core.LogText
@@ -37,8 +36,8 @@ func forPeople(w io.Writer, format core.LogFormat) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// textHandler writes the time of day, the level where it is no common one, the message, and
-// the attributes as key=value.
+// textHandler writes the time of day, the level unless it is routine, the message, and the
+// attributes as key=value.
 type textHandler struct {
 	out    *textOutput
 	fields slog.Handler // writes attributes into out.line
@@ -58,7 +57,7 @@ func newTextHandler(w io.Writer, options *slog.HandlerOptions) slog.Handler {
 		ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey ||
 				a.Key == slog.MessageKey) {
-				return slog.Attr{} // stands in front of the attributes
+				return slog.Attr{} // already written before the attributes
 			}
 			return a
 		},

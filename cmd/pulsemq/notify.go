@@ -12,14 +12,13 @@ import (
 	"github.com/pulsemq/pulsemq/admin"
 )
 
-// notifyEvery is how often systemd is told how a start goes on.
+// notifyEvery is how often startup progress is reported to systemd.
 const notifyEvery = time.Second
 
-// notifier tells systemd how the broker is, as sd_notify(3) describes. Without systemd it does
-// nothing.
+// notifier reports the broker's status to systemd; see sd_notify(3). Without systemd it is a no-op.
 type notifier struct {
 	socket   string
-	watchdog time.Duration // 0: systemd has none
+	watchdog time.Duration // 0 if disabled
 }
 
 func newNotifier() notifier {
@@ -27,7 +26,7 @@ func newNotifier() notifier {
 	return notifier{os.Getenv("NOTIFY_SOCKET"), time.Duration(microseconds) * time.Microsecond}
 }
 
-// send gives up silently: systemd acts on what it does not hear.
+// send ignores errors, because systemd acts on missing notifications.
 func (n notifier) send(state string) {
 	if n.socket == "" {
 		return
@@ -39,7 +38,8 @@ func (n notifier) send(state string) {
 	}
 }
 
-// watch asks for more time while the broker starts, and then feeds the watchdog while it is alive.
+// watch extends systemd's timeout during startup, then pings the watchdog while the broker is
+// alive.
 func (n notifier) watch(ctx context.Context, progress func() admin.Progress, alive func() error) {
 	for pause := notifyEvery; n.socket != ""; {
 		switch p := progress(); {
