@@ -2,11 +2,11 @@ package main
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// admin makes topics and changes them.
+// admin is the client that creates and alters topics.
 type admin struct {
 	world *world
 	peer  *peer
-	to    []func() // what is to be done, one after the other
+	to    []func() // pending operations, run in order
 	busy  bool
 }
 
@@ -24,7 +24,7 @@ func (a *admin) next() {
 	}
 }
 
-// done goes on with the next thing, or with the same one again after a while.
+// done starts the next operation, or retries the current one after a delay.
 func (a *admin) done(again bool) {
 	a.busy = false
 	if again {
@@ -35,7 +35,7 @@ func (a *admin) done(again bool) {
 	a.next()
 }
 
-// create makes a topic, however often it takes.
+// create creates a topic, retrying until it succeeds.
 func (a *admin) create(t *topic) {
 	a.to = append(a.to, func() {
 		m := &proto.CreateTopicRequest{Name: t.name, Partitions: uint32(len(t.logs)), Replicas: 1,
@@ -58,7 +58,7 @@ func (a *admin) create(t *topic) {
 	a.next()
 }
 
-// lookUp finds the id of a topic whose creation was not answered.
+// lookUp finds the ID of a topic whose create request got no response.
 func (a *admin) lookUp(t *topic) {
 	m := &proto.MetadataRequest{Selection: proto.TopicSelectionNames, Names: []string{t.name}}
 	a.peer.ask(m, func(m proto.Message, e *proto.Error) {
@@ -68,7 +68,7 @@ func (a *admin) lookUp(t *topic) {
 		}
 		found := m.(*proto.MetadataResponse).Topics
 		if len(found) != 1 || found[0].Error.Failed() || len(found[0].Partitions) != len(t.logs) {
-			a.done(true) // the view is of a moment before
+			a.done(true) // the metadata is slightly stale
 			return
 		}
 		t.id, t.made = found[0].TopicID, true

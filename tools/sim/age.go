@@ -2,14 +2,13 @@ package main
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// Whatever the clocks do, records leave a topic that keeps them for a while when they are old
-// enough, not before, and all of them do.
+// These checks cover time-based retention: however the clocks behave, every record is deleted once
+// it is old enough, and never earlier.
 
-// ageSlack is what the broker may count too much: it takes no notice of a clock that is set by a
-// second.
+// ageSlack is how much the broker may overestimate an age: it ignores a clock change of one second.
 const ageSlack = int64(1e9)
 
-// aged holds a log start to the ages of what was before it.
+// aged checks that the records before a log start offset were old enough to delete.
 func (p *plog) aged(logStart int64) {
 	t, now := p.topic, p.world.clock.monotonic
 	if t.keeps == 0 || t.sized {
@@ -28,11 +27,12 @@ func (p *plog) aged(logStart int64) {
 	}
 }
 
-// outlivedTime is within what time records leave once they are too old. After a power cut an age
-// may be less by what the broker does not know of the clock.
+// outlivedTime is the deadline for deleting expired records. After a power cut, the broker may
+// underestimate ages by the time that it cannot account for.
 const outlivedTime = int64(6 * 60e9)
 
-// outlived waits until every record of such topics is too old, and looks that it is gone.
+// outlived waits until all records of topics with short retention have expired, and checks that
+// they are deleted.
 func (w *world) outlived(p *peer) {
 	if w.failed != nil {
 		return
@@ -67,7 +67,7 @@ func (w *world) outlived(p *peer) {
 	}
 	if !w.until(w.clock.monotonic+outlivedTime, func() bool { return len(left) == 0 }) &&
 		w.failed == nil {
-		for _, l := range w.ledger.logs { // no order of a map reaches an output
+		for _, l := range w.ledger.logs { // map order does not affect any output
 			if n, ok := left[l]; ok {
 				l.fail("still has %d records %d seconds after the last one; they are kept for %d ms",
 					n, outlivedTime/1e9, l.topic.keeps/1e6)

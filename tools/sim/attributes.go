@@ -9,21 +9,21 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// attributeRun is a run, on one node or several, whose messages have ids and expire. Producers
-// send the same ids to one partition, readers go through it again and again, and a queue group
-// comes late. attributes_audit.go says what they may see.
+// attributeRun tests deduplication and expiry on one or more nodes. Producers send duplicate IDs to
+// one partition, readers reread it repeatedly, and a queue group starts late. The checks are in
+// attributes_audit.go.
 type attributeRun struct {
 	*cluster
 	log         *history
-	window, ttl int64 // of the topic, nanoseconds
-	deadLetters bool  // are made of what expires
+	window, ttl int64 // the topic's settings, in nanoseconds
+	deadLetters bool  // expired messages are dead-lettered
 	sent        []*sentMessage
-	unanswered  int             // batches
-	passed      map[int64]int64 // by offset: when a reader was first moved over it
+	unanswered  int             // batches without a response
+	passed      map[int64]int64 // by offset: when a reader first skipped it
 	groupBegan  int64
 }
 
-// never is longer than any run.
+// never is a duration longer than any run.
 const never = int64(3600e9)
 
 func (w *world) runAttributes() {
@@ -57,10 +57,10 @@ func (w *world) runAttributes() {
 	}
 }
 
-// withRightClocks begins a run on one node or several.
+// withRightClocks starts a run with accurate clocks, on one or more nodes.
 func (w *world) withRightClocks() *cluster {
 	c := cmp.Or(w.cluster, &cluster{world: w})
-	// What expires when is known only while clocks are about right.
+	// Expiry times are predictable only while the clocks are roughly correct.
 	w.groups, w.queues, w.plan.clockJumps, w.clock.wrong = nil, nil, false, 0
 	w.plan.segmentBytes = 1 << 20
 	if w.cluster == nil {
@@ -70,7 +70,7 @@ func (w *world) withRightClocks() *cluster {
 	return c
 }
 
-// faultsButClocks lets faults come for some seconds, and heals them.
+// faultsButClocks injects faults other than clock faults for a few seconds, then heals them.
 func (w *world) faultsButClocks(c *cluster) {
 	if w.cluster == nil {
 		w.faults.begin()
@@ -91,7 +91,7 @@ func (a *attributeRun) createTopics() (letters *clusterTopic) {
 	a.log = t.partitions[0]
 	a.log.inspect = func(b proto.Batch) { a.shown(b, 0) }
 	t.set("dedup.window.ms", a.window/1e6)
-	t.set("segment.ms", 1000) // each has a state, from which the next start takes the ids
+	t.set("segment.ms", 1000) // startup restores the IDs from each segment's state
 	t.set("dead.letter.topic", letters.name)
 	t.set("queue.max.deliveries", deliveriesMax)
 	t.set("queue.ack.timeout.ms", 300)
@@ -121,7 +121,7 @@ func (a *attributeRun) nextBatch() (proto.Batch, []*sentMessage) {
 		a.builder.UseAttributes()
 	}
 	if a.chance(40) {
-		bytes = 20 << 10 // written from where it lies, if enough is left
+		bytes = 20 << 10 // written without a copy if enough remains
 	}
 	for range 1 + a.random.IntN(8) {
 		m := &sentMessage{sentAt: now, expiresAt: now + never, original: -1, shownAt: -1}

@@ -7,21 +7,21 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// clockSlack is more than the clocks of two nodes differ by.
+// clockSlack exceeds the clock difference between any two nodes.
 const clockSlack = 500e6
 
-// sentMessage is what is known of one message. Times are of the right wall clock.
+// sentMessage tracks one message. Times use the true wall clock.
 type sentMessage struct {
 	id              string
 	expiresAt       int64
 	sentAt, ackedAt int64 // it was stored between the two
 	offset          int64
-	original        int64 // the offset for which it was dropped; -1: it is stored
-	// The answer is to a repetition, when an original may have left the window.
+	original        int64 // offset of the message that it duplicates; -1 if stored
+	// The response was to a retry, by which time the original may have left the window.
 	maybeDropped bool
-	shownAt      int64 // the offset; -1: nobody has seen it
-	lastReader   int64 // when the latest reader began that has seen it
-	expiredAt    int64 // the time of a dead letter that says so
+	shownAt      int64 // its offset; -1 until it is delivered
+	lastReader   int64 // start time of the latest reader that saw it
+	expiredAt    int64 // timestamp of its expiry dead letter
 }
 
 func (a *attributeRun) acked(messages []*sentMessage, r *proto.ProduceResponse) {
@@ -44,7 +44,7 @@ func (a *attributeRun) messageOf(r *proto.Record) *sentMessage {
 	return a.sent[binary.BigEndian.Uint64(r.Value)]
 }
 
-// shown takes a batch that somebody was given who began to read at a time.
+// shown checks a batch delivered to a reader that started at time began.
 func (a *attributeRun) shown(b proto.Batch, began int64) (offsets []int64) {
 	a.counts.shown++
 	a.log.eachRecord(b, func(r *proto.Record) {

@@ -8,25 +8,26 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// attempt is one batch that a client sends, once or again and again, and what became of it.
+// attempt tracks a batch that a client sends one or more times, and its outcome.
 type attempt struct {
 	number   int64
 	log      *plog
 	batch    proto.Batch // as it was sent
 	span     int64
-	producer int64 // id, -1 without
+	producer int64 // producer ID, or -1
 	epoch    int16
 	sequence int32
 	client   int64 // order is kept per client
 	sends    int
-	made     int64 // monotonic: it cannot have been stored before
-	// of the last send; without a producer id the broker keeps order per connection only
+	made     int64 // monotonic creation time; it cannot be stored earlier
+	// The connection of the last send. Without a producer ID, the broker preserves order only per
+	// connection.
 	wire *wire
 
 	acked      bool
 	ackOffset  int64
 	durability proto.Durability
-	refused    bool // the broker said that it is not stored
+	refused    bool // the broker reported that it was not stored
 }
 
 func (a *attempt) String() string {
@@ -34,7 +35,7 @@ func (a *attempt) String() string {
 		len(a.batch), a.producer, a.sequence)
 }
 
-// forge makes a batch that no other equals.
+// forge builds a unique batch.
 func (w *world) forge(l *plog, client int64) *attempt {
 	w.attempts++
 	a := &attempt{number: w.attempts, log: l, producer: -1, client: client, made: w.clock.monotonic}
@@ -80,8 +81,8 @@ func (w *world) forge(l *plog, client int64) *attempt {
 	return a
 }
 
-// same compares a stored batch with what was sent. The broker sets the base offset and the leader
-// epoch, and the times of a topic that wants its own.
+// same compares a stored batch with the one sent. The broker sets the base offset, the leader epoch
+// and, if the topic asks for it, the timestamps.
 func (a *attempt) same(b proto.Batch) bool {
 	if b.TimestampType() == a.batch.TimestampType() {
 		return len(b) == len(a.batch) && bytes.Equal(b[8:12], a.batch[8:12]) &&

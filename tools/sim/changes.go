@@ -7,8 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// changeLater has the admin do something to a topic again and again: ask, trim, change its
-// settings, delete it.
+// changeLater makes the admin periodically query, trim, reconfigure or delete a topic.
 func (a *admin) changeLater() {
 	w := a.world
 	w.faults.later(10e6, 250e6, func() {
@@ -37,7 +36,7 @@ func (a *admin) changeLater() {
 	})
 }
 
-// add queues a request that is sent once; what became of it is not asked.
+// add queues a request that is sent once and never retried.
 func (a *admin) add(m func() proto.Message, done func(proto.Message, *proto.Error)) {
 	a.to = append(a.to, func() {
 		a.peer.ask(m(), func(m proto.Message, e *proto.Error) {
@@ -48,8 +47,8 @@ func (a *admin) add(m func() proto.Message, done func(proto.Message, *proto.Erro
 	a.next()
 }
 
-// insist queues a request that is sent until it is answered well; settled says which errors are as
-// good.
+// insist queues a request that is retried until it succeeds. settled reports which errors count as
+// success.
 func (a *admin) insist(m proto.Message, settled func(*proto.Error) bool, done func(proto.Message)) {
 	a.to = append(a.to, func() {
 		a.peer.ask(m, func(m proto.Message, e *proto.Error) {
@@ -159,7 +158,7 @@ func (a *admin) durability(t *topic) {
 	})
 }
 
-// gone is an error that a topic may be answered with which is being deleted.
+// gone reports whether an error is expected because the topic is being deleted.
 func (t *topic) gone(e *proto.Error) bool { return t.deleting && e.Code == proto.CodeUnknownTopic }
 
 // forget lets retention remove records.
@@ -178,7 +177,7 @@ func (a *admin) grow(t *topic) {
 	}
 	t.growing = true
 	want := uint32(len(t.logs) + 1)
-	settled := func(e *proto.Error) bool { // sent again after it had been done
+	settled := func(e *proto.Error) bool { // a retry of a request that had succeeded
 		return t.gone(e) || e.Code == proto.CodeInvalidPartitionCount
 	}
 	a.insist(&proto.AlterTopicRequest{TopicID: t.id, Partitions: want}, settled,
@@ -193,7 +192,7 @@ func (a *admin) grow(t *topic) {
 		})
 }
 
-// replace deletes a topic and makes another, at times of the same name.
+// replace deletes a topic and creates another, sometimes with the same name.
 func (a *admin) replace(t *topic) {
 	w := a.world
 	t.deleting = true

@@ -2,15 +2,15 @@ package main
 
 import "time"
 
-// clock is the time of a world. The monotonic time moves from event to event and survives restarts
-// of nodes, as a machine's does; the wall clock may jump.
+// clock is the simulated time. Monotonic time advances from event to event and survives node
+// restarts, as on a real machine. The wall clock may jump.
 type clock struct {
 	monotonic int64
-	ahead     int64 // the right wall clock minus monotonic
-	wrong     int64 // the wall clock minus the right one
+	ahead     int64 // the true wall clock minus monotonic time
+	wrong     int64 // the simulated wall clock minus the true one
 }
 
-// epoch is when every world begins.
+// epoch is the start time of every simulation.
 var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC).UnixNano()
 
 func newClock() *clock { return &clock{monotonic: 1e9, ahead: epoch - 1e9} }

@@ -12,12 +12,12 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// cluster is the part of a world that has several nodes. Processes, disks and the clients' wires
-// are those of a single node. Clients and checkers are its own: they follow leaders, and no end of
-// one process explains a loss to them.
+// cluster is the multi-node part of a world. It reuses the single-node processes, disks and client
+// connections, but has its own clients and checkers: they follow leaders, and do not accept data
+// loss after one process exits.
 type cluster struct {
 	*world
-	size    int // nodes that found it
+	size    int // nodes that bootstrap the cluster
 	network network
 	credit  uint32
 	admin   *client
@@ -28,27 +28,28 @@ type cluster struct {
 	readers   []*reader
 	streams   []*streamGroup
 	queues    []*workGroup
-	changes   int                            // of topics and nodes, under way
-	views     map[uint64]string              // what the metadata of an epoch say
-	epoch     uint64                         // the newest of them
-	described *proto.DescribeClusterResponse // last
+	changes   int                            // topic and node changes in progress
+	views     map[uint64]string              // metadata by epoch
+	epoch     uint64                         // the newest epoch in views
+	described *proto.DescribeClusterResponse // the latest response
 
-	kinds     []clusterFault // that this run has
-	factorMin int            // of topics, so that they bear them
+	kinds     []clusterFault // fault kinds enabled in this run
+	factorMin int            // lowest replication factor that tolerates the faults
 	hadSingle bool
-	addresses int     // that were given out beyond the first ones
+	addresses int     // number of extra addresses assigned
 	strangers []*node // that do not belong to this cluster
 	// losses counts the times that a disk may have lost what was written and not synced.
 	losses int
-	calm   bool // clients begin nothing new
-	// writeAfter: once all is healed, a partition is written until it has taken a batch made later.
+	calm   bool // clients start no new work
+	// After healing, each partition is written to until it accepts a batch created after
+	// writeAfter.
 	writeAfter int64
 
-	iterator proto.RecordIterator // used again
+	iterator proto.RecordIterator // reused
 }
 
-// entropy is held by a run of a cluster: Raft draws its time-outs from crypto/rand, of which a
-// process has one.
+// entropy is locked during a cluster run: Raft draws its timeouts from crypto/rand, which is global
+// to the process.
 var entropy sync.Mutex
 
 func (w *world) newCluster(size int) *cluster {
@@ -58,9 +59,9 @@ func (w *world) newCluster(size int) *cluster {
 	w.plan.diskFaults, w.plan.fullDisk = false, false // until there has been one
 	p := &w.plan
 	p.requestSlots, p.answerSlots = cmp.Or(p.requestSlots, 64), cmp.Or(p.answerSlots, 64)
-	p.messageSlots = 8 * cmp.Or(p.messageSlots, 8) // the pings of all nodes have to fit
-	p.light, p.segmentBytes = !w.chance(6), 1<<20  // the least that metadata take
-	p.cacheBytes = pick(w, 32<<10, p.cacheBytes)   // with little, readers go to the disk
+	p.messageSlots = 8 * cmp.Or(p.messageSlots, 8) // must fit the pings of all nodes
+	p.light, p.segmentBytes = !w.chance(6), 1<<20  // the minimum for the metadata log
+	p.cacheBytes = pick(w, 32<<10, p.cacheBytes)   // a small cache forces disk reads
 	c.credit = pick[uint32](w, 256<<10, 4<<20, 4<<20)
 	c.network = network{world: w, cuts: map[[2]*node]int{},
 		delayMax: pick[int64](w, 100e3, 1e6, 10e6)}
@@ -72,7 +73,7 @@ func (w *world) newCluster(size int) *cluster {
 
 func pick[T any](w *world, of ...T) T { return of[w.random.IntN(len(of))] }
 
-// chance is true one time in so many.
+// chance returns true with probability 1/in.
 func (w *world) chance(in int) bool { return w.random.IntN(in) == 0 }
 
 func (c *cluster) addNode() *node {
@@ -123,7 +124,7 @@ func (c *cluster) run() {
 	if c.kafkaRun {
 		c.addKafkaTopic()
 	}
-	c.await(4e9, c.changed) // without faults no request waits for a time-out
+	c.await(4e9, c.changed) // without faults, no request waits for a timeout
 	c.beginFaults()
 	c.faults.later(50e6, 600e6, c.change)
 	c.faults.later(10e6, 100e6, c.probe)
@@ -131,7 +132,7 @@ func (c *cluster) run() {
 	c.finale()
 }
 
-// await lets time pass until nothing is missing any more.
+// await advances time until missing returns an empty string.
 func (c *cluster) await(limit int64, missing func() string) {
 	for by := c.clock.monotonic + limit; c.failed == nil; c.until(c.clock.monotonic+20e6, nil) {
 		what := missing()
@@ -160,7 +161,7 @@ func (c *cluster) changed() string {
 	return ""
 }
 
-// every does something again and again, until it says that it is over.
+// every calls do periodically until it returns false.
 func (c *cluster) every(pace int64, do func() (again bool)) {
 	var step func()
 	step = func() {
@@ -171,13 +172,13 @@ func (c *cluster) every(pace int64, do func() (again bool)) {
 	c.after(c.between(0, pace), step)
 }
 
-// sawView holds all nodes to the same metadata at the same epoch.
+// sawView checks that all nodes have the same metadata at the same epoch.
 func (c *cluster) sawView(n *node, view core.View) {
 	says := describeView(view)
 	if before, known := c.views[view.Epoch()]; !known {
 		c.views[view.Epoch()], c.epoch = says, max(c.epoch, view.Epoch())
 		c.note("metadata"+says, int64(view.Epoch()))
-		if c.faults.on && c.chance(6) { // chance alone seldom hits a change of leaders
+		if c.faults.on && c.chance(6) { // random faults rarely hit a leader change
 			c.after(c.between(0, 4*(c.plan.diskLatencyMax+c.network.delayMax)), c.strike)
 		}
 	} else if before != says {
@@ -197,7 +198,7 @@ func describeView(view core.View) string {
 	return b.String()
 }
 
-// describe says how each node is and, as partition=leader@epoch[voters], what it believes.
+// describe returns each node's state and its view, as partition=leader@epoch[voters].
 func (c *cluster) describe() string {
 	var b strings.Builder
 	var newest core.View
@@ -217,7 +218,7 @@ func (c *cluster) describe() string {
 	return b.String()
 }
 
-// unexpected fails for an error that does not pass by itself.
+// unexpected fails the run on an error that is not transient.
 func (c *cluster) unexpected(what string, e *proto.Error) {
 	if e != nil && !passing(e) {
 		c.fail("%s is told %v", what, e)

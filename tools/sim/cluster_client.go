@@ -4,7 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// requestTime is after how long a client gives up a connection that does not answer.
+// requestTime is how long a client waits for a response before it abandons the connection.
 const requestTime = 3e9
 
 // wakeTime is how long before the end of a pause all clients turn to that node.
@@ -12,13 +12,13 @@ const wakeTime = 100e6
 
 const groupsTopic = "__groups"
 
-// client has a connection to each node that it has needed, and its own idea of who leads.
+// client has a connection to each node that it has used, and its own cache of leaders.
 type client struct {
 	*cluster
 	name    string
 	peers   []*peer // by node
 	leaders map[string][]proto.MetadataPartition
-	askAt   int64 // not before then are the metadata asked for again
+	askAt   int64 // earliest time of the next metadata request
 	leased  func(p *peer, id uint64, m *proto.LeasedPush)
 	pushed  func(p *peer, id uint64, m *proto.DeliverPush)
 }
@@ -36,7 +36,7 @@ func (c *cluster) newClient(name string) *client {
 	return k
 }
 
-// abandon gives the connection up. What was sent on it may still arrive.
+// abandon drops the connection. Requests already sent on it may still arrive.
 func (p *peer) abandon() {
 	if p.wire != nil {
 		p.wire.hangUp(false)
@@ -44,7 +44,7 @@ func (p *peer) abandon() {
 	}
 }
 
-// to is the connection to a node if that takes a request now, else nil.
+// to returns the connection to a node if it can accept a request now, or nil.
 func (k *client) to(n *node) *peer {
 	for len(k.peers) <= int(n.id) {
 		k.peers = append(k.peers, nil)
@@ -57,7 +57,8 @@ func (k *client) to(n *node) *peer {
 		p.connect(0)
 		k.peers[n.id] = p
 	}
-	// Who waits for a paused node would never come to it with what its successor has said.
+	// A client that waited on a paused node could never reach it with newer state learned from its
+	// successor.
 	if !p.room(4096) || n.pausedUntil > k.clock.monotonic+wakeTime {
 		return nil
 	}
@@ -66,7 +67,7 @@ func (k *client) to(n *node) *peer {
 
 func (k *client) anyNode() *peer { return k.to(pick(k.world, k.nodes...)) }
 
-// refresh asks some node who leads, and believes it, however far behind it is.
+// refresh fetches the leaders from any node, and trusts the response however stale it is.
 func (k *client) refresh(topic string) {
 	if k.clock.monotonic < k.askAt {
 		return
@@ -92,7 +93,7 @@ func (k *client) refresh(topic string) {
 		})
 }
 
-// leader is the connection to a partition's leader, or nil for now.
+// leader returns the connection to a partition's leader, or nil if none is available yet.
 func (k *client) leader(topic string, number uint32) *peer {
 	for _, n := range k.nodes {
 		now := k.clock.monotonic
@@ -101,7 +102,7 @@ func (k *client) leader(topic string, number uint32) *peer {
 		}
 	}
 	if !k.healed && k.chance(10) {
-		return k.anyNode() // as on the word of old metadata
+		return k.anyNode() // as if the metadata were stale
 	}
 	list := k.leaders[topic]
 	if int(number) < len(list) && list[number].Leader != 0 {
@@ -124,20 +125,20 @@ func (k *client) coordinator(group string) *peer {
 	return k.anyNode()
 }
 
-// missed takes that a partition has not served a request.
+// missed handles a request that a partition failed to serve.
 func (k *client) missed(h *history, what string, e *proto.Error) {
 	k.refresh(h.topic.name)
 	if e == nil {
 		return
 	}
 	h.lastError = e
-	// A node that is behind has not heard of the topic.
+	// A lagging node may not know the topic yet.
 	if !passing(e) && e.Code != proto.CodeUnknownTopic && !h.topic.deleted {
 		h.fail("%s is told %v", what, e)
 	}
 }
 
-// insist sends a request to any node until done is content with the reply.
+// insist retries a request on any node until done accepts the response.
 func (k *client) insist(m proto.Message, done func(proto.Message, *proto.Error) bool) {
 	k.changes++
 	busy, over := false, false
@@ -152,7 +153,7 @@ func (k *client) insist(m proto.Message, done func(proto.Message, *proto.Error) 
 	})
 }
 
-// itemError is the error of an answer's item; nil for none.
+// itemError returns the error of a response item, or nil.
 func itemError(e *proto.Error) *proto.Error {
 	if e.Failed() {
 		return e

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// clusterFault is a kind of thing that happens to a node, or begins there.
+// clusterFault is a kind of fault that affects a node or starts at one.
 type clusterFault struct {
 	name string
 	do   func(*cluster, *node)
@@ -46,8 +46,8 @@ var clusterFaults = []clusterFault{
 	{"restore", single((*cluster).restore)},
 }
 
-// chooseFaults gives a run a few kinds of faults: with all of them at once little would be written
-// that could be lost.
+// chooseFaults enables a few fault kinds for a run. With all of them at once, too little would be
+// written to detect data loss.
 func (c *cluster) chooseFaults() {
 	allowed := slices.DeleteFunc(slices.Clone(clusterFaults), func(f clusterFault) bool {
 		return c.only != nil && !slices.Contains(c.only, f.name)
@@ -73,7 +73,8 @@ func (c *cluster) beginFaults() {
 	}
 }
 
-// strike is one fault. Mostly it waits for a node that is down: without a majority nothing happens.
+// strike injects one fault. It usually waits while a node is down, because nothing happens without
+// a quorum.
 func (c *cluster) strike() {
 	if !c.faults.on || c.allServe() != "" && !c.chance(3) {
 		return
@@ -86,12 +87,12 @@ func (c *cluster) strike() {
 // outageMax is the longest that a fault lasts.
 const outageMax = 4e9
 
-// outage is how long one lasts: less than the time-outs, about as long, or longer.
+// outage picks a fault duration: shorter than the timeouts, about equal, or longer.
 func (c *cluster) outage() int64 {
 	return c.between(10e6, pick[int64](c.world, 300e6, 2e9, outageMax, outageMax))
 }
 
-// end ends a process. The next one may have another number of shards.
+// end terminates a process. The node may restart with a different number of shards.
 func (c *cluster) end(n *node, how func()) {
 	n.downUntil = c.clock.monotonic + c.outage()
 	if c.chance(8) {
@@ -107,7 +108,7 @@ func (c *cluster) cutPower(n *node) {
 	c.end(n, n.powerCut)
 }
 
-// blackout may leave one machine off for longer than the others wait for it.
+// blackout may keep one machine off for longer than the others wait for it.
 func (c *cluster) blackout(late *node) {
 	for _, n := range c.nodes {
 		c.cutPower(n)
@@ -126,7 +127,7 @@ func (c *cluster) cut(from, to *node, lasts int64) {
 	c.after(lasts, func() { cuts[way]-- })
 }
 
-// split parts a node, or two, from the others: both ways, or so that they only hear or are heard.
+// split partitions one or two nodes from the rest, in one or both directions.
 func (c *cluster) split(n *node) {
 	side, ways, lasts := []*node{n, pick(c.world, c.nodes...)}, c.random.IntN(4), c.outage()
 	for _, in := range slices.Compact(side) {
@@ -144,7 +145,7 @@ func (c *cluster) split(n *node) {
 	}
 }
 
-// cutWays parts two nodes, which all others still reach.
+// cutWays partitions two nodes from each other. All other nodes still reach both.
 func (c *cluster) cutWays(n *node) {
 	other, lasts := c.other(n), c.outage()
 	if c.cut(n, other, lasts); c.chance(2) {
@@ -152,8 +153,8 @@ func (c *cluster) cutWays(n *node) {
 	}
 }
 
-// reject is a firewall that resets and refuses a node's connections, so that the others take it for
-// ended at once. The node itself may notice nothing.
+// reject simulates a firewall that resets and refuses a node's connections, so its peers
+// immediately consider it down. The node itself may not notice.
 func (c *cluster) reject(n *node) {
 	lasts, unaware := c.outage(), c.chance(2)
 	n.rejectsUntil = c.clock.monotonic + lasts
@@ -196,21 +197,21 @@ func (c *cluster) pause(n *node) {
 // skewMax is the most that setClock moves a clock.
 const skewMax = 600e9
 
-// setClock stays within what a producer's timestamps may be off by.
+// setClock skews a node's clock, within the tolerance for producer timestamps.
 func (c *cluster) setClock(n *node) {
 	c.faults.injected.jumps++
 	most := pick[int64](c.world, 1e9, 30e9, skewMax)
 	n.skew = c.between(-most, most)
 }
 
-// stallDisk has some writes or syncs take seconds.
+// stallDisk makes some writes or fsyncs take seconds.
 func (c *cluster) stallDisk(n *node) {
 	c.faults.inject(n, &mem.Fault{Kind: pick(c.world, core.DiskWrite, core.DiskSync),
 		Path: pick(c.world, "*", "*.jnl", "*.log"), Count: 1 + c.random.IntN(3),
 		Action: mem.FaultDelay, Delay: c.outage()})
 }
 
-// failReads has a consumer begin at the start of a partition whose files one node cannot read.
+// failReads starts a consumer at the beginning of a partition whose files one node cannot read.
 func (c *cluster) failReads(n *node) {
 	h := pick(c.world, c.histories()...)
 	c.plan.diskFaults = true
@@ -219,7 +220,7 @@ func (c *cluster) failReads(n *node) {
 	c.newReader(h).follow()
 }
 
-// flipBits damages what one node writes to the segments of one topic.
+// flipBits corrupts one node's writes to the segments of one topic.
 func (c *cluster) flipBits(n *node) {
 	c.plan.flips = true
 	c.losses++
@@ -239,7 +240,7 @@ func (c *cluster) heal() {
 		for _, wire := range n.wires {
 			wire.habit, wire.resetUpAfter = c.habit(), -1
 		}
-		if n.refused == n.life { // another start is the way out
+		if n.refused == n.life { // only a restart recovers the partition
 			n.kill()
 		}
 	}

@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// clusterHealTime is how long a cluster without faults may take for anything.
+	// clusterHealTime is the deadline for any operation in a cluster without faults.
 	clusterHealTime = 40e9
 	// failoverTime is how long a majority may take to serve without the rest.
 	failoverTime = 10e9
-	// readerStride is how many records show that a consumer is served: several answers.
+	// readerStride is how many records prove that a consumer is making progress. It spans several
+	// responses.
 	readerStride = 40
 )
 
-// finale heals the cluster and holds it to every promise. Each step does nothing after a failure.
+// finale heals the cluster and checks every guarantee. After a failure, the remaining steps do
+// nothing.
 func (c *cluster) finale() {
 	c.heal()
 	c.await(clusterHealTime, c.allServe)
@@ -46,7 +48,7 @@ func (c *cluster) finale() {
 	c.verifyFolders()
 }
 
-// awaitWrites wants a new batch acknowledged by every partition that has so many replicas.
+// awaitWrites waits until every partition with at least factor replicas acknowledges a new batch.
 func (c *cluster) awaitWrites(limit int64, factor int) {
 	c.writeAfter = c.clock.monotonic
 	c.await(limit, func() string {
@@ -59,7 +61,7 @@ func (c *cluster) awaitWrites(limit int64, factor int) {
 	})
 }
 
-// settled wants every replica in sync, as the metrics tell it.
+// settled checks that the metrics report every replica in sync.
 func (c *cluster) settled() string {
 	for _, n := range c.nodes {
 		if n.state != nodeUp {
@@ -68,7 +70,7 @@ func (c *cluster) settled() string {
 		for _, s := range n.step.Snapshots() {
 			if r := s.Replication; r.UnderReplicated+r.Leaderless+r.Suspects > 0 ||
 				r.LagRecords > 0 {
-				c.until(c.clock.monotonic+200e6, nil) // snapshots are dear
+				c.until(c.clock.monotonic+200e6, nil) // snapshots are expensive
 				return fmt.Sprintf("the replicas of %v are %+v", n, r)
 			}
 		}
@@ -76,8 +78,8 @@ func (c *cluster) settled() string {
 	return ""
 }
 
-// lastingFault takes a node or one way between two for as long as the others need to serve without
-// it. That also shows what former followers hold.
+// lastingFault takes down a node, or one direction of a link, until the others serve without it.
+// This also exposes the data on former followers.
 func (c *cluster) lastingFault() {
 	if c.failed != nil {
 		return
@@ -86,7 +88,8 @@ func (c *cluster) lastingFault() {
 	c.note("lasting fault", int64(n.id))
 	if c.chance(3) {
 		c.cut(n, c.other(n), 3*failoverTime)
-		// A leader is deposed while nothing is written, and producers are not the ones who tell it.
+		// Depose a leader while nothing is being written, so that it does not find out through
+		// producers.
 		c.until(c.clock.monotonic+3e9, nil)
 		for _, w := range c.writers {
 			clear(w.leaders)
@@ -114,8 +117,9 @@ func (c *cluster) written() string {
 	return ""
 }
 
-// awaitReaders wants the consumers at the end. One that takes small bites from any node may need
-// longer than a failover for what it is behind, so one that is being served gets the time twice.
+// awaitReaders waits for the consumers to reach the end. A consumer that makes small fetches from
+// any node may need longer than a failover to catch up, so one that is making progress gets twice
+// the time.
 func (c *cluster) awaitReaders(limit int64, factor int) {
 	from := map[*reader]int64{}
 	for _, r := range c.readers {
@@ -132,7 +136,7 @@ func (c *cluster) awaitReaders(limit int64, factor int) {
 	c.await(limit, func() string { return c.followed(factor) })
 }
 
-// followed wants the consumers of partitions with so many replicas at the end.
+// followed checks that consumers have reached the end of partitions with at least factor replicas.
 func (c *cluster) followed(factor int) (missing string) {
 	for _, r := range c.readers {
 		missing = cmp.Or(missing, r.behind(factor))
@@ -140,7 +144,7 @@ func (c *cluster) followed(factor int) (missing string) {
 	return missing
 }
 
-// behind says where a consumer of a partition with so many replicas is, unless at the end.
+// behind describes a lagging consumer's position, if its partition has at least factor replicas.
 func (r *reader) behind(factor int) string {
 	h := r.history
 	if h.topic.deleted || h.topic.factor < factor || !h.strict() || r.next >= h.end {
@@ -205,7 +209,8 @@ func (c *cluster) shutDown() {
 	})
 }
 
-// verifyFolders reads every disk as "pulsectl debug verify" does: followers have no readers.
+// verifyFolders checks every disk as "pulsectl debug verify" does, because followers may have no
+// readers.
 func (c *cluster) verifyFolders() {
 	for _, n := range c.nodes {
 		if c.failed != nil || c.plan.diskFaults || c.plan.flips {

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// history is what clients have been told of one partition, by whichever node. It has to be the
-// history of one log; its failures are named as in Jepsen's workload for Kafka.
+// history records everything that any node has told clients about one partition. It must be
+// consistent with a single log. Violations are named as in Jepsen's Kafka workload.
 type history struct {
 	cluster *cluster
 	topic   *clusterTopic
@@ -22,18 +22,18 @@ type history struct {
 	ackedFrom           int64        // when the newest acknowledged batch was made
 	lastError           *proto.Error // for the report of a run that is stuck
 
-	inspect func(proto.Batch) // checks what is shown, where no writer has made it
+	inspect func(proto.Batch) // checks batches that no writer created
 }
 
-// sentBatch is a batch and where it was said to be.
+// sentBatch is a batch and its reported offset.
 type sentBatch struct {
 	*attempt
 	history *history
-	base    int64 // -1: nowhere yet
+	base    int64 // -1 until known
 	doubted bool  // some send of it may have been stored
 }
 
-// record is one that a consumer was shown.
+// record is a record that was delivered to a consumer.
 type record struct {
 	offset int64
 	key    string
@@ -49,21 +49,21 @@ func (h *history) fail(format string, args ...any) {
 	h.cluster.fail("%v: %s", h, fmt.Sprintf(format, args...))
 }
 
-// note puts what a node has said of the partition into the trace.
+// note adds a node's response about the partition to the trace.
 func (h *history) note(what string, by *peer, args ...int64) {
 	h.cluster.note(h.topic.name+"/"+string(rune('0'+h.number))+" "+what,
 		append([]int64{int64(by.node.id)}, args...)...)
 }
 
-// strict says that nothing committed may have been lost. Without syncs a majority bears one disk
-// that forgets.
+// strict reports whether all committed data must have survived. Without fsync, a quorum tolerates
+// one disk that loses writes.
 func (h *history) strict() bool {
 	c, t := h.cluster, h.topic
 	return t.level == proto.DurabilitySync || !c.plan.diskFaults && !c.plan.fullDisk &&
 		(c.losses == 0 || c.losses == 1 && t.factor >= 3 && !t.unclean)
 }
 
-// place takes that a batch is committed at an offset.
+// place records that a batch is committed at an offset.
 func (h *history) place(b *sentBatch, base int64) {
 	if b.refused {
 		h.fail("aborted read: %v was refused as not stored, and is at %d", b, base)
@@ -83,7 +83,8 @@ func (h *history) place(b *sentBatch, base int64) {
 	b.base, h.end = base, max(h.end, base+b.span)
 }
 
-// latest takes where a node says that the log ends, when known was committed before it was asked.
+// latest checks the log end offset reported by a node. known was committed before the request was
+// sent.
 func (h *history) latest(n *node, offset, known int64) {
 	if offset < known && h.strict() {
 		h.fail("stale read: %v says that it ends at %d, and %d was committed before", n, offset,
@@ -92,14 +93,14 @@ func (h *history) latest(n *node, offset, known int64) {
 	h.end = max(h.end, offset)
 }
 
-// starts takes where a node says that the log starts.
+// starts checks the log start offset reported by a node.
 func (h *history) starts(offset int64) {
 	if offset > h.trimAsked && !h.topic.forgets && !h.topic.compacted {
 		h.fail("lost: it starts at %d, and trims asked for %d at most", offset, h.trimAsked)
 	}
 }
 
-// eachBatch takes the bytes of an answer apart.
+// eachBatch calls do for each batch in a response.
 func (h *history) eachBatch(b []byte, do func(proto.Batch)) {
 	for len(b) > 0 && h.cluster.failed == nil {
 		batch, rest, err := proto.NextBatch(b)
@@ -126,7 +127,7 @@ func (h *history) eachRecord(batch proto.Batch, do func(*proto.Record)) {
 	}
 }
 
-// shown takes a batch that a consumer was given. Compaction and leases leave records out.
+// shown checks a batch delivered to a consumer. Compaction and leases may omit records.
 func (h *history) shown(batch proto.Batch) (records []record) {
 	if h.inspect != nil {
 		h.inspect(batch)
@@ -148,7 +149,7 @@ func (h *history) shown(batch proto.Batch) (records []record) {
 	return records
 }
 
-// audit compares a reading of the whole log, which begins at start, with what was said before.
+// audit compares a full read of the log, from start, with all earlier responses.
 func (h *history) audit(start int64, records []record) {
 	type source struct {
 		producer int64

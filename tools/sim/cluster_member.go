@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A steady member's session outlasts every run, so that nothing excuses its removal. The others
-// vanish without a word, and are removed soon.
+// A steady member's session outlasts the run, so removing it is always a bug. The other members
+// disappear without leaving the group, and soon time out.
 const (
 	sessionSteadyMs = 300_000
 	sessionShortMs  = 1500
@@ -17,17 +17,17 @@ const (
 type groupMember struct {
 	*client
 	join    proto.JoinGroupRequest
-	epoch   int64 // 0: it has to join
-	version int64 // of its assignment
+	epoch   int64 // 0: the member must join
+	version int64 // assignment version
 	busy    bool
 	gone    bool
-	// assigned takes the owner epochs of its partitions by their numbers; 0: not its own.
+	// assigned receives the owner epochs by partition number; 0 means not owned.
 	assigned func([]int64)
 	topic    *clusterTopic
 }
 
-// populate gives a group one steady member and others that come and go. work makes what a member
-// does beside its heartbeats.
+// populate gives a group one steady member and others that come and go. work creates each member's
+// workload.
 func (c *cluster) populate(t *clusterTopic, kind proto.GroupKind, work func(*groupMember) func()) {
 	count := 0
 	spawn := func(sessionMs uint32) *groupMember {
@@ -59,7 +59,7 @@ func (t *clusterTopic) group() string { return "g-" + t.name }
 
 func (m *groupMember) vanish() {
 	m.gone = true
-	m.after(100e6, func() { // behind its last step
+	m.after(100e6, func() { // after its last step
 		for _, p := range m.peers {
 			if p != nil {
 				p.close()
@@ -94,7 +94,7 @@ func (m *groupMember) beat() {
 			m.told(p, r.Assignment)
 		default:
 			m.refresh(groupsTopic)
-			if m.join.SessionTimeoutMs == sessionSteadyMs { // another one goes on as a zombie
+			if m.join.SessionTimeoutMs == sessionSteadyMs { // other members continue as zombies
 				m.unexpected(fmt.Sprintf("by %v, the steady member of %s", p.node, m.join.Group), e)
 			}
 		}

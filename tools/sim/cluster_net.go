@@ -7,16 +7,16 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/link"
 )
 
-// retransmitTime is after how long TCP sends again what did not arrive.
+// retransmitTime is TCP's retransmission timeout.
 const retransmitTime = 200e6
 
-// network is what lies between the nodes. Clients reach every node whatever is cut, so that a
-// deposed leader is still asked.
+// network connects the nodes. Clients can reach every node during a network partition, so a deposed
+// leader still gets requests.
 type network struct {
 	*world
-	cuts     map[[2]*node]int // from, to: how many faults keep bytes from arriving
+	cuts     map[[2]*node]int // from, to: number of faults blocking that direction
 	delayMax int64
-	slow     *node // whose bytes take much longer
+	slow     *node // a node with much higher latency
 }
 
 func (w *network) passes(from, to *node) bool { return w.cuts[[2]*node{from, to}] == 0 && !to.dark }
@@ -28,19 +28,19 @@ func (w *network) delay(from *node) int64 {
 	return w.between(20e3, w.delayMax)
 }
 
-// socket is one end of a connection between nodes. Its bytes arrive in order, in pieces and late;
-// those of different connections overtake each other.
+// socket is one end of a connection between nodes. Bytes arrive in order, fragmented and delayed.
+// There is no ordering across connections.
 type socket struct {
 	node    *node
 	other   *socket
 	session *link.Session
 	out     []byte
-	arrived int // of out
+	arrived int // bytes of out that have arrived
 	moving  bool
 	closed  bool
 }
 
-// dial connects a link, or tells why not.
+// dial connects a link, or reports the failure to it.
 func (n *node) dial(l *link.Link) {
 	w, address := &n.world.cluster.network, l.Address()
 	n.route(w.delay(n), func() {
@@ -85,19 +85,19 @@ func (s *socket) Writev(ps [][]byte) error {
 	return nil
 }
 
-// Buffered is what the kernel would not have taken.
+// Buffered returns the number of bytes that would not fit in the kernel's buffer.
 func (s *socket) Buffered() int { return max(0, len(s.out)-s.arrived-64<<10) }
 
 // Remote is the other node's address.
 func (s *socket) Remote() string { return s.other.node.address() }
 
-// Close has the other end hear of it behind the last byte.
+// Close closes the socket. The other end sees the close after the last byte.
 func (s *socket) Close() {
 	s.closed = true
 	s.move()
 }
 
-// abort loses some of what is under way. Of a silent end the other one hears when it sends.
+// abort loses some bytes in flight. If silent, the other end notices only when it next sends.
 func (s *socket) abort(silent bool) {
 	s.out, s.closed = s.out[:s.arrived+s.node.world.random.IntN(len(s.out)-s.arrived+1)], true
 	if !silent {
@@ -105,7 +105,7 @@ func (s *socket) abort(silent bool) {
 	}
 }
 
-// reset breaks the connection under a living process.
+// reset breaks the connection while the process keeps running.
 func (s *socket) reset() {
 	if !s.closed {
 		s.abort(false)
@@ -132,7 +132,7 @@ func (s *socket) arrive() {
 	case !w.passes(s.node, to.node):
 		s.moveAfter(retransmitTime)
 	case to.closed:
-		to.move() // the end comes back
+		to.move() // the close propagates back to this end
 	case len(rest) == 0:
 		to.reset()
 	default:

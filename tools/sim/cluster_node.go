@@ -13,27 +13,27 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// membership is what a node of a cluster has beyond a single one.
+// membership is the node state that exists only in a cluster.
 type membership struct {
 	shards int
-	skew   int64 // of its wall clock
+	skew   int64 // wall clock offset
 	date   int64 // what a wrong date adds to the skew
-	boots  int   // of its machine
+	boots  int   // machine boot count
 
 	force     uint64 // cluster.force-controller
 	corrupted bool   // a byte of its metadata log was corrupted
 
 	rejectsUntil int64
 	pausedUntil  int64
-	downUntil    int64 // it is not started before
-	held         bool  // nor while this is set
+	downUntil    int64 // earliest restart time
+	held         bool  // prevents a restart while set
 	leaves       bool  // it is decommissioned, and may end by itself
-	replaced     bool  // it has got an empty data folder
+	replaced     bool  // its data directory was replaced with an empty one
 	restored     bool  // it runs on an old copy of its data directory
-	dark         bool  // its machine is off, and refuses no connection
+	dark         bool  // powered off, so connections hang instead of being refused
 
 	movedTo     string  // its address, if it is not the first one
-	seeds       []*node // of a stranger; nil for a member
+	seeds       []*node // a stranger's seeds; nil for a member
 	clusterName string
 
 	router       *nodes.Router // nil without a process
@@ -49,7 +49,7 @@ func (n *node) Monotonic() int64 { return n.world.clock.monotonic }
 
 func (n *node) address() string { return cmp.Or(n.movedTo, fmt.Sprintf("node%d:9091", n.id)) }
 
-// join makes the next process a node of the cluster, if there is one.
+// join configures the next process as a cluster node, if the run has a cluster.
 func (n *node) join(o *reactor.StepOptions) {
 	c := n.world.cluster
 	if c == nil {
@@ -80,7 +80,7 @@ func (n *node) join(o *reactor.StepOptions) {
 		{Name: core.ListenerNodes, Address: n.address()}}}
 }
 
-// connect stands for the thread of netio/peer.
+// connect simulates the thread of netio/peer.
 func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, Incarnation: started.Incarnation,
 		Start: started.Starts, History: started.History, ClusterName: n.clusterName,
@@ -97,7 +97,7 @@ func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
 	return nil
 }
 
-// watchView looks whether a turn has changed the metadata.
+// watchView checks whether a turn has changed the metadata.
 func (n *node) watchView() {
 	if n.members != nil && n.members.Load() != n.view {
 		if n.view = n.members.Load(); n.seeds != nil {
@@ -119,7 +119,7 @@ func (n *node) Kick() {
 	}
 }
 
-// route is an event of the router's thread, unless the process has ended by then.
+// route schedules an event on the router's thread. It is dropped if the process exits first.
 func (n *node) route(wait int64, do func()) {
 	router := n.router
 	n.at(n.Monotonic()+wait, func() {
@@ -135,7 +135,7 @@ func (n *node) routed() {
 	n.router.Peers.Redial(n.dial)
 }
 
-// at is an event of the node's process, which waits while that is paused.
+// at schedules an event in the node's process. It is delayed while the process is paused.
 func (n *node) at(at int64, do func()) { n.world.agenda.add(at, n, do) }
 
 // restart starts the next process after a while.
@@ -153,7 +153,8 @@ func (n *node) restart(wait int64) {
 	})
 }
 
-// handOver is SIGTERM: the node stops when others lead in its place, or have had their time.
+// handOver simulates SIGTERM: the node stops once it has transferred leadership, or after a
+// timeout.
 func (n *node) handOver() {
 	life, deadline := n.life, n.Monotonic()+2e9
 	n.world.cluster.every(5e6, func() bool {

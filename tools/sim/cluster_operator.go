@@ -11,9 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// What an operator does, in the middle of the faults.
+// This file simulates operator actions during faults.
 
-// move sends one order about replicas or leaders. It may be lost or refused.
+// move sends one admin command that moves replicas or leaders. It may be lost or rejected.
 func (c *cluster) move(n *node) {
 	h, p := pick(c.world, c.histories()...), c.admin.anyNode()
 	if p == nil {
@@ -49,8 +49,8 @@ func (c *cluster) ordered(m *proto.AlterClusterRequest) {
 		int64(m.Partition), int64(m.Factor))
 }
 
-// order has something done with a node. It is refused while other nodes are down, and a repetition
-// may find the node gone.
+// order sends an admin command for a node. It is rejected while other nodes are down, and a retry
+// may find the node already removed.
 func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
 	m := &proto.AlterClusterRequest{Action: action, NodeID: uint32(n.id), MetadataEpoch: c.epoch}
 	c.admin.insist(m, func(answer proto.Message, e *proto.Error) bool {
@@ -64,7 +64,7 @@ func (c *cluster) order(action proto.ClusterAction, n *node, then func()) {
 	})
 }
 
-// once waits until some node describes the cluster in a way.
+// once waits until a node's description of the cluster satisfies so.
 func (c *cluster) once(so func(*proto.DescribeClusterResponse) bool, then func()) {
 	since := c.epoch
 	c.admin.insist(&proto.DescribeClusterRequest{Moves: true},
@@ -80,7 +80,7 @@ func (c *cluster) once(so func(*proto.DescribeClusterResponse) bool, then func()
 		})
 }
 
-// atRest says that nothing is to move, and that the metadata bear the loss of a node.
+// atRest reports whether no moves are pending and the metadata can survive the loss of a node.
 func atRest(r *proto.DescribeClusterResponse) bool {
 	voters := 0
 	for _, n := range r.Nodes {
@@ -94,7 +94,7 @@ func atRest(r *proto.DescribeClusterResponse) bool {
 	return voters >= 3 && len(r.Moves) == 0
 }
 
-// in finds the node in a description, or is nil.
+// in returns the node's entry in a description, or nil.
 func (n *node) in(r *proto.DescribeClusterResponse) *proto.ClusterNode {
 	i := slices.IndexFunc(r.Nodes, func(o proto.ClusterNode) bool {
 		return o.NodeID == uint32(n.id)
@@ -105,8 +105,8 @@ func (n *node) in(r *proto.DescribeClusterResponse) *proto.ClusterNode {
 	return &r.Nodes[i]
 }
 
-// single makes a fault of which a run has one, whichever of them comes first: two might take more
-// than a cluster is built to bear.
+// single wraps a fault so that only the first such fault in a run happens. Two could exceed the
+// cluster's fault tolerance.
 func single(do func(*cluster, *node)) func(*cluster, *node) {
 	return func(c *cluster, n *node) {
 		if !c.hadSingle {
@@ -140,7 +140,7 @@ func (c *cluster) exchange(n *node) {
 	})
 }
 
-// replace loses a node's disk, and gives its place to an empty one.
+// replace replaces a node's disk with an empty one.
 func (c *cluster) replace(n *node) {
 	vacant := func(r *proto.DescribeClusterResponse) bool {
 		return n.in(r).State == proto.NodeStateVacant
@@ -159,7 +159,7 @@ func (c *cluster) replace(n *node) {
 
 var damagedFolder = regexp.MustCompile(`(topics/\w+/\d+)/\S+: file header`)
 
-// removeDamaged does what the manual says about a replica that no start can open.
+// removeDamaged follows the manual's procedure for a replica that cannot be opened at startup.
 func (c *cluster) removeDamaged(n *node, refusal slog.Record) {
 	for a := range refusal.Attrs {
 		if found := damagedFolder.FindStringSubmatch(a.Value.String()); found != nil {

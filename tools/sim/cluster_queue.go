@@ -13,19 +13,19 @@ const (
 	leaseCredit   = 200
 )
 
-// workGroup is what is known of a queue group in one partition.
+// workGroup tracks a queue group in one partition.
 type workGroup struct {
 	*history
 	letters *clusterTopic
 	tasks   map[int64]*task
 	low     int64  // everything below is settled
 	start   int64  // where it begins
-	unread  bool   // a failed read of the only replica has made records dead
+	unread  bool   // a failed read of the only replica made records dead
 	state   string // as it was last described
 	hold    proto.QueueHold
-	watcher watcher // nil: nobody
+	watcher watcher // optional
 
-	// handle adds the outcomes of a lease to the work, now or later; nil draws them.
+	// handle queues the outcomes of a lease, now or later. If nil, outcomes are random.
 	handle func(*worker, proto.LeasedRange)
 }
 
@@ -36,7 +36,7 @@ type watcher interface {
 	settling(*worker, *peer, *proto.SettledRange) (confirmed func())
 }
 
-// task is what became of one record.
+// task tracks the outcome of one record.
 type task struct {
 	attempts []uint32 // in which it was delivered
 	ackSent  bool
@@ -54,7 +54,7 @@ type worker struct {
 	on           *peer // nil without a subscription
 	subscription uint64
 	subscribedAt int64  // by the wall clock
-	used         uint32 // credit
+	used         uint32 // credit used
 	work         []proto.SettledRange
 }
 
@@ -126,7 +126,7 @@ func (w *worker) lease() {
 	}
 }
 
-// leave ends the subscription. What it has brought is settled with the next leader.
+// leave ends the subscription. Records already leased are settled with the next leader.
 func (w *worker) leave(e *proto.Error) {
 	if w.attributes && e != nil && e.Offsets != nil { // the first records have expired
 		w.group.start, e = e.Offsets.Earliest, nil
@@ -240,7 +240,7 @@ func (g *workGroup) describe(k *client) {
 	})
 }
 
-// missing says what the group has not done yet.
+// missing describes the group's unfinished work.
 func (g *workGroup) missing() string {
 	if g.low < g.end && !g.unread {
 		return fmt.Sprintf("the queue group of %v has settled %d of %d: %s; last error: %v",
@@ -266,7 +266,7 @@ func (g *workGroup) letterReader() *reader {
 	return r
 }
 
-// auditTasks wants every record acked or a dead letter, once.
+// auditTasks checks that every record was acked or dead-lettered, once.
 func (g *workGroup) auditTasks() {
 	for offset := range g.end {
 		switch t := g.task(offset); {

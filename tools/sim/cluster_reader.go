@@ -2,11 +2,11 @@ package main
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// reader reads one partition from whoever leads it.
+// reader reads one partition from its current leader.
 type reader struct {
 	*client
 	history    *history
-	start      int64 // the log start that it was last sent to
+	start      int64 // the log start offset that it was last reset to
 	next       int64
 	epoch      int32 // of the last batch
 	busy       bool
@@ -21,7 +21,7 @@ func (k *client) reader(h *history) *reader {
 	return &reader{client: k, history: h, epoch: -1, take: func(b proto.Batch) { h.shown(b) }}
 }
 
-// follow reads along until the finale, by FETCH or by SUBSCRIBE, and has to get to the end.
+// follow tails the partition with FETCH or SUBSCRIBE until the finale. It must reach the end.
 func (r *reader) follow() {
 	r.readers = append(r.readers, r)
 	r.anyReplica = r.chance(3)
@@ -32,7 +32,7 @@ func (r *reader) follow() {
 	})
 }
 
-// source is whom to ask, and the leader epoch to name.
+// source returns the connection to read from and the leader epoch to send.
 func (r *reader) source() (*peer, int32) {
 	if r.anyReplica {
 		return r.anyNode(), proto.LeaderEpochAnyReplica
@@ -50,7 +50,7 @@ func (r *reader) fetch() {
 		return
 	}
 	if h.strict() && r.chance(4) {
-		r.epoch = -1 // as a consumer that has sought there
+		r.epoch = -1 // like a consumer after a seek
 	}
 	r.busy = true
 	p.ask(&proto.FetchRequest{TopicID: h.topic.id, Partition: h.number, LeaderEpoch: epoch,
@@ -116,7 +116,7 @@ func (r *reader) read(p *peer, batches []byte, highWatermark int64) {
 	}
 }
 
-// refused goes where an error says, as a client's reset policy would.
+// refused resets the offset after an error, as a client's reset policy would.
 func (r *reader) refused(p *peer, e *proto.Error) {
 	h := r.history
 	switch {

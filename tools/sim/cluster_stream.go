@@ -6,11 +6,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// streamGroup is what is known of a stream group in one partition.
+// streamGroup tracks a stream group in one partition.
 type streamGroup struct {
 	*history
-	owners    map[int64]*groupMember // by the epoch that they were told
-	fence     int64                  // the highest epoch whose take-over was answered
+	owners    map[int64]*groupMember // by owner epoch
+	fence     int64                  // the highest epoch with a confirmed takeover
 	committed int64                  // the highest offset that was acknowledged or shown
 	tried     map[int64]bool         // offsets that members have sent
 }
@@ -38,7 +38,7 @@ func (c *cluster) newStreamGroup(t *clusterTopic) {
 			for i, epoch := range epochs {
 				if epoch != 0 && (owned[i] == nil || owned[i].owner != epoch) {
 					owned[i] = groups[i].give(m, epoch)
-				} // what was taken from it, it goes on committing until it is fenced
+				} // it keeps committing revoked partitions until it is fenced
 			}
 		}
 		return func() {
@@ -143,7 +143,7 @@ func (o *ownership) commit(p *peer) {
 	})
 }
 
-// answered ends a request, and the ownership when that is fenced.
+// answered completes a request, and ends the ownership if it was fenced.
 func (o *ownership) answered(ok bool, e *proto.Error) bool {
 	o.asking = false
 	if e != nil && e.Code == proto.CodeStaleEpoch {
@@ -155,7 +155,7 @@ func (o *ownership) answered(ok bool, e *proto.Error) bool {
 	return ok
 }
 
-// missing says what the group has not done yet.
+// missing describes the group's unfinished work.
 func (g *streamGroup) missing() string {
 	if max(0, g.committed) < g.end {
 		return fmt.Sprintf("the group of %v has committed %d of %d; last error: %v", g.history,

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// clusterTopic is a topic of a cluster as its clients know it.
+// clusterTopic is the clients' view of a topic in a cluster.
 type clusterTopic struct {
 	name       string
 	id         [16]byte
@@ -18,7 +18,7 @@ type clusterTopic struct {
 	compacted  bool
 	grouped    bool // a group has to read all of it
 	letters    bool // the broker writes it
-	unclean    bool // a leader has not waited for all suspects
+	unclean    bool // a leader did not wait for all suspect replicas
 	made       bool
 	deleted    bool // or about to be
 }
@@ -38,7 +38,7 @@ func (c *cluster) newTopic() *clusterTopic {
 	return t
 }
 
-// addTopic makes a topic of some kind, and then its clients.
+// addTopic creates a random kind of topic, and then its clients.
 func (c *cluster) addTopic() {
 	t := c.newTopic()
 	begin := func() {
@@ -94,7 +94,7 @@ func (c *cluster) create(t *clusterTopic, then func()) {
 		Replicas: uint16(t.factor), Configs: t.configs}, func(m proto.Message,
 		e *proto.Error) bool {
 		if m == nil && (e == nil || e.Code != proto.CodeTopicExists) {
-			if !c.hadSingle { // else there may be too few nodes for a while
+			if !c.hadSingle { // otherwise there may be too few nodes for a while
 				c.unexpected("who creates "+t.name, e)
 			}
 			return false
@@ -105,7 +105,7 @@ func (c *cluster) create(t *clusterTopic, then func()) {
 	})
 }
 
-// histories are those of the partitions that clients write to.
+// histories returns the histories of the partitions that clients write to.
 func (c *cluster) histories() (list []*history) {
 	for _, t := range c.topics {
 		if t.made && !t.deleted && !t.letters {
@@ -125,7 +125,7 @@ func (c *cluster) change() {
 		c.addTopic()
 	case t.grouped || t.compacted:
 	case roll > 27:
-		// The history is held to the lower of the two from now on.
+		// From now on, the history is checked at the lower of the two levels.
 		t.level = min(t.level, proto.DurabilityBatch)
 		c.admin.insist(&proto.AlterTopicRequest{TopicID: t.id, Set: []proto.TopicConfig{
 			{Key: "durability", Value: pick(c.world, "batch", "sync")}}},
@@ -162,8 +162,8 @@ func (c *cluster) trimTo(h *history, before int64) {
 	})
 }
 
-// probe asks every node where a partition ends. One that takes itself for the leader and is not
-// must not answer with less than a client has known before the question.
+// probe asks every node for a partition's end offset. A stale leader must not return an offset
+// lower than one that a client knew before the request.
 func (c *cluster) probe() {
 	h := pick(c.world, c.histories()...)
 	end := h.end

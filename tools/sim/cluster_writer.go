@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// writer produces to one partition. An idempotent one sends what was not acknowledged again, in
-// order, to whoever leads; another sends each batch once.
+// writer produces to one partition. An idempotent writer retries unacknowledged batches in order on
+// the current leader. Other writers send each batch once.
 type writer struct {
 	*client
 	history    *history
@@ -18,9 +18,9 @@ type writer struct {
 	sequence int32
 
 	waiting []*sentBatch // not acknowledged, in order
-	flying  int          // requests without a reply
-	on      *peer        // where they are
-	broken  bool         // one of them has failed: all are sent again when the last one is back
+	flying  int          // requests in flight
+	on      *peer        // their connection
+	broken  bool         // one failed: resend all after the last response
 }
 
 func (c *cluster) newWriter(h *history) {
@@ -115,7 +115,7 @@ func (w *writer) acked(b *sentBatch, r *proto.ProduceResponse) {
 	if b.doubted = true; !w.idempotent || len(w.waiting) > 0 && w.waiting[0] == b {
 		w.drop(b)
 	} else {
-		w.broken = true // it stays in the window, which is all that a partition remembers
+		w.broken = true // it stays within the partition's deduplication window
 	}
 }
 
@@ -140,21 +140,22 @@ func (w *writer) failedWith(b *sentBatch, e *proto.Error) {
 	}
 }
 
-// nothingStored says whether clients take an error for the promise that the batch is not stored.
+// nothingStored reports whether clients treat an error as a guarantee that the batch was not
+// stored.
 func nothingStored(e *proto.Error) bool {
 	return e != nil && slices.Contains([]proto.Code{proto.CodeNotLeader,
 		proto.CodeFencedLeaderEpoch,
 		proto.CodeOverloaded, proto.CodeStorageFull, proto.CodeOutOfOrderSequence}, e.Code)
 }
 
-// outgoing is a batch, and who hears of its acknowledgement.
+// outgoing is a batch and its acknowledgment callback.
 type outgoing struct {
 	batch proto.Batch
 	acked func(*proto.ProduceResponse)
 }
 
-// sendInTurn adds a producer that sends one batch after the other, each until it is acknowledged.
-// next returns nil while there is none.
+// sendInTurn adds a producer that sends batches one at a time, retrying each until it is
+// acknowledged. next returns nil while no batch is ready.
 func (c *cluster) sendInTurn(h *history, next func() *outgoing) {
 	w := &writer{client: c.newClient("producer"), history: h}
 	var out *outgoing

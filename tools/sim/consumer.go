@@ -4,7 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// consumer reads one partition from a place on, by FETCH or by SUBSCRIBE.
+// consumer reads one partition from an offset, with FETCH or SUBSCRIBE.
 type consumer struct {
 	world     *world
 	peer      *peer
@@ -13,8 +13,8 @@ type consumer struct {
 	at        int64
 	lastEpoch int32
 	credit    int64
-	name      uint64   // of the subscription
-	then      promises // when what is under way was asked for
+	name      uint64   // subscription ID
+	then      promises // guarantees when the current request was sent
 	asking    bool
 	ticking   bool
 	stopped   bool
@@ -105,7 +105,7 @@ func (c *consumer) subscribe() {
 	})
 }
 
-// leave ends the subscription, so that the next look makes another.
+// leave ends the subscription, so that the next poll creates a new one.
 func (c *consumer) leave() {
 	if name := c.name; name != 0 && c.peer.wire != nil {
 		c.asking = true
@@ -121,7 +121,7 @@ func (c *consumer) leave() {
 
 func (c *consumer) pushed(id uint64, m *proto.DeliverPush) {
 	if id != c.name {
-		return // of one that was left
+		return // from an earlier subscription
 	}
 	w := c.world
 	w.note("pushed", c.log.key(), c.at, int64(len(m.Batches)), m.HighWatermark)
@@ -149,7 +149,7 @@ func (c *consumer) pushed(id uint64, m *proto.DeliverPush) {
 	}
 }
 
-// failed goes where an error says.
+// failed handles an error, resetting the offset if the error calls for it.
 func (c *consumer) failed(e *proto.Error) {
 	w, l := c.world, c.log
 	w.note("consumer error", l.key(), c.at, int64(e.Code))

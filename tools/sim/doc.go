@@ -1,14 +1,14 @@
-// Sim runs whole brokers inside one goroutine, from a seed: the real shards, storage engine, rings,
-// slabs and connection logic, on a disk in memory that forgets what was not synced, a net that
-// delays, cuts and resets, and a clock that moves from event to event. Clients that are state
-// machines too send, fetch, subscribe and change topics; faults come in between; a ledger outside
-// the broker knows what was promised. It is what make sim runs.
+// Sim is the deterministic simulator behind make sim. It runs whole brokers in one goroutine, from
+// a seed, with the real shards, storage engine, rings, slabs and connection logic. The in-memory
+// disk loses unsynced writes, the network delays, cuts and resets connections, and the clock jumps
+// from event to event. Clients are state machines that produce, fetch, subscribe and change topics
+// while faults are injected. A ledger outside the broker records what the broker has guaranteed.
 //
 //	plan ──> world ──> nodes   disk/mem, reactor.Stepwise, netio.Reactor
 //	           │  └──> net     bytes in pieces, delays, resets
 //	           │  └──> clients producers, consumers, admin
 //	         events, clock, trace          ledger: what was acknowledged and shown
 //
-// The same seed gives the same trace, to the last event. A run that fails says what was wrong, what
-// happened last, and how to repeat it.
+// The same seed always produces the same trace. A failed run prints the failure, the last events,
+// and how to reproduce it.
 package main

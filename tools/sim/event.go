@@ -3,12 +3,12 @@ package main
 // event is something that happens at a time.
 type event struct {
 	at    int64
-	order uint64 // events of one time happen in the order in which they were made
-	of    *node  // whose process does it; nil: nobody who can be paused
+	order uint64 // breaks ties: simultaneous events run in creation order
+	of    *node  // the node that runs it; nil if it cannot be paused
 	do    func()
 }
 
-// agenda is the events to come: a heap by time.
+// agenda is a heap of future events, ordered by time.
 type agenda struct {
 	heap []event
 	made uint64
@@ -32,7 +32,7 @@ func (a *agenda) add(at int64, of *node, do func()) {
 	}
 }
 
-// next takes the earliest event; there must be one.
+// next removes and returns the earliest event. The agenda must not be empty.
 func (a *agenda) next() event {
 	first, last := a.heap[0], len(a.heap)-1
 	a.heap[0] = a.heap[last]

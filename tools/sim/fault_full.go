@@ -37,7 +37,7 @@ func (c *cluster) fill() (undo func()) {
 	}
 }
 
-// fillDisks is the fault while others happen too. lastingFullDisks follows once they are healed.
+// fillDisks fills disks while other faults are active. lastingFullDisks runs after they are healed.
 func (c *cluster) fillDisks(*node) {
 	c.after(2*c.outage(), c.fill())
 }

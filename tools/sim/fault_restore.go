@@ -48,8 +48,8 @@ func (c *cluster) restoreBackup(n *node) {
 	})
 }
 
-// startOn runs a node on an old copy for a while, however often it is refused and restarted. The node
-// must never become ready on it.
+// startOn runs a node on an old copy for a while, however often it is refused and restarted. The
+// node must never become ready on it.
 func (c *cluster) startOn(old *oldCopy) {
 	n := old.of
 	c.whileOutdated(old, func() (undo func()) {
@@ -64,13 +64,13 @@ func (c *cluster) startOn(old *oldCopy) {
 	})
 }
 
-// whileOutdated waits until all other nodes know that a copy is outdated, calls begin, and undoes it
-// after an outage. A node that knows this only from an announcement forgets it when it restarts, which
-// ends the fault early.
+// whileOutdated waits until all other nodes know that a copy is outdated, calls begin, and undoes
+// it after an outage. A node that knows this only from an announcement forgets it when it restarts,
+// which ends the fault early.
 func (c *cluster) whileOutdated(old *oldCopy, begin func() (undo func())) {
 	var undo func()
 	var until int64
-	witnesses := map[*node]int{} // the lives in which they know
+	witnesses := map[*node]int{} // the lives in which they know it is outdated
 	c.changes++
 	c.every(5e6, func() bool {
 		if undo == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// faults are what the world does to its nodes, and what has to be seen of it.
+// faults injects faults into the nodes and tracks their expected effects.
 type faults struct {
 	world *world
 	on    bool
@@ -42,7 +42,7 @@ func (f *faults) begin() {
 	}
 }
 
-// later does something again and again while faults are on.
+// later calls do repeatedly while faults are enabled.
 func (f *faults) later(least, most int64, do func()) {
 	f.world.after(f.world.between(least, most), func() {
 		if f.on && f.world.failed == nil {
@@ -72,7 +72,7 @@ func (f *faults) endLater() {
 			})
 		case "kill":
 			n.kill()
-			if w.random.IntN(3) == 0 { // and the power a moment later, before anything was synced
+			if w.random.IntN(3) == 0 { // cut the power a moment later, before any fsync
 				n.powerCut()
 			}
 		case "stop":
@@ -123,8 +123,8 @@ func (w *world) anyWire() *wire {
 
 const day = int64(24 * 3600e9)
 
-// clockErrors are by how much a clock is wrong: a machine boots in 1970 or in 2046, or somebody has
-// mistaken the month. They lie further apart than a downtime that the broker believes.
+// clockErrors are wall clock offsets: a machine boots in 1970 or 2046, or the month is set wrong.
+// They differ by more than any downtime that the broker considers plausible.
 var clockErrors = []int64{0, 2 * day, 365 * day, 20 * 365 * day, -30 * day, -56 * 365 * day}
 
 func (f *faults) jumpClock() {
@@ -134,7 +134,7 @@ func (f *faults) jumpClock() {
 	w.note("clock jumps", w.clock.Now())
 }
 
-// breakDisk injects a rule.
+// breakDisk injects a disk fault rule.
 func (f *faults) breakDisk() {
 	w := f.world
 	n := w.nodes[w.random.IntN(len(w.nodes))]
@@ -177,7 +177,7 @@ func (f *faults) fillDisk() {
 	})
 }
 
-// afterEnd looks whether a process had a reason to end by itself.
+// afterEnd checks that a process that exited on its own had a valid reason.
 func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
 		return
@@ -188,8 +188,7 @@ func (f *faults) afterEnd(n *node, err error) {
 	if n.restored && strings.Contains(err.Error(), "is an old copy") {
 		return
 	}
-	// A replacement may reach only nodes that have not heard of it. It is started again,
-	// once.
+	// A replacement node may reach only nodes that don't know about it yet. Restart it once.
 	if n.replaced && strings.Contains(err.Error(), "comes with the data folder") {
 		n.replaced = false
 		return
@@ -197,14 +196,14 @@ func (f *faults) afterEnd(n *node, err error) {
 	f.world.fail("%v ended by itself although its disk has no fault: %v", n, err)
 }
 
-// arm puts the rules that have hits left on the disk of the next process.
+// arm installs the rules that have hits left on the next process's disk.
 func (f *faults) arm(n *node) {
 	for _, rule := range n.rules {
 		n.files.Inject(rule)
 	}
 }
 
-// count adds up what the rules have hit.
+// count adds up the rules' hits.
 func (f *faults) count() {
 	for _, rule := range f.rules {
 		hits := rule.Hits()
@@ -234,6 +233,6 @@ func (f *faults) heal() {
 		n.files.SetCapacity(1 << 50)
 	}
 	if f.world.random.IntN(2) == 0 {
-		f.world.clock.wrong = 0 // else it stays as it is, and nobody may notice
+		f.world.clock.wrong = 0 // otherwise it stays wrong, which must have no visible effect
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// healTime is how long everything may take to be well again, and readTime how long the last
-// reading. A member that is gone keeps its partitions until its session has ended, which a start of
-// the coordinator begins anew.
+// healTime is the deadline for recovery, and readTime the deadline for the final read. A dead
+// member keeps its partitions until its session expires, and a coordinator restart resets that
+// timer.
 const (
 	healTime = sessionMax + int64(30e9)
 	readTime = int64(60e9)
 )
 
-// reading is the last look at a log, from its start to its end.
+// reading is the final read of a whole log.
 type reading struct {
 	log      *plog
 	start    int64
@@ -31,7 +31,7 @@ func (r *reading) saw(base int64, a *attempt) {
 	r.attempts = append(r.attempts, a)
 }
 
-// finale heals the world and holds it to every promise.
+// finale heals all faults and checks every guarantee.
 func (w *world) finale() {
 	w.note("heal")
 	w.faults.heal()
@@ -79,7 +79,7 @@ func (w *world) finale() {
 	for _, c := range w.consumers {
 		c.stopped = true
 	}
-	// What was sent without waiting for answers arrives before the last reading.
+	// Let fire-and-forget batches arrive before the final read.
 	for _, p := range w.producers {
 		p.peer.close()
 	}
@@ -92,7 +92,7 @@ func (w *world) finale() {
 			healTime/1e9)
 		return
 	}
-	// Every partition takes a batch and gives it back.
+	// Every partition must accept a batch and serve it.
 	probe := w.peer("probe", w.nodes[0])
 	var probes []*attempt
 	probe.ready = func() {
@@ -171,7 +171,7 @@ func (w *world) send(p *peer, a *attempt) {
 		})
 }
 
-// read goes on with a reading.
+// read continues the final read of a log.
 func (w *world) read(p *peer, r *reading) {
 	l := r.log
 	if !p.room(64) {
@@ -220,7 +220,7 @@ func (w *world) read(p *peer, r *reading) {
 		})
 }
 
-// audit compares the last reading with what was promised.
+// audit checks the final read against the broker's guarantees.
 func (l *plog) audit() {
 	r := l.reading
 	if r.end < l.firmEnd {
@@ -247,7 +247,7 @@ func (l *plog) audit() {
 	}
 	latest := map[order]int64{}
 	for i, a := range r.attempts {
-		if at, twice := times[a]; twice && a.client >= 0 { // a probe is sent again and again
+		if at, twice := times[a]; twice && a.client >= 0 { // probes are sent repeatedly
 			l.fail("%v is stored at %d and at %d", a, at, r.bases[i])
 		}
 		times[a] = r.bases[i]
@@ -274,7 +274,7 @@ func (l *plog) audit() {
 	}
 }
 
-// unanswered says what is still waited for.
+// unanswered describes the requests that still have no response.
 func (w *world) unanswered() string {
 	for _, p := range w.producers {
 		if len(p.waiting) > 0 {
@@ -287,12 +287,12 @@ func (w *world) unanswered() string {
 	return "the node does not serve"
 }
 
-// connected says whether a peer that was closed still has a connection at its node.
+// connected reports whether the node still has a connection for a closed peer.
 func (w *world) connected(p *peer) bool {
 	return slices.ContainsFunc(p.node.wires, func(c *wire) bool { return c.owner == p })
 }
 
-// farewell stops the node and looks whether everything came home.
+// farewell stops the node and checks for leaked resources.
 func (w *world) farewell() {
 	if w.failed != nil {
 		return

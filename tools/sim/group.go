@@ -9,9 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// groups is the part of a world that has consumer groups. Which seeds have them, and what they do,
-// comes from a stream of random numbers of their own, so that a seed without groups is the run that
-// it would be without this file.
+// groups is the consumer group part of a world. It has its own random stream, which decides whether
+// a seed has groups and what they do, so runs without groups are unaffected by this file.
 type groups struct {
 	world  *world
 	random *rand.Rand
@@ -20,28 +19,28 @@ type groups struct {
 	retention int64 // offsets.retention in milliseconds, 0 the default
 }
 
-// groupShare is one in how many seeds has groups.
+// One in groupShare seeds has groups.
 const groupShare = 3
 
-// consumerGroup is a group as the outside knows it.
+// consumerGroup is the clients' view of a consumer group.
 type consumerGroup struct {
 	world   *world
 	number  int
 	name    string
-	names   []string // of topics that its members want
+	names   []string // topics that its members subscribe to
 	pattern string
-	members []*member // that may live
+	members []*member // members that may be alive
 	spawned int
-	rests   bool   // nobody joins
-	problem string // what is wrong with it, when everything should be right
+	rests   bool   // no new members join
+	problem string // why it has not converged after healing
 	peer    *peer
 
-	progress []*progress // by log, in the order in which they were met
+	progress []*progress // by log, in order of first use
 	byLog    map[*plog]*progress
-	// loose: the broker may forget what was committed at any time, because the group is being
-	// deleted, or may be without members for longer than its offsets are kept.
+	// loose means that the broker may drop committed offsets at any time, because the group is
+	// being deleted or may be empty for longer than the offset retention.
 	loose     bool
-	forgotten int // how often that began
+	forgotten int // times that loose was set
 	steady    *member
 	// doubtUntil: members may be removed by force until then.
 	doubtUntil int64
@@ -82,15 +81,15 @@ func (g *groups) begin() {
 	}
 }
 
-// forgets says whether a group that is without members may be forgotten within a run.
+// forgets reports whether an empty group can expire within a run.
 func (g *groups) forgets() bool { return g.retention > 0 }
 
-// between draws a time.
+// between returns a random duration.
 func (g *groups) between(least, most int64) int64 {
 	return least + g.random.Int64N(max(1, most-least))
 }
 
-// wish chooses what members of the group read.
+// wish chooses the topics that the group's members read.
 func (c *consumerGroup) wish() {
 	r := c.world.groups.random
 	c.names, c.pattern = nil, ""
@@ -109,7 +108,7 @@ func (c *consumerGroup) wish() {
 	}
 }
 
-// wants says whether the group reads a topic.
+// wants reports whether the group reads a topic.
 func (c *consumerGroup) wants(t *topic) bool {
 	if slices.Contains(c.names, t.name) {
 		return true
@@ -123,7 +122,7 @@ func (c *consumerGroup) wants(t *topic) bool {
 	return false
 }
 
-// churn does something to the group.
+// churn applies a random action to the group.
 func (c *consumerGroup) churn() {
 	w := c.world
 	r := w.groups.random
@@ -149,7 +148,7 @@ func (c *consumerGroup) churn() {
 	case 8, 9:
 		m.restart()
 	case 10:
-		m.epoch = 0 // it joins again, under its id
+		m.epoch = 0 // rejoin with the same ID
 	case 11:
 		m.again = true
 	case 12, 13:
@@ -169,7 +168,7 @@ func (c *consumerGroup) churn() {
 	}
 }
 
-// spawn adds a member; with an instance it is a static one.
+// spawn adds a member, which is static if instance is set.
 func (c *consumerGroup) spawn(instance string) *member {
 	g := c.world.groups
 	c.spawned++
@@ -199,7 +198,7 @@ func (c *consumerGroup) drop(m *member) {
 	}
 }
 
-// of is what is known of the group's progress in a log.
+// of returns the group's tracked progress in a log.
 func (c *consumerGroup) of(l *plog) *progress {
 	p := c.byLog[l]
 	if p == nil {
@@ -211,7 +210,7 @@ func (c *consumerGroup) of(l *plog) *progress {
 	return p
 }
 
-// forget drops what was promised of offsets and owners.
+// forget drops all expectations about offsets and owners.
 func (c *consumerGroup) forget() {
 	for _, p := range c.progress {
 		p.facts, p.owner = nil, -1
@@ -219,7 +218,7 @@ func (c *consumerGroup) forget() {
 	c.forgotten++
 }
 
-// logOf finds a partition; nil while its topic or its growth has not been heard of.
+// logOf returns a partition, or nil if the clients don't know it yet.
 func (w *world) logOf(id [16]byte, number uint32) *plog {
 	for _, t := range w.topics {
 		if t.made && t.id == id && int(number) < len(t.logs) {
@@ -233,7 +232,7 @@ func (c *consumerGroup) fail(format string, args ...any) {
 	c.world.fail("group %s: "+format, append([]any{c.name}, args...)...)
 }
 
-// request sends a command about the group, when the connection takes it.
+// request sends a group command once the connection has room.
 func (c *consumerGroup) request(m proto.Message, done func(proto.Message, *proto.Error)) {
 	if !c.peer.room(512) {
 		done(nil, nil)
@@ -242,7 +241,7 @@ func (c *consumerGroup) request(m proto.Message, done func(proto.Message, *proto
 	c.peer.ask(m, done)
 }
 
-// describe asks who has what; each partition has at most one member.
+// describe fetches the assignment, and checks that each partition has at most one owner.
 func (c *consumerGroup) describe(then func(*proto.DescribeGroupResponse)) {
 	c.request(&proto.DescribeGroupRequest{Group: c.name}, func(m proto.Message, e *proto.Error) {
 		response, ok := m.(*proto.DescribeGroupResponse)
@@ -295,7 +294,7 @@ func (c *consumerGroup) list(cursor []byte, found bool) {
 		})
 }
 
-// sure are the members that cannot have been removed.
+// sure returns the members that cannot have been removed.
 func (c *consumerGroup) sure() (sure []*member) {
 	for _, m := range c.members {
 		if m.sure() {
@@ -305,7 +304,7 @@ func (c *consumerGroup) sure() (sure []*member) {
 	return sure
 }
 
-// ask observes what is committed, as an outsider.
+// ask fetches and checks the committed offsets as a non-member.
 func (c *consumerGroup) ask() {
 	m := &proto.FetchOffsetsRequest{Group: c.name}
 	var asked []*progress
@@ -331,7 +330,7 @@ func (c *consumerGroup) ask() {
 	})
 }
 
-// disband has all members leave, deletes the group, and has others begin it anew.
+// disband makes all members leave, deletes the group, and recreates it with new members.
 func (c *consumerGroup) disband() {
 	w := c.world
 	c.rests = true
@@ -341,7 +340,8 @@ func (c *consumerGroup) disband() {
 	w.after(w.groups.between(20e6, 400e6), func() { c.delete(0) })
 }
 
-// delete insists until it is answered; what is committed may be forgotten from the first time on.
+// delete retries until it gets a response. Committed offsets may be dropped from the first attempt
+// on.
 func (c *consumerGroup) delete(tries int) {
 	w := c.world
 	c.loose = true
@@ -355,7 +355,7 @@ func (c *consumerGroup) delete(tries int) {
 		}
 		w.note("group deleted", int64(c.number), int64(tries))
 		w.after(1e9, func() {
-			// what was sent before, over connections that are gone, has arrived by then
+			// by then, requests sent on closed connections have arrived
 			c.forget()
 			c.loose = w.groups.forgets()
 		})
@@ -366,7 +366,7 @@ func (c *consumerGroup) delete(tries int) {
 	})
 }
 
-// seek sets the group to another place, under a fence.
+// seek resets the group's offsets, under a fence.
 func (c *consumerGroup) seek(force bool) {
 	w := c.world
 	if c.loose && !w.groups.forgets() || w.healed {
@@ -385,7 +385,7 @@ func (c *consumerGroup) seek(force bool) {
 	sent := w.clock.monotonic
 	c.request(&proto.FenceGroupRequest{Group: c.name, Force: force},
 		func(m proto.Message, e *proto.Error) {
-			if force { // members joined before it took effect, or behind it
+			if force { // members joined before or after it took effect
 				for _, m := range c.members {
 					m.sureUntil, m.held = 0, nil
 				}

@@ -9,15 +9,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// configure sets what groups choose of a node's configuration.
+// configure applies the group settings to a node's configuration.
 func (g *groups) configure(c *core.Config) {
 	if g != nil && g.retention > 0 {
 		c.Offsets.Retention = time.Duration(g.retention) * time.Millisecond
 	}
 }
 
-// calm ends what members do that is not in order. Sessions get long: from here on nobody is
-// removed.
+// calm stops members from misbehaving, and lengthens sessions so that no more members are removed.
 func (g *groups) calm() {
 	if g == nil {
 		return
@@ -32,7 +31,7 @@ func (g *groups) calm() {
 	}
 }
 
-// finale holds groups to settling: every partition has one owner, which has come to its end.
+// finale checks that the groups converge: every partition has one owner, which has read to the end.
 func (g *groups) finale() {
 	if g == nil || g.world.failed != nil {
 		return
@@ -50,7 +49,7 @@ func (g *groups) finale() {
 	for _, c := range g.all {
 		c.audit()
 	}
-	// A broker that is started again moves nothing.
+	// A broker restart must not move any partition.
 	before := g.owners()
 	n := w.nodes[0]
 	if g.random.IntN(2) == 0 {
@@ -82,7 +81,7 @@ func (g *groups) finale() {
 	}
 }
 
-// settle waits until there is nothing to say against any group.
+// settle waits until no group has a problem.
 func (g *groups) settle() bool {
 	w := g.world
 	for _, c := range g.all {
@@ -103,7 +102,7 @@ func (g *groups) settle() bool {
 	return false
 }
 
-// look finds what is to be said against the group, until there is nothing.
+// look polls the group and records its problem, until it has none.
 func (c *consumerGroup) look() {
 	w := c.world
 	again := func(problem string) {
@@ -114,7 +113,7 @@ func (c *consumerGroup) look() {
 		again("it is being deleted")
 		return
 	}
-	if len(c.members) == 0 { // it was being deleted when every group got a member for the end
+	if len(c.members) == 0 { // it was being deleted when the final members were added
 		c.spawn("")
 		w.groups.calm()
 		again("nobody has joined yet")
@@ -137,7 +136,7 @@ func (c *consumerGroup) look() {
 	})
 }
 
-// wanted are the partitions that the group has to share.
+// wanted returns the partitions that the group must assign.
 func (c *consumerGroup) wanted() (logs []*plog) {
 	for _, t := range c.world.topics {
 		if t.made && !t.deleting && c.wants(t) {
@@ -147,7 +146,7 @@ func (c *consumerGroup) wanted() (logs []*plog) {
 	return logs
 }
 
-// unsettled says what members have not come to yet.
+// unsettled describes why the members have not converged yet.
 func (c *consumerGroup) unsettled() string {
 	has := map[*plog]*member{}
 	for _, m := range c.members {
@@ -221,7 +220,7 @@ func (c *consumerGroup) differs(r *proto.DescribeGroupResponse) string {
 	return ""
 }
 
-// lag looks whether the group has come to the end of every partition.
+// lag checks whether the group has reached the end of every partition.
 func (c *consumerGroup) lag(again func(string)) {
 	request := &proto.FetchOffsetsRequest{Group: c.name}
 	wanted := c.wanted()
@@ -259,7 +258,7 @@ func (c *consumerGroup) lag(again func(string)) {
 	})
 }
 
-// audit holds the group to having read every record of the topics that never lose any.
+// audit checks that the group has read every record of the topics that never lose records.
 func (c *consumerGroup) audit() {
 	for _, l := range c.wanted() {
 		if l.topic.wasWeak || l.reading == nil {
@@ -275,7 +274,7 @@ func (c *consumerGroup) audit() {
 	}
 }
 
-// owner is who has a partition, and under which epoch.
+// owner is a partition's owner and owner epoch.
 type owner struct {
 	group, member string
 	log           int64

@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// hold is a partition that a member was told to own, under an epoch. It is taken over first, then
-// read from the committed offset on, and committed.
+// hold is a partition assigned to a member under an epoch. The member takes it over, reads from the
+// committed offset, and commits.
 type hold struct {
 	member   *member
 	topic    [16]byte
@@ -25,11 +25,11 @@ type hold struct {
 	sentUpTo      int64
 	dropped       bool
 	revoked       bool  // to be given up, once it is committed
-	from          int64 // where it was taken over
-	forgotten     int   // of the group, when it was taken over
+	from          int64 // the offset at takeover
+	forgotten     int   // the group's forgotten count at takeover
 }
 
-// resolve finds the partition in the world; one that has just been made may not have been heard of.
+// resolve looks up the partition. A newly created one may not be known yet.
 func (h *hold) resolve() {
 	if h.progress != nil {
 		return
@@ -74,17 +74,17 @@ func (h *hold) run() {
 			h.reader.at > h.committed && h.committing == 0 && r.IntN(4) == 0 {
 			h.commit(h.reader.at)
 			if r.IntN(6) == 0 && m.peer.room(512) {
-				// an older one behind it, as a repetition that comes late
+				// follow it with an older commit, like a delayed retry
 				h.commit(h.base() + r.Int64N(h.reader.at-h.base()+1))
 			}
 		}
 	}
 }
 
-// base is the least that a late repetition names.
+// base returns the lowest offset that a delayed retry commits.
 func (h *hold) base() int64 { return min(h.reader.at, max(h.committed, h.from)) }
 
-// own takes the partition over: from the answer on no earlier owner can commit.
+// own takes over the partition. After the response, no earlier owner can commit.
 func (h *hold) own() {
 	m, p := h.member, h.progress
 	h.owning = true
@@ -109,7 +109,7 @@ func (h *hold) own() {
 					p.fail("a take-over is told %v", &r.Error)
 				}
 				return
-			case r.Error.Code == proto.CodeOffsetOutOfRange: // taken over all the same
+			case r.Error.Code == proto.CodeOffsetOutOfRange: // the takeover still succeeded
 				if r.Error.Offsets == nil || r.Committed >= r.Error.Offsets.Earliest &&
 					r.Committed <= r.Error.Offsets.Latest {
 					p.fail("a take-over at %d is told %v", r.Committed, &r.Error)
@@ -140,8 +140,8 @@ func (h *hold) own() {
 		})
 }
 
-// stale: another owner has been there, so there must be one, unless the group was forgotten and all
-// owners with it.
+// stale: checks a fencing error: another owner must exist, unless the group and all its owners were
+// dropped.
 func (h *hold) stale(e *proto.Error) {
 	forgotten := h.owned && (h.member.group.loose || h.member.group.forgotten > h.forgotten)
 	if p := h.progress; p.highest <= h.epoch && !forgotten {
@@ -177,7 +177,7 @@ func (h *hold) fetch() {
 			at, epoch = c.log.shown(r.Batches, at, epoch, r.HighWatermark, nil)
 			w.note("member read", int64(m.group.number), c.log.key(), before, at)
 			if h.revoked || h.dropped {
-				return // it is being given up: what comes now is not processed
+				return // it is being revoked, so new records are not processed
 			}
 			h.progress.cover(before, at)
 			c.at, c.lastEpoch = at, epoch
@@ -187,7 +187,7 @@ func (h *hold) fetch() {
 			c.failed(e)
 			if c.at > before {
 				h.progress.excuse(before, c.at)
-			} else if c.at < before { // what was read has been lost, and what was committed of it
+			} else if c.at < before { // the records read were lost, along with their commits
 				h.from = min(h.from, c.at)
 				h.sentUpTo, h.committed = 0, 0
 			}
@@ -195,7 +195,7 @@ func (h *hold) fetch() {
 	})
 }
 
-// commit sends how far the member has come.
+// commit commits the member's position.
 func (h *hold) commit(offset int64) {
 	m, p := h.member, h.progress
 	w := m.world
@@ -264,13 +264,13 @@ func (h *hold) revoke() {
 	h.run()
 }
 
-// end is the hold's: it reads and commits nothing more, but for what comes late.
+// end stops reading and committing, except for delayed commits.
 func (h *hold) end() {
 	h.drop()
 	h.haunt()
 }
 
-// haunt has commits come late, under the epoch of the hold. Each names a place that was read.
+// haunt sends delayed commits under the hold's epoch, each for an offset that was read.
 func (h *hold) haunt() {
 	m := h.member
 	w := m.world

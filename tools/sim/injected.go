@@ -2,17 +2,17 @@ package main
 
 import "fmt"
 
-// injected counts what was done to the nodes of a run.
+// injected counts the faults injected in a run.
 type injected struct {
 	powerCuts, kills, stops, deaths     int
 	resets, stalls, jumps, full         int
 	diskFailures, diskShorts, diskTears int // operations that were hit
 	diskDelays, diskFlips               int
-	surfaced                            int // times that a failure of a disk was told
+	surfaced                            int // disk failures that were reported
 	moved, strangers                    int // changed addresses, meetings with a second cluster
 	lost, doubled                       int // messages between shards
-	cuts, pauses                        int // of ways between nodes, of processes
-	orders                              int // of an operator
+	cuts, pauses                        int // network cuts, process pauses
+	orders                              int // admin commands
 	oldCopies, recoveries, forced       int // starts on an old copy, fetched metadata, abandons
 	deletedReplicas                     int // by followers with full disks
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// jobRun checks that a work queue behaves like one, on one node or several. Two queue groups share
-// a topic whose retention is short, and so is the expiry of idle groups. The group "busy" works
-// through the faults, snoozes and nacks some jobs for an hour, and an operator retries some of them.
-// The group "idle" has no worker until the end, so its jobs keep the whole log on disk.
-// jobs_worker.go has the checks of each delivery.
+// jobRun checks work queue semantics on one or more nodes. Two queue groups share a topic with
+// short retention, and idle groups expire quickly. The group "busy" works through the faults,
+// snoozes and nacks some jobs for an hour, and an operator retries some of them. The group "idle"
+// has no worker until the end, so its jobs keep the whole log on disk. The checks for each delivery
+// are in jobs_worker.go.
 type jobRun struct {
 	*cluster
 	log        *history
 	busy, idle *jobGroup
 	onlyFor    []string // by job number: the group that it was replayed for, or ""
-	unanswered int      // batches
+	unanswered int      // batches without a response
 }
 
 const (

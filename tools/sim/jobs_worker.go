@@ -17,7 +17,7 @@ type jobGroup struct {
 	parked []*jobState       // in the order in which their delays were confirmed
 	work   []*jobDelivery    // not yet settled
 
-	workers int          // that were started
+	workers int          // workers started so far
 	member  *groupMember // nil without a worker
 	owner   int64
 	on      *peer // nil without a subscription
@@ -237,7 +237,7 @@ func (g *jobGroup) describe(what string, from int64, accept func(*proto.QueuePar
 		})
 }
 
-// checkRetrying wants each parked job listed with its attempts and its last error.
+// checkRetrying checks that each parked job is listed with its attempts and its last error.
 func (g *jobGroup) checkRetrying() {
 	var listed []proto.QueueBlocker
 	for from, more := int64(0), true; more && g.failed == nil; {
@@ -268,7 +268,7 @@ func (g *jobGroup) notStarted() string {
 	return ""
 }
 
-// finish waits until the group has nothing left, and wants an ack to be the reason for each job.
+// finish waits until the group has no jobs left, and checks that each job ended with an ack.
 func (g *jobGroup) finish() {
 	g.describe("group "+g.name+" finishes its jobs", 0, func(q *proto.QueuePartition) bool {
 		return q.LowOffset >= g.run.log.end

@@ -170,7 +170,7 @@ func (m *kafkaMember) step() bool {
 	return true
 }
 
-// answered ends a request, reacts to its error code, and reports whether it succeeded.
+// answered completes a request, handles its error code, and reports whether it succeeded.
 func (m *kafkaMember) answered(code int16) bool {
 	m.busy = false
 	switch code {

@@ -6,47 +6,46 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// ledger is what the outside knows of every partition: what was acknowledged and what was shown,
-// and what of it may never be lost. It knows nothing of the broker's inside.
+// ledger is the clients' view of every partition: the records acknowledged or delivered, and which
+// of them must never be lost. It uses no broker internals.
 type ledger struct {
 	world *world
 	logs  []*plog
-	// incident counts the ends and faults after which a topic of a weaker durability may have lost
-	// something.
+	// incident counts the process exits and faults that may have lost data in a topic with weaker
+	// durability.
 	incident int
 }
 
-// plog is one partition's log as the outside knows it.
+// plog is the clients' view of one partition's log.
 type plog struct {
 	world  *world
 	topic  *topic
 	number uint32
 	sent   map[uint32][]*attempt // by the checksum of their records
 
-	// entries are known contents in the order of their offsets. They do not overlap.
+	// entries are the known batches in offset order. They do not overlap.
 	entries []*entry
-	// firmEnd: everything below it is durable and may not be lost whatever happens. writtenEnd:
-	// everything below it survives the end of the process, not that of the power.
+	// Everything below firmEnd is durable and must never be lost. Everything below writtenEnd
+	// survives a process crash, but not a power cut.
 	firmEnd, writtenEnd int64
-	// trimmedTo is the highest offset that a trim asked for; trimSafe that of one that was
-	// acknowledged.
+	// trimmedTo is the highest trim offset requested, and trimSafe the highest acknowledged.
 	trimmedTo, trimSafe int64
 	logStart            int64 // the highest shown since the last incident
 	highWatermark       int64 // the highest shown in this life
 	epoch               int32 // the highest shown
 	crossings           []crossing
-	syncedFrom          int64 // when the newest batch was made that was acknowledged as synced
+	syncedFrom          int64 // creation time of the newest batch acked as synced
 
 	reading *reading // the final one
 }
 
-// entry is a known content.
+// entry is a batch known to be at an offset.
 type entry struct {
 	base, next int64
 	attempt    *attempt
 	epoch      int32 // -1: not known yet
 	incident   int   // when it was learned
-	again      bool  // acknowledged once more since it may have been lost: perhaps in a later epoch
+	again      bool  // acked again after a possible loss, maybe in a later epoch
 	firm       bool  // was durable before the last incident
 }
 
@@ -56,7 +55,7 @@ type crossing struct {
 	from, to int32
 }
 
-// find is the index of the first entry that ends behind an offset.
+// find returns the index of the first entry that ends after offset.
 func (p *plog) find(offset int64) int {
 	i, _ := slices.BinarySearchFunc(p.entries, offset, func(e *entry, at int64) int {
 		if e.next <= at {
@@ -72,7 +71,7 @@ func (p *plog) fail(format string, args ...any) {
 		append([]any{p.topic.name, p.number}, args...)...)
 }
 
-// acked takes an acknowledgement.
+// acked records an acknowledgment.
 func (p *plog) acked(a *attempt, m *proto.ProduceResponse) {
 	w := p.world
 	w.note("acked", p.key(), m.BaseOffset, a.number, int64(m.Durability))
@@ -104,7 +103,7 @@ func (p *plog) written(level proto.Durability, next int64) {
 	}
 }
 
-// learn puts a content at its place, or finds that another is there.
+// learn records a batch at an offset, or detects a conflict with another batch.
 func (p *plog) learn(base int64, a *attempt, epoch int32) {
 	next := base + a.span
 	l := p.world.ledger
@@ -128,9 +127,9 @@ func (p *plog) learn(base int64, a *attempt, epoch int32) {
 			return
 		}
 		if e := p.entries[i]; e.base < next {
-			// Another content. That is right only where what was there has been lost. What a weaker
-			// topic lost may have been stored anew by batches of which only later ones are known to
-			// be durable.
+			// A different batch is at this offset, which is valid only if the old one was lost. In
+			// a topic with weaker durability, lost offsets may have been rewritten by batches of
+			// which only later ones are known to be durable.
 			weak := p.topic.wasWeak && p.topic.shaky() &&
 				(!e.attempt.acked || e.attempt.durability < proto.DurabilitySync)
 			if p.isFirm(e) && !weak {
@@ -144,8 +143,7 @@ func (p *plog) learn(base int64, a *attempt, epoch int32) {
 				return
 			}
 			if e.epoch != -1 && epoch != -1 && epoch < e.epoch && p.topic.shaky() {
-				// a log that was rolled back ends no connection, so what was sent before may come
-				// late
+				// a log rollback closes no connections, so earlier responses may arrive late
 				return
 			}
 			if e.epoch != -1 && epoch != -1 && epoch <= e.epoch {
@@ -154,7 +152,7 @@ func (p *plog) learn(base int64, a *attempt, epoch int32) {
 				return
 			}
 		}
-		// What is lost is a suffix: everything from here on that is older.
+		// A loss is always a suffix: drop all older entries from this offset on.
 		kept := p.entries[:i]
 		for _, e := range p.entries[i:] {
 			if e.base >= next && (e.incident == l.incident ||
@@ -170,15 +168,16 @@ func (p *plog) learn(base int64, a *attempt, epoch int32) {
 		&entry{base: base, next: next, attempt: a, epoch: epoch, incident: l.incident})
 }
 
-// isFirm says whether a known content may never be lost. On a weaker topic it may have been lost
-// before what made the offsets below firmEnd durable: then another content is durable at its place,
-// which nobody outside has heard of yet.
+// isFirm reports whether an entry must never be lost. With weaker durability, it may have been lost
+// before the offsets below firmEnd became durable. In that case another batch, which no client has
+// seen yet, is durable at its offset.
 func (p *plog) isFirm(e *entry) bool {
 	return e.base < p.firmEnd && (e.firm || !p.topic.wasWeak ||
 		e.incident == p.world.ledger.incident)
 }
 
-// begin begins the time after an end or a fault: what is durable by then stays.
+// begin starts a new incident after a process exit or fault. Data that is already durable must
+// survive.
 func (l *ledger) begin() {
 	for _, p := range l.logs {
 		for _, e := range p.entries {
@@ -188,8 +187,8 @@ func (l *ledger) begin() {
 	l.incident++
 }
 
-// shown takes batches that a consumer was given, who asked from an offset and has read lastEpoch.
-// It returns where the next read goes on, and the epoch of the last batch.
+// shown checks batches delivered to a consumer that fetched from an offset after reading lastEpoch.
+// It returns the next offset and the epoch of the last batch.
 func (p *plog) shown(b []byte, from int64, lastEpoch int32, highWatermark int64, r *reading) (int64,
 	int32) {
 	w := p.world
@@ -256,14 +255,15 @@ func (p *plog) recognise(b proto.Batch) *attempt {
 	return nil
 }
 
-// promises is what was promised of a log when a question was asked: what the answer must be up to.
+// promises is a snapshot of a log's guarantees when a request was sent. The response must satisfy
+// them.
 type promises struct{ firmEnd, trimSafe int64 }
 
 func (p *plog) promised() promises { return promises{p.firmEnd, p.trimSafe} }
 
-// keptOf is up to where everything below an offset is known to be durable as a reader of an epoch
-// has read it. What a weaker topic lost has been written anew, in a later epoch, and that may be
-// durable while nobody outside knows more of its place than what was lost.
+// keptOf returns the offset, at most firm, below which the records seen by a reader of epoch are
+// known to be durable. With weaker durability, lost offsets are rewritten in a later epoch, and the
+// new records may be durable while clients know only the lost ones.
 func (p *plog) keptOf(epoch int32, firm int64) int64 {
 	if !p.topic.wasWeak {
 		return firm
@@ -276,7 +276,7 @@ func (p *plog) keptOf(epoch int32, firm int64) int64 {
 	return firm
 }
 
-// bounds takes the offsets that an answer named; -1 is none.
+// bounds checks the offsets in a response; -1 means absent.
 func (p *plog) bounds(logStart, highWatermark int64, then promises) {
 	if logStart > p.trimmedTo && !p.topic.forgets {
 		p.fail("the log starts at %d; trims asked for %d at most and nothing else may remove records",
@@ -294,8 +294,8 @@ func (p *plog) bounds(logStart, highWatermark int64, then promises) {
 	p.highWatermark = max(p.highWatermark, highWatermark)
 }
 
-// processEnded, powerCut, diskFailed and stoppedClean are what may have lost something, or kept
-// all.
+// processEnded, powerCut, diskFailed and stoppedClean record events that may lose data or, for a
+// clean stop, must keep all of it.
 func (l *ledger) processEnded() {
 	l.begin()
 	l.world.groups.ended(1)
@@ -317,7 +317,7 @@ func (l *ledger) diskFailed() { l.powerCut() }
 func (l *ledger) stoppedClean() {
 	for _, p := range l.logs {
 		if p.topic.shaky() {
-			continue // what is known may have been lost before
+			continue // the known entries may already have been lost
 		}
 		for _, e := range slices.Backward(p.entries) {
 			if e.incident == l.incident {

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// refusedPartition is what a start says of a partition whose files it could not read. It serves the
-// others; another start is the way out.
+// refusedPartition is logged at startup for a partition whose files cannot be read. The node serves
+// its other partitions, and only a restart recovers this one.
 const refusedPartition = "a partition cannot serve"
 
 // Only the first of these explains the others.
@@ -19,7 +19,7 @@ const (
 	setAsideReplica = "a replica has acknowledged messages that its leader lacks; it stops replicating so that they are kept"
 )
 
-// logWatch is the nodes' log: a part of the trace, and where faults surface.
+// logWatch is the nodes' log handler. It adds lines to the trace and watches for reported faults.
 type logWatch struct{ *node }
 
 func (n *node) log() *slog.Logger { return slog.New(&logWatch{n}) }
@@ -29,7 +29,7 @@ func (l *logWatch) Enabled(_ context.Context, level slog.Level) bool {
 	return level >= slog.LevelInfo
 }
 
-// Handle notes a line.
+// Handle records a log line.
 func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn && l.world.plan.diskFaults {
 		l.world.faults.injected.surfaced++
@@ -67,7 +67,7 @@ func (t *clusterTopic) mayDiverge() bool { return t.unclean && t.level != proto.
 func (l *logWatch) WithAttrs([]slog.Attr) slog.Handler { return l }
 func (l *logWatch) WithGroup(string) slog.Handler      { return l }
 
-// topicOf is the topic that a line names.
+// topicOf returns the topic named in a log line.
 func (c *cluster) topicOf(r slog.Record) *clusterTopic {
 	for a := range r.Attrs {
 		for _, t := range c.topics {

@@ -54,7 +54,8 @@ func main() {
 		fmt.Fprintln(os.Stderr, "-kafka needs a cluster: add -nodes 3")
 		os.Exit(2)
 	}
-	// Little lives on between two runs. Without a ballast the heap would go to the kernel and back.
+	// Little memory stays live between runs. The ballast keeps the heap from being repeatedly
+	// released to the kernel.
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	first := *seed
 	for first == 0 {

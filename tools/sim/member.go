@@ -6,12 +6,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// sessionMax is the longest time-out that a member names.
+// sessionMax is the longest timeout that a member requests.
 const sessionMax = int64(60e9)
 
-// member is a member of a consumer group: it joins, sends heartbeats, applies assignments, reads
-// what it has and commits. It may sleep for longer than its session lasts, and go on as if nothing
-// had happened.
+// member is a consumer group member: it joins, sends heartbeats, applies assignments, reads its
+// partitions and commits. It may sleep past its session timeout and then continue as a zombie.
 type member struct {
 	world     *world
 	group     *consumerGroup
@@ -22,27 +21,27 @@ type member struct {
 	rebalance int64
 	pace      int64
 
-	epoch    int64 // of the membership; 0 none
+	epoch    int64 // membership epoch; 0 if not a member
 	joining  bool
-	joins    int // sent for this membership
+	joins    int // joins sent for this membership
 	joinedAt int64
-	span     int64 // the least of the time-outs of the membership
+	span     int64 // the shortest timeout of this membership
 	heardIn  int   // the life of the node that last answered a heartbeat
 	again    bool  // JOIN_GROUP is repeated
 	beating  bool
 	nextBeat int64
 	applied  int64
-	wanted   int64 // version to name once what was given up is committed
+	wanted   int64 // version to report once revoked partitions are committed
 
 	holds   []*hold
-	held    map[*progress]int64 // told, with the epoch, and not given up
+	held    map[*progress]int64 // epochs of assigned partitions not yet released
 	leaving bool
 	gone    bool
 	ticking bool
 
-	shared bool // another process has been the same instance
+	shared bool // another process has used the same instance ID
 
-	// sureUntil: before that the coordinator cannot have removed it.
+	// The coordinator cannot have removed the member before sureUntil.
 	sureUntil int64
 }
 
@@ -63,7 +62,7 @@ func (m *member) tick() {
 	})
 }
 
-// run does what is due.
+// run performs the actions that are due.
 func (m *member) run() {
 	defer m.tick()
 	if m.gone || !m.peer.open {
@@ -94,12 +93,12 @@ func (m *member) run() {
 	}
 }
 
-// cut is the loss of the connection: nothing is under way any more.
+// cut handles a lost connection: no requests remain in flight.
 func (m *member) cut() {
 	m.joining, m.beating = false, false
 	for _, h := range m.holds {
 		h.owning, h.fetching, h.committing = false, false, 0
-		// it commits once more: nobody knows what an end has taken along
+		// commit again, because a crash may have lost the last commit
 		h.committed, h.sentUpTo = 0, 0
 	}
 }
@@ -112,7 +111,7 @@ func (m *member) join() {
 	first, sent, id := m.joins == 1, w.clock.monotonic, m.id
 	span := min(m.session, m.rebalance)
 	if m.joins > 1 {
-		// shorter time-outs may hold from now on, whatever a heartbeat that waits was promised
+		// shorter timeouts may apply from now on, even to a pending heartbeat
 		m.span, m.sureUntil = min(m.span, span), min(m.sureUntil, sent+span)
 	}
 	m.peer.ask(&proto.JoinGroupRequest{
@@ -190,11 +189,11 @@ func (m *member) beat() {
 	})
 }
 
-// told takes an assignment.
+// told applies an assignment.
 func (m *member) told(a *proto.GroupAssignment, sent int64) {
 	w, c := m.world, m.group
 	if a.Version < m.wanted || a.Version < m.applied {
-		return // an answer that was overtaken
+		return // a stale response
 	}
 	w.note("assigned", int64(c.number), m.epoch, a.Version, int64(len(a.Topics)))
 	m.wanted = a.Version
@@ -221,7 +220,7 @@ func (m *member) told(a *proto.GroupAssignment, sent int64) {
 	}
 }
 
-// gaveUp is the moment in which the coordinator may give to others what is not assigned any more.
+// gaveUp marks the point from which the coordinator may reassign the revoked partitions.
 func (m *member) gaveUp() {
 	for p, epoch := range m.held {
 		if !slices.ContainsFunc(m.holds, func(h *hold) bool {
@@ -232,8 +231,8 @@ func (m *member) gaveUp() {
 	}
 }
 
-// lost: the membership is over, and partitions may be somebody else's. What was under way goes on
-// for a while.
+// lost: handles the end of the membership: its partitions may have new owners. Work in flight
+// continues for a while.
 func (m *member) lost() {
 	for _, h := range m.holds {
 		h.haunt()
@@ -253,7 +252,7 @@ func (m *member) lost() {
 	}
 }
 
-// leave ends the membership in peace: everything is committed first.
+// leave commits everything, then leaves the group gracefully.
 func (m *member) leave() {
 	if m == m.group.steady && !m.world.healed {
 		return
@@ -284,7 +283,7 @@ func (m *member) sayGoodbye(returning bool) {
 	})
 }
 
-// vanish is a process that ends without a word.
+// vanish simulates a process that exits without leaving the group.
 func (m *member) vanish() {
 	if m.gone || m == m.group.steady && !m.world.healed {
 		return
@@ -298,8 +297,8 @@ func (m *member) vanish() {
 	}
 }
 
-// restart has another process join as the same instance: after a word, or with the old one still
-// running.
+// restart makes another process join as the same instance, either after the old one announces its
+// exit or while it is still running.
 func (m *member) restart() {
 	if m.instance == "" || m == m.group.steady {
 		return
@@ -327,7 +326,7 @@ func (m *member) restart() {
 
 func (m *member) vanishSoon() { m.world.after(m.world.groups.between(1e6, 50e6), m.vanish) }
 
-// passing says whether an error goes by, so that the same may be sent again.
+// passing reports whether an error is transient, so that the request may be retried.
 func passing(e *proto.Error) bool {
 	switch e.Code {
 	case proto.CodeOverloaded, proto.CodeTimedOut, proto.CodeStorageError, proto.CodeStorageFull,

@@ -6,13 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// messages are those between the shards of a node, on a way as bad as one between nodes: some are
-// lost, some come twice, and all take their time, so that they overtake each other. What happens to
-// them comes from random numbers of their own.
+// messages makes messages between a node's shards as unreliable as those between nodes: they are
+// lost, duplicated, delayed and reordered. It has its own random stream.
 type messages struct {
 	world  *world
 	random *rand.Rand
-	// how bad it is: one in so many is lost, and one doubled
+	// One in lose messages is lost, and one in double is duplicated.
 	lose, double int
 	delayMax     int64
 }
@@ -25,7 +24,7 @@ func newMessages(w *world, seed uint64) *messages {
 	return m
 }
 
-// interceptor takes the messages of a node's process; nil leaves them alone.
+// interceptor returns the hook for a process's messages, or nil to deliver them normally.
 func (m *messages) interceptor(n *node) func(mail.Message) {
 	if m == nil {
 		return nil
@@ -55,7 +54,7 @@ func (m *messages) interceptor(n *node) func(mail.Message) {
 		for range copies {
 			w.after(1e3+m.random.Int64N(m.delayMax), func() {
 				if n.life == life && !n.stopped[message.To.Shard] {
-					n.step.Deliver(message) // without room it is lost
+					n.step.Deliver(message) // dropped if there is no room
 				}
 			})
 		}

@@ -7,24 +7,24 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// habit is how a connection's path treats bytes. Paths differ, so that connections overtake each
-// other.
+// habit describes a connection's network path. Paths differ, so traffic is reordered across
+// connections.
 type habit struct {
 	delayMin, delayMax int64
-	piecesMax          int // bytes that arrive together, at most
-	socketBytes        int // what the sender's socket takes before it says that it is full
+	piecesMax          int // maximum bytes that arrive at once
+	socketBytes        int // size of the sender's socket buffer
 }
 
-// wire is one connection between a client and a node. Each way is a queue of bytes that arrive in
-// pieces, late, in order. The client's end is an end; the broker's is a core.Conn.
+// wire is a connection between a client and a node. In each direction, bytes arrive in order,
+// fragmented and delayed. The client's side is an end, and the broker's a core.Conn.
 type wire struct {
 	world  *world
 	node   *node
-	life   int // of the node when it was opened
+	life   int // the node's life when the wire was opened
 	number int64
 	habit  habit
-	end    end // the client's side; nil once it has heard of the end
-	owner  end // who opened it
+	end    end // the client's side; nil once it has seen the close
+	owner  end // the client that opened it
 
 	conn    *netio.Conn
 	reactor int
@@ -33,11 +33,11 @@ type wire struct {
 	upMoving     bool
 	downMoving   bool
 	stalled      bool // the client does not read
-	incident     int  // of the ledger, when the node closed it
+	incident     int  // the ledger's incident when the node closed it
 	upEnded      bool // the client sends no more
 	downEnded    bool // the node sends no more
-	closed       bool // for the node
-	resetUpAfter int  // the wire is cut after so many more bytes up; negative never
+	closed       bool // closed on the node's side
+	resetUpAfter int  // reset after this many more bytes up; negative: never
 }
 
 // end is a client's side of a wire.
@@ -83,9 +83,9 @@ func (w *world) habit() habit {
 	case 0: // small pieces
 		h.piecesMax = 1 + w.random.IntN(200)
 		h.delayMax = 50e3
-	case 1: // a long way
+	case 1: // high latency
 		h.delayMin, h.delayMax = 2e6, 20e6
-	case 2: // a small socket
+	case 2: // a small socket buffer
 		h.socketBytes = 4 << 10
 		h.piecesMax = 4 << 10
 	}
@@ -151,7 +151,7 @@ func (c *wire) arriveUp() {
 	c.moveUp()
 }
 
-// reset cuts the wire: both sides hear of it, and what was under way is gone.
+// reset breaks the connection. Both sides are notified, and bytes in flight are lost.
 func (c *wire) reset() {
 	if !c.closed {
 		c.world.note("reset", c.number)
@@ -160,7 +160,7 @@ func (c *wire) reset() {
 	c.tellLost()
 }
 
-// hangUp is the client's close. With half it goes on reading what is there.
+// hangUp closes the client's side. With half, the client keeps reading.
 func (c *wire) hangUp(half bool) {
 	c.upEnded = true
 	if !half {
@@ -169,7 +169,7 @@ func (c *wire) hangUp(half bool) {
 	c.moveUp()
 }
 
-// drop is the end for the node: a closed or reset connection.
+// drop handles a closed or reset connection on the node's side.
 func (c *wire) drop() {
 	if c.closed {
 		return
@@ -183,7 +183,7 @@ func (c *wire) drop() {
 	c.moveDown()
 }
 
-// cut is the end of the node's process: nothing of it goes on.
+// cut handles the exit of the node's process, without running any more of its code.
 func (c *wire) cut() {
 	c.closed = true
 	c.down = nil
@@ -217,7 +217,7 @@ func (c *wire) Writev(ps [][]byte) error {
 	return nil
 }
 
-// Buffered is what the socket has not taken.
+// Buffered returns the number of bytes that do not fit in the socket buffer.
 func (c *wire) Buffered() int { return max(0, len(c.down)-c.habit.socketBytes) }
 
 // Remote is the client's address.
@@ -231,7 +231,7 @@ func (c *wire) Close() {
 	}
 }
 
-// CloseWrite says that no more bytes come.
+// CloseWrite shuts down the broker's sending side.
 func (c *wire) CloseWrite() {
 	c.downEnded = true
 	c.moveDown()
@@ -251,7 +251,7 @@ func (c *wire) arriveDown() {
 		return
 	}
 	if c.downEnded && c.closed && c.incident != c.world.ledger.incident {
-		c.down = nil // words of before, which the ledger would take for today's
+		c.down = nil // stale responses, which the ledger would treat as current
 	}
 	size := min(len(c.down), 1+c.world.random.IntN(c.habit.piecesMax))
 	if size == 0 {
@@ -271,7 +271,7 @@ func (c *wire) arriveDown() {
 	c.moveDown()
 }
 
-// stall and resume are a client that stops reading for a while.
+// stall and resume simulate a client that stops reading for a while.
 func (c *wire) stall() { c.stalled = true }
 func (c *wire) resume() {
 	c.stalled = false

@@ -27,7 +27,8 @@ func (s nodeState) String() string {
 	return [...]string{"down", "starting", "up", "draining", "stopping"}[s]
 }
 
-// node is one broker: its disk stays, its process comes and goes. A life is one process.
+// node is one broker. Its disk persists across restarts. A "life" is one process, from start to
+// exit.
 type node struct {
 	world *world
 	id    core.NodeID
@@ -39,20 +40,20 @@ type node struct {
 	step       *reactor.Stepwise
 	drivers    []*mem.Driver
 	reactors   []*netio.Reactor
-	kinds      []netio.Kind // of sessions, by reactor
+	kinds      []netio.Kind // session kinds, by reactor
 	kafkaKinds []netio.Kind
 	wires      []*wire
 
-	shardDue   []int64 // when each shard has its next turn; 0 none
-	busyTurns  []int64 // of each shard, since it has slept
+	shardDue   []int64 // time of each shard's next turn; 0 if none
+	busyTurns  []int64 // turns since each shard last slept
 	stopped    []bool
 	reactorDue []int64
-	kicked     []bool // reactors
+	kicked     []bool // by reactor
 	jobDue     bool
 
 	failures int          // starts that failed in a row
 	refused  int          // the life whose start last refused a partition
-	rules    []*mem.Fault // of its disk
+	rules    []*mem.Fault // disk fault rules
 
 	membership
 }
@@ -72,7 +73,7 @@ func (k *kicker) Kick() {
 	}
 }
 
-// disks is the node's disk as reactor.Options want it.
+// disks adapts the node's disk to reactor.Options.
 type disks struct{ node *node }
 
 // FS is the blocking view.
@@ -139,14 +140,14 @@ func (n *node) start() {
 	}
 }
 
-// startFailed looks whether the start had a reason to fail, and tries again.
+// startFailed checks that startup had a valid reason to fail, and retries.
 func (n *node) startFailed(err error) {
 	w := n.world
 	n.life++
 	n.state = nodeDown
 	n.failures++
 	w.ledger.processEnded()
-	n.files = n.files.Kill(w.random.Uint64()) // closes what was open; what was written stays
+	n.files = n.files.Kill(w.random.Uint64()) // closes open files, but keeps written data
 	w.faults.afterEnd(n, err)
 	if w.failed != nil {
 		return
@@ -158,7 +159,7 @@ func (n *node) startFailed(err error) {
 	n.restart(w.between(10e6, 100e6))
 }
 
-// shardKicker looks at what a kick has done: it may take the shard's turn itself.
+// shardKicker handles the effects of a kick, which may run the shard's turn itself.
 type shardKicker struct {
 	node  *node
 	shard mail.Kicker
@@ -170,7 +171,7 @@ func (k shardKicker) Kick() {
 	k.node.watchView()
 }
 
-// turnAt has a shard take its turn at a time, or before when it is due earlier.
+// turnAt schedules a shard's turn at a time, unless one is due earlier.
 func (n *node) turnAt(id core.ShardID, at int64) {
 	if due := n.shardDue[id]; due != 0 && due <= at || n.stopped[id] {
 		return
@@ -206,13 +207,13 @@ func (n *node) turn(id core.ShardID) {
 	}
 	at := w.clock.monotonic + w.between(500, 10e3)
 	if n.busyTurns[id]++; w.cluster != nil && n.busyTurns[id] > 32 {
-		// It polls a full ring or queue, which may last for seconds: the turns get longer.
+		// The shard is polling a full ring or queue, which may last for seconds, so back off.
 		at += min(n.busyTurns[id]*2e3, 1e6)
 	}
 	if sleep > 0 {
 		n.busyTurns[id] = 0
 		if w.plan.light {
-			sleep = max(sleep, 20e6) // timers are late, and most idle turns saved
+			sleep = max(sleep, 20e6) // timers fire late, which skips most idle turns
 		}
 		at = w.clock.monotonic + sleep
 		if due, pending := n.drivers[id].Due(); pending {
@@ -222,7 +223,7 @@ func (n *node) turn(id core.ShardID) {
 	n.turnAt(id, at)
 }
 
-// work has the workers do a job soon when there is one.
+// work schedules the workers' next job, if there is one.
 func (n *node) work() {
 	if n.jobDue || n.step.Jobs() == 0 {
 		return
@@ -265,7 +266,7 @@ func (n *node) ready() {
 	n.tick(n.life)
 }
 
-// tick has the reactors look at their deadlines ten times a second.
+// tick makes the reactors check their deadlines ten times a second.
 func (n *node) tick(life int) {
 	if n.life != life || n.state == nodeStopping {
 		return
@@ -279,7 +280,7 @@ func (n *node) tick(life int) {
 	n.at(n.Monotonic()+100e6, func() { n.tick(life) })
 }
 
-// later gives a reactor a turn after a time, when it wants one.
+// later schedules a reactor's turn after wait, if it needs one.
 func (n *node) later(i int, wait int64) {
 	if wait <= 0 {
 		return
@@ -325,7 +326,7 @@ func (n *node) forget(c *wire) {
 	}
 }
 
-// died is the end of a process whose shard met a fatal error.
+// died ends a process whose shard hit a fatal error.
 func (n *node) died(err error) {
 	w := n.world
 	w.note("died: "+err.Error(), int64(n.id), int64(n.life))
@@ -339,7 +340,7 @@ func (n *node) died(err error) {
 	}
 }
 
-// kill is kill -9: what was written stays with the kernel.
+// kill simulates kill -9: written data survives in the page cache.
 func (n *node) kill() {
 	if n.state == nodeDown {
 		return
@@ -352,7 +353,7 @@ func (n *node) kill() {
 	n.restart(w.between(10e6, 200e6))
 }
 
-// powerCut forgets what was not synced. It may find the node down.
+// powerCut discards unsynced writes. The node may already be down.
 func (n *node) powerCut() {
 	w := n.world
 	fate := func() mem.Fate {
@@ -372,7 +373,7 @@ func (n *node) powerCut() {
 	}
 }
 
-// end is the sudden end of a process. The disk changes before its memory goes.
+// end terminates a process abruptly. The disk is changed before the process's memory is released.
 func (n *node) end(disk func()) {
 	disk()
 	wasUp := n.state != nodeDown
@@ -404,7 +405,7 @@ func (n *node) stop() {
 	n.drain(n.life, n.world.clock.monotonic+int64(20*time.Second))
 }
 
-// drain waits for what is under way, as Server.Shutdown does.
+// drain waits for requests in flight, as Server.Shutdown does.
 func (n *node) drain(life int, deadline int64) {
 	if n.life != life {
 		return
@@ -429,7 +430,7 @@ func (n *node) drain(life int, deadline int64) {
 	n.leave(life, w.clock.monotonic+int64(time.Second))
 }
 
-// leave has the shards stop once the reactors have given back what their connections held.
+// leave stops the shards once the reactors have released their connections' resources.
 func (n *node) leave(life int, deadline int64) {
 	if n.life != life {
 		return
@@ -456,7 +457,7 @@ func (n *node) ending() {
 		}
 	}
 	for i := range n.drivers {
-		if n.drivers[i].Pending() > 0 { // what is in flight is waited for
+		if n.drivers[i].Pending() > 0 { // wait for I/O in flight
 			life := n.life
 			w.after(100e3, func() {
 				if n.life == life {
@@ -488,8 +489,8 @@ func (n *node) ending() {
 	n.restart(w.between(10e6, 200e6))
 }
 
-// answersUnderWay empties the rings of a shard that has stopped, and says how many
-// bytes of answers were in them.
+// answersUnderWay empties a stopped shard's rings, and returns the size in bytes of the responses
+// in them.
 func (n *node) answersUnderWay(shard int) (bytes int64) {
 	for _, links := range n.step.Links {
 		link := links[shard]

@@ -8,32 +8,32 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// orderRun is a run, on one node or several, of a queue group with settings on a topic with
-// priorities. It works through faults first. Then, healed, it is paused, given a backlog with
-// urgent records behind it, and resumed into an outage of what its members depend on. At last one
-// key fails alone. order_audit.go says what it may have been delivered.
+// orderRun tests a queue group's settings on a topic with priorities, on one or more nodes. The
+// group first works through faults. After healing, it is paused, given a backlog followed by urgent
+// records, and resumed during an outage of its workers' dependency. Finally, a single key fails.
+// The checks are in order_audit.go.
 type orderRun struct {
 	*cluster
 	topic *clusterTopic
 
-	// Limits; 0 is none.
+	// Limits; 0 means unlimited.
 	inFlight, rate, keyInFlight, keyRate int
 	levels                               int
 	breaker                              bool
 
 	deliveries []*leasedRecord // in the order of their arrival
-	backlog    []int64         // where it begins, by partition
-	resumedAt  int64           // or rather when that was first asked for
-	failing    bool            // every delivery
-	retryDelay uint32          // of those, milliseconds
-	keys       []string        // that records are given
+	backlog    []int64         // start offset, by partition
+	resumedAt  int64           // when the resume was first requested
+	failing    bool            // every delivery fails
+	retryDelay uint32          // for those failures, in milliseconds
+	keys       []string        // the keys used for records
 
 	openAt, repairedAt int64 // when the breaker was seen to be open, and the outage ended
 }
 
 const (
 	orderLeaseTime = 1e9
-	orderBacklog   = 100 // records of a partition
+	orderBacklog   = 100 // records per partition
 	breakerSample  = 10
 	breakerPause   = 500e6
 )
@@ -43,14 +43,14 @@ func (w *world) runOrder() {
 	w.groups, w.queues, w.plan.clockJumps, w.clock.wrong = nil, nil, false, 0
 	w.plan.segmentBytes = 1 << 20
 	if w.cluster == nil {
-		w.plan.endEvery = w.between(1500e6, 4e9) // a limiter gives nothing in its first second
+		w.plan.endEvery = w.between(1500e6, 4e9) // a limiter grants nothing in its first second
 		w.nodes[0].start()
 		c.admin = c.newClient("admin")
 	}
 	o := &orderRun{cluster: c, inFlight: pick(w, 0, 3, 10), rate: pick(w, 0, 0, 40),
 		keyInFlight: pick(w, 0, 1, 1, 2), keyRate: pick(w, 0, 0, 4), levels: pick(w, 1, 2, 4),
 		breaker: w.chance(3), keys: []string{"", "a", "b", "c", "d"}}
-	// A member that does not read for a while gets old leases, all at once.
+	// A member that stops reading for a while receives a burst of old leases.
 	w.plan.stalls = w.plan.stalls && o.inFlight+o.rate == 0
 	if o.begin(); w.cluster == nil {
 		w.faults.begin()
@@ -79,7 +79,7 @@ func (o *orderRun) begin() {
 	t, letters := o.newTopic(), o.newTopic()
 	o.topic, letters.letters = t, true
 	t.factor, letters.factor = min(3, len(o.nodes)), min(3, len(o.nodes))
-	t.set("segment.ms", 1000) // each has a state, from which the next start takes the windows
+	t.set("segment.ms", 1000) // startup restores the windows from each segment's state
 	t.set("dead.letter.topic", letters.name)
 	t.set("queue.max.deliveries", deliveriesMax)
 	t.set("queue.ack.timeout.ms", int(orderLeaseTime/1e6))
@@ -131,7 +131,7 @@ func (o *orderRun) set(key string, value any) {
 		})
 }
 
-// produce stores a batch at least once: the audit goes by what the log has.
+// produce stores a batch at least once. The audit uses the log's actual contents.
 func (o *orderRun) produce(h *history, records int, priorities ...uint8) {
 	o.builder.Reset(pick(o.world, proto.CodecNone, proto.CodecSnappy))
 	if priorities[len(priorities)-1] > 0 {
@@ -200,8 +200,8 @@ func (o *orderRun) pauseAndResume() {
 	o.failing, o.repairedAt = false, o.clock.monotonic
 }
 
-// failOneKey has a record wait an hour for its retry. Several windows of other keys are to pass it,
-// before and after a kill, and none of its own key, whatever its priority.
+// failOneKey makes one record wait an hour for its retry. Before and after a kill, several windows
+// of records with other keys must overtake it, but none with its key, at any priority.
 func (o *orderRun) failOneKey(g *workGroup) {
 	store := func(records int, priority uint8, keys ...string) (base int64) {
 		o.keys = keys

@@ -7,19 +7,19 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The checks of an orderRun go by what members can be certain of, so that nothing that is late on
-// a connection accuses the broker. That no record comes after its end, workGroup checks.
+// The checks of an orderRun use only facts that members know for certain, so network delays cannot
+// cause false failures. workGroup checks that no record is delivered after its final outcome.
 
-// leasedRecord is one record as a member had it. Times are monotonic.
+// leasedRecord is one delivery as a member saw it. Times are monotonic.
 type leasedRecord struct {
 	worker  *worker
 	wire    *wire
 	offset  int64
 	attempt uint32
 	at      int64
-	late    bool // its node had stood still: the lease may be older than it looks
+	late    bool // its node was paused, so the lease may be older than it looks
 
-	sentAt    int64 // of its outcome
+	sentAt    int64 // when its outcome was sent
 	ack       bool
 	confirmed bool // the outcome took effect
 	held      bool // and the lease lasted until then
@@ -30,7 +30,7 @@ func (d *leasedRecord) String() string {
 		d.worker.group.number, d.attempt, d.at/1e6)
 }
 
-// keyOf is what the order and the rate of keys go by.
+// keyOf is the key for per-key ordering and rate limits.
 type keyOf struct {
 	key   string
 	level int
@@ -91,8 +91,8 @@ func (o *orderRun) audit() {
 	o.auditBreaker()
 }
 
-// auditOrder wants fewer than the limit of a key's earlier records unfinished at each delivery,
-// and no more than the limit begun and unfinished over all levels.
+// auditOrder checks that, at each delivery, fewer than the limit of the key's earlier records are
+// unfinished, and that at most the limit are in progress across all priority levels.
 func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
 	list := o.delivered(func(d *leasedRecord) bool { return d.worker.group == g })
 	unfinishedUntil, acked := make([]int64, len(keys)), make([]int64, len(keys))
@@ -100,7 +100,7 @@ func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
 		if d.confirmed {
 			unfinishedUntil[d.offset] = max(unfinishedUntil[d.offset], d.sentAt)
 		}
-		// What is no dead letter has ended by an acknowledgement: by the first at the earliest.
+		// A record that was not dead-lettered ended with an ack, no earlier than its first one.
 		if first := acked[d.offset]; d.ack && g.task(d.offset).letters == 0 &&
 			(first == 0 || d.sentAt < first) {
 			acked[d.offset] = d.sentAt
@@ -129,13 +129,14 @@ func (o *orderRun) auditOrder(g *workGroup, keys []keyOf) {
 	}
 }
 
-// auditBacklog wants the urgent record first, and each key at its rate.
+// auditBacklog checks that the urgent record comes first, and that each key is delivered at its
+// rate.
 func (o *orderRun) auditBacklog(g *workGroup, keys []keyOf) {
 	list := o.delivered(func(d *leasedRecord) bool {
 		return d.worker.group == g && d.offset >= o.backlog[g.number]
 	})
-	// With a rate the key of the urgent one may not have its first token yet. Deliveries that
-	// begin together are read side by side, and may be a frame apart.
+	// With a rate limit, the urgent record's key may not have its first token yet. Deliveries that
+	// start together are read concurrently, and may be a frame apart.
 	if o.levels > 1 && o.keyRate == 0 {
 		urgent := slices.IndexFunc(list, func(d *leasedRecord) bool {
 			return keys[d.offset].level > 0
@@ -161,7 +162,8 @@ func (o *orderRun) auditInFlight() {
 	}
 }
 
-// auditRate looks at every stretch of time; burst is how much more of it may seem to have passed.
+// auditRate checks the rate over every time interval. burst is the extra time allowed for each
+// interval.
 func (o *orderRun) auditRate(whose string, list []*leasedRecord, rate int, burst int64) {
 	for i := 0; i < len(list) && rate > 0; i++ {
 		for n, last := range list[i:] {
@@ -174,8 +176,8 @@ func (o *orderRun) auditRate(whose string, list []*leasedRecord, rate int, burst
 	}
 }
 
-// auditBreaker wants nothing but trials in the outage, once two samples of it have been told or
-// the breaker was seen to be open. A node is killed in that time.
+// auditBreaker checks that only trial deliveries happen during the outage, once two samples of it
+// have been reported or the breaker was seen open. A node is killed during that time.
 func (o *orderRun) auditBreaker() {
 	open, end := o.openAt, o.repairedAt
 	var failures []int64

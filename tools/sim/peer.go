@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// peer is a client's connection as the protocol sees it: HELLO, requests and their answers,
-// windows, keepalive. It holds the broker to exactly one answer for each request.
+// peer is a client connection at the protocol level: HELLO, requests and responses, windows and
+// keepalive. It checks that each request gets exactly one response.
 type peer struct {
 	world *world
 	node  *node
@@ -15,26 +15,26 @@ type peer struct {
 	in       []byte
 	open     bool // HELLO was answered
 	nextID   uint64
-	asked    []*asked          // unanswered, in the order they were sent
-	byID     map[uint64]*asked // the same
-	silent   map[uint64]bool   // requests that have no answer unless they are refused
+	asked    []*asked          // in flight, in send order
+	byID     map[uint64]*asked // the same requests, by ID
+	silent   map[uint64]bool   // requests that get a response only on error
 	window   int64
 	requests int
-	bytes    int64 // unanswered payload
+	bytes    int64 // payload bytes in flight
 	limits   proto.Limits
 
-	// ready is called when the connection serves, gone when it is lost; unanswered requests were
-	// told before.
+	// ready is called when the connection is usable. gone is called when it is lost, after the
+	// requests in flight have been notified.
 	ready func()
 	gone  func()
-	// pushed takes DELIVER, leased LEASED.
+	// pushed handles DELIVER, and leased handles LEASED.
 	pushed func(id uint64, m *proto.DeliverPush)
 	leased func(id uint64, m *proto.LeasedPush)
-	closed bool // for good
+	closed bool // permanently
 }
 
-// asked is a request under way. done is called for each frame of its answer, or with an error; with
-// neither when the connection was lost.
+// asked is a request in flight. done is called for each response frame, or with an error, or with
+// neither if the connection is lost.
 type asked struct {
 	id      uint64
 	command proto.Command
@@ -74,7 +74,7 @@ func (p *peer) connected() {
 		})
 }
 
-// room says whether a request of so many bytes fits the window.
+// room reports whether a request of the given size fits in the window.
 func (p *peer) room(bytes int) bool {
 	return p.open && p.wire != nil && len(p.asked) < p.requests &&
 		(p.bytes == 0 || p.bytes+int64(bytes) <= p.window)
@@ -93,7 +93,7 @@ func (p *peer) ask(m proto.Message, done func(proto.Message, *proto.Error)) uint
 	return a.id
 }
 
-// tell sends a request that has no answer.
+// tell sends a request that has no response.
 func (p *peer) tell(m proto.Message) {
 	p.nextID++
 	p.silent[p.nextID] = true
@@ -171,7 +171,7 @@ func (p *peer) frame(h proto.FrameHeader, payload []byte) {
 		}
 		w.sawError(p, m)
 		if h.RequestID == 0 {
-			return // about the connection, which ends
+			return // a connection-level error; the connection closes
 		}
 		if p.silent[h.RequestID] {
 			delete(p.silent, h.RequestID)
@@ -226,7 +226,7 @@ func (p *peer) lost() {
 	}
 }
 
-// close ends the peer for good.
+// close closes the peer permanently.
 func (p *peer) close() {
 	p.closed = true
 	if p.wire != nil {

@@ -7,15 +7,15 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// plan is what a seed chooses before anything happens.
+// plan is the run's configuration, chosen from the seed before the run starts.
 type plan struct {
 	shards, reactors int
 	topics           int
 	producers        int
 	consumers        int
-	time             int64 // of the faults; then everything heals
+	time             int64 // duration of the fault phase
 	reorder          bool
-	// few large batches, and memory is not spoiled: bytes are most of what a run costs
+	// Use few large batches and don't poison memory: bytes dominate the cost of a run.
 	light          bool
 	diskLatencyMax int64
 	jobDelayMax    int64
@@ -25,7 +25,7 @@ type plan struct {
 	windowBudget                                     int64
 	segmentBytes                                     int64
 	flushBytes                                       int64
-	// of a memtable, in a run that is about scheduled messages; else 0
+	// The memtable size in a run that tests scheduled messages; otherwise 0.
 	scheduleBytes int64
 	jobs          bool // the run is a jobRun
 
@@ -80,11 +80,11 @@ func newPlan(r *rand.Rand) plan {
 	return p
 }
 
-// retentionInterval is how often a node looks for what is too old.
+// retentionInterval is how often a node checks for expired records.
 const retentionInterval = 50 * time.Millisecond
 
-// config is a node's configuration; what it names below the least that an operator may choose makes
-// a run short.
+// config returns a node's configuration. Some values are below the minimum allowed for operators,
+// to keep runs short.
 func (p *plan) config(id core.NodeID) core.Config {
 	c, faults := core.ParseConfig(nil, core.Machine{CPUs: 2, MemoryBytes: core.GiB})
 	core.Assert(len(faults) == 0, "the defaults are a configuration")

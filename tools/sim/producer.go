@@ -4,8 +4,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// producer sends batches to one partition. An idempotent one sends what was not answered again, in
-// order, over new connections; another sends each once.
+// producer sends batches to one partition. An idempotent producer retries unanswered batches in
+// order on new connections. Other producers send each batch once.
 type producer struct {
 	world      *world
 	peer       *peer
@@ -16,14 +16,14 @@ type producer struct {
 	inFlight   int
 	pace       int64
 
-	id       int64 // -1: to be asked for
+	id       int64 // -1 until a producer ID is assigned
 	epoch    int16
 	sequence int32
 	asking   bool
 
 	waiting []*attempt // not answered, in order
-	flying  int        // of waiting, from the front: sent on this connection
-	resend  int64      // not before
+	flying  int        // length of the prefix of waiting sent on this connection
+	resend  int64      // earliest retry time
 	stopped bool
 	ticking bool
 }
@@ -33,8 +33,8 @@ func (w *world) newProducer(l *plog) *producer {
 		world: w, log: l, number: int64(len(w.producers)), idempotent: w.random.IntN(3) > 0,
 		inFlight: 1 + w.random.IntN(5), id: -1,
 		pace: []int64{1e6, 10e6, 60e6}[w.random.IntN(3)],
-		// One of a topic that was made after everything healed would never stop, and could keep the
-		// others from being answered.
+		// A producer for a topic created after healing would never stop, and could starve the
+		// others.
 		stopped: w.healed,
 	}
 	p.silent = !p.idempotent && w.random.IntN(4) == 0
@@ -57,7 +57,7 @@ func (p *producer) tick() {
 	})
 }
 
-// run sends what may be sent.
+// run sends the batches that are ready.
 func (p *producer) run() {
 	defer p.tick()
 	w := p.world
@@ -152,23 +152,23 @@ func (p *producer) answered(a *attempt, m proto.Message, e *proto.Error) {
 		p.refused(a, e)
 		p.drop(a)
 	case e.Code == proto.CodeOutOfOrderSequence && len(p.waiting) > 0 && p.waiting[0] == a:
-		// Everything before it was acknowledged, so the broker has forgotten some of that.
+		// All earlier batches were acknowledged, so the broker has lost some of them.
 		if !p.log.topic.wasWeak {
 			p.log.fail("%v is refused although every batch before it was acknowledged: %v", a, e)
 		}
 		p.forsake()
 	case e.Code == proto.CodeOutOfOrderSequence || e.Code == proto.CodeOverloaded ||
 		e.Code == proto.CodeTimedOut || e.Code.Retriable():
-		// One that failed has the whole tail behind it refused; all go again, in order.
+		// After one batch fails, all later ones are rejected. Resend them all in order.
 		p.again()
 	default:
-		// The id is of no use any more: what was under way is given up, stored or not.
+		// The producer ID is no longer usable. Abandon the batches in flight, stored or not.
 		p.refused(a, e)
 		p.forsake()
 	}
 }
 
-// refused notes errors that promise that the batch is not stored.
+// refused records errors that guarantee that the batch was not stored.
 func (p *producer) refused(a *attempt, e *proto.Error) {
 	switch e.Code {
 	case proto.CodeOverloaded, proto.CodeBatchTooLarge, proto.CodeCorruptBatch,
@@ -179,8 +179,8 @@ func (p *producer) refused(a *attempt, e *proto.Error) {
 	}
 }
 
-// again sends everything once more after a while, over a new connection, so that no answer to what
-// is under way mixes with it.
+// again resends everything after a delay. It uses a new connection, so that responses to earlier
+// sends cannot interfere.
 func (p *producer) again() {
 	p.resend = p.world.clock.monotonic + p.world.between(1e6, 50e6)
 	if p.peer.wire != nil {

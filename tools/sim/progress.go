@@ -6,40 +6,40 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// progress is what the outside knows of how far a group has come in a partition: what was tried,
-// what was promised, and who was told to own it. Epochs order it: who owned under a lower epoch may
-// change nothing once a higher one was answered.
+// progress is the clients' view of a group's progress in a partition: the commits attempted and
+// confirmed, and the assigned owners. Once a higher owner epoch is confirmed, an owner with a lower
+// epoch must not change anything.
 type progress struct {
 	group *consumerGroup
 	log   *plog
 
 	attempts map[try]int // how often each may have taken effect
-	highest  int64       // epoch that was ever tried
+	highest  int64       // the highest epoch ever sent
 	seeks    []try
 	facts    []fact
-	owner    int64 // the highest epoch that was durably told to own the partition
+	owner    int64 // the highest epoch durably confirmed as owner
 
-	owners map[int64]*member // by the epoch under which they were told that it is theirs
+	owners map[int64]*member // by the epoch of their assignment
 	told   int64             // the highest such epoch
 	toldTo *member
 	toldAt int64
-	read   []span // by the group, or excused
+	read   []span // ranges that the group read or may skip
 }
 
 // try is a commit or seek that was sent.
 type try struct{ epoch, offset int64 }
 
-// fact is something that has to hold: the owner epoch is not lower, and the committed offset
-// neither, but for a seek under a higher epoch.
+// fact is a lower bound on the owner epoch and the committed offset. Only a seek under a higher
+// epoch may lower the offset.
 type fact struct {
 	try
-	survives int // 0 nothing, 1 the end of the process, 2 that of the power
+	survives int // 0: nothing; 1: a process crash; 2: a power cut
 }
 
 // span is a range of offsets.
 type span struct{ base, next int64 }
 
-// promise is what was known when a question was asked.
+// promise is a snapshot of the guarantees when a request was sent.
 type promise struct {
 	owner      int64
 	facts      []fact
@@ -56,16 +56,16 @@ func (p *progress) fail(format string, args ...any) {
 	p.log.fail("group %s: "+format, append([]any{p.group.name}, args...)...)
 }
 
-// tries notes a commit that is sent.
+// tries records that a commit was sent.
 func (p *progress) tries(t try) {
 	p.attempts[t]++
 	p.highest = max(p.highest, t.epoch)
 }
 
-// refused takes back one that the broker says did nothing.
+// refused withdraws a commit that the broker rejected.
 func (p *progress) refused(t try) { p.attempts[t]-- }
 
-// owned takes that an epoch owns the partition, durably.
+// owned records that an epoch durably owns the partition.
 func (p *progress) owned(epoch int64) {
 	p.highest = max(p.highest, epoch)
 	if !p.group.loose {
@@ -73,7 +73,7 @@ func (p *progress) owned(epoch int64) {
 	}
 }
 
-// learn takes that an offset is committed.
+// learn records that an offset is committed.
 func (p *progress) learn(epoch, offset int64, synced bool) {
 	t := p.log.topic
 	if p.group.loose || offset < 0 || !synced && t.shaky() {
@@ -97,7 +97,7 @@ func (p *progress) learn(epoch, offset int64, synced bool) {
 	p.facts = append(p.facts, f)
 }
 
-// holds says whether an offset that is committed under an owner agrees with another one.
+// holds reports whether an offset committed under owner is consistent with f.
 func (p *progress) holds(f try, owner, offset int64) bool {
 	if offset >= f.offset {
 		return true
@@ -107,7 +107,7 @@ func (p *progress) holds(f try, owner, offset int64) bool {
 	})
 }
 
-// observe holds an answer about the group's progress to what was known when it was asked for.
+// observe checks a response about the group's progress against the guarantees at request time.
 func (p *progress) observe(r *proto.FetchOffsetsResult, then promise, took bool) {
 	w := p.group.world
 	w.note("committed", int64(p.group.number), p.log.key(), r.Committed, r.OwnerEpoch)
@@ -124,7 +124,7 @@ func (p *progress) observe(r *proto.FetchOffsetsResult, then promise, took bool)
 			}
 		}
 	}
-	// After a raise, the high watermark is back once a later batch has been synced.
+	// After durability is raised, the high watermark recovers once a later batch is synced.
 	if r.Committed > r.HighWatermark && then.syncedFrom >= p.log.topic.raisedAt {
 		p.fail("%d is committed, above the high watermark %d", r.Committed, r.HighWatermark)
 	}
@@ -138,7 +138,7 @@ func (p *progress) observe(r *proto.FetchOffsetsResult, then promise, took bool)
 	p.learn(r.OwnerEpoch, r.Committed, false)
 }
 
-// tried says whether an offset may have been committed under an owner epoch or an earlier one.
+// tried reports whether an offset may have been committed under the owner epoch or an earlier one.
 func (p *progress) tried(owner, offset int64) bool {
 	for t, n := range p.attempts {
 		if n > 0 && t.offset == offset && t.epoch <= owner {
@@ -148,8 +148,7 @@ func (p *progress) tried(owner, offset int64) bool {
 	return false
 }
 
-// give takes that a member was told, in an answer to something that it sent at a time, that the
-// partition is its own.
+// give records that the partition was assigned to a member, in response to a request sent at sent.
 func (p *progress) give(m *member, epoch, sent int64) {
 	if other := p.owners[epoch]; other != nil && other != m {
 		p.fail("%s and %s are told to own it under epoch %d", other.id, m.id, epoch)
@@ -170,7 +169,7 @@ func (p *progress) give(m *member, epoch, sent int64) {
 	}
 }
 
-// excuse counts offsets as read that the group does not have to read.
+// excuse marks offsets as read because the group is allowed to skip them.
 func (p *progress) excuse(base, next int64) { p.cover(base, next) }
 
 // cover counts offsets as read.
@@ -198,7 +197,7 @@ func (p *progress) covers(offset int64) bool {
 	})
 }
 
-// ended drops what an end of the process, or of the power, takes along.
+// ended drops the facts that do not survive a process crash or power cut.
 func (g *groups) ended(survives int) {
 	if g == nil {
 		return

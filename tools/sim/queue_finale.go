@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/deadletter"
 )
 
-// calm ends what members do that is not in order.
+// calm stops members from misbehaving.
 func (q *queues) calm() {
 	if q == nil {
 		return
@@ -17,12 +17,12 @@ func (q *queues) calm() {
 	for _, c := range q.all {
 		for _, m := range c.members {
 			m.calm()
-			m.resubscribe() // what it asks for from here on lasts
+			m.resubscribe() // leases requested from now on are long enough
 		}
 	}
 }
 
-// finale holds queue groups to settling every record, once.
+// finale checks that queue groups settle every record, once.
 func (q *queues) finale() {
 	if q == nil || q.world.failed != nil {
 		return
@@ -37,7 +37,7 @@ func (q *queues) finale() {
 	if !q.drain() {
 		return
 	}
-	// What is settled stays so.
+	// Settled records must stay settled.
 	n := w.nodes[0]
 	if q.random.IntN(2) == 0 {
 		n.kill()
@@ -61,11 +61,11 @@ func (q *queues) finale() {
 	}
 }
 
-// windowTime is how long the records of a full window may take, from their leases until the dead
-// ones among them are taken out.
+// windowTime is the time allowed for a full window of records, from lease until the dead ones are
+// removed.
 const windowTime = int64(500e6)
 
-// patience is how long the group may take: through a window of a few records it goes a few at a
+// patience returns the group's deadline. A small window lets it process only a few records at a
 // time.
 func (c *queueGroup) patience() int64 {
 	wait := healTime
@@ -78,7 +78,7 @@ func (c *queueGroup) patience() int64 {
 	return wait
 }
 
-// drain waits until there is nothing to say against any group.
+// drain waits until no group has a problem.
 func (q *queues) drain() bool {
 	w := q.world
 	patience := healTime
@@ -101,7 +101,7 @@ func (q *queues) drain() bool {
 	return false
 }
 
-// look finds what is to be said against the group, until there is nothing.
+// look polls the group and records its problem, until it has none.
 func (c *queueGroup) look() {
 	w := c.world
 	again := func(problem string) {
@@ -135,7 +135,7 @@ func (c *queueGroup) look() {
 	})
 }
 
-// undone says what is left to do in a partition, and has dead records taken out.
+// undone describes a partition's unfinished work, and discards its dead records.
 func (c *queueGroup) undone(l *plog, r *proto.QueuePartition) string {
 	where := fmt.Sprintf("partition %d of %s", l.number, l.topic.name)
 	switch {
@@ -143,7 +143,7 @@ func (c *queueGroup) undone(l *plog, r *proto.QueuePartition) string {
 		return where + ": " + r.Error.Error()
 	case r.Dead > 0 && l.topic.queue.letters &&
 		!(l.world.plan.diskFaults && r.Blockers[0].Reason == "damaged"):
-		// which a failed read was taken for
+		// the exception: a failed read may be mistaken for a corrupt record
 		return fmt.Sprintf("%s has %d dead records although there is a topic for them: %+v", where,
 			r.Dead, r.Blockers)
 	case r.Dead > 0:
@@ -157,7 +157,7 @@ func (c *queueGroup) undone(l *plog, r *proto.QueuePartition) string {
 	return ""
 }
 
-// discard takes dead records out.
+// discard removes dead records.
 func (c *queueGroup) discard(l *plog, r *proto.QueuePartition) {
 	request := &proto.SettleRequest{Group: c.name, TopicID: l.topic.id, Partition: l.number}
 	for i := range r.Blockers {
@@ -178,7 +178,7 @@ func (c *queueGroup) discard(l *plog, r *proto.QueuePartition) {
 	})
 }
 
-// readLetters reads the topic of dead letters and holds each to where it comes from.
+// readLetters reads the dead-letter topic and checks each message against its original.
 func (q *queues) readLetters() bool {
 	w := q.world
 	reader := w.peer("letters", w.nodes[0])
@@ -193,7 +193,7 @@ func (q *queues) readLetters() bool {
 	return w.failed == nil
 }
 
-// readLetter goes on at an offset.
+// readLetter continues reading dead letters at an offset.
 func (q *queues) readLetter(p *peer, l *plog, at int64, done func()) {
 	w := q.world
 	again := func(at int64) { w.after(10e6, func() { q.readLetter(p, l, at, done) }) }
@@ -274,7 +274,7 @@ func (q *queues) letter(l *plog, r *proto.Record, from *deadletter.Provenance) {
 		return
 	}
 	if topics > 1 || s.log.topic.hasNamesake() || s.log.topic.deleting {
-		return // of two topics that have had the name
+		return // two topics have had this name
 	}
 	if want := s.log.number % uint32(len(q.letters.logs)); l.number != want {
 		s.fail("dead letter of record %d lies in partition %d, and belongs into %d", from.Offset,

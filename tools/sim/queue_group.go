@@ -8,43 +8,42 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// queues is the part of a world that has queue groups. As with groups, which seeds have them and
-// what they do comes from random numbers of their own.
+// queues is the queue group part of a world. Like groups, it has its own random stream.
 type queues struct {
 	world   *world
 	random  *rand.Rand
 	all     []*queueGroup
-	letters *topic // that takes dead letters; it is not of the ledger, for the broker writes it
+	letters *topic // the dead-letter topic; not in the ledger, since the broker writes it
 }
 
-// queueShare is one in how many seeds has queue groups.
+// One in queueShare seeds has queue groups.
 const queueShare = 3
 
-// queueRules is how queue groups treat a topic's records.
+// queueRules holds a topic's queue settings.
 type queueRules struct {
-	ready   bool   // the broker has said that it knows them
-	limit   uint32 // deliveries; 0 without one
+	ready   bool   // the broker has confirmed the settings
+	limit   uint32 // maximum deliveries; 0 means unlimited
 	timeout int64
 	window  int
 	relaxed bool
-	letters bool // dead records go to the topic for them
+	letters bool // dead records go to the dead-letter topic
 }
 
-// queueGroup is a queue group as the outside knows it.
+// queueGroup is the clients' view of a queue group.
 type queueGroup struct {
 	world   *world
 	name    string
-	names   []string // of topics that its members want
+	names   []string // topics that its members subscribe to
 	members []*queueMember
 	spawned int
-	rests   bool   // nobody joins
-	made    bool   // somebody has joined since it was deleted last
-	problem string // what is wrong with it, when everything should be right
+	rests   bool   // no new members join
+	made    bool   // a member has joined since the last deletion
+	problem string // why it has not converged after healing
 	peer    *peer
-	poison  int64 // one record in so many is never acked
+	poison  int64 // one in this many records is never acked
 	stands  []*stand
 	byLog   map[*plog]*stand
-	// that a member has asked to lease from, whether or not it ever got a record
+	// The partitions that a member has asked to lease from, even if it got no record.
 	asked map[*plog]bool
 }
 
@@ -56,7 +55,7 @@ func (w *world) newQueues(seed uint64, forced bool) *queues {
 	return q
 }
 
-// begin makes the topic of dead letters and the groups.
+// begin creates the dead-letter topic and the groups.
 func (q *queues) begin() {
 	if q == nil {
 		return
@@ -92,7 +91,7 @@ func (q *queues) between(least, most int64) int64 {
 	return least + q.random.Int64N(max(1, most-least))
 }
 
-// rule sets how topics are treated, each once, before anybody leases from them.
+// rule applies each topic's queue settings once, before any member leases from it.
 func (q *queues) rule() {
 	w := q.world
 	for _, t := range w.topics {
@@ -130,7 +129,7 @@ func (q *queues) rule() {
 	w.after(20e6, q.rule)
 }
 
-// wants says whether the group reads a topic.
+// wants reports whether the group reads a topic.
 func (c *queueGroup) wants(t *topic) bool { return slices.Contains(c.names, t.name) }
 
 // wanted are the partitions that the group leases from.
@@ -143,7 +142,7 @@ func (c *queueGroup) wanted() (logs []*plog) {
 	return logs
 }
 
-// of is how the group stands in a log.
+// of returns the group's tracked state in a log.
 func (c *queueGroup) of(l *plog) *stand {
 	s := c.byLog[l]
 	if s == nil {
@@ -161,7 +160,7 @@ func (c *queueGroup) fail(format string, args ...any) {
 	c.world.fail("queue group %s: "+format, append([]any{c.name}, args...)...)
 }
 
-// churn does something to the group.
+// churn applies a random action to the group.
 func (c *queueGroup) churn() {
 	w := c.world
 	r := w.queues.random
@@ -191,7 +190,7 @@ func (c *queueGroup) churn() {
 			m.peer.wire.reset()
 		}
 	case 11:
-		m.epoch = 0 // it joins again, under its id
+		m.epoch = 0 // rejoin with the same ID
 	case 12, 13, 14, 15:
 		c.describe(nil)
 	case 16, 17:
@@ -227,7 +226,7 @@ func (c *queueGroup) spawn() *queueMember {
 	return m
 }
 
-// request sends a command about the group, when the connection takes it.
+// request sends a group command once the connection has room.
 func (c *queueGroup) request(m proto.Message, done func(proto.Message, *proto.Error)) {
 	if !c.peer.room(2048) {
 		done(nil, nil)
@@ -236,7 +235,7 @@ func (c *queueGroup) request(m proto.Message, done func(proto.Message, *proto.Er
 	c.peer.ask(m, done)
 }
 
-// describe asks how the group stands in its partitions; then gets nil when that was not answered.
+// describe fetches the group's state in its partitions. then receives nil if there is no response.
 func (c *queueGroup) describe(then func(logs []*plog, items []proto.QueuePartition)) {
 	m := &proto.DescribeQueueRequest{Group: c.name}
 	var logs []*plog
@@ -270,7 +269,7 @@ func (c *queueGroup) describe(then func(logs []*plog, items []proto.QueuePartiti
 	})
 }
 
-// ask observes the low offsets as committed ones.
+// ask fetches the committed offsets, and checks them as the group's low offsets.
 func (c *queueGroup) ask(then func(*proto.FetchOffsetsResponse)) {
 	m := &proto.FetchOffsetsRequest{Group: c.name}
 	var asked []*stand
@@ -298,25 +297,24 @@ func (c *queueGroup) ask(then func(*proto.FetchOffsetsResponse)) {
 	})
 }
 
-// loose says whether the group may be forgotten at any time that it is without members.
+// loose reports whether the broker may drop the group whenever it is empty.
 func (c *queueGroup) loose() bool {
 	g := c.world.groups
 	return g != nil && g.retention > 0
 }
 
-// inTheAir is how long what was sent before may still be on its way: connections do not read for a
-// while.
+// inTheAir is how long earlier requests may stay in flight, given that connections can stall.
 const inTheAir = int64(4e9)
 
-// doubt begins a time in which nothing counts.
+// doubt suspends the checks.
 func (c *queueGroup) doubt() {
 	for _, s := range c.stands {
 		s.doubt()
 	}
 }
 
-// trustLater ends it when the last of what may be under way has arrived. Members begin anew, so
-// that what they get under older credit is not taken for new.
+// trustLater resumes the checks once everything in flight has arrived. Members start over, so that
+// deliveries under old credit are not mistaken for new ones.
 func (c *queueGroup) trustLater(wait int64) {
 	eras := 0
 	for _, s := range c.stands {
@@ -327,7 +325,7 @@ func (c *queueGroup) trustLater(wait int64) {
 			eras -= s.eras
 		}
 		if eras != 0 {
-			return // another one has begun
+			return // the checks were suspended again
 		}
 		for _, s := range c.stands {
 			if !c.loose() {
@@ -340,11 +338,11 @@ func (c *queueGroup) trustLater(wait int64) {
 	})
 }
 
-// seek sets the group to another place, under a fence.
+// seek resets the group's offsets, under a fence.
 func (c *queueGroup) seek(force bool) {
 	w := c.world
 	if !c.made || c.rests || w.healed || c.loose() {
-		return // a fence would make the group, and not a queue group
+		return // a fence would create the group, but not as a queue group
 	}
 	c.request(&proto.FenceGroupRequest{Group: c.name, Force: force},
 		func(m proto.Message, e *proto.Error) {
@@ -388,7 +386,7 @@ func (c *queueGroup) seek(force bool) {
 		})
 }
 
-// disband has all members leave, deletes the group, and has others begin it anew.
+// disband makes all members leave, deletes the group, and recreates it with new members.
 func (c *queueGroup) disband() {
 	if c.rests || c.world.healed {
 		return
@@ -400,7 +398,7 @@ func (c *queueGroup) disband() {
 	c.world.after(c.world.queues.between(50e6, 600e6), func() { c.delete(0) })
 }
 
-// delete insists until it is answered.
+// delete retries until it gets a response.
 func (c *queueGroup) delete(tries int) {
 	w := c.world
 	c.doubt()

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// queueMember is a member of a queue group: it joins, leases from what it is given, and settles
-// record by record, or does not. It may sleep for longer than its leases last, and go on as if
-// nothing had happened.
+// queueMember is a queue group member: it joins, leases from its assigned partitions, and settles
+// records individually or not at all. It may sleep until its leases have expired and then continue
+// as a zombie.
 type queueMember struct {
 	world   *world
 	group   *queueGroup
@@ -18,25 +18,25 @@ type queueMember struct {
 	id      string
 	session int64
 	pace    int64
-	timeout int64 // of leases; 0 the topic's
-	sleeps  int64 // until
+	timeout int64 // lease timeout; 0 uses the topic's
+	sleeps  int64 // wake-up time
 
-	epoch    int64 // of the membership; 0 none
+	epoch    int64 // membership epoch; 0 if not a member
 	joining  bool
 	beating  bool
 	nextBeat int64
 	applied  int64
 	given    []queueShareOf // as assigned
 
-	name      uint64          // of the subscription; 0 none
-	as        string          // the member\'s id when it was made
-	changing  bool            // a LEASE is under way
+	name      uint64          // subscription ID; 0 if none
+	as        string          // the member's ID when it subscribed
+	changing  bool            // a LEASE is in flight
 	has       map[*plog]int64 // the owner epoch under which it leases
-	lengths   map[*plog]int64 // how long its leases last; asked for with the partition
+	lengths   map[*plog]int64 // lease duration requested for each partition
 	creditMax int64
 	granted   []grant
-	credit    int64 // granted together
-	got       int64 // records leased together
+	credit    int64 // total credit granted
+	got       int64 // total records leased
 
 	work     []*delivery
 	settling int
@@ -52,12 +52,12 @@ type queueShareOf struct {
 	epoch  int64
 }
 
-// grant is credit: the records up to a number may be leased since a time.
+// grant records that credit up to a total number of records was available from a given time.
 type grant struct {
 	upTo, at int64
 }
 
-// length is how long leases last that the member asks for now.
+// length returns the lease duration that the member currently requests.
 func (m *queueMember) length(l *plog) int64 {
 	if m.timeout > 0 {
 		return m.timeout
@@ -76,7 +76,7 @@ func (m *queueMember) tick() {
 	})
 }
 
-// run does what is due.
+// run performs the actions that are due.
 func (m *queueMember) run() {
 	defer m.tick()
 	w := m.world
@@ -104,18 +104,18 @@ func (m *queueMember) run() {
 	m.settle()
 }
 
-// cut is the loss of the connection: leases go back, and what is under way gets no answer.
+// cut handles a lost connection: leases are released, and requests in flight get no response.
 func (m *queueMember) cut() {
 	m.joining, m.beating, m.changing = false, false, false
 	m.settling = 0
 	m.forgetSubscription()
 	r := m.world.queues.random
-	// else it would mean a later delivery of the same number
+	// otherwise it would refer to a later delivery with the same attempt number
 	late := slices.DeleteFunc(m.work, func(d *delivery) bool {
 		return d.stand.log.topic.queue.relaxed
 	})
 	m.work = nil
-	if len(late) > 0 && r.IntN(3) == 0 { // it does not know, and settles over the next connection
+	if len(late) > 0 && r.IntN(3) == 0 { // unaware of the loss, it settles on the next connection
 		m.work = late[:min(len(late), 5)]
 	}
 }
@@ -186,7 +186,7 @@ func (m *queueMember) beat() {
 	})
 }
 
-// told takes an assignment.
+// told applies an assignment.
 func (m *queueMember) told(a *proto.GroupAssignment) {
 	if a.Version < m.applied {
 		return
@@ -199,7 +199,7 @@ func (m *queueMember) told(a *proto.GroupAssignment) {
 	}
 }
 
-// resubscribe ends the subscription: its leases go back.
+// resubscribe ends the subscription, which releases its leases.
 func (m *queueMember) resubscribe() {
 	if m.name == 0 || m.changing || m.peer.wire == nil {
 		return
@@ -213,11 +213,11 @@ func (m *queueMember) resubscribe() {
 			m.changing = false
 		})
 	m.forgetSubscription()
-	// it settles some all the same
+	// it still settles some of them
 	m.work = m.work[:min(len(m.work), m.world.queues.random.IntN(3))]
 }
 
-// subscribe leases from what the member has been given, and gives credit.
+// subscribe leases from the member's assigned partitions, and grants credit.
 func (m *queueMember) subscribe() {
 	w := m.world
 	if m.name != 0 && m.as != m.id {
@@ -250,7 +250,7 @@ func (m *queueMember) subscribe() {
 		adding = append(adding, l)
 		m.has[l], m.lengths[l] = g.epoch, m.length(l)
 	}
-	for _, t := range w.topics { // in an order that is the same each time
+	for _, t := range w.topics { // in a deterministic order
 		for _, l := range t.logs {
 			if _, ok := m.has[l]; ok && !wanted[l] {
 				request.Remove = append(request.Remove,
@@ -303,7 +303,7 @@ func (m *queueMember) subscribe() {
 	}
 }
 
-// notLeased takes that a partition gives nothing, or no more.
+// notLeased handles a partition that refuses or stops leasing.
 func (m *queueMember) notLeased(r *proto.PartitionError) {
 	m.lostPartition(r.TopicID, r.Partition, &r.Error)
 }
@@ -329,7 +329,7 @@ func (m *queueMember) lostPartition(topic [16]byte, number uint32, e *proto.Erro
 			l.fail("the topic is not known any more: %v", e)
 		}
 	case proto.CodeStaleEpoch, proto.CodeUnknownGroup:
-		// it was sought, or the group has gone; a heartbeat tells what to do
+		// the group was reset or deleted; the next heartbeat shows which
 		m.nextBeat = 0
 	case proto.CodeCorruptRecord:
 		w.corrupt(l, e)
@@ -338,11 +338,11 @@ func (m *queueMember) lostPartition(topic [16]byte, number uint32, e *proto.Erro
 	}
 }
 
-// leased takes a push.
+// leased handles a LEASED push.
 func (m *queueMember) leased(id uint64, p *proto.LeasedPush) {
 	w := m.world
 	if id != m.name {
-		return // of one that was left
+		return // from an earlier subscription
 	}
 	l := w.logOf(p.TopicID, p.Partition)
 	if p.Error != nil {
@@ -390,12 +390,12 @@ func (m *queueMember) leased(id uint64, p *proto.LeasedPush) {
 		}
 	}
 	if l.topic.queue != nil && !l.topic.queue.relaxed && !l.topic.shaky() {
-		// its delivery was counted behind it
+		// its delivery count was written after it
 		l.written(proto.DurabilitySync, last)
 	}
 }
 
-// since is no later than when the n-th record was leased.
+// since returns a lower bound on when the n-th record was leased.
 func (m *queueMember) since(n int64) int64 {
 	for len(m.granted) > 1 && m.granted[0].upTo < n {
 		m.granted = m.granted[1:]
@@ -406,7 +406,7 @@ func (m *queueMember) since(n int64) int64 {
 // contents are batches that came with leases.
 type contents []entry
 
-// contents takes batches, which may have gaps between them.
+// contents parses leased batches, which may have gaps between them.
 func (p *plog) contents(b []byte) (list contents) {
 	for last := int64(-1); len(b) > 0; {
 		batch, rest, err := proto.NextBatch(b)
@@ -431,7 +431,7 @@ func (p *plog) contents(b []byte) (list contents) {
 	return list
 }
 
-// recogniseCut finds the batch that a broker has left records out of.
+// recogniseCut finds the original of a batch from which the broker omitted records.
 func (p *plog) recogniseCut(cut proto.Batch) *attempt {
 	var it proto.RecordIterator
 	if it.Reset(cut, 64<<20) != nil {
@@ -469,14 +469,14 @@ func (c contents) at(offset int64) *attempt {
 	return nil
 }
 
-// poisoned says whether the group never acks a record.
+// poisoned reports whether the group never acks a record.
 func (c *queueGroup) poisoned(d *delivery) bool {
 	rules := d.stand.log.topic.queue
 	return (d.passage.offset+int64(d.stand.log.number))%c.poison == 0 &&
 		(rules.limit > 0 || !c.world.healed)
 }
 
-// decide chooses what becomes of a record; false: it is at work.
+// decide chooses a record's outcome. It returns false if the record is still being processed.
 func (m *queueMember) decide(d *delivery) (proto.Settlement, int64, bool) {
 	r := m.world.queues.random
 	if m.group.poisoned(d) {
@@ -506,7 +506,7 @@ func (m *queueMember) decide(d *delivery) (proto.Settlement, int64, bool) {
 	return 0, 0, false
 }
 
-// settle tells what became of some records of one partition.
+// settle sends the outcomes of some records of one partition.
 func (m *queueMember) settle() {
 	if len(m.work) == 0 || m.settling > 2 || !m.peer.room(4096) {
 		return
@@ -592,7 +592,7 @@ func (m *queueMember) settle() {
 	})
 }
 
-// unsettled takes that outcomes were refused as a whole.
+// unsettled handles a SETTLE that was rejected as a whole.
 func (m *queueMember) unsettled(s *stand, e *proto.Error) {
 	switch {
 	case passing(e) || e.Code == proto.CodeUnknownGroup || e.Code == proto.CodeStaleEpoch:
@@ -602,16 +602,16 @@ func (m *queueMember) unsettled(s *stand, e *proto.Error) {
 	}
 }
 
-// calm ends what is not in order.
+// calm stops the member from misbehaving.
 func (m *queueMember) calm() {
-	m.session, m.pace, m.sleeps, m.timeout = 20e9, 10e6, 0, 2e9 // what it gets it settles in time
+	m.session, m.pace, m.sleeps, m.timeout = 20e9, 10e6, 0, 2e9 // it settles every delivery in time
 	m.creditMax = 40
 	if m.peer.wire != nil {
 		m.peer.wire.resume()
 	}
 }
 
-// leave ends the membership in peace.
+// leave leaves the group gracefully.
 func (m *queueMember) leave() {
 	m.leaving = true
 	if m.epoch == 0 && !m.joining {
@@ -633,7 +633,7 @@ func (m *queueMember) sayGoodbye() {
 		})
 }
 
-// vanish is a process that ends without a word.
+// vanish simulates a process that exits without leaving the group.
 func (m *queueMember) vanish() {
 	if m.gone {
 		return

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto/reply"
 )
 
-// requestRun is a run, on one node or several, in which requesters share a topic of replies and a
-// queue group answers them, both by the Go client's package reply. request_audit.go checks them.
+// requestRun tests request/reply on one or more nodes. Requesters share a reply topic and a queue
+// group responds, both using the Go client's reply package. The checks are in request_audit.go.
 type requestRun struct {
 	*requestLedger
 	replies    *clusterTopic
@@ -36,7 +36,7 @@ func (w *world) runRequests() {
 	r := &requestRun{requestLedger: newRequestLedger(c, c.queues[0]), replies: replies}
 	r.group.handle = r.respond
 	for _, h := range replies.partitions {
-		h.inspect = func(proto.Batch) {} // for the readers that faults bring along
+		h.inspect = func(proto.Batch) {} // for the readers that faults add
 		r.responders = append(r.responders, c.newOutbox(h))
 	}
 	for i := range int64(3) {
@@ -140,7 +140,7 @@ type outbox struct {
 	stored  []func(offset int64)
 }
 
-// outboxBatchMax records fit the smallest window of a connection.
+// A batch of outboxBatchMax records fits in the smallest connection window.
 const outboxBatchMax = 32
 
 func (c *cluster) newOutbox(h *history) *outbox {

@@ -10,10 +10,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto/reply"
 )
 
-// servedMin is how many replies in time each requester has to get once the faults have ended.
+// servedMin is how many timely replies each requester must get after the faults end.
 const servedMin = 5
 
-// call is what is known of one request. Times are of the right wall clock.
+// call tracks one request. Times use the true wall clock.
 type call struct {
 	text             string // its value, which is its number
 	requester        int
@@ -28,7 +28,7 @@ type call struct {
 	outcome     string
 }
 
-// patient says that it does not expire in the run.
+// patient reports whether the request outlasts the run without expiring.
 func (k *call) patient() bool { return k.deadline-k.sentAt == never }
 
 func (k *call) String() string {
@@ -78,8 +78,8 @@ func (l *requestLedger) shown(r *proto.Record) {
 	}
 }
 
-// leased goes by the earliest moment at which the broker can have decided: what is late on a
-// connection accuses nobody.
+// leased checks a delivery against the earliest time at which the broker could have leased it, so
+// network delays cannot cause false failures.
 func (l *requestLedger) leased(w *worker, p *peer, r proto.LeasedRange) {
 	for offset := r.BaseOffset; offset < r.NextOffset; offset++ {
 		k := l.at[offset]
@@ -121,7 +121,7 @@ func (l *requestLedger) stalled() string {
 	return ""
 }
 
-// unanswered names a request that is not stored, or whose outcome is still to come.
+// unanswered describes a request that is not yet stored or has no outcome yet.
 func (l *requestLedger) unanswered() string {
 	for _, k := range l.calls {
 		if k.offset < 0 || k.outcome == "" && (k.replyStored || !k.patient()) {
@@ -131,7 +131,7 @@ func (l *requestLedger) unanswered() string {
 	return ""
 }
 
-// audit wants a request that has not expired answered, or a dead letter.
+// audit checks that every unexpired request got a reply or was dead-lettered.
 func (l *requestLedger) audit() {
 	for _, k := range l.calls {
 		if t := l.group.task(k.offset); k.outcome == "" && t.letters == 0 && !l.group.unread {

@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// options are what is said of runs beside their seeds.
+// options configure runs, apart from their seeds.
 type options struct {
 	loud    bool
 	grouped bool     // every run has groups
-	queued  bool     // and queue groups
-	ordered bool     // runs are about the settings of a queue group
+	queued  bool     // every run has queue groups
+	ordered bool     // runs test queue group settings
 	kafka   bool     // a cluster also has Kafka clients
 	faulty  bool     // messages between shards are lost, doubled and delayed
-	nodes   int      // more than one are a cluster
-	only    []string // the kinds of faults that it may have; nil: all
+	nodes   int      // more than one makes a cluster
+	only    []string // allowed fault kinds; nil allows all
 
-	scheduled  bool // runs are about scheduled messages
-	attributes bool // runs are about ids and expiry
-	requests   bool // runs are about requests and replies
-	jobs       bool // runs are about idle queue groups, retention, replays and snoozes
+	scheduled  bool // runs test scheduled messages
+	attributes bool // runs test deduplication and expiry
+	requests   bool // runs test request/reply
+	jobs       bool // runs test idle queue groups, retention, replays and snoozes
 }
 
-// runner runs worlds, each on one goroutine, some at a time.
+// runner runs several worlds in parallel, each on one goroutine.
 type runner struct {
 	options
 	first   uint64
@@ -36,7 +36,7 @@ type runner struct {
 	each    func(outcome)
 }
 
-// outcome is what a run came to.
+// outcome is the result of a run.
 type outcome struct {
 	seed   uint64
 	failed error
@@ -47,7 +47,7 @@ type outcome struct {
 	faults injected
 }
 
-// simulate is one run. A panic of the broker is a failure as any other.
+// simulate executes one run. A broker panic counts as an ordinary failure.
 func simulate(seed uint64, of options) (o outcome) {
 	w := newWorld(seed, of)
 	o.seed = seed
@@ -65,7 +65,7 @@ func simulate(seed uint64, of options) (o outcome) {
 	return o
 }
 
-// run does all runs, or those before the first failure.
+// run executes all runs, stopping at the first failure.
 func (r *runner) run() {
 	var next atomic.Int64
 	var broken atomic.Bool
@@ -95,7 +95,7 @@ func (r *runner) run() {
 type report struct {
 	out    io.Writer
 	last   bool
-	how    string // further flags of the runs
+	how    string // the runs' extra flags
 	began  time.Time
 	runs   int
 	failed int

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// scheduleRun is a run, on one node or several, in which messages are scheduled and cancelled, and
-// schedules recur. Its scheduleLedger says what readers may see.
+// scheduleRun tests scheduled messages, cancellation and recurring schedules on one or more nodes.
+// The checks are in scheduleLedger.
 type scheduleRun struct {
 	*cluster
 	ledger     scheduleLedger
@@ -39,7 +39,8 @@ func (w *world) runSchedules() {
 	if w.cluster == nil {
 		w.faults.begin()
 	} else {
-		// Clocks are set here, and the readers that come with failed reads know no schedules.
+		// This run sets the clocks itself, and the readers added by read faults don't understand
+		// schedules.
 		c.kinds = append(slices.DeleteFunc(c.kinds, func(f clusterFault) bool {
 			return f.name == "clock" || f.name == "date" || f.name == "read" ||
 				f.name == "exchange" && s.ledger.skew == 0
@@ -184,7 +185,7 @@ func (s *scheduleRun) finale() {
 		r.atEnd = false
 	}
 	s.readAll(s.readers)
-	s.calm = false // schedules still recur, so a leader may stop with what it cannot commit
+	s.calm = false // schedules still recur, so a leader may stop with uncommitted batches
 	if s.shutDown(); s.world.cluster != nil {
 		s.verifyFolders()
 	}

@@ -7,29 +7,29 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// scheduleLedger holds scheduled messages to their promises: never early, never lost, never twice,
-// never after a cancel that came in time, and in the order of their times while clocks agree.
+// scheduleLedger checks that scheduled messages are never early, lost, duplicated or delivered
+// after a timely cancel, and that they arrive in due order while the clocks agree.
 type scheduleLedger struct {
 	*world
-	skew     int64 // by how much the clock of a node may be wrong
+	skew     int64 // maximum error of a node's clock
 	sent     []*scheduledMessage
-	recurred [3]int64 // by proto.CatchUp: the newest time of that schedule, milliseconds
+	recurred [3]int64 // by proto.CatchUp: that schedule's latest due time, in ms
 }
 
 type scheduledMessage struct {
 	key, id               string
-	earliest              int64 // by the right clock, at which any node may take it for due
+	earliest              int64 // earliest true time at which any node may consider it due
 	acked, shown          bool
 	mayBeGone, mustBeGone bool // by a cancel
 }
 
-// scheduledPerKey messages in a row have one key.
+// Each run of scheduledPerKey consecutive messages shares a key.
 const scheduledPerKey = 4
 
 func (l *scheduleLedger) newMessage(wait int64) *proto.Record {
 	number, now := len(l.sent), l.clock.Now()
 	m := &scheduledMessage{key: fmt.Sprint(number / scheduledPerKey), id: fmt.Sprint(number)}
-	if number%scheduledPerKey > 0 { // a cancel of its key may still be on its way
+	if number%scheduledPerKey > 0 { // a cancel of its key may still be in flight
 		m.mayBeGone = l.sent[number-1].mayBeGone
 	}
 	a := proto.Attributes{ID: []byte(m.id)}
@@ -46,7 +46,7 @@ func (l *scheduleLedger) newMessage(wait int64) *proto.Record {
 	return &proto.Record{Key: []byte(m.key), Value: value, Headers: a.AppendHeaders(nil, nil)}
 }
 
-// newCancel chooses what to cancel; answered is to be called when that is acknowledged.
+// newCancel chooses the messages to cancel. Call answered when the cancel is acknowledged.
 func (l *scheduleLedger) newCancel() (match proto.ScheduledMatch, answered func()) {
 	chosen := pick(l.world, l.sent...)
 	if match.ByID, match.Value = l.chance(2), []byte(chosen.key); match.ByID {
@@ -67,7 +67,7 @@ func (l *scheduleLedger) newCancel() (match proto.ScheduledMatch, answered func(
 	}
 }
 
-// shown takes each record of a partition once, in order. newest is the time of the one before.
+// shown checks each record of a partition once, in order. newest is the previous record's time.
 func (l *scheduleLedger) shown(h *history, r *proto.Record, newest *int64) {
 	l.counts.shown++
 	if len(r.Value) == 1 {
@@ -90,7 +90,7 @@ func (l *scheduleLedger) shown(h *history, r *proto.Record, newest *int64) {
 	}
 }
 
-// recurs takes a message of a schedule for every second.
+// recurs checks a message from a schedule that fires every second.
 func (l *scheduleLedger) recurs(h *history, catchUp proto.CatchUp, due int64) {
 	before := l.recurred[catchUp]
 	if due%1000 != 0 || due <= before || l.clock.Now()+l.skew < due*1e6 ||
@@ -100,7 +100,7 @@ func (l *scheduleLedger) recurs(h *history, catchUp proto.CatchUp, due int64) {
 	l.recurred[catchUp] = due
 }
 
-// missing wants every message, and every schedule up to a time.
+// missing describes a missing message, or a schedule that has not fired up to until.
 func (l *scheduleLedger) missing(until int64) string {
 	for catchUp, newest := range l.recurred {
 		if newest*1e6 < until {

@@ -6,67 +6,67 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// stand is what the outside knows of how a queue group stands in a partition. Attempts order the
-// deliveries of a record, and lives those that a crash of the node has parted; times are needed
-// only where somebody certainly has a lease.
+// stand is the clients' view of a queue group in one partition. A record's deliveries are ordered
+// by attempt, and by node life across crashes. Times matter only when a member is certain to hold a
+// lease.
 type stand struct {
 	group   *queueGroup
 	log     *plog
 	records map[int64]*passage
-	low     int64 // the highest that was told
+	low     int64 // the highest low offset reported
 
-	// since: what was granted or sent before does not count. A seek, or the end of the group,
-	// begins all anew, and while one is in the air nothing counts.
+	// Anything granted or sent before since is ignored. A seek or group deletion resets the state,
+	// and checks are suspended while one is in flight.
 	since  int64
-	eras   int   // how often that happened
-	passed int64 // everything below may have been passed over by a seek
+	eras   int   // number of resets
+	passed int64 // a seek may have skipped anything below this
 }
 
-// passage is what became of one record.
+// passage tracks the deliveries and outcome of one record.
 type passage struct {
 	offset     int64
 	content    *attempt // the batch that it came in
 	deliveries []*delivery
 
-	acks, rejects int // that were sent, and not refused
+	acks, rejects int // sent and not rejected by the broker
 	ended         bool
-	endAttempt    uint32 // in which it ended
+	endAttempt    uint32 // the attempt in which it ended
 	endLife       int
 	ackedBy       *delivery
-	nackAttempt   uint32 // of the last NACK that was answered
-	notBefore     int64  // what comes after it, comes then
-	letters       int    // dead letters of it that were found
+	nackAttempt   uint32 // the attempt of the last confirmed NACK
+	notBefore     int64  // earliest redelivery after that NACK
+	letters       int    // dead letters found for it
 }
 
-// delivery is a record that a member was sent.
+// delivery is a record sent to a member.
 type delivery struct {
 	member    *queueMember
 	stand     *stand
 	passage   *passage
 	attempt   uint32
-	from      int64 // it was leased no sooner
+	from      int64 // earliest possible start of the lease
 	arrived   int64
-	length    int64 // of the lease
-	until     int64 // it lasts at least so long, while the connection does
+	length    int64 // lease duration
+	until     int64 // earliest lease expiry, while the connection lasts
 	wire      *wire
-	id        string    // under which the member leased it
-	life      int       // of the node that sent it
+	id        string    // the member ID used for the lease
+	life      int       // the life of the node that sent it
 	told      bool      // an outcome was sent
 	extension *settling // the last one that was sent
-	release   bool      // and that was to take the delivery back
-	void      bool      // a lease that this is not: it came late, or is over
+	release   bool      // that outcome was a release
+	void      bool      // not a valid lease: it arrived late or has ended
 }
 
 func (s *stand) fail(format string, args ...any) {
 	s.log.fail("queue group %s: "+format, append([]any{s.group.name}, args...)...)
 }
 
-// doubt begins a time in which nothing counts, until trust. What was known is forgotten.
+// doubt suspends the checks until trust is called, and discards the tracked state.
 func (s *stand) doubt() {
 	s.eras++
 	s.since = math.MaxInt64
 	s.low = -1
-	for _, p := range s.records { // that it was acked stays an answer to who asks what became of it
+	for _, p := range s.records { // keep the acks, which the audit still needs
 		p.ended, p.ackedBy, p.nackAttempt, p.notBefore = false, nil, 0, 0
 		for _, d := range p.deliveries {
 			d.void = true
@@ -75,13 +75,13 @@ func (s *stand) doubt() {
 	}
 }
 
-// trust ends it: what is granted or sent from now on counts.
+// trust resumes the checks for everything granted or sent from now on.
 func (s *stand) trust() { s.since = s.group.world.clock.monotonic }
 
-// sure says whether the broker certainly knows of the lease at this moment, and of no outcome.
+// sure reports whether the broker is certain to have the lease now, with no outcome.
 func (d *delivery) sure() bool { return !d.told && d.lasts() }
 
-// lasts says whether the lease is certainly not over, but for an outcome that was sent.
+// lasts reports whether the lease is certainly still valid, ignoring any outcome sent.
 func (d *delivery) lasts() bool {
 	w, l, n := d.stand.group.world, d.stand.log, d.member.peer.node
 	return !d.void && d.from > d.stand.since && w.clock.monotonic < d.until &&
@@ -91,8 +91,7 @@ func (d *delivery) lasts() bool {
 		!l.topic.deleting && d.passage.offset >= l.trimmedTo && !l.topic.forgets
 }
 
-// of is the passage of a record. What stands at its offset may have been lost, and be another
-// record now.
+// of returns a record's passage. The record at an offset may have been lost and replaced.
 func (s *stand) of(offset int64, content *attempt) *passage {
 	p := s.records[offset]
 	if p == nil || p.content != content && content != nil && p.content != nil {
@@ -105,7 +104,7 @@ func (s *stand) of(offset int64, content *attempt) *passage {
 	return p
 }
 
-// delivered takes a record that a member was sent. It is nil when nothing can be said of it.
+// delivered checks a record sent to a member. It returns nil if the delivery cannot be checked.
 func (s *stand) delivered(m *queueMember, offset int64, content *attempt, attempt uint32, from,
 	length int64) *delivery {
 	now := s.group.world.clock.monotonic
@@ -121,7 +120,7 @@ func (s *stand) delivered(m *queueMember, offset int64, content *attempt, attemp
 	if d.wire != nil {
 		d.life = d.wire.life
 	}
-	if from <= s.since { // it may be of the time before a seek
+	if from <= s.since { // it may predate a seek
 		return d
 	}
 	if p.ended && d.after(p.endAttempt, p.endLife) {
@@ -148,7 +147,7 @@ func (s *stand) delivered(m *queueMember, offset int64, content *attempt, attemp
 			}
 		}
 		switch {
-		case !d.after(o.attempt, o.life): // this one comes late
+		case !d.after(o.attempt, o.life): // this delivery arrived late
 			d.void = true
 		case o.sure():
 			s.fail("record %d is delivered to %s in attempt %d, and %s has had it in attempt %d since %d us and for %d more",
@@ -167,22 +166,22 @@ func (s *stand) delivered(m *queueMember, offset int64, content *attempt, attemp
 	return d
 }
 
-// after says whether a delivery was granted behind one of that attempt and life.
+// after reports whether d was granted after a delivery with the given attempt and life.
 func (d *delivery) after(attempt uint32, life int) bool {
 	return d.life > life || d.life == life && d.attempt >= attempt
 }
 
 // settling is one range of a SETTLE that was sent.
 type settling struct {
-	deliveries []*delivery // of the records of the range, in their order
+	deliveries []*delivery // one for each record of the range, in order
 	settled    proto.Settlement
 	delay      int64 // nanoseconds
 	sent       int64
-	life       int    // of the node that it was sent to
-	sure       []bool // when it was sent: whether the broker certainly knew of the lease
+	life       int    // the life of the node that it was sent to
+	sure       []bool // whether each lease was certainly valid at send time
 }
 
-// sends notes an outcome on its way.
+// sends records that an outcome is in flight.
 func (o *settling) sends(now int64) {
 	o.sent = now
 	for _, d := range o.deliveries {
@@ -195,14 +194,14 @@ func (o *settling) sends(now int64) {
 		case proto.SettlementRelease:
 			d.release = true
 		case proto.SettlementExtend:
-			d.until, d.extension = min(d.until, now+o.length(d)), o // it may be a shorter one
+			d.until, d.extension = min(d.until, now+o.length(d)), o // the new lease may be shorter
 			continue
 		}
 		d.told = true
 	}
 }
 
-// length is what an EXTEND makes of a lease.
+// length returns the lease duration after an EXTEND.
 func (o *settling) length(d *delivery) int64 {
 	if o.delay > 0 {
 		return o.delay
@@ -210,7 +209,7 @@ func (o *settling) length(d *delivery) int64 {
 	return d.length
 }
 
-// answered takes what the broker says of it: all of it took effect, or none, or it cannot be told
+// answered handles the broker's response: all outcomes took effect, none did, or it is unknown
 // which.
 func (o *settling) answered(records uint32, lost bool) {
 	if int(records) > len(o.deliveries) || lost == (int(records) == len(o.deliveries)) {
@@ -228,14 +227,15 @@ func (o *settling) answered(records uint32, lost bool) {
 	}
 }
 
-// took takes that an outcome took effect for a record.
+// took records that an outcome took effect for a record.
 func (o *settling) took(d *delivery) {
 	s, p := d.stand, d.passage
 	if d.from <= s.since || o.sent <= s.since {
 		return
 	}
 	rules := s.log.topic.queue
-	for _, other := range p.deliveries { // what nobody has had since is still the member's
+	// a record not redelivered since still belongs to the member
+	for _, other := range p.deliveries {
 		if other.life == d.life && other.attempt > d.attempt && other.arrived < o.sent &&
 			!other.release {
 			s.fail("record %d is settled by %s in attempt %d, and %s had got it in attempt %d before",
@@ -255,7 +255,7 @@ func (o *settling) took(d *delivery) {
 		p.nackAttempt = max(p.nackAttempt, d.attempt)
 		p.notBefore = max(p.notBefore, o.sent+o.delay)
 	case proto.SettlementExtend:
-		if d.extension == o { // else a later one says how long it lasts
+		if d.extension == o { // otherwise a later EXTEND sets the duration
 			d.until = max(d.until, o.sent+o.length(d))
 		}
 	}
@@ -264,7 +264,7 @@ func (o *settling) took(d *delivery) {
 	}
 }
 
-// refused takes that the lease was not the member's any more.
+// refused handles an outcome rejected because the member no longer held the lease.
 func (o *settling) refused(d *delivery, sure bool) {
 	s, p := d.stand, d.passage
 	switch o.settled {
@@ -280,7 +280,7 @@ func (o *settling) refused(d *delivery, sure bool) {
 	d.void = true
 }
 
-// standing is what was known when a question was asked.
+// standing is a snapshot of the known state when a request was sent.
 type standing struct {
 	low  int64
 	eras int
@@ -289,7 +289,7 @@ type standing struct {
 
 func (s *stand) standing() standing { return standing{s.low, s.eras, s.log.promised()} }
 
-// observeLow takes a low offset that an answer told.
+// observeLow checks the low offset in a response.
 func (s *stand) observeLow(low int64, then standing) {
 	if s.eras != then.eras || s.since == math.MaxInt64 {
 		return
@@ -311,7 +311,7 @@ func (s *stand) observeLow(low int64, then standing) {
 	s.low = max(s.low, low)
 }
 
-// described takes a description.
+// described checks the broker's description of the partition.
 func (s *stand) described(r *proto.QueuePartition, then standing) {
 	s.log.bounds(-1, r.HighWatermark, then.logs)
 	if r.HighOffset < r.LowOffset || r.WindowRecords > uint64(r.HighOffset-r.LowOffset) ||
@@ -329,13 +329,13 @@ func (s *stand) described(r *proto.QueuePartition, then standing) {
 			s.fail("record %d is said to hold the low offset %d", b.Offset, r.LowOffset)
 		}
 	}
-	if r.Dead == 0 { // else it is that of a dead record, and the group has come further
+	if r.Dead == 0 { // otherwise it is a dead record's offset, and the group is further on
 		s.observeLow(r.LowOffset, then)
 	}
 }
 
-// audit holds the group to what became of each record of a topic that never loses any: somebody
-// acked it, or it is a dead letter, once, or was a dead record that was taken out.
+// audit checks each record of a topic that never loses records: it was acked, dead-lettered once,
+// or discarded as a dead record.
 func (s *stand) audit() {
 	l := s.log
 	if l.reading == nil {
@@ -349,7 +349,7 @@ func (s *stand) audit() {
 			p := s.records[o]
 			switch {
 			case l.topic.hasNamesake() && l.topic.queue.letters && (p == nil || p.acks == 0):
-				// letters of the two are not told apart
+				// dead letters of two topics with the same name cannot be distinguished
 			case p == nil:
 				s.fail("record %d has never been delivered", o)
 			case p.letters > 1 && s.eras == 0 && l.topic.queue.letters:

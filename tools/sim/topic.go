@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// topic is a topic as its clients know it.
+// topic is the clients' view of a topic.
 type topic struct {
 	world  *world
 	number int
@@ -16,37 +16,37 @@ type topic struct {
 	made   bool
 	logs   []*plog
 
-	level   proto.Durability // that every answer since the last change has had; see certain
-	certain bool             // no change of the durability is under way or in doubt
+	level   proto.Durability // of every response since the last change; see certain
+	certain bool             // no durability change is in flight or in doubt
 	wasWeak bool             // has ever been below sync
-	// raisedAt is when the last raise to sync was confirmed, which takes the high watermark back to
-	// what is synced. It is 0 without a raise, and math.MaxInt64 while one is under way.
+	// raisedAt is when the last raise to sync was confirmed, which moves the high watermark back to
+	// the synced offset. It is 0 without a raise, and math.MaxInt64 while one is in flight.
 	raisedAt int64
-	stamps   bool // the broker sets the times
+	stamps   bool // the broker sets the timestamps
 	forgets  bool // retention may remove records
-	// for how long it keeps them, when that is less than a run takes; else 0
+	// The retention time if it is shorter than a run; otherwise 0.
 	keeps    int64
 	sized    bool        // retention by size may remove records
 	deleting bool        // a deletion was asked for
 	deleted  bool        // and may have happened
-	changes  int         // of the durability under way
+	changes  int         // durability changes in flight
 	growing  bool        // a partition is being added
-	queue    *queueRules // how queue groups treat its records; nil: nobody has said
+	queue    *queueRules // queue settings; nil until they are set
 	configs  []proto.TopicConfig
 }
 
-// firm says whether what a consumer is shown now may never vanish.
+// firm reports whether records delivered now must never be lost.
 func (t *topic) firm() bool { return t.certain && t.level == proto.DurabilitySync && !t.wasWeak }
 
-// hasNamesake says whether another topic has had the name, too.
+// hasNamesake reports whether another topic has had the same name.
 func (t *topic) hasNamesake() bool {
 	return slices.ContainsFunc(t.world.topics, func(other *topic) bool {
 		return other != t && other.name == t.name
 	})
 }
 
-// shaky says whether records may vanish although no process has ended: a failed write takes a
-// weaker topic back.
+// shaky reports whether records may be lost without a process exit: a failed write rolls back a
+// topic with weaker durability.
 func (t *topic) shaky() bool {
 	return t.wasWeak && (t.world.plan.diskFaults || t.world.plan.fullDisk)
 }
@@ -79,7 +79,7 @@ func (w *world) newTopic() *topic {
 		t.forgets = true
 		set("retention.bytes", fmt.Sprint(max(1<<20, w.plan.segmentBytes*2)))
 	case 1:
-		set("retention.ms", "3600000") // longer than a run takes: nothing may go
+		set("retention.ms", "3600000") // longer than a run, so nothing may be deleted
 	}
 	for range 1 + w.random.IntN(3) {
 		t.addLog()
@@ -95,7 +95,7 @@ func (t *topic) addLog() *plog {
 	return l
 }
 
-// partition draws one that exists, or nil.
+// partition returns a random existing partition, or nil.
 func (w *world) partition() *plog {
 	var made []*topic
 	for _, t := range w.topics {

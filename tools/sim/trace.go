@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// linesKept is how many of the last events a trace can tell.
+// linesKept is how many recent events a trace keeps.
 const linesKept = 60
 
-// trace is a digest of everything that happened, and the last of it in words.
+// trace is a hash of all events, plus the most recent ones in readable form.
 type trace struct {
 	digest uint64
 	count  int
@@ -22,7 +22,7 @@ type line struct {
 	args [4]int64
 }
 
-// note adds an event. What it is called says what the numbers mean.
+// note adds an event. The meaning of args depends on the event's name.
 func (t *trace) note(at int64, what string, args ...int64) {
 	l := line{at: at, what: what}
 	copy(l.args[:], args)
@@ -50,7 +50,7 @@ func (l *line) String() string {
 		l.args[2], l.args[3])
 }
 
-// last tells the latest events.
+// last formats the most recent events.
 func (t *trace) last() string {
 	var b strings.Builder
 	for i := max(0, t.count-linesKept); i < t.count; i++ {

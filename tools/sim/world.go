@@ -19,10 +19,10 @@ type world struct {
 	clock  *clock
 	agenda agenda
 	trace  trace
-	only   []string // the kinds of faults that a cluster may have; nil: all
+	only   []string // fault kinds allowed in a cluster; nil allows all
 
-	attributes bool // the run is about ids and expiry
-	requestRun bool // or about requests and replies
+	attributes bool // the run tests deduplication and expiry
+	requestRun bool // the run tests request/reply
 
 	nodes     []*node
 	peers     []*peer
@@ -33,8 +33,8 @@ type world struct {
 	ledger    *ledger
 	faults    *faults
 	groups    *groups   // nil: the seed has none
-	queues    *queues   // the same
-	messages  *messages // nil: those between shards arrive
+	queues    *queues   // nil if the seed has none
+	messages  *messages // nil if messages between shards are reliable
 	cluster   *cluster  // nil: there is one node
 
 	builder  proto.BatchBuilder
@@ -44,12 +44,12 @@ type world struct {
 	counts   counts
 	errors   [128]int // by code
 	kafkaRun bool     // a cluster also has Kafka clients
-	orderRun bool     // the run is one
+	orderRun bool     // the run is an orderRun
 	healed   bool
 	failed   error
 }
 
-// counts say how much a run has done.
+// counts holds a run's activity counters.
 type counts struct {
 	requests, answers, acks, shown, trims, ends, truncations, turns int
 	joins, beats, takes, commits, fenced, seeks                     int // of groups
@@ -90,7 +90,7 @@ func (w *world) between(least, most int64) int64 {
 
 func (w *world) note(what string, args ...int64) { w.trace.note(w.clock.monotonic, what, args...) }
 
-// fail ends the run with what is wrong. The first failure is the one.
+// fail ends the run with a failure. Only the first failure is kept.
 func (w *world) fail(format string, args ...any) {
 	if w.failed == nil {
 		w.failed = fmt.Errorf(format, args...)
@@ -114,10 +114,10 @@ func (s *source) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// eventsMax bounds a run: one that goes round in circles is a failure.
+// eventsMax bounds a run, so that a livelock becomes a failure.
 const eventsMax = 20_000_000
 
-// until lets things happen until a time, or until something is true.
+// until runs events until time at, or until enough returns true.
 func (w *world) until(at int64, enough func() bool) bool {
 	for w.failed == nil {
 		if enough != nil && enough() {
@@ -142,7 +142,7 @@ func (w *world) until(at int64, enough func() bool) bool {
 	return false
 }
 
-// run is the whole life of a world.
+// run executes the simulation from start to finish.
 func (w *world) run() (failed error) {
 	defer func() {
 		for _, n := range w.nodes {
@@ -199,7 +199,7 @@ func (w *world) run() (failed error) {
 	return w.failed
 }
 
-// sawError takes every error that a client is told.
+// sawError checks every error that a client receives.
 func (w *world) sawError(p *peer, e *proto.Error) {
 	w.note("error", int64(e.Code), int64(p.node.id))
 	if int(e.Code) < len(w.errors) {
@@ -215,14 +215,14 @@ func (w *world) sawError(p *peer, e *proto.Error) {
 	}
 }
 
-// corrupt takes CORRUPT_RECORD, which only a run with flipped bits may see.
+// corrupt checks a CORRUPT_RECORD error, which only a run with flipped bits may see.
 func (w *world) corrupt(l *plog, e *proto.Error) {
 	if !w.plan.flips && !w.plan.diskFaults {
 		l.fail("a record is said to be damaged on a disk that damages nothing: %v", e)
 	}
 }
 
-// tookProducerID holds producer ids to being new.
+// tookProducerID checks that a producer ID has not been issued before.
 func (w *world) tookProducerID(id int64) {
 	if w.ids[id] {
 		w.fail("producer id %d was given out twice", id)
@@ -233,10 +233,9 @@ func (w *world) tookProducerID(id int64) {
 // workerReadBytes divides what a shard reserves for the reads of its workers.
 const workerReadBytes = 256 << 10
 
-// stoppedClean looks at what a node that has stopped still holds. An answer may be on
-// its way: an answer that came after the connections were closed, or one given back
-// when its shard took no more. A read that was under way keeps what it may have found,
-// and dead letters and leases that a worker was making what was read for them.
+// stoppedClean checks a stopped node for leaks. Some memory may still be held legitimately: by
+// responses that came after the connections closed or were returned to a stopped shard, by reads in
+// flight, and by the data read for dead letters and leases that a worker was building.
 func (w *world) stoppedClean(n *node) {
 	// A leader without a majority stops with the batches that it could not commit.
 	mayHoldBatches := w.cluster != nil && !w.cluster.calm
