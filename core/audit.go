@@ -20,26 +20,26 @@ type AuditEvent struct {
 // caller's IP address follows it.
 const APIClientPrefix = "admin-api for "
 
-// What the audit log tells of.
+// The event types of the audit log.
 const (
 	AuditLogin       = "login"
-	AuditAccess      = "access"      // a right was used for the first time, or was missing
-	AuditChange      = "change"      // of topics, groups, nodes
+	AuditAccess      = "access"      // a permission was used for the first time, or was missing
+	AuditChange      = "change"      // a change to topics, groups or nodes
 	AuditPolicy      = "policy"      // a change of users, secrets, grants or quotas
-	AuditCertificate = "certificate" // files were read anew
+	AuditCertificate = "certificate" // certificate files were reloaded
 	AuditStart       = "start"
 )
 
-// What became of it.
+// The outcomes of an audit event.
 const (
 	AuditOK      = "ok"
 	AuditDenied  = "denied"
 	AuditFailed  = "failed"
 	AuditEnded   = "ended"
-	AuditUnknown = "unknown" // its client has not waited for the answer
+	AuditUnknown = "unknown" // the client did not wait for the response
 )
 
-// Auditor is the port to the audit log. Any thread may call Record, which never waits for the disk.
+// Auditor writes the audit log. Any thread may call Record, which never waits for the disk.
 type Auditor interface {
 	Record(AuditEvent)
 }

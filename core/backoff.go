@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// BackoffStepsMax bounds the steps of a back-off: doubling from a second, it is more than nine
-// hours.
+// BackoffStepsMax limits the steps of a backoff. Doubling from one second, the last step is more
+// than nine hours.
 const BackoffStepsMax = 16
 
-// Backoff is how long to wait before another attempt, by the attempts there were.
-// The last step that was given fills the rest, so that two equal lists are equal values.
+// Backoff holds the delay before a retry, indexed by the number of attempts so far. The last
+// configured step fills the remaining slots, so equivalent lists compare equal.
 type Backoff [BackoffStepsMax]time.Duration
 
-// After is the wait after so many attempts, 1 at first.
+// After returns the delay after the given number of attempts, counted from 1.
 func (b *Backoff) After(attempts int) time.Duration {
 	return b[min(max(attempts, 1), BackoffStepsMax)-1]
 }
 
-// String writes the steps up to the one that repeats.
+// String formats the steps up to the one that repeats.
 func (b Backoff) String() string {
 	last := BackoffStepsMax - 1
 	for last > 0 && b[last-1] == b[last] {
@@ -32,7 +32,7 @@ func (b Backoff) String() string {
 	return strings.Join(steps, ",")
 }
 
-// parseBackoff reads what String writes; duration reads one step.
+// parseBackoff parses the output of String, using duration to parse each step.
 func parseBackoff(text string, duration func(string) (time.Duration, error)) (b Backoff,
 	err error) {
 	steps := strings.Split(text, ",")

@@ -2,70 +2,72 @@ package core
 
 import "math"
 
-// SteadyClock says how old what was stored is, whatever the wall clock has done since. It is
-// the one place that decides what a wall clock may do to data: retention, the expiry of
-// groups and of tombstones, and delays ask it.
+// SteadyClock computes the age of stored data, regardless of later changes to the wall clock. It
+// alone decides how the wall clock affects data: retention, delays, and the expiry of groups and
+// tombstones all use it.
 //
-// What is stored carries the wall clock of its moment, which may have been wrong then or be
-// wrong at present: a machine boots in 1970 or in 2046, and a time service or a person sets it
-// right. So the broker has a time of its own that nobody sets, the steady time. While the
-// process runs it goes on with the monotonic clock alone. Over a restart it goes on by what
-// the wall clock says has passed, if that can be believed, else not at all. A ClockEra says
-// for a stretch of the wall clock how far it was ahead of the steady time; by it the time of
-// anything stored is told in steady time, and the difference of two steady times is an age.
+// Stored data carries a wall-clock timestamp, but the clock may have been wrong then or may be
+// wrong now: a machine can boot in 1970 or 2046 and be corrected later. The broker therefore keeps
+// its own steady time, which cannot be set. While the process runs, steady time follows the
+// monotonic clock. Across a restart, it advances by the downtime that the wall clock shows if that
+// is plausible, and otherwise not at all. A ClockEra records how far the wall clock was ahead of
+// steady time during one period. Eras convert stored timestamps to steady time, and the difference
+// between two steady times is an age.
 //
-// Where an age is in doubt, the lesser one counts: what is kept too long can still go.
+// If an age is ambiguous, the smaller one is used, because data that is kept too long can still be
+// deleted later.
 //
-// An era that a crash loses would leave what was stored in it without an age. So nothing is
-// stored under a wall clock whose era is not on disk: Stamp says what it carries instead.
+// If a crash lost an era, the data stored during it would have no known age. So data never carries
+// a wall-clock time whose era is not on disk: Stamp returns the timestamp to use.
 //
-// Invariant: eras holds at least one, the last one is that of the last reading.
+// Invariant: eras is never empty, and its last element contains the latest reading.
 type SteadyClock struct {
 	eras    []ClockEra
 	base    int64 // steady time when the monotonic clock is 0
 	begun   int64 // steady time when the process began
-	skipped int64 // of downtimes, what the wall clock says has passed and no age counts
+	skipped int64 // downtime shown by the wall clock that does not count toward ages
 }
 
-// ClockEra is a stretch of time in which nobody set the wall clock.
+// ClockEra is a period during which the wall clock was not set.
 type ClockEra struct {
 	From, To int64 // its first and last reading, nanoseconds since the Unix epoch
 	Ahead    int64 // the wall clock minus the steady time
 }
 
-// ClockPast is what outlives a process.
+// ClockPast is the state of a SteadyClock that is kept across restarts.
 type ClockPast struct {
-	Eras    []ClockEra // none: nothing is known
+	Eras    []ClockEra // empty if nothing is known
 	Skipped int64
-	// Synced says that a time service kept the wall clock right at the last reading.
+	// Synced reports whether the wall clock was synchronized at the last reading.
 	Synced bool
 }
 
-// ClockReading is one look at the clocks of the machine.
+// ClockReading is one reading of the machine's clocks.
 type ClockReading struct {
 	Wall, Monotonic int64
 	Synced          bool // a time service keeps the wall clock right
 }
 
 const (
-	// clockStepMax is by how much the wall clock may move against the monotonic one before a
-	// new era begins: more than a time service does while it keeps a clock right, and
-	// the two clocks are not read at the same instant.
+	// clockStepMax is how far the wall clock may move relative to the monotonic clock before a new
+	// era begins. It allows for a time service's routine adjustments, and for the two clocks not
+	// being read at the same instant.
 	clockStepMax = int64(1e9)
-	// ClockErasMax bounds the eras. When there are more, the two neighbours that differ
-	// least become one.
+	// ClockErasMax limits the number of eras. Beyond it, the two adjacent eras that differ least
+	// are merged.
 	ClockErasMax = 64
-	// clockFutureMax is from how far in the future on something that was stored is of an era that
-	// a crash has lost.
+	// clockFutureMax is how far in the future a stored timestamp must be before it is attributed to
+	// an era that was lost in a crash.
 	clockFutureMax = int64(24 * 3600e9)
 )
 
-// NewSteadyClock goes on from what an earlier process has left. gapMax is how much time may
-// have passed in between when nothing but the wall clock says so. With a time service at both
-// ends any gap is believed. gap is what the wall clock says, and counted what of it counts.
+// NewSteadyClock resumes from the state of an earlier process. gapMax is the longest downtime that
+// is accepted on the evidence of the wall clock alone. Any downtime is accepted if the clock was
+// synchronized both before and after it. gap is the downtime that the wall clock shows, and counted
+// is the part of it that counts toward ages.
 func NewSteadyClock(past ClockPast, r ClockReading, gapMax int64) (c SteadyClock, gap,
 	counted int64) {
-	if len(past.Eras) == 0 { // there is nothing to hold the wall clock against
+	if len(past.Eras) == 0 { // there is nothing to compare the wall clock with
 		return SteadyClock{eras: []ClockEra{{From: r.Wall, To: r.Wall}}, base: r.Wall - r.Monotonic,
 			begun: r.Wall}, 0, 0
 	}
@@ -82,7 +84,8 @@ func NewSteadyClock(past ClockPast, r ClockReading, gapMax int64) (c SteadyClock
 	return c, gap, counted
 }
 
-// Read takes a reading of both clocks; true when the wall clock was set since the last one.
+// Read records a reading of both clocks, and reports whether the wall clock was set since the
+// previous reading.
 func (c *SteadyClock) Read(wall, monotonic int64) bool {
 	ahead := wall - c.At(monotonic)
 	last := &c.eras[len(c.eras)-1]
@@ -97,7 +100,7 @@ func (c *SteadyClock) Read(wall, monotonic int64) bool {
 	return true
 }
 
-// merge makes one of the two neighbours that differ least. The last era stays as it is.
+// merge combines the two adjacent eras that differ least. It never changes the last era.
 func (c *SteadyClock) merge() {
 	least, at := int64(math.MaxInt64), 0
 	for i := range c.eras[:len(c.eras)-2] {
@@ -115,8 +118,8 @@ func (c *SteadyClock) merge() {
 // At is the steady time at a reading of the monotonic clock.
 func (c *SteadyClock) At(monotonic int64) int64 { return c.base + monotonic }
 
-// Stamp is the time that something carries which is stored at a reading. ahead is that of the last
-// era on disk. Until a clock that was set has its era there, the one before goes on.
+// Stamp returns the timestamp for data that is stored at the given reading. ahead is the Ahead of
+// the last era on disk. After the clock is set, that era continues until the new one is on disk.
 func (c *SteadyClock) Stamp(wall, monotonic, ahead int64) int64 {
 	goesOn := c.At(monotonic) + ahead
 	if step := wall - goesOn; step >= -clockStepMax && step <= clockStepMax {
@@ -130,25 +133,24 @@ func (c *SteadyClock) Stamp(wall, monotonic, ahead int64) int64 {
 	return goesOn
 }
 
-// Schedule is the time by which delays are counted. It differs from the steady time in that it
-// believes every downtime: a record that comes too early is not lost, and one that was delayed
-// until tomorrow is not to wait longer because the machine was off for a night.
+// Schedule returns the time that delays are measured in. Unlike steady time, it counts all
+// downtime: a record that is delivered early is not lost, and a record that is due tomorrow should
+// not wait longer because the machine was off overnight.
 func (c *SteadyClock) Schedule(monotonic int64) int64 { return c.At(monotonic) + c.skipped }
 
-// Steady is the steady time at which something was stored that carries the wall clock of its
-// moment. That is of the era in which it lies, of several the one that makes it younger, and
-// in none of the nearest.
+// Steady converts a stored wall-clock timestamp to steady time, using the era that contains it. If
+// several eras do, it uses the one that gives the smallest age. If none does, it uses the nearest.
 func (c *SteadyClock) Steady(wall int64) int64 {
 	steady, _ := c.locate(wall)
 	return steady
 }
 
-// locate is Steady, and how far from the nearest era that is; 0 within one.
+// locate is like Steady, but also returns the distance to the nearest era, or 0 within an era.
 func (c *SteadyClock) locate(wall int64) (steady, nearest int64) {
 	steady, nearest = math.MinInt64, math.MaxInt64
 	for i := range c.eras {
 		e := &c.eras[i]
-		// what was stored since the last reading is of its era
+		// Data stored since the last reading belongs to that reading's era.
 		away := max(0, e.From-wall, wall-e.To-clockStepMax)
 		if away < nearest || away == nearest && wall-e.Ahead > steady {
 			steady, nearest = wall-e.Ahead, away
@@ -157,9 +159,9 @@ func (c *SteadyClock) locate(wall int64) (steady, nearest int64) {
 	return steady, nearest
 }
 
-// Age is how old something is that carries the wall clock of its moment. It may be less than 0.
-// What is of no known era and seems to come from days ahead was stored before this process began,
-// which is all that is known of it.
+// Age returns the age of a stored wall-clock timestamp, which may be negative. For a timestamp
+// outside all known eras and more than a day in the future, it returns the age of this process,
+// because all that is known is that the data was stored before the process started.
 func (c *SteadyClock) Age(wall, monotonic int64) int64 {
 	steady, away := c.locate(wall)
 	age := c.At(monotonic) - steady
@@ -169,18 +171,18 @@ func (c *SteadyClock) Age(wall, monotonic int64) int64 {
 	return age
 }
 
-// Clone is a copy for another thread.
+// Clone returns a copy for use by another thread.
 func (c *SteadyClock) Clone() SteadyClock {
 	return SteadyClock{eras: append([]ClockEra(nil), c.eras...), base: c.base, begun: c.begun,
 		skipped: c.skipped}
 }
 
-// Past is what the next process needs.
+// Past returns the state to save for the next process.
 func (c *SteadyClock) Past(synced bool) ClockPast {
 	return ClockPast{Eras: append([]ClockEra(nil), c.eras...), Skipped: c.skipped, Synced: synced}
 }
 
-// Clock is a clock whose wall clock is the steady time. Any thread may use it.
+// Clock returns a Clock whose Now returns the steady time. Any thread may use it.
 func (c *SteadyClock) Clock(machine Clock) Clock { return steadyPort{machine, c.base} }
 
 type steadyPort struct {

@@ -2,7 +2,7 @@ package core
 
 import "syscall"
 
-// clockUnsynced is STA_UNSYNC: no time service has told the kernel lately that its clock is right.
+// clockUnsynced is STA_UNSYNC: no time service has synchronized the kernel's clock recently.
 const clockUnsynced = 0x40
 
 func clockSynced() bool {

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Config is what an operator chose for one broker. Each field is a key declared
-// in config_key.go under the same name; ParseConfig fills and checks it. After
-// that no field is "auto" except those of addresses that say so.
+// Config is the configuration of one broker. Each field corresponds to a key of the same name in
+// config_key.go. ParseConfig fills in and validates it. After that, only fields that are documented
+// as such can still be "auto".
 type Config struct {
 	Broker      BrokerConfig
 	Memory      MemoryConfig
@@ -35,28 +35,28 @@ type Config struct {
 	Audit       AuditConfig
 }
 
-// BrokerConfig is the process and its threads.
+// BrokerConfig configures the process and its threads.
 type BrokerConfig struct {
 	NodeID          NodeID
-	Rack            string // empty: a rack of its own
+	Rack            string // if empty, the node is its own rack
 	Shards          int
 	Reactors        int
 	PinThreads      bool
 	ShutdownTimeout time.Duration
 }
 
-// MemoryConfig bounds the process.
+// MemoryConfig limits the memory of the process.
 type MemoryConfig struct {
 	Limit Size
 }
 
-// NetworkConfig is the clients' listener and what one connection may do.
+// NetworkConfig configures the client listener and the per-connection limits.
 type NetworkConfig struct {
 	Host string
-	Port int // 0 takes any free port
+	Port int // 0 picks a free port
 
-	AdvertisedHost string // empty is the address at which a client has reached the broker
-	AdvertisedPort int    // 0 is the port that the listener got
+	AdvertisedHost string // if empty, the address that the client connected to
+	AdvertisedPort int    // if 0, the port that the listener is bound to
 
 	MaxConnections      int
 	MaxConnectionsPerIP int
@@ -70,11 +70,12 @@ type NetworkConfig struct {
 	Plaintext           bool
 }
 
-// KafkaConfig is the listener for clients of Kafka.
+// KafkaConfig configures the listener for Kafka clients.
 type KafkaConfig struct {
 	Host string // empty is network.host until the configuration is resolved
-	Port int    // 0 takes any free port, KafkaOff is no listener
-	// Optional says that nobody has set the port: when it is taken, the broker does without.
+	Port int    // 0 picks a free port; KafkaOff disables the listener
+	// Optional is true if the port was not set explicitly. If the port is in use, the broker then
+	// starts without the listener.
 	Optional bool
 
 	InitialRebalanceDelay time.Duration
@@ -85,41 +86,42 @@ type KafkaConfig struct {
 	AdvertisedPort int
 }
 
-// KafkaOff is the kafka.port of a broker that serves no clients of Kafka.
+// KafkaOff is the value of kafka.port that disables the Kafka listener.
 const KafkaOff = -1
 
-// AdminConfig is the HTTP listener for metrics, health and profiles.
+// AdminConfig configures the admin port, which serves the console, the HTTP API, metrics, health
+// checks and profiles.
 type AdminConfig struct {
 	Host  string
-	Port  int // 0 takes any free port
+	Port  int // 0 picks a free port
 	Pprof bool
 
 	SampleInterval time.Duration
 	Console        bool
 	Anonymous      AnonymousAccess
-	AllowedHosts   string // with commas between them
+	AllowedHosts   string // comma-separated
 	TraceURL       string
 }
 
-// StorageConfig is the data folder and how it is written, read and kept.
+// StorageConfig configures the data directory and how it is written, read and maintained.
 type StorageConfig struct {
 	DataDir            string
 	Disk               DiskChoice
 	SegmentSize        Size
 	SegmentTime        time.Duration
-	JournalSize        Size // of one shard
+	JournalSize        Size // per shard
 	JournalFileSize    Size
 	MinFree            Size
-	TailCache          Size // of all shards together
+	TailCache          Size // total for all shards
 	FlushBytes         Size
 	RetentionInterval  time.Duration
 	CompactionInterval time.Duration
 	ClockJumpMax       time.Duration
-	ScrubRate          Size          // per second, of all shards together
-	ScrubInterval      time.Duration // unlimited: only when asked
+	ScrubRate          Size          // per second, total for all shards
+	ScrubInterval      time.Duration // if unlimited, scrub only on request
 }
 
-// DurabilityConfig is the default promise of an acknowledgement.
+// DurabilityConfig sets the default guarantee of an acknowledgment.
 type DurabilityConfig struct {
 	Mode       Durability
 	FlushTime  time.Duration
@@ -127,22 +129,22 @@ type DurabilityConfig struct {
 	BurstTime  time.Duration
 }
 
-// PartitionsConfig is the default shape of a topic.
+// PartitionsConfig sets the default number of partitions of a topic.
 type PartitionsConfig struct {
 	DefaultCount int
 }
 
-// ReplicationConfig is the default number of copies.
+// ReplicationConfig sets the default number of replicas.
 type ReplicationConfig struct {
-	Factor int // 0 stays auto: it follows the number of nodes
+	Factor int // 0 is auto, which depends on the number of nodes
 }
 
-// ClusterConfig is how nodes reach each other. Without an address to listen on and without seeds
-// the broker is alone.
+// ClusterConfig configures how nodes reach each other. Without a listen address or seeds, the
+// broker is standalone.
 type ClusterConfig struct {
 	Listen     string // HOST:PORT
 	Advertised string // HOST:PORT; empty is Listen
-	Seeds      string // HOST:PORT, with commas between them
+	Seeds      string // comma-separated HOST:PORT addresses
 	Name       string // empty is none
 
 	SuspectTimeout  time.Duration
@@ -151,14 +153,14 @@ type ClusterConfig struct {
 	CopyRate        Size // per second
 	ForceController int  // a metadata epoch; 0 is none
 
-	// Files of mutual TLS between nodes; empty is none.
+	// The files for mutual TLS between nodes. They are empty if not set.
 	CertFile, KeyFile, CAFile, CRLFile string
 }
 
-// Enabled says whether the broker is a node of a cluster, if only the first.
+// Enabled reports whether the broker is a cluster node, even if it is the only one so far.
 func (c *ClusterConfig) Enabled() bool { return c.Listen != "" || c.Seeds != "" }
 
-// SeedList are the seeds one by one.
+// SeedList returns the seed addresses as a slice.
 func (c *ClusterConfig) SeedList() (list []string) {
 	for _, seed := range strings.Split(c.Seeds, ",") {
 		if seed = strings.TrimSpace(seed); seed != "" {
@@ -168,7 +170,7 @@ func (c *ClusterConfig) SeedList() (list []string) {
 	return list
 }
 
-// TopicsConfig is the default of topics that do not say otherwise.
+// TopicsConfig holds defaults for topics.
 type TopicsConfig struct {
 	AutoCreate         bool
 	ValidateCompressed bool
@@ -179,7 +181,7 @@ type TopicsConfig struct {
 // RetentionConfig is how long records are kept by default.
 type RetentionConfig struct {
 	Time  time.Duration
-	Bytes Size // of one partition
+	Bytes Size // per partition
 }
 
 // ProducerConfig bounds what producers send.
@@ -188,17 +190,17 @@ type ProducerConfig struct {
 	MaxBatchBytes Size
 	Expiry        time.Duration
 	Overload      Overload
-	PartitionMax  Size // in memory, of one partition
+	PartitionMax  Size // memory limit per partition
 }
 
-// ConsumerConfig bounds what one fetch answers.
+// ConsumerConfig limits fetch responses.
 type ConsumerConfig struct {
 	MaxFetchMessages int
 	MaxFetchBytes    Size
 	MaxFetchWait     time.Duration
 }
 
-// OffsetsConfig is about what consumer groups commit.
+// OffsetsConfig configures the committed offsets of consumer groups.
 type OffsetsConfig struct {
 	Retention time.Duration
 }
@@ -209,16 +211,16 @@ type LogConfig struct {
 	Format LogFormat
 }
 
-// MetricsConfig is the metrics page.
+// MetricsConfig configures the /metrics endpoint.
 type MetricsConfig struct {
 	PerTopic bool
 }
 
-// DiskChoice says which disk driver serves the shards.
+// DiskChoice selects the disk driver of the shards.
 type DiskChoice uint8
 
 const (
-	// DiskAuto takes io_uring where the kernel allows it, else worker threads.
+	// DiskAuto uses io_uring if the kernel allows it, and worker threads otherwise.
 	DiskAuto DiskChoice = iota
 	// DiskUring refuses to start without io_uring.
 	DiskUring
@@ -228,10 +230,10 @@ const (
 
 var diskChoices = []string{"auto", "uring", "posix"}
 
-// String returns the choice as configuration writes it.
+// String returns the choice as it is written in the configuration.
 func (c DiskChoice) String() string { return diskChoices[c] }
 
-// LogFormat says how the log's lines are written.
+// LogFormat selects the format of log lines.
 type LogFormat uint8
 
 const (
@@ -245,21 +247,21 @@ const (
 
 var logFormats = []string{"auto", "text", "json"}
 
-// Machine is what the defaults of a broker depend on.
+// Machine describes the resources that a broker's defaults depend on.
 type Machine struct {
 	CPUs        int
-	MemoryBytes Size // of the control group or the machine, whichever is less
+	MemoryBytes Size // the smaller of the cgroup's limit and the machine's memory
 }
 
-// resolve replaces every "auto" by what it stands for on this machine.
+// resolve replaces "auto" settings with their values for this machine.
 func (c *Config) resolve(m Machine) {
 	Assert(m.CPUs > 0 && m.MemoryBytes > 0, "a machine has processors and memory")
 	limit := c.Memory.Limit
 	if limit == 0 {
-		// Whole mebibytes read better in logs, and half of an odd number is no better.
+		// Round down to whole mebibytes, which are easier to read in logs.
 		limit = max(memoryLimitMin, m.MemoryBytes/2/MiB*MiB)
 	}
-	// Many processors with little memory, as control groups make them, get fewer threads.
+	// Use fewer threads if there are many CPUs but little memory, as is common in a cgroup.
 	threads := min(m.CPUs, 2+int(max(0, limit-memoryLimitMin)/memoryPerThreadMin))
 	switch {
 	case c.Broker.Shards == 0 && c.Broker.Reactors == 0:
@@ -314,10 +316,10 @@ func (c *Config) resolve(m Machine) {
 	}
 }
 
-// clusterPort is where nodes listen for each other unless an operator says otherwise.
+// clusterPort is the default port for connections between nodes.
 const clusterPort = "9091"
 
-// memoryNeed is the least memory in which so many threads work.
+// memoryNeed returns the minimum memory for the given number of threads.
 func memoryNeed(threads int) Size {
 	return memoryLimitMin + Size(max(0, threads-2))*memoryPerThreadMin
 }
@@ -333,7 +335,7 @@ func (c *Config) LargestBatch() Size {
 	return min(BatchBytesMax, max(c.Producer.MaxBatchBytes, c.IngestBytes()/2-SlabClassBytesMax))
 }
 
-// TopicDefaults is what a topic's keys are when the topic does not set them.
+// TopicDefaults returns the configuration of a topic that overrides no settings.
 func (c *Config) TopicDefaults() TopicConfig {
 	return TopicConfig{
 		Durability:          c.Durability.Mode,

@@ -2,18 +2,18 @@ package core
 
 import "strings"
 
-// AnonymousAccess is what callers without a login may do through the admin API. Each includes those
-// before it.
+// AnonymousAccess is the access that unauthenticated callers have to the admin API. Each level
+// includes the lower ones.
 type AnonymousAccess uint8
 
 const (
 	// AnonymousAuto is AnonymousAll on loopback and AnonymousView elsewhere.
 	AnonymousAuto AnonymousAccess = iota
-	// AnonymousNone is nothing.
+	// AnonymousNone allows nothing.
 	AnonymousNone
-	// AnonymousView is names, settings and figures: no records, and no changes.
+	// AnonymousView shows names, settings and metrics, but no records, and allows no changes.
 	AnonymousView
-	// AnonymousAll is all that the broker allows a client without a login.
+	// AnonymousAll allows everything that the broker allows an unauthenticated client.
 	AnonymousAll
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Kind is what a key's value is.
+// Kind is the type of a key's value.
 type Kind uint8
 
 const (
@@ -29,32 +29,33 @@ var kindNames = [...]string{KindBool: "bool", KindCount: "number", KindSize: "si
 
 func (k Kind) String() string { return kindNames[k] }
 
-// Domain is the set of values that a key takes. Broker keys and topic keys share it.
+// Domain is the set of values that a key accepts. It is used for both broker and topic keys.
 type Domain struct {
 	Kind Kind
 
-	// Min and Max bound a count, a size or a duration (nanoseconds), and each step of a
-	// back-off; both are allowed.
+	// Min and Max are the inclusive bounds of a count, a size, a duration (in nanoseconds) or each
+	// step of a backoff.
 	Min, Max int64
 
-	// Auto allows "auto": the broker chooses when it starts. It is held as the zero
-	// value until then, which is why Min is never 0 where Auto is set.
+	// Auto allows "auto", which the broker resolves at startup. Until then it is stored as the zero
+	// value, so Min is never 0 if Auto is set.
 	Auto bool
 
-	// Off allows "off", held as -1.
+	// Off allows "off", which is stored as -1.
 	Off bool
 
-	// Unlimited allows "unlimited", held as the largest number of the type.
+	// Unlimited allows "unlimited", which is stored as the type's maximum value.
 	Unlimited bool
 
-	// Millis lets a duration, or a step of a back-off, be a plain number of milliseconds, for keys
-	// whose name says so.
+	// Millis allows a duration or a backoff step to be a plain number of milliseconds. It is for
+	// keys with "ms" in their name.
 	Millis bool
 
-	// Choices are the words of a choice; a choice is held as its place among them.
+	// Choices lists the allowed words. A choice is stored as its index in the list.
 	Choices []string
 
-	// Noun says what a text is, and Check is its rule: it returns what is wrong, or "".
+	// Noun names the kind of text, such as "host". Check validates the text and returns the
+	// problem, or "".
 	Noun  string
 	Check func(text string) (problem string)
 }
@@ -75,7 +76,7 @@ type value struct {
 	backoff Backoff
 }
 
-// parse reads a value as an operator spelled it.
+// parse parses a value as the operator wrote it.
 func (d Domain) parse(text string) (value, error) {
 	text = strings.TrimSpace(text)
 	switch {
@@ -100,7 +101,7 @@ func (d Domain) parse(text string) (value, error) {
 	case KindCount:
 		if v.number, err = strconv.ParseInt(text, 10, 64); err != nil {
 			err = fmt.Errorf("not a whole number; must be %s", d.Allowed())
-		} else if d.off(v) { // the word says so, not the number that stands for it
+		} else if d.off(v) { // only "off" is accepted, not its internal value -1
 			err = fmt.Errorf("must be %s", d.Allowed())
 		}
 	case KindRate:
@@ -154,7 +155,7 @@ func (d Domain) duration(text string) (time.Duration, error) {
 	return ParseDuration(text)
 }
 
-// problem says what keeps a value that is not auto out of the domain, or "".
+// problem returns the reason why a value other than auto is outside the domain, or "".
 func (d Domain) problem(v value) string {
 	switch d.Kind {
 	case KindCount, KindSize, KindDuration, KindRate:
@@ -182,7 +183,7 @@ func (d Domain) problem(v value) string {
 	return ""
 }
 
-// auto reports whether v stands for a choice not made yet.
+// auto reports whether v is an unresolved "auto".
 func (d Domain) auto(v value) bool { return d.Auto && v == value{} }
 
 // off reports whether v switches something off.

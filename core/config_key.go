@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// EnvPrefix begins the environment variables that are configuration keys.
+// EnvPrefix is the prefix of the environment variables that set configuration keys.
 const EnvPrefix = "PULSEMQ_"
 
-// Key declares one configuration key of the broker: everything that parsing,
-// checking, printing and docs/CONFIG.md say about it.
+// Key declares one broker setting, with everything needed to parse, validate and print it, and to
+// generate docs/CONFIG.md.
 type Key struct {
 	Name    string
 	Default string // as an operator would spell it
@@ -26,8 +26,8 @@ func (k Key) Env() string {
 }
 
 const (
-	// memoryLimitMin is the least memory in which one shard and one reactor have
-	// slabs, a tail cache and a Go heap to work with.
+	// memoryLimitMin is the minimum memory for the slabs, tail cache and Go heap of one shard and
+	// one reactor.
 	memoryLimitMin = 128 * MiB
 
 	// memoryPerThreadMin is what each further shard or reactor adds to that.
@@ -35,23 +35,22 @@ const (
 
 	tailCacheMin = 8 * MiB
 
-	// tailCacheShare: a sixteenth of memory.limit is the most that the tail cache
-	// can have. A large batch is kept in the slab that it came in, and an eighth of
-	// the limit is for those; with more than half of them in the cache, producers
-	// would be refused for want of slabs.
+	// tailCacheShare limits the tail cache to 1/16 of memory.limit. A large batch is cached in the
+	// slab that it arrived in, and those slabs get 1/8 of the limit. If the cache held more than
+	// half of them, producers would be rejected for lack of slabs.
 	tailCacheShare = 16
 
-	// partitionMaxShare: a shard lets batches and answers hold a quarter of its part of
-	// memory.limit, and one partition an eighth of that unless an operator says otherwise.
+	// partitionMaxShare sets the default memory limit of a partition. A shard lets batches and
+	// responses use a quarter of its share of memory.limit, and one partition gets 1/8 of that.
 	partitionMaxShare = 32
 	partitionMaxMin   = 2 * MiB
 
-	// segmentRoomBytes is what a segment holds beside one largest batch: its header,
-	// the write mark and frame headers, and padding to the disk's unit.
+	// segmentRoomBytes is the space that a segment needs in addition to the largest batch: its
+	// header, the write mark, frame headers and padding to the disk block size.
 	segmentRoomBytes = 16 * KiB
 
-	// journalFilesMin is one file that is written, one that is filled next, one
-	// being emptied, and the reserve that lets a full disk still trim and delete.
+	// journalFilesMin allows for the active file, the next file, a file that is being emptied, and
+	// a reserve that keeps trimming and deleting possible on a full disk.
 	journalFilesMin = 4
 
 	yearsTen = 3650 * Day
@@ -74,13 +73,13 @@ var (
 		Unlimited: true}
 )
 
-// inMillis is the domain of a key whose name says that it is in milliseconds.
+// inMillis returns d for a key that also accepts a plain number of milliseconds.
 func inMillis(d Domain) Domain {
 	d.Millis = true
 	return d
 }
 
-// The domains of texts.
+// The domains of text values.
 var (
 	hostDomain = Domain{Kind: KindText, Noun: "host", Check: hostProblem}
 	pathDomain = Domain{Kind: KindText, Noun: "path", Check: pathProblem}

@@ -1,15 +1,15 @@
 package core
 
-// Setting is one key and its value as somebody wrote it, and where.
+// Setting is a key and its unparsed value, with the source that they came from.
 type Setting struct {
 	Key    string
 	Value  string
 	Source string // "pulsemq.yaml:12", "PULSEMQ_NETWORK_PORT", "--set"
 }
 
-// ParseConfig builds a configuration from settings in rising precedence: a later
-// setting of a key replaces an earlier one. Every fault of every setting is
-// reported, also of those replaced; when there are any, the config must not be used.
+// ParseConfig builds a configuration from settings in order of increasing precedence: a later
+// setting overrides an earlier one with the same key. It reports all faults, including those in
+// overridden settings. If there are any, the config must not be used.
 func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 	var c Config
 	var faults Faults
@@ -23,7 +23,7 @@ func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 	for _, s := range settings {
 		at := keyIndex(s.Key)
 		if at < 0 {
-			// The value of an unknown key may be a secret; it is not repeated.
+			// The value of an unknown key may be a secret, so leave it out of the error.
 			faults = append(faults, Fault{Key: s.Key, Source: s.Source,
 				Problem: "unknown setting" + didYouMean(s.Key, KeyNames(),
 					"pulsemq config print lists all settings")})
@@ -40,7 +40,7 @@ func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 	}
 	c.Kafka.Optional = last["kafka.port"].Key == ""
 	c.resolve(machine)
-	// A relation with a value that was not understood would only repeat the fault.
+	// Skip relations that involve an invalid value. They would only repeat its fault.
 	understood := func(name string) bool { return !faulty[name] }
 	for _, fault := range c.relationFaults(understood) {
 		fault.Source = last[fault.Key].Source
@@ -75,7 +75,7 @@ func (c *Config) Validate() Faults {
 type ConfigValue struct {
 	Name   string
 	Value  string
-	Source string // of the setting that decided it, or "default"
+	Source string // the source of the effective setting, or "default"
 }
 
 // List describes the effective configuration, one entry per key in the order of

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Relation declares what must hold between keys of a resolved configuration.
+// Relation declares a constraint between keys of a resolved configuration.
 type Relation struct {
-	Key  string   // the key that is named when it does not hold
-	With []string // the others
+	Key  string   // the key that a violation is reported for
+	With []string // the other keys involved
 	Doc  string
-	// problem says what is wrong and what to do, or "".
+	// problem describes the violation and how to fix it, or returns "".
 	problem func(*Config) string
 }
 

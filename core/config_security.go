@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// TLSConfig is the certificate of the broker, and whose certificates it trusts. No secret is ever
-// the value of a key, because values are printed: keys name files. An empty name is none.
+// TLSConfig configures the broker's certificate and the CAs that it trusts. Settings are printed,
+// so they name files and never contain secrets. An empty file name means not set.
 type TLSConfig struct {
 	CertFile, KeyFile string
 	CAFile            string
@@ -18,10 +18,10 @@ type TLSConfig struct {
 	ClientName        CertificateName
 }
 
-// Enabled says whether the ports for clients speak TLS.
+// Enabled reports whether the client ports use TLS.
 func (c *TLSConfig) Enabled() bool { return c.CertFile != "" }
 
-// SecurityConfig says who has to log in.
+// SecurityConfig configures authentication.
 type SecurityConfig struct {
 	Login     LoginMode
 	AdminFile string
@@ -30,7 +30,7 @@ type SecurityConfig struct {
 	MetricsTokenFile string
 }
 
-// OIDCConfig says which bearer tokens are logins. Without an issuer none is.
+// OIDCConfig configures which bearer tokens are accepted. Without an issuer, none are.
 type OIDCConfig struct {
 	Issuer                    string
 	Audience, AudienceClaim   string
@@ -56,14 +56,14 @@ func ListsAudience(setting, value string) bool {
 	return value != "" && value == setting
 }
 
-// AuditConfig is where the audit log lies and how much of it is kept.
+// AuditConfig configures the location and retention of the audit log.
 type AuditConfig struct {
-	Dir      string // empty is audit in the data folder
+	Dir      string // if empty, "audit" in the data directory
 	FileSize Size
 	Files    int
 }
 
-// The choices, each held as its place among the words of its key.
+// The types of choice settings. Each value is an index into its key's Choices.
 type (
 	TLSVersion      = int
 	CertificateName = int
@@ -105,8 +105,8 @@ const (
 	AdminOpen
 )
 
-// LoginMode is security.login, where auto counts as required once a way to log in is configured.
-// What is still auto then depends on whether there are users.
+// LoginMode returns security.login, treating auto as required if an authentication method is
+// configured. If the result is still auto, the mode depends on whether any users exist.
 func (c *Config) LoginMode() LoginMode {
 	if c.Security.Login == LoginAuto &&
 		(c.TLS.ClientCAFile != "" || c.OIDC.Issuer != "" || c.Security.AdminFile != "") {
@@ -115,26 +115,26 @@ func (c *Config) LoginMode() LoginMode {
 	return c.Security.Login
 }
 
-// AdminProtected says whether the operators' port has the TLS and the logins of the clients' port.
+// AdminProtected reports whether the admin port uses the client port's TLS and authentication.
 func (c *Config) AdminProtected() bool {
 	return c.Security.AdminPort == AdminProtected ||
 		c.Security.AdminPort == AdminAuto && !HostIsLoopback(c.Admin.Host)
 }
 
-// Reachable says whether clients on other machines can connect.
+// Reachable reports whether clients on other machines can connect.
 func (c *Config) Reachable() bool {
 	return !HostIsLoopback(c.Network.Host) ||
 		c.Kafka.Port != KafkaOff && !HostIsLoopback(c.Kafka.Host)
 }
 
-// Confidential says whether secrets and tokens may be sent as they are: under TLS, within one
-// machine, or on a network that the operator vouches for.
+// Confidential reports whether passwords and tokens may be sent as they are: over TLS, within one
+// machine, or on a network that the operator has declared trusted.
 func (c *Config) Confidential() bool {
 	return c.TLS.Enabled() || !c.Reachable() || c.Network.Plaintext
 }
 
-// NodesExposed says whether others reach the port for nodes without TLS, and nobody has said that
-// this is meant.
+// NodesExposed reports whether other machines can reach the cluster port without TLS, and the
+// operator has not declared that intentional.
 func (c *Config) NodesExposed() bool {
 	host, _, _ := net.SplitHostPort(c.Cluster.Listen)
 	return c.Cluster.Enabled() && !HostIsLoopback(host) && c.Cluster.CertFile == "" &&
@@ -147,7 +147,7 @@ func HostIsLoopback(host string) bool {
 	return err == nil && addr.IsLoopback() || host == "localhost"
 }
 
-// IssuerURLProblem says why keys are not fetched from a URL, or "".
+// IssuerURLProblem returns the reason why keys must not be fetched from a URL, or "".
 func IssuerURLProblem(text string) string {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || u.User != nil ||
@@ -325,7 +325,7 @@ var securityRelations = []Relation{
 		}},
 }
 
-// needs is the relation of a text that is of no use without another.
+// needs returns a relation that requires the text setting other to be set whenever name is.
 func needs(name, other string) Relation {
 	return Relation{name, []string{other}, "requires " + other + ".",
 		func(c *Config) string {

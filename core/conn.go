@@ -1,17 +1,17 @@
 package core
 
-// Conn is a reactor's port to one client connection: gnet's in the broker, a
-// simulated one under test. All calls come from the reactor's thread.
+// Conn is a reactor's interface to one client connection. The broker implements it with gnet, and
+// tests simulate it. All calls come from the reactor's thread.
 type Conn interface {
-	// Write queues p and copies what the socket does not take at once.
+	// Write queues p, copying any bytes that the socket does not accept immediately.
 	Write(p []byte) error
-	// Writev queues the slices in order as one write, at most AnswerSlicesMax of
-	// them, and copies what the socket does not take at once.
+	// Writev queues up to AnswerSlicesMax slices in order as one write, copying any bytes that the
+	// socket does not accept immediately.
 	Writev(ps [][]byte) error
-	// Buffered is how many written bytes have not left for the socket.
+	// Buffered returns the number of queued bytes that the socket has not accepted yet.
 	Buffered() int
 	// Remote is the peer's address for logs.
 	Remote() string
-	// Close ends the connection after what is queued has been offered to the socket.
+	// Close tries to write the queued data and then closes the connection.
 	Close()
 }

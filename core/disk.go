@@ -2,27 +2,27 @@ package core
 
 import "errors"
 
-// DiskOpKind says what a DiskOp does.
+// DiskOpKind is the type of a DiskOp.
 type DiskOpKind uint8
 
 const (
-	// DiskOpen opens an existing file for reading and writing: Path -> File. Length says how much
-	// of it is going to be written over.
+	// DiskOpen opens the existing file at Path for reading and writing, and sets File. Length is
+	// how much of the file will be overwritten.
 	DiskOpen DiskOpKind = iota + 1
-	// DiskCreate makes a new file; it fails when Path exists: Path -> File.
+	// DiskCreate creates a file at Path and sets File. It fails if Path exists.
 	DiskCreate
 	// DiskClose closes File.
 	DiskClose
 	// DiskRead fills Buf from File at Offset. Reading past the end is a short read: N < len(Buf),
 	// no error.
 	DiskRead
-	// DiskWrite writes Buf to File at Offset. What the system stores in part is written on;
-	// ErrDiskShort is what no attempt could complete.
+	// DiskWrite writes Buf to File at Offset. A partial write is continued, and fails with
+	// ErrDiskShort if retries cannot complete it.
 	DiskWrite
 	// DiskSync makes File's written data durable (fdatasync).
 	DiskSync
-	// DiskAllocate reserves [Offset, Offset+Length) of File, which reads as zeros
-	// afterwards whatever it held, and grows the file to its end when it is shorter.
+	// DiskAllocate reserves and zeroes [Offset, Offset+Length) of File, extending the file if
+	// needed.
 	DiskAllocate
 	// DiskTruncate sets File's size to Length.
 	DiskTruncate
@@ -30,9 +30,9 @@ const (
 	DiskRemove
 	// DiskRename moves Path to PathNew, replacing it.
 	DiskRename
-	// DiskSyncDir makes the entries of the folder Path durable.
+	// DiskSyncDir makes the entries of the directory Path durable.
 	DiskSyncDir
-	// DiskMakeDir makes the folder Path and its missing parents.
+	// DiskMakeDir creates the directory Path and any missing parents.
 	DiskMakeDir
 )
 
@@ -54,32 +54,30 @@ func (k DiskOpKind) String() string {
 // FileID names an open file of one Disk. Zero is no file.
 type FileID int32
 
-// DiskAlignment is what buffers, offsets and lengths of reads and writes are
-// multiples of, because files are opened with O_DIRECT.
+// DiskAlignment is the required alignment of buffers, offsets and lengths in reads and writes,
+// because files are opened with O_DIRECT.
 const DiskAlignment = 4096
 
 var (
-	// ErrDiskShort reports a write that stored fewer bytes than it was given, however often it was
-	// tried.
+	// ErrDiskShort reports a write that was still incomplete after retries.
 	ErrDiskShort = errors.New("short write")
 	// ErrDiskCanceled reports an operation that was not tried because one before it in its chain
 	// failed.
 	ErrDiskCanceled = errors.New("canceled because an earlier disk operation failed")
 	// ErrDiskFull reports that the file system has no space left (ENOSPC, EDQUOT).
 	ErrDiskFull = errors.New("no space left on device")
-	// ErrDiskMoves reports that the file system writes to a new place what a file is written over
-	// with.
+	// ErrDiskMoves reports that the file system is copy-on-write and does not overwrite in place.
 	ErrDiskMoves = errors.New("the file system does not overwrite in place (copy-on-write)")
 	// ErrDiskFiles reports that no file can be opened because there are too many (EMFILE, ENFILE).
 	ErrDiskFiles = errors.New("out of file descriptors")
 )
 
-// DiskOp is one operation. Its owner embeds or reuses it, so that steady work
-// allocates nothing. It belongs to the Disk from Submit until Complete.
+// DiskOp is one disk operation. Its owner embeds or reuses it to avoid allocations in steady state.
+// It belongs to the Disk from Submit until Complete.
 type DiskOp struct {
 	Kind    DiskOpKind
 	File    FileID
-	Path    string // relative to the data folder, '/' as separator
+	Path    string // relative to the data directory, with '/' as separator
 	PathNew string
 	Buf     []byte // 4 KiB aligned for reads and writes
 	Offset  int64
@@ -89,40 +87,40 @@ type DiskOp struct {
 	// one fails, everything after it in the chain gets ErrDiskCanceled.
 	Next *DiskOp
 
-	// Owner is told when the operation has ended, also when it failed.
+	// Owner is notified when the operation completes, whether or not it succeeded.
 	Owner DiskOwner
 
 	N   int   // bytes read or written
-	Err error // nil, or one of the errors above, or an operating error (wraps syscall.Errno)
+	Err error // nil, one of the errors above, or an OS error that wraps syscall.Errno
 }
 
-// DiskOwner reacts to its operations' ends on the shard that submitted them.
+// DiskOwner handles completed operations, on the shard that submitted them.
 type DiskOwner interface {
 	Complete(op *DiskOp)
 }
 
-// Disk is a shard's port to its files. It never blocks and never calls back:
-// ended operations come back through the loop that drives the shard.
+// Disk is a shard's interface to its files. It never blocks and never calls back: completions are
+// delivered by the loop that drives the shard.
 type Disk interface {
-	// Submit takes op and the whole chain behind it, or returns false when there
-	// is no room; then nothing was taken and the caller tries again at its next turn.
+	// Submit queues op and the operations chained after it. If there is no room, it queues nothing
+	// and returns false, and the caller retries on its next turn.
 	Submit(op *DiskOp) bool
 }
 
 // DiskDriver is the loop's side of a Disk. All calls come from the shard's thread.
 type DiskDriver interface {
 	Disk
-	// Flush hands what was submitted to the kernel without waiting.
+	// Flush passes the submitted operations to the kernel without waiting.
 	Flush() error
-	// Reap stores ended operations in out and returns how many. The caller then
-	// calls Owner.Complete for each.
+	// Reap stores completed operations in out and returns their number. The caller then calls
+	// Owner.Complete for each.
 	Reap(out []*DiskOp) int
 	// Pending is the number of operations submitted and not yet reaped.
 	Pending() int
-	// Park waits until an operation ended, the driver's Waker was kicked, or the
-	// timeout passed (nanoseconds; negative waits without limit). It flushes first
-	// and may return early. The caller has announced its sleep on the Waker and
-	// looked at its queues again, and retracts the announcement afterwards.
+	// Park waits until an operation completes, the driver's Waker is kicked, or the timeout
+	// expires. The timeout is in nanoseconds, and unlimited if negative. Park flushes first and may
+	// return early. The caller must call Announce on the Waker and recheck its queues before Park,
+	// and call Retract afterward.
 	Park(timeout int64) error
 	// Close releases the driver; nothing may be pending.
 	Close() error

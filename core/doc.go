@@ -1,5 +1,5 @@
-// Package core is the broker's vocabulary: identifiers, limits, configuration,
-// assertions, and the ports through which the state machines reach the world
-// (Disk, FS, Clock, Conn, Workers). It imports the standard library only, so
-// that every other package can speak it.
+// Package core holds the broker's shared definitions: identifiers, limits, configuration,
+// assertions, and the interfaces through which the state machines reach the outside world (Disk,
+// FS, Clock, Conn, Workers). It imports only the standard library, so every other package can
+// import it.
 package core

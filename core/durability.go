@@ -2,22 +2,23 @@ package core
 
 import "fmt"
 
-// Durability is what an acknowledgement promises, and how far a frame has come.
-// The order of the values is the order of the promises.
+// Durability is the guarantee of an acknowledgment, or the stage that a frame has reached. The
+// values are ordered from weakest to strongest.
 type Durability uint8
 
 const (
-	// DurabilityNone acks what is accepted in memory.
+	// DurabilityNone acknowledges data once it is in memory.
 	DurabilityNone Durability = iota
-	// DurabilityBatch acks what was written; it is synced every flush.ms or flush.bytes.
+	// DurabilityBatch acknowledges data once it is written. An fsync follows within flush.ms or
+	// flush.bytes.
 	DurabilityBatch
-	// DurabilitySync acks what an fdatasync has made durable.
+	// DurabilitySync acknowledges data after fdatasync.
 	DurabilitySync
 )
 
 var durabilityNames = [...]string{"none", "batch", "sync"}
 
-// String returns the value as configuration writes it.
+// String returns the value as it is written in the configuration.
 func (d Durability) String() string {
 	if int(d) < len(durabilityNames) {
 		return durabilityNames[d]

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// Day is 24 hours; configuration writes it as 1d.
+	// Day is 24 hours, written as 1d in the configuration.
 	Day = 24 * time.Hour
 
 	// DurationUnlimited is longer than anything that is compared with it. It is
@@ -17,7 +17,7 @@ const (
 	DurationUnlimited time.Duration = math.MaxInt64
 )
 
-// durationUnits are the accepted units; the first that divides a duration writes it.
+// durationUnits are the accepted units. Formatting uses the first that divides a duration evenly.
 var durationUnits = [...]struct {
 	name string
 	unit time.Duration
@@ -26,8 +26,8 @@ var durationUnits = [...]struct {
 	{"ms", time.Millisecond}, {"us", time.Microsecond}, {"ns", time.Nanosecond},
 }
 
-// ParseDuration reads whole numbers with units, one after the other: 5ms, 1h30m, 7d.
-// The standard library's parser knows no days and allows fractions and signs.
+// ParseDuration parses a sequence of whole numbers with units, such as 5ms, 1h30m or 7d. The
+// standard library's parser does not support days, and allows fractions and signs.
 func ParseDuration(text string) (time.Duration, error) {
 	var sum time.Duration
 	for rest := text; ; {

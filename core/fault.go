@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Fault is one thing wrong in what an operator or a client configured. Faults
-// are gathered and reported together, so that nobody fixes them one by one.
+// Fault is one error in the settings from an operator or a client. Faults are collected and
+// reported together, so that they can all be fixed at once.
 type Fault struct {
 	Key     string // the key, as given
 	Value   string // the value, as given; empty when the key itself is wrong
@@ -15,8 +15,8 @@ type Fault struct {
 	Problem string // what is wrong, what is allowed, and what to do
 }
 
-// Error is one line: the key and value quoted and cut, so that no input can
-// break a log line or flood it.
+// Error returns a single line. The key and value are quoted and truncated, so that no input can
+// break or flood a log line.
 func (f Fault) Error() string {
 	var b strings.Builder
 	b.WriteString(Quote(f.Key))
@@ -42,11 +42,11 @@ func (fs Faults) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// quoteBytesMax is how much of a foreign text an error repeats.
+// quoteBytesMax limits how much untrusted text an error includes.
 const quoteBytesMax = 64
 
-// Quote writes foreign text in Go quotes, with what is not printable escaped and
-// what is too long cut.
+// Quote returns untrusted text as a Go string literal, escaping unprintable characters and
+// truncating long text.
 func Quote(text string) string {
 	if len(text) <= quoteBytesMax {
 		return fmt.Sprintf("%+q", text)
@@ -69,9 +69,9 @@ func Nearest(given string, names []string) string {
 	return best
 }
 
-// sameWords returns, quoted, the known names that have all words of the one given in their
-// order, such as storage.data-dir for storage.dir, and of those the ones with the fewest words.
-// It returns none for a whole section, or when so many are left that they say nothing.
+// sameWords returns the known names, quoted, that contain all words of the given name in order,
+// such as storage.data-dir for storage.dir. It keeps only the matches with the fewest words. It
+// returns nil if the name is a whole section, or if there are too many matches to be useful.
 func sameWords(given string, names []string) []string {
 	const sayNothing = 4
 	words := func(name string) []string {

@@ -2,9 +2,9 @@ package core
 
 import "io"
 
-// FS is the blocking view of a data folder, for start-up, recovery, worker jobs
-// and offline tools. The shard never calls it while it serves. Paths are
-// relative to the data folder with '/' as separator.
+// FS is a blocking interface to a data directory, for startup, recovery, worker jobs and offline
+// tools. A shard never calls it while serving. Paths are relative to the data directory, with '/'
+// as separator.
 type FS interface {
 	// Open opens an existing file; it wraps fs.ErrNotExist when there is none.
 	Open(path string) (File, error)
@@ -12,21 +12,21 @@ type FS interface {
 	OpenRead(path string) (File, error)
 	// Create makes a new file; it wraps fs.ErrExist when there is one.
 	Create(path string) (File, error)
-	// MakeDir makes the folder path and its missing parents; an existing one is no error.
+	// MakeDir creates the directory and any missing parents. It succeeds if the directory exists.
 	MakeDir(path string) error
 	Remove(path string) error
-	// RemoveAll removes path and what is below it; a missing path is no error.
+	// RemoveAll removes path and everything under it. It succeeds if path does not exist.
 	RemoveAll(path string) error
 	Rename(path, pathNew string) error
-	// SyncDir makes the folder's entries durable.
+	// SyncDir makes the directory's entries durable.
 	SyncDir(path string) error
-	// List returns the folder's entries in ascending order of their names.
+	// List returns the directory's entries, sorted by name.
 	List(path string) ([]DirEntry, error)
-	// Space is the file system's size and what is free, in bytes.
+	// Space returns the file system's total and free space in bytes.
 	Space() (total, free int64, err error)
 }
 
-// DirEntry is a name in a folder. Size is 0 for folders.
+// DirEntry is an entry in a directory. Size is 0 for directories.
 type DirEntry struct {
 	Name  string
 	Size  int64

@@ -6,16 +6,16 @@ import (
 	"unicode/utf8"
 )
 
-// GroupsTopic is the topic whose partitions keep the consumer groups: that of a group's
-// name, as a key, is the group's. Its log holds frames of the broker's own and no records.
+// GroupsTopic is the topic that stores consumer groups. A group belongs to the partition that its
+// name hashes to as a key. The log contains only internal frames, and no records.
 const GroupsTopic = "__groups"
 
-// GroupsPartitions is how many partitions that topic has. It never changes: groups would
-// change their coordinator.
+// GroupsPartitions is the number of partitions of GroupsTopic. It must never change, because groups
+// would move to other coordinators.
 const GroupsPartitions = 16
 
-// GroupNameProblem says why a name cannot be that of a group, or "" when it can. The rule
-// is that of a name which is shown to people on one line.
+// GroupNameProblem returns the reason why a group name is invalid, or "". A name must be printable
+// on one line.
 func GroupNameProblem(name string) string {
 	allowed := fmt.Sprintf("use 1 to %d bytes of UTF-8 without control characters",
 		GroupNameBytesMax)

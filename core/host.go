@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// hostProblem says why a text is no host to listen on or to connect to, or "".
+// hostProblem returns the reason why host is not a valid host name or IP address, or "".
 func hostProblem(host string) string {
 	const allowed = "must be an IPv4 address, an IPv6 address without brackets, or a host name"
 	if _, err := netip.ParseAddr(host); err == nil {
@@ -28,7 +28,7 @@ func hostProblem(host string) string {
 	return ""
 }
 
-// addressProblem says why a text is no HOST:PORT, or "".
+// addressProblem returns the reason why address is not a valid HOST:PORT, or "".
 func addressProblem(address string) string {
 	const allowed = "must be HOST:PORT, such as 10.0.0.1:9091, [::1]:9091 or node1:9091"
 	host, port, err := net.SplitHostPort(address)
@@ -41,7 +41,7 @@ func addressProblem(address string) string {
 	return hostProblem(host)
 }
 
-// addressesProblem is addressProblem for several with commas between them.
+// addressesProblem is like addressProblem for a comma-separated list.
 func addressesProblem(list string) string {
 	for _, address := range strings.Split(list, ",") {
 		if problem := addressProblem(strings.TrimSpace(address)); problem != "" {
@@ -60,14 +60,14 @@ func hostIsWildcard(host string) bool {
 	return err == nil && addr.IsUnspecified()
 }
 
-// hostsOverlap reports whether listeners on both hosts would want one port twice.
+// hostsOverlap reports whether listeners on the two hosts would conflict on the same port.
 func hostsOverlap(a, b string) bool {
 	return a == b || hostIsWildcard(a) || hostIsWildcard(b)
 }
 
-// pathProblem says why a text is no path of a folder, or "". A ~ or a variable that no shell has
-// replaced is refused: it would make a folder of that name, and replacing it here would leave those
-// that exist behind.
+// pathProblem returns the reason why path is not a valid directory path, or "". It rejects an
+// unexpanded ~ or variable. Using it literally would create a directory of that name, and expanding
+// it here would abandon any such directory that already exists.
 func pathProblem(path string) string {
 	switch {
 	case path == "" || strings.ContainsRune(path, 0):

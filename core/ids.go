@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// TopicID is a random 128-bit name given to a topic at creation. It is never
-// reused, which tells a topic from a deleted namesake.
+// TopicID is a random 128-bit ID that a topic gets at creation. It is never reused, so it
+// distinguishes a topic from a deleted one with the same name.
 type TopicID [16]byte
 
-// String returns 32 lower-case hexadecimal digits; it is also the folder name.
+// String returns 32 lowercase hexadecimal digits, which are also the directory name.
 func (id TopicID) String() string { return hex.EncodeToString(id[:]) }
 
 // ParseTopicID reads what String wrote.
@@ -33,15 +33,15 @@ type PartitionID uint64
 // commands. It is written with the same frames and journal as any other.
 const MetadataPartition PartitionID = 1
 
-// PartitionIDFirst is the first id given to a partition of a topic; those below
-// are kept for partitions of the broker itself.
+// PartitionIDFirst is the first ID for topic partitions. Lower IDs are reserved for the broker's
+// internal partitions.
 const PartitionIDFirst PartitionID = 16
 
-// PartitionNumber is a partition's place in its topic, from 0.
+// PartitionNumber is a partition's index in its topic, from 0.
 type PartitionNumber uint32
 
-// Offset is a record's place in its partition. "Next" and "end" offsets are
-// exclusive: ranges are [base, next).
+// Offset is a record's position in its partition. "Next" and "end" offsets are exclusive: ranges
+// are [base, next).
 type Offset int64
 
 // Index is the position of a frame in its partition's replicated log, from 1.
@@ -80,11 +80,11 @@ type ProducerID int64
 // NodeID names a broker of the cluster, from 1.
 type NodeID uint32
 
-// ShardID is a shard's place among the shards of this node, from 0.
+// ShardID is a shard's index on its node, from 0.
 type ShardID uint16
 
-// ShardOf says which of a node's shards owns a partition. The mix spreads
-// consecutive ids; its constants are those of the splitmix64 finalizer.
+// ShardOf returns the shard that owns a partition. It spreads consecutive IDs with the splitmix64
+// finalizer.
 func ShardOf(id PartitionID, shards int) ShardID {
 	Assert(shards > 0, "a node has at least one shard")
 	x := uint64(id)

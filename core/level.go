@@ -2,30 +2,29 @@ package core
 
 import "fmt"
 
-// Level is a number for all that a build may write to disk and an older one cannot read: kinds of
-// frames, flags, commands of the metadata, versions of states.
+// Level is a feature level. It versions everything that a build may write to disk and an older
+// build cannot read: frame kinds, flags, metadata commands and state versions.
 //
-// A build reads every level that it knows. It writes only what the finalized level of its cluster
-// allows, so that the release before it can start on the folder until somebody makes the upgrade
-// final. A level that a release has had is closed: what comes later takes the next number.
+// A build reads every level that it knows, but writes only what its cluster's finalized level
+// allows. The previous release can therefore still open the data directory until the upgrade is
+// finalized. A released level is frozen, and later changes use the next number.
 type Level uint16
 
 const (
 	// LevelFirst is what release 0.1 reads and writes.
 	LevelFirst Level = iota + 1
 
-	// LevelCluster brings clusters and logins. A broker at this level may still be alone.
+	// LevelCluster adds clusters and authentication. A broker at this level may be standalone.
 	LevelCluster
 
-	// LevelQueues brings the attributes of messages, and all that acts on them.
+	// LevelQueues adds message attributes and the features that use them.
 	LevelQueues
 
-	// LevelWindows brings windows of queue groups that are compacted, and that remember an open
-	// circuit breaker.
+	// LevelWindows adds queue group windows that are compacted and record an open circuit breaker.
 	LevelWindows
 
-	// LevelSafeguards brings the state that protects against lost history and lost jobs, and more
-	// topic settings.
+	// LevelSafeguards adds state that protects against lost history and lost jobs, and more topic
+	// settings.
 	LevelSafeguards
 
 	levelNext
@@ -34,7 +33,7 @@ const (
 // LevelNewest is the newest level that this build reads.
 const LevelNewest = levelNext - 1
 
-// levels says, by number, what each brings and since which release.
+// levels lists the features of each level and the release that introduced it.
 var levels = [...]struct{ brings, since string }{
 	LevelFirst:      {"standalone broker, consumer groups and queue groups", "0.1"},
 	LevelCluster:    {"clusters, authentication, Kafka groups", "0.2"},
@@ -43,7 +42,7 @@ var levels = [...]struct{ brings, since string }{
 	LevelSafeguards: {"safeguards against lost history and lost jobs, more topic settings", "0.3"},
 }
 
-// A level without a description is none.
+// This fails to compile if the newest level has no description.
 const _ = uint(len(levels) - int(levelNext))
 
 func (l Level) String() string {

@@ -1,36 +1,35 @@
 package core
 
-// All compiled-in limits of the broker, with unit and reason. What an operator
-// may choose is configuration (config.go), bounded by these. The relations at
-// the end do not compile when they are false.
+// The broker's compiled-in limits, with their units and reasons. They bound the settings in
+// config.go. The constraints at the end of this file fail to compile if they are violated.
 const (
 	// SlabBytesMin and SlabClassBytesMax are the smallest and largest size class of slabs.
 	// 4 KiB is the disk's unit; 2 MiB is a huge page.
 	SlabBytesMin      = 4 << 10
 	SlabClassBytesMax = 2 << 20
 
-	// SlabBytesMax is the largest slab. Those above the classes are whole huge pages.
+	// SlabBytesMax is the largest slab. Slabs above the size classes consist of whole huge pages.
 	SlabBytesMax = 18 << 20
 
-	// BatchRoomBytes is what a reactor leaves free in a slab before a batch, so that a
-	// large batch is written from the slab behind its write mark and frame header.
+	// BatchRoomBytes is the space that a reactor leaves before a batch in a slab. The write mark
+	// and frame header go there, so a large batch can be written directly from the slab.
 	BatchRoomBytes = 128
 
-	// BatchBytesMax is the largest record batch that can be configured. It fits a slab with
-	// its room and its padding to the disk's unit.
+	// BatchBytesMax is the largest configurable record batch. It fits in a slab together with
+	// BatchRoomBytes and padding to the disk block size.
 	BatchBytesMax = 16 << 20
 
 	// FrameBytesMax bounds a wire frame: a batch with the fields before it.
 	FrameBytesMax = BatchBytesMax + 4<<10
 
-	// RequestBytesMax bounds the payload of a request without a batch, which is gathered on
-	// the heap. An operator lets a connection have at least as much under way.
+	// RequestBytesMax limits the payload of a request without a batch, which is buffered on the
+	// heap. A connection's in-flight limit cannot be configured below it.
 	RequestBytesMax = 1988 << 10
 
 	// HandshakeFrameBytesMax bounds a frame before HELLO has been answered.
 	HandshakeFrameBytesMax = 4 << 10
 
-	// AnswerChunkBytesMax bounds the batches of one answer unless one batch is larger.
+	// AnswerChunkBytesMax limits the batches in one response, unless a single batch is larger.
 	AnswerChunkBytesMax = 1 << 20
 
 	// AnswerSlicesMax bounds the slices of one socket write; gnet closes the
@@ -41,9 +40,9 @@ const (
 	// and may go straight to its segment.
 	DirectWriteBytesMin = 64 << 10
 
-	// CombineBytesMin is from which size on combining two checksums is cheaper than
-	// running over bytes that were just copied and still lie in the cache. The checksum
-	// of a smaller batch's records is not handed on.
+	// CombineBytesMin is the size from which combining two checksums is cheaper than checksumming
+	// bytes that were just copied and are still in the CPU cache. For smaller batches, the checksum
+	// of the records is not passed on.
 	CombineBytesMin = 4 << 10
 
 	// JournalGroupBytesMax bounds one journal group with its header.
@@ -56,7 +55,8 @@ const (
 	// SegmentExtentBytes is how much a segment file grows at a time.
 	SegmentExtentBytes = 16 << 20
 
-	// SegmentExtentIdleBytes is the first extent of a segment, which idle partitions never leave.
+	// SegmentExtentIdleBytes is the size of a segment's first extent, which idle partitions never
+	// outgrow.
 	SegmentExtentIdleBytes = 1 << 20
 
 	// IndexIntervalBytes is the most bytes of frames between two entries of a sparse index.
@@ -65,21 +65,21 @@ const (
 	// ProducersPerPartitionMax bounds the idempotent producers remembered per partition.
 	ProducersPerPartitionMax = 10_000
 
-	// DeadLetterProducerMin is the first of the producer ids that the broker makes up for itself,
-	// to write records that queue groups have given up. Ids are given out from 0 on, one by one.
+	// DeadLetterProducerMin is the first producer ID that the broker uses internally to write
+	// dead-lettered records. Client IDs are assigned sequentially from 0.
 	DeadLetterProducerMin ProducerID = 1 << 62
 
 	// ProducerBatchesRemembered is how many batches per producer and partition can be
 	// recognised as duplicates; HELLO announces it as the producer's in-flight limit.
 	ProducerBatchesRemembered = 5
 
-	// PartitionsPerTopicMax bounds a topic.
+	// PartitionsPerTopicMax limits the partitions of a topic.
 	PartitionsPerTopicMax = 10_000
 
-	// PartitionsPerNodeMax bounds a node.
+	// PartitionsPerNodeMax limits the partitions on a node.
 	PartitionsPerNodeMax = 200_000
 
-	// ReplicasMax bounds the replicas of a partition: more would cost a write and save nothing.
+	// ReplicasMax limits the replicas of a partition. More would add writes for no benefit.
 	ReplicasMax = 7
 
 	// TopicNameBytesMax bounds a topic's name.
@@ -91,62 +91,60 @@ const (
 	// MemberIDBytesMax bounds the id that a member chooses.
 	MemberIDBytesMax = 64
 
-	// GroupMembersMax bounds the members of one group, GroupPartitionsMax the partitions
-	// that it shares, GroupRecordBytesMax the bytes of its record: that has to fit one
-	// frame of the smallest journal.
+	// GroupMembersMax limits the members of a group, and GroupPartitionsMax its partitions.
+	// GroupRecordBytesMax limits its stored record, which must fit in one frame of the smallest
+	// journal.
 	GroupMembersMax     = 1_000
 	GroupPartitionsMax  = 10_000
 	GroupRecordBytesMax = 480 << 10
 
-	// GroupSharesMax bounds the places that the members of one queue group have in its
-	// partitions: 1,000 members share 32 partitions all with all, and beyond that each
-	// partition goes to fewer.
+	// GroupSharesMax limits the member-partition assignments in a queue group. For example, 1,000
+	// members can all share 32 partitions. Beyond that, each partition gets fewer members.
 	GroupSharesMax = 1 << 15
 
-	// GroupsPerCoordinatorMax bounds the groups of one partition of the groups' topic,
-	// GroupsBytesMax their records: they have to fit a state file.
+	// GroupsPerCoordinatorMax limits the groups in one partition of GroupsTopic. GroupsBytesMax
+	// limits the total size of their records, which must fit in a state file.
 	GroupsPerCoordinatorMax = 50_000
 	GroupsBytesMax          = 12 << 20
 
-	// GroupTopicsMax bounds the topics that a member names.
+	// GroupTopicsMax limits the topics that a member subscribes to.
 	GroupTopicsMax = 100
 
-	// GroupPatternBytesMax bounds the pattern that a member names.
+	// GroupPatternBytesMax limits the length of a member's subscription pattern.
 	GroupPatternBytesMax = 255
-	// KafkaPatternBytesMax does so for clients of Kafka, which join all their patterns into one.
+	// KafkaPatternBytesMax is the limit for Kafka clients, which join all their patterns into one.
 	KafkaPatternBytesMax = 1024
 
-	// CursorMetadataBytesMax bounds what a commit says beside its offset.
+	// CursorMetadataBytesMax limits the metadata of an offset commit.
 	CursorMetadataBytesMax = 1024
-	// KafkaMetadataBytesMax does so for clients of Kafka, whose brokers allow that much.
+	// KafkaMetadataBytesMax is the limit for Kafka clients. It matches Kafka's own.
 	KafkaMetadataBytesMax = 4096
 
-	// SettleRangesMax bounds the ranges of one SETTLE, SettleReasonBytesMax what a range says
-	// of its why.
+	// SettleRangesMax limits the ranges in one SETTLE, and SettleReasonBytesMax each range's
+	// reason.
 	SettleRangesMax      = 1024
 	SettleReasonBytesMax = 1024
 
-	// CursorBytesMax bounds what one partition keeps of the groups that read it, as its
-	// state file holds it.
+	// CursorBytesMax limits the size of the group cursors in a partition's state file.
 	CursorBytesMax = 8 << 20
 
-	// QueuesPerPartitionMax bounds the queue groups of one partition: what they take together is
-	// added up when one of them leases.
+	// QueuesPerPartitionMax limits the queue groups of a partition, because their usage is summed
+	// whenever one of them leases records.
 	QueuesPerPartitionMax = 1_000
 
-	// QueueBytesMax bounds what one partition keeps of the windows of its queue groups, as its
-	// state file holds it; QueueTextBytesMax is the part of it for what members said of dead
+	// QueueBytesMax limits the size of the queue group windows in a partition's state file.
+	// QueueTextBytesMax is the part of it for the failure reasons that workers gave for dead
 	// records.
 	QueueBytesMax     = 5 << 20
 	QueueTextBytesMax = 1 << 20
 
-	// QueuePlacesMax bounds the places that one partition keeps of dead records that its queue
-	// groups have passed over, QueuePlacesBytesMax is their part of QueueBytesMax.
+	// QueuePlacesMax limits how many positions of skipped dead records a partition keeps for its
+	// queue groups. QueuePlacesBytesMax is their share of QueueBytesMax.
 	QueuePlacesMax      = 10_000
 	QueuePlacesBytesMax = 24 * QueuePlacesMax
 
-	// IDsPerPartitionMax bounds the ids of messages that one partition remembers. They take 18 to
-	// 24 bytes each of what the others leave of its state file.
+	// IDsPerPartitionMax limits the message IDs that a partition remembers. Each uses 18 to 24
+	// bytes of the remaining space in the state file.
 	IDsPerPartitionMax = 500_000
 
 	// StateOwnerBytesMax bounds what a partition's owner keeps in a state file:
@@ -161,7 +159,7 @@ const (
 	ProducerIDBlock = 1_000
 )
 
-// Relations between limits. A negative constant does not convert to uint.
+// Constraints between limits. Converting a negative constant to uint fails to compile.
 const (
 	_ = uint(SlabBytesMax - BatchRoomBytes - BatchBytesMax - DiskAlignment)
 	_ = uint(JournalGroupBytesMax - GatherFrameBytesMax - DiskAlignment)
@@ -174,6 +172,5 @@ const (
 	_ = uint(SegmentExtentBytes - SegmentExtentIdleBytes)
 )
 
-// DecompressedBytesMax bounds what a batch may become when the broker opens it: a bomb is refused
-// there.
+// DecompressedBytesMax limits the decompressed size of a batch, to reject decompression bombs.
 const DecompressedBytesMax = 64 << 20

@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// MessageConfig is how a topic treats the ages and ids of its messages.
+// MessageConfig configures a topic's message expiry and deduplication.
 type MessageConfig struct {
 	TTL         time.Duration
 	Expired     ExpiredPolicy
-	DedupWindow time.Duration // 0: ids are not compared
+	DedupWindow time.Duration // 0 disables deduplication
 }
 
-// ExpiredPolicy says what a queue group does with a message that has expired.
+// ExpiredPolicy selects how a queue group handles an expired message.
 type ExpiredPolicy uint8
 
 const (
-	// ExpiredDrop settles it.
+	// ExpiredDrop discards the message.
 	ExpiredDrop ExpiredPolicy = iota
-	// ExpiredDeadLetter gives it up, as after its last delivery.
+	// ExpiredDeadLetter treats the message as if its last attempt had failed.
 	ExpiredDeadLetter
 )
 
 var expiredPolicies = []string{"drop", "dead-letter"}
 
-// String returns the policy as configuration writes it.
+// String returns the policy as it is written in the configuration.
 func (p ExpiredPolicy) String() string { return expiredPolicies[p] }
 
 func messageDefaults() MessageConfig {
@@ -40,8 +40,9 @@ func (c *TopicConfig) TTL() time.Duration {
 	return c.Message.TTL
 }
 
-// KeptFor is the age at which records are removed. One that was leased just before it expired
-// stays for its lease, and those that are to become dead letters stay until a group comes to them.
+// KeptFor returns the age at which records are removed. It allows for a lease that began just
+// before expiry. Records that will be dead-lettered stay for the full retention time, so that a
+// group can reach them.
 func (c *TopicConfig) KeptFor() time.Duration {
 	if c.TTL() == 0 || c.Message.Expired == ExpiredDeadLetter {
 		return c.RetentionTime
@@ -49,7 +50,7 @@ func (c *TopicConfig) KeptFor() time.Duration {
 	return min(c.RetentionTime, c.TTL()+c.Queue.AckTimeout)
 }
 
-// RemovesOnlyExpired says that retention takes nothing that anybody could still be given.
+// RemovesOnlyExpired reports whether retention removes only messages that have already expired.
 func (c *TopicConfig) RemovesOnlyExpired() bool {
 	return c.TTL() != 0 && c.TTL() <= c.RetentionTime && c.RetentionBytes == math.MaxInt64
 }
@@ -71,5 +72,6 @@ func (c *TopicConfig) KeepsUnfinished() bool {
 	return c.RetentionUnfinished == UnfinishedKeep && !c.AgesOutOnlyDroppedJobs()
 }
 
-// HeedsAttributes is false for the broker's own topics, where messages only wait.
+// HeedsAttributes reports whether message attributes take effect in the topic. They don't in the
+// broker's internal topics, which only hold messages for later.
 func (t *Topic) HeedsAttributes() bool { return !strings.HasPrefix(t.Name, "__pulsemq.") }

@@ -1,18 +1,18 @@
 package core
 
-// Overload says what becomes of a batch for which a partition has no room in memory.
+// Overload selects how a batch is handled when its partition is out of memory.
 type Overload uint8
 
 const (
-	// OverloadReject refuses it at once: the client tries again.
+	// OverloadReject rejects the batch immediately, and the client retries.
 	OverloadReject Overload = iota
-	// OverloadDelay has it wait at the broker until there is room or its time has passed.
+	// OverloadDelay holds the batch until there is room or the request times out.
 	OverloadDelay
-	// OverloadThrottle has batches wait a little before there is no room, and then refuses.
+	// OverloadThrottle delays batches briefly as memory fills up, and rejects them at the limit.
 	OverloadThrottle
 )
 
 var overloads = []string{"reject", "delay", "throttle"}
 
-// String returns the value as configuration writes it.
+// String returns the value as it is written in the configuration.
 func (o Overload) String() string { return overloads[o] }

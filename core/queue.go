@@ -1,11 +1,10 @@
 package core
 
-// queueKeepMax is how many places Rest leaves to an empty queue.
+// queueKeepMax is the largest capacity that an empty queue keeps after Rest.
 const queueKeepMax = 64
 
-// Queue is a first-in first-out list that keeps its memory: a ring that grows to
-// the most it has held since the last Rest. Who owns one bounds it. The zero value
-// is empty.
+// Queue is a FIFO ring buffer that grows as needed and keeps its capacity until Rest is called. The
+// owner must limit its length. The zero value is an empty queue.
 //
 // Invariant: len(items) is 0 or a power of two; count <= len(items).
 type Queue[T any] struct {
@@ -17,7 +16,7 @@ type Queue[T any] struct {
 // Len is the number of items.
 func (q *Queue[T]) Len() int { return q.count }
 
-// Push adds an item behind all others.
+// Push adds an item at the back.
 func (q *Queue[T]) Push(item T) {
 	if q.count == len(q.items) {
 		larger := make([]T, max(8, 2*len(q.items)))
@@ -30,8 +29,8 @@ func (q *Queue[T]) Push(item T) {
 	q.count++
 }
 
-// At is the item i places behind the oldest; there must be one. The pointer is
-// good until the next push or pop.
+// At returns the item at index i from the front, which must exist. The pointer is valid until the
+// next push or pop.
 func (q *Queue[T]) At(i int) *T { return &q.items[(q.first+i)&(len(q.items)-1)] }
 
 // Front is the oldest item; there must be one.
@@ -41,7 +40,7 @@ func (q *Queue[T]) Front() *T { return &q.items[q.first] }
 func (q *Queue[T]) Pop() T {
 	var zero T
 	item := q.items[q.first]
-	q.items[q.first] = zero // the queue must not keep alive what it has handed over
+	q.items[q.first] = zero // let the garbage collector free the item
 	q.first = (q.first + 1) & (len(q.items) - 1)
 	q.count--
 	return item
@@ -57,8 +56,8 @@ func (q *Queue[T]) PopBack() T {
 	return item
 }
 
-// Rest gives up the memory of a burst, when the queue is empty: one that lives as long
-// as a connection must not keep for hours what it needed for a moment.
+// Rest frees a large buffer if the queue is empty, so that a long-lived queue does not keep the
+// memory of a short burst for hours.
 func (q *Queue[T]) Rest() {
 	if q.count == 0 && len(q.items) > queueKeepMax {
 		q.items, q.first = nil, 0

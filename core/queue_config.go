@@ -11,12 +11,12 @@ const (
 	// held in memory and in the partition's state file.
 	QueueWindowMax = 100_000
 
-	// QueueAckTimeoutMin is what a lease over a slow network needs to be worth anything,
-	// QueueAckTimeoutMax what a record of a dead member waits at most.
+	// QueueAckTimeoutMin is the shortest lease that is useful over a slow network.
+	// QueueAckTimeoutMax is the longest that a record can stay leased to a failed worker.
 	QueueAckTimeoutMin = 100 * time.Millisecond
 	QueueAckTimeoutMax = Day
 
-	// QueueDeliveriesMax bounds the deliveries of one record where they are bounded.
+	// QueueDeliveriesMax is the highest finite limit on a record's deliveries.
 	QueueDeliveriesMax = 10_000
 
 	// QueueBackoffMax is the longest wait between two deliveries of a record.
@@ -28,7 +28,7 @@ const (
 
 // QueueConfig is how queue groups treat the records of a topic.
 type QueueConfig struct {
-	WindowMax       int // records of one partition and group
+	WindowMax       int // records per partition and group
 	AckTimeout      time.Duration
 	DeliveriesMax   int // CountUnlimited when there is no bound
 	Backoff         Backoff
@@ -38,29 +38,29 @@ type QueueConfig struct {
 	DeadLetterTopic string // "" when there is none
 }
 
-// QueueAttempts says when a delivery is counted on disk.
+// QueueAttempts selects when a delivery attempt is recorded on disk.
 type QueueAttempts uint8
 
 const (
-	// QueueAttemptsDurable counts a delivery on disk before it is made.
+	// QueueAttemptsDurable records the attempt before the delivery.
 	QueueAttemptsDurable QueueAttempts = iota
-	// QueueAttemptsRelaxed counts it with its outcome.
+	// QueueAttemptsRelaxed records the attempt together with its outcome.
 	QueueAttemptsRelaxed
 )
 
 var queueAttempts = []string{"durable", "relaxed"}
 
-// String returns the value as configuration writes it.
+// String returns the value as it is written in the configuration.
 func (a QueueAttempts) String() string { return queueAttempts[a] }
 
-// queueDefaults hold for topics that do not say otherwise; the broker has no keys for them.
+// queueDefaults returns a topic's default queue settings. They have no broker-level keys.
 func queueDefaults() QueueConfig {
 	return QueueConfig{WindowMax: 10_000, AckTimeout: 30 * time.Second, DeliveriesMax: 5,
 		Priorities: 1}
 }
 
-// deadLetterProblem says why a text cannot name a dead-letter topic, or "". Whether
-// there is such a topic only the metadata knows.
+// deadLetterProblem returns the reason why text is not a valid dead-letter topic name, or "". It
+// does not check that the topic exists, which requires the metadata.
 func deadLetterProblem(text string) string {
 	if text == "" {
 		return ""

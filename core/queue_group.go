@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// QueueGroupsConfiguredMax bounds the groups with settings, so that one answer names them all.
+	// QueueGroupsConfiguredMax limits the groups with settings, so that all fit in one response.
 	QueueGroupsConfiguredMax = 2_000
 
-	// QueueLimitMax bounds the limits of a group: records in flight, deliveries a second.
+	// QueueLimitMax is the highest limit for a group's records in flight or deliveries per second.
 	QueueLimitMax = 10_000_000
 )
 
-// QueueGroup is what the metadata keep under the name of a queue group. It is immutable.
+// QueueGroup is a queue group's entry in the metadata. It is immutable.
 type QueueGroup struct {
 	Name   string
 	Config QueueGroupConfig
@@ -38,23 +38,23 @@ type QueueGroupConfig struct {
 	BreakerPause      time.Duration
 }
 
-// The orders in which a queue group gets records.
+// The delivery orders of a queue group.
 const (
 	QueueOrderNone = iota
 	QueueOrderKey
 )
 
-// QueueGroupDefaults hold for a group without settings.
+// QueueGroupDefaults returns the configuration of a group without settings.
 func QueueGroupDefaults() QueueGroupConfig {
 	return QueueGroupConfig{InFlightMax: CountUnlimited, RateMax: RateUnlimited,
 		KeyInFlightMax: CountUnlimited, KeyRateMax: RateUnlimited,
 		BreakerPercent: -1, BreakerDeliveries: 20, BreakerPause: 10 * time.Second}
 }
 
-// HasBreaker says whether failures pause the group.
+// HasBreaker reports whether the group has a circuit breaker.
 func (c *QueueGroupConfig) HasBreaker() bool { return c.BreakerPercent > 0 }
 
-// Coordinated says whether something is counted over all partitions of the group.
+// Coordinated reports whether the group has a limit or circuit breaker that spans its partitions.
 func (c *QueueGroupConfig) Coordinated() bool {
 	return c.InFlightMax != CountUnlimited || c.RateMax != RateUnlimited || c.HasBreaker()
 }
@@ -82,7 +82,7 @@ type QueueGroupKey struct {
 	field func(*QueueGroupConfig) any
 }
 
-// Value is what a configuration has for the key, as configuration writes it.
+// Value returns the key's value in c, in configuration syntax.
 func (k QueueGroupKey) Value(c QueueGroupConfig) string { return k.format(load(k.field(&c))) }
 
 var (
@@ -125,7 +125,7 @@ var queueGroupKeys = []QueueGroupKey{
 // QueueGroupKeys returns the declarations in the order in which they are listed.
 func QueueGroupKeys() []QueueGroupKey { return slices.Clone(queueGroupKeys) }
 
-// QueueGroupKeyNames returns their names.
+// QueueGroupKeyNames returns the names of the queue group keys.
 func QueueGroupKeyNames() (names []string) {
 	for _, key := range queueGroupKeys {
 		names = append(names, key.Name)
@@ -133,8 +133,8 @@ func QueueGroupKeyNames() (names []string) {
 	return names
 }
 
-// ParseQueueGroup puts the given settings over the defaults. Those that say what the default says
-// are not kept, so that a group that was paused and resumed takes no room.
+// ParseQueueGroup applies the given settings to the defaults. Settings that equal their default are
+// not kept, so a group that was paused and resumed uses no space.
 func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, Faults) {
 	g := &QueueGroup{Name: name, Config: QueueGroupDefaults(), Overrides: map[string]string{}}
 	var faults Faults

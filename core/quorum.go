@@ -38,8 +38,8 @@ type StopCheck struct {
 	// Temporary reports whether one of the problems ends when other nodes return or catch up.
 	Temporary bool
 
-	partitions int    // that would lose their majority
-	first      string // of those
+	partitions int    // the number that would lose their majority
+	first      string // the first such partition
 }
 
 // Quorum checks the metadata quorum. left is the number of other voters that are up.

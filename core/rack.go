@@ -2,7 +2,7 @@ package core
 
 import "regexp"
 
-// rackName takes what clouds call their zones and Kubernetes allows as the value of a label.
+// rackName matches cloud zone names and Kubernetes label values.
 var rackName = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,63}$`)
 
 func rackProblem(name string) string {

@@ -1,11 +1,11 @@
 package core
 
-// shrinkLeast is below which nobody minds what a list has held once.
+// shrinkLeast is the size below which a map or slice is not worth shrinking.
 const shrinkLeast = 1024
 
-// ShrinkMap gives back the memory of a map that holds little of what it once held: a map keeps
-// room for the most that was ever in it. It is called behind each delete; peak is the caller's,
-// for this map. What it copies is a part of what was deleted since the last copy.
+// ShrinkMap returns a smaller copy of m if m is far below its peak size, because Go maps never
+// release memory. Call it after each delete, with a peak variable dedicated to this map. The cost
+// of copying is amortized over the deletes since the last copy.
 func ShrinkMap[K comparable, V any](m map[K]V, peak *int) map[K]V {
 	*peak = max(*peak, len(m)+1) // there was one more before the delete
 	if *peak < shrinkLeast || len(m) > *peak/4 {

@@ -9,10 +9,9 @@ import (
 
 // Size is a count of bytes that an operator chose.
 //
-// 1KB, 1KiB and 1K are all 1024 bytes, and so on upwards: what is sized here are
-// files, extents and buffers, which are powers of two, and a configuration in
-// which 1GB and 1GiB differ by seven percent helps nobody. String writes KiB,
-// MiB, GiB and TiB, so what the broker prints cannot be misread.
+// 1KB, 1KiB and 1K all mean 1024 bytes, and likewise for larger units. Files, extents and buffers
+// are sized in powers of two, and a 7% difference between 1GB and 1GiB would only confuse. String
+// uses KiB, MiB, GiB and TiB, so the broker's output is unambiguous.
 type Size int64
 
 const (

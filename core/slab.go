@@ -2,10 +2,10 @@ package core
 
 import "unsafe"
 
-// Slab is a block of payload memory, 4 KiB aligned and outside the Go heap in
-// the broker. It travels from a reactor to a shard and home again. References
-// are counted by the thread that has it, the reactor's until it is handed over
-// and the shard's from then on, so the count needs no atomics.
+// Slab is a 4 KiB aligned block of payload memory, which the broker allocates outside the Go heap.
+// It passes from a reactor to a shard and then back to its allocator, its home. Only the thread
+// that currently owns the slab changes the reference count (the reactor before the handoff, the
+// shard after it), so the count needs no atomics.
 type Slab struct {
 	// Bytes is the whole block; its length is the size class.
 	Bytes []byte
@@ -18,18 +18,18 @@ type SlabHome interface {
 	Put(*Slab)
 }
 
-// SlabSource gives slabs to one thread.
+// SlabSource allocates slabs for one thread.
 type SlabSource interface {
 	// Get returns a slab of at least n bytes with one reference, or nil when the
 	// source is exhausted or n is above SlabBytesMax.
 	Get(n int) *Slab
 }
 
-// NewSlab makes the header of a slab; sources call it once for each block they carve.
+// NewSlab creates a slab header. A source calls it once for each block that it allocates.
 func NewSlab(bytes []byte, home SlabHome) *Slab { return &Slab{Bytes: bytes, home: home} }
 
-// NewSlabs makes the headers of all slabs of the given size in a block, side by
-// side in one allocation.
+// NewSlabs splits a block into slabs of the given size, and creates their headers in one
+// allocation.
 func NewSlabs(block []byte, size int, home SlabHome) []Slab {
 	Assert(size > 0 && len(block)%size == 0, "a block is carved without a rest")
 	slabs := make([]Slab, len(block)/size)
@@ -39,7 +39,7 @@ func NewSlabs(block []byte, size int, home SlabHome) []Slab {
 	return slabs
 }
 
-// Issue gives a slab that lies at home its first reference.
+// Issue gives a free slab its first reference.
 func (s *Slab) Issue() *Slab {
 	Assert(s.refs == 0, "a slab is issued from its home only")
 	s.refs = 1
@@ -52,7 +52,7 @@ func (s *Slab) Retain() {
 	s.refs++
 }
 
-// Release gives a reference back; the last one sends the slab home.
+// Release drops a reference. Dropping the last one returns the slab to its allocator.
 func (s *Slab) Release() {
 	Assert(s.refs > 0, "a slab is released once per reference")
 	s.refs--
@@ -61,24 +61,25 @@ func (s *Slab) Release() {
 	}
 }
 
-// Scarce says that the slab's home is running out of memory, if that can tell.
+// Scarce reports whether the slab's allocator is low on memory. It returns false if the allocator
+// does not track that.
 func (s *Slab) Scarce() bool {
 	home, ok := s.home.(interface{ Scarce() bool })
 	return ok && home.Scarce()
 }
 
-// Recall takes the only reference back without sending the slab home, for a source
-// whose own thread returns a slab that it never handed to another.
+// Recall drops the only reference without returning the slab to its allocator. A source uses it to
+// free a slab that never left the source's own thread.
 func (s *Slab) Recall() {
 	Assert(s.refs == 1, "a recalled slab has no other user")
 	s.refs = 0
 }
 
-// HeapSlabs is a SlabSource on the Go heap, for tools and tests. What comes home is
-// overwritten, so that a test finds out who still reads it.
+// HeapSlabs is a SlabSource on the Go heap, for tools and tests. It overwrites freed slabs, so that
+// tests detect a use after free.
 type HeapSlabs struct{}
 
-// heapSlabPoison fills slabs of HeapSlabs that came home.
+// heapSlabPoison is the byte that HeapSlabs fills freed slabs with.
 const heapSlabPoison = 0xdb
 
 // Get returns a fresh aligned block of the smallest size class that holds n bytes.

@@ -1,10 +1,10 @@
 package core
 
-// Together calls do with 0 to n-1, each once, and returns when all have returned. A start has its
-// files read and synced by it: threads are the business of who runs the store.
+// Together calls do once for each i from 0 to n-1, possibly concurrently, and waits for all calls
+// to return. Startup uses it to read and fsync files, which leaves threading to the store's caller.
 type Together func(n int, do func(i int))
 
-// Do is the call; with nil it goes one after the other.
+// Do calls t. If t is nil, it makes the calls sequentially.
 func (t Together) Do(n int, do func(i int)) {
 	if t != nil {
 		t(n, do)

@@ -14,7 +14,7 @@ type TopicConfig struct {
 	FlushTime           time.Duration
 	FlushBytes          Size
 	RetentionTime       time.Duration
-	RetentionBytes      Size // of one partition
+	RetentionBytes      Size // per partition
 	RetentionUnfinished int  // UnfinishedKeep or UnfinishedDelete
 	SegmentBytes        Size
 	SegmentTime         time.Duration
@@ -31,7 +31,7 @@ type TopicConfig struct {
 	Message             MessageConfig
 }
 
-// CleanupPolicy says how old records leave a topic.
+// CleanupPolicy selects how old records are removed from a topic.
 type CleanupPolicy uint8
 
 const (
@@ -45,25 +45,25 @@ const (
 
 var cleanupPolicies = []string{"delete", "compact", "compact,delete"}
 
-// Compacts says whether only the newest record of each key is kept.
+// Compacts reports whether only the newest record of each key is kept.
 func (p CleanupPolicy) Compacts() bool { return p != CleanupDelete }
 
-// String returns the policy as configuration writes it.
+// String returns the policy as it is written in the configuration.
 func (p CleanupPolicy) String() string { return cleanupPolicies[p] }
 
-// TimestampType says whose clock a record's timestamp is.
+// TimestampType selects which clock provides a record's timestamp.
 type TimestampType uint8
 
 const (
 	// TimestampCreate keeps the producer's timestamp.
 	TimestampCreate TimestampType = iota
-	// TimestampAppend replaces it by the broker's time of append.
+	// TimestampAppend uses the broker's time at the append.
 	TimestampAppend
 )
 
 var timestampTypes = []string{"create", "append"}
 
-// String returns the type as configuration writes it.
+// String returns the type as it is written in the configuration.
 func (t TimestampType) String() string { return timestampTypes[t] }
 
 // TopicKey declares one configuration key of a topic.
@@ -75,14 +75,14 @@ type TopicKey struct {
 	field func(*TopicConfig) any
 }
 
-// Fixed is the default of a key that no key of the broker holds, as configuration writes it.
+// Fixed returns the default of a key that has no broker-level key, in configuration syntax.
 func (k TopicKey) Fixed() string {
 	fixed := new(Config).TopicDefaults()
 	return k.format(load(k.field(&fixed)))
 }
 
-// Number is the value of a size in bytes and of a duration in milliseconds, math.MaxInt64 when it
-// is unlimited; false for a key of another kind.
+// Number returns a size in bytes or a duration in milliseconds, or math.MaxInt64 if the value is
+// unlimited. The second result is false for other kinds of keys.
 func (k TopicKey) Number(c *TopicConfig) (int64, bool) {
 	n := load(k.field(c)).number
 	if k.Kind == KindDuration && n != math.MaxInt64 {
@@ -191,8 +191,8 @@ func compactionTimeDomain(least time.Duration) Domain {
 // TopicKeys returns the declarations in the order in which they are listed.
 func TopicKeys() []TopicKey { return slices.Clone(topicKeys) }
 
-// ParseTopicConfig puts the given settings over the defaults. Faults are ordered
-// by key; when there are any, the returned config must not be used.
+// ParseTopicConfig applies the given settings to the defaults. Faults are sorted by key. If there
+// are any, the returned config must not be used.
 func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfig, Faults) {
 	config, faults := defaults, Faults(nil)
 	names := make([]string, 0, len(given))
@@ -262,8 +262,8 @@ func topicKeyNames() []string {
 	return names
 }
 
-// didYouMean ends an error about an unknown name: with the known names that have its
-// words, with the nearest one, or else with where all of them are.
+// didYouMean returns the hint for an error about an unknown name. It suggests the known names with
+// the same words, or else the closest name, and falls back to the text in all.
 func didYouMean(name string, known []string, all string) string {
 	if those := sameWords(name, known); len(those) > 0 {
 		return "; did you mean " + strings.Join(those, " or ") + "?"

@@ -2,7 +2,7 @@ package core
 
 import "fmt"
 
-// topicKeyLevels are the keys of a topic that the first release does not know.
+// topicKeyLevels holds the feature level of each topic key that was added after the first release.
 var topicKeyLevels = map[string]Level{
 	"queue.priorities": LevelQueues,
 	"message.ttl.ms":   LevelQueues,

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// topicNameReserved begins the names of the broker's own topics. Others that begin with "__" are
-// free: Kafka's ecosystem is full of them.
+// topicNameReserved is the prefix of the broker's internal topics. Other names that start with "__"
+// are allowed, because Kafka's ecosystem uses many of them.
 const topicNameReserved = "__pulsemq"
 
-// topicsReserved are names beside those: of our topic that is older than that rule, and of Kafka's
-// own topics, in which its tools would look for what is not there.
+// topicsReserved lists the other reserved names: GroupsTopic, which predates the prefix, and
+// Kafka's internal topics, in which Kafka tools would expect data that is not there.
 var topicsReserved = []string{GroupsTopic, "__consumer_offsets", "__transaction_state"}
 
-// TopicReserved says whether a name is reserved for topics of the broker's own.
+// TopicReserved reports whether a name is reserved for internal topics.
 func TopicReserved(name string) bool {
 	return strings.HasPrefix(name, topicNameReserved) || slices.Contains(topicsReserved, name)
 }
@@ -22,9 +22,8 @@ func TopicReserved(name string) bool {
 var topicNameAllowed = fmt.Sprintf("use 1 to %d characters from A-Z a-z 0-9 . _ -",
 	TopicNameBytesMax)
 
-// TopicNameProblem says why a name cannot be given to a topic, or "" when it can.
-// Names never become paths; the rules keep them safe in logs, metric labels,
-// URLs and shells.
+// TopicNameProblem returns the reason why a topic name is invalid, or "". Names are never used as
+// paths. The rules keep them safe in logs, metric labels, URLs and shells.
 func TopicNameProblem(name string) string {
 	switch {
 	case name == "":

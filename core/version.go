@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Release is the version that the repository works towards; docs/compatibility.md says what its
-// parts mean. A tag vX.Y.Z names the same, and then the next one stands here.
+// Release is the version under development. docs/compatibility.md explains its parts. It must match
+// the tag vX.Y.Z at release, and is then raised to the next version.
 const Release = "0.3.0"
 
-// Version names the build: the tag that it was made from, or the release that it will become with
-// the revision behind it, such as 0.3.0-dev+0123456789ab. `make build` sets it where there is a
-// tag; otherwise Go knows the module or the checkout that a program comes from.
+// Version identifies the build. It is the build's tag, or the upcoming release followed by the
+// revision, such as 0.3.0-dev+0123456789ab. `make build` sets it if there is a tag. Otherwise it
+// comes from Go's build information.
 var Version string
 
 func init() {
@@ -22,15 +22,15 @@ func init() {
 	Version = versionOf(info)
 }
 
-// versionOf is the version of a program's main module, or of the checkout that it was built from.
-// Nothing is known of a test.
+// versionOf returns the version of a program's main module, or of the checkout that it was built
+// from. Test binaries have neither.
 func versionOf(info *debug.BuildInfo) string {
 	if info == nil {
 		return Release + "-dev"
 	}
 	revision, dirty := "", ""
 	switch version := info.Main.Version; {
-	case strings.HasPrefix(version, "v0.0.0-"): // what Go calls a commit without a tag before it
+	case strings.HasPrefix(version, "v0.0.0-"): // Go's pseudo-version if there is no earlier tag
 		revision = version[strings.LastIndexByte(version, '-')+1:]
 	case version != "" && version != "(devel)":
 		return version
@@ -49,5 +49,5 @@ func versionOf(info *debug.BuildInfo) string {
 	return Release + "-dev+" + revision + dirty
 }
 
-// revisionLetters are as many of a revision as Go itself shows.
+// revisionLetters is the length of an abbreviated revision, as in Go's pseudo-versions.
 const revisionLetters = 12

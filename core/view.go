@@ -1,21 +1,21 @@
 package core
 
-// View is an immutable picture of the cluster's metadata. The shard that owns the
-// metadata partition publishes a new one after each change; reactors read the
-// newest and answer METADATA and topic look-ups from it without a hop.
+// View is an immutable snapshot of the cluster's metadata. The shard that owns the metadata
+// partition publishes a new View after each change. Reactors use the newest one to serve METADATA
+// requests and topic lookups without asking a shard.
 type View interface {
 	// Epoch rises with every metadata change.
 	Epoch() uint64
 	ClusterID() string
-	// Level is the finalized feature level: nothing of a higher one may be written.
+	// Level returns the finalized feature level. Formats of higher levels must not be written.
 	Level() Level
 	// Brokers are in ascending order of their ids. The slice is read-only.
 	Brokers() []Broker
 	// TopicByName and TopicByID return nil when there is no such topic.
 	TopicByName(name string) *Topic
 	TopicByID(id TopicID) *Topic
-	// Leader is the node that leads a partition; 0: there is none any more. known is false when
-	// the id has not been given out yet, as far as this view goes.
+	// Leader returns the node that leads a partition, or 0 if there no longer is one. known is
+	// false if the ID had not been assigned yet as of this view.
 	Leader(id PartitionID) (node NodeID, known bool)
 	// Topics is the number of topics.
 	Topics() int
@@ -28,30 +28,30 @@ type View interface {
 	QueueGroups(each func(*QueueGroup) bool)
 }
 
-// Broker is a node as others reach it. A node that is alone in its cluster has said nothing but its
-// id; its address is the listener's own business then (advertised address).
+// Broker describes a node and how to reach it. A standalone node registers only its ID, and its
+// listener supplies the advertised address.
 type Broker struct {
 	ID        NodeID
 	Rack      string
 	Listeners []Listener // in ascending order of names
 	Shards    int
 	Leaders   int // partitions that it leads
-	// Incarnation names its data folder, and Start counts the starts of it.
+	// Incarnation identifies the data directory, and Start counts that directory's startups.
 	Incarnation [16]byte
 	Start       uint64
 	Token       StartToken // the newest one that it has registered
-	// Vacant says that its data folder was given up, and that the next one takes its place.
+	// Vacant is true if the data directory was abandoned, and the next one will replace it.
 	Vacant bool
 }
 
-// The names of the listeners that nodes of a cluster tell each other.
+// The names of the listeners that cluster nodes advertise to each other.
 const (
 	ListenerClients = "clients"
 	ListenerKafka   = "kafka"
 	ListenerNodes   = "nodes"
 )
 
-// Address is where a listener of the broker is reached; "": it has not said so.
+// Address returns the address of the named listener, or "" if the broker has not advertised it.
 func (b *Broker) Address(listener string) string {
 	for _, l := range b.Listeners {
 		if l.Name == listener {
@@ -85,8 +85,9 @@ type Topic struct {
 // FactorAuto is the smallest replication factor that survives the loss of a node.
 const FactorAuto = 3
 
-// Factor is how many replicas the topic wishes for in a cluster of so many nodes. Auto leaves out
-// two, which need both nodes for every write. The groups' topic takes what it can get.
+// Factor returns the topic's desired replica count in a cluster with the given number of nodes.
+// Auto never chooses 2, because every write would need both nodes. For GroupsTopic, the count is
+// capped at the number of nodes.
 func (t *Topic) Factor(nodes int) int {
 	switch {
 	case t.Name == GroupsTopic:
@@ -99,18 +100,19 @@ func (t *Topic) Factor(nodes int) int {
 	return 1
 }
 
-// TopicPartition is what the metadata knows of a partition.
+// TopicPartition is a partition's entry in the metadata.
 type TopicPartition struct {
 	ID     PartitionID
 	Leader NodeID
-	// LeaderEpoch is the one in which the leader was appointed. It is -1 of a partition that a
-	// single node has made, and a leader without other voters may be further: its answers tell.
+	// LeaderEpoch is the epoch in which the leader was appointed, or -1 for a partition that a
+	// standalone node created. A leader with no other voters may be in a later epoch, which its
+	// responses report.
 	LeaderEpoch LeaderEpoch
-	// Voters are the nodes with a replica that counts, ascending; nil: the leader alone.
+	// Voters lists the nodes with voting replicas in ascending order. nil means only the leader.
 	Voters []NodeID
 }
 
-// AppendReplicas appends the nodes with a replica that counts, as the wire has them.
+// AppendReplicas appends the IDs of the nodes with voting replicas, in their wire type.
 func (p *TopicPartition) AppendReplicas(ids []uint32) []uint32 {
 	if p.Voters == nil {
 		return append(ids, uint32(p.Leader))
@@ -118,7 +120,7 @@ func (p *TopicPartition) AppendReplicas(ids []uint32) []uint32 {
 	return AppendNodeIDs(ids, p.Voters)
 }
 
-// AppendNodeIDs appends nodes as the wire has them.
+// AppendNodeIDs appends node IDs in their wire type.
 func AppendNodeIDs(ids []uint32, nodes []NodeID) []uint32 {
 	for _, node := range nodes {
 		ids = append(ids, uint32(node))

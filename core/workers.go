@@ -1,8 +1,8 @@
 package core
 
-// Job is CPU-heavy or blocking work that a shard hands away: decompression, time
-// lookup inside batches, compaction, scrubbing. It works on copies or on sealed
-// files through an FS, never on the shard's own state.
+// Job is CPU-heavy or blocking work that a shard offloads: decompression, timestamp lookups in
+// batches, compaction and scrubbing. It works on copies, or on sealed files through an FS, and
+// never on the shard's own state.
 type Job interface {
 	// Run does the work on a worker.
 	Run()
@@ -10,9 +10,9 @@ type Job interface {
 	Done()
 }
 
-// Workers is the port to the bounded worker pool.
+// Workers is the interface to the bounded worker pool.
 type Workers interface {
-	// Submit takes the job, or returns false when the pool's queue is full; the
-	// caller keeps the job and tries again at its next turn.
+	// Submit queues the job, or returns false if the pool's queue is full. The caller then keeps
+	// the job and retries on its next turn.
 	Submit(Job) bool
 }
