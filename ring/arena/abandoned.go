@@ -2,8 +2,9 @@ package arena
 
 import "sync"
 
-// abandoned are the mappings of simulated processes that have ended, by size. The next ones use
-// them again: clearing huge pages would be a large part of a simulation. A broker leaves none.
+// abandoned holds the mappings of simulated processes that have exited, by size. Later ones reuse
+// them, because zeroing huge pages would take much of a simulation's time. A real broker never
+// abandons a mapping.
 var abandoned = struct {
 	sync.Mutex
 	bySize map[int][][]byte
@@ -16,7 +17,7 @@ func keepAbandoned(mapping []byte) error {
 	return nil
 }
 
-// reserveOrReuse is reserve, but the memory may hold anything.
+// reserveOrReuse is like reserve, but the memory is not necessarily zeroed.
 func reserveOrReuse(bytes int) ([]byte, error) {
 	abandoned.Lock()
 	defer abandoned.Unlock()

@@ -11,17 +11,17 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// homecomingBatch bounds the slabs that one Get takes home, so that its time is
-// bounded too. A Get that finds nothing takes all of them.
+// homecomingBatch limits the released slabs that one Get reclaims, which bounds its latency. A Get
+// that finds no free slab reclaims all of them.
 const homecomingBatch = 64
 
-// Arena is a core.SlabSource for one thread, its owner, whose slabs are released
-// on one other thread. Only Put belongs to the other thread.
+// Arena is a core.SlabSource for one thread, its owner. Its slabs are released on one other thread,
+// which is the only one that calls Put.
 type Arena struct {
 	space *space
-	// home brings back the page numbers of released slabs. It holds as many as
-	// there can be slabs, so it is never full; numbers instead of pointers keep
-	// it out of the garbage collector's sight.
+	// home returns the page numbers of released slabs to the owner. It has room for every possible
+	// slab, so it is never full. It holds numbers instead of pointers so that the garbage collector
+	// does not scan it.
 	home  *ring.SPSC[uint32]
 	batch [homecomingBatch]uint32
 }
@@ -45,8 +45,9 @@ func New(budgetBytes int64) (*Arena, error) {
 	return a, nil
 }
 
-// newWayHome makes a ring for every slab of so many blocks. That of a large arena lies outside the
-// heap, where its megabytes would make the collector let as much garbage gather.
+// newWayHome creates the return ring, with room for every slab in the given number of blocks. A
+// large arena's ring is allocated off the heap, where its size would raise the garbage collector's
+// target.
 func newWayHome(blocks int) (*ring.SPSC[uint32], error) {
 	slots := ring.Slots(blocks * slabsPerBlockMax)
 	if blocks < roomyBlocks {
@@ -57,7 +58,7 @@ func newWayHome(blocks int) (*ring.SPSC[uint32], error) {
 		return nil, fmt.Errorf("cannot reserve %d bytes of address space for a memory arena: %w", slots*4, err)
 	}
 	home := ring.NewSPSCIn(unsafe.Slice((*uint32)(unsafe.Pointer(&mapping[0])), slots))
-	// Not in Close: the slabs of an abandoned arena may still come home.
+	// Close must not unmap the ring, because an abandoned arena's slabs may still be released.
 	runtime.AddCleanup(home, func(mapping []byte) { _ = unreserve(mapping) }, mapping)
 	return home, nil
 }
@@ -73,7 +74,7 @@ func (a *Arena) Get(n int) *core.Slab {
 	return slab
 }
 
-// Put sends a slab home. core.Slab calls it on the releasing thread.
+// Put returns a slab to the arena. core.Slab calls it on the releasing thread.
 func (a *Arena) Put(slab *core.Slab) {
 	a.space.released(slab)
 	a.arrive(a.space.pageOf(slab))
@@ -83,7 +84,7 @@ func (a *Arena) arrive(page uint32) {
 	core.Assert(a.home.Push(page), "the return queue must have room for every slab")
 }
 
-// Discard takes back a slab that the owner got and never handed over. Owner only.
+// Discard frees a slab that the owner allocated but never handed off. Owner only.
 func (a *Arena) Discard(slab *core.Slab) {
 	slab.Recall()
 	a.space.out.Add(-int64(len(slab.Bytes)))
@@ -94,21 +95,22 @@ func (a *Arena) Discard(slab *core.Slab) {
 	a.space.put(a.space.pageOf(slab))
 }
 
-// Trim takes home what was released and returns at most bytesMax of free memory
-// to the kernel. The owner calls it when it is idle; it says how much went back.
+// Trim reclaims released slabs and gives up to bytesMax of free memory back to the kernel. It
+// returns the number of bytes given back. The owner calls it when idle.
 func (a *Arena) Trim(bytesMax int64) int64 {
 	a.collect(math.MaxInt)
 	return a.space.trim(bytesMax)
 }
 
-// Shrink returns to the kernel some of the memory that was not needed for a while. The owner calls
-// it again and again, busy or not, with a monotonic time.
+// Shrink gives some memory that has been unused for a while back to the kernel. The owner calls it
+// regularly with a monotonic time, even when busy.
 func (a *Arena) Shrink(now int64) {
 	a.collect(math.MaxInt)
 	a.space.shrink(now)
 }
 
-// collect takes home at least one and about limit slabs, or none if none wait.
+// collect reclaims released slabs until none are left or it has reached about limit, and returns
+// their number.
 func (a *Arena) collect(limit int) int {
 	total := 0
 	for total < limit {
@@ -127,19 +129,19 @@ func (a *Arena) collect(limit int) int {
 // Gauges may be called from any thread.
 func (a *Arena) Gauges() Gauges { return a.space.gauges() }
 
-// Close gives the address space back. Every slab must be at home.
+// Close unmaps the address space. Every slab must have been released.
 func (a *Arena) Close() error {
 	a.collect(math.MaxInt)
 	return a.space.close()
 }
 
-// Spoil has slabs overwritten when they come home, so that who still reads one is
-// found out. It is called before the first Get.
+// Spoil makes the arena overwrite released slabs, to detect a use after free. Call it before the
+// first Get.
 func (a *Arena) Spoil() { a.space.spoils = true }
 
-// Abandon leaves the memory to the next arena although slabs are out: what the end of a
-// process does, for a simulated one.
+// Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
+// process.
 func (a *Arena) Abandon() error { return a.space.end(keepAbandoned) }
 
-// Scarce says that little of the budget is left.
+// Scarce reports whether less than a quarter of the budget is left.
 func (a *Arena) Scarce() bool { return a.space.scarce() }

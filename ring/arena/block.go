@@ -15,9 +15,9 @@ const (
 	blockNone = -1
 )
 
-// classSlabs is how many slabs a block of each size class has. Batches from DirectWriteBytesMin on
-// stay in their slabs, so there the steps are small: 1,000 records of 256 bytes are just too many
-// for 256 KiB.
+// classSlabs is the number of slabs per block in each size class. Batches of at least
+// DirectWriteBytesMin stay in their slabs, so those classes are closely spaced. For example, 1,000
+// records of 256 bytes are slightly too large for 256 KiB.
 var classSlabs = [...]int{512, 256, 128, 64, 32, 28, 24, 20, 16, 14, 12, 10, 8, 7, 6, 5, 4, 3, 2, 1}
 
 const classCount = len(classSlabs)
@@ -44,10 +44,9 @@ func classOf(n int) int {
 
 // block is one huge page.
 //
-// Invariants: a bit of free is set for each slab of the block's class at home;
-// used is the number of the others; the block is in its class's list of partial
-// blocks exactly when 0 < used < slabs per block, and in a list of free blocks
-// exactly when used is 0. The zero value is free.
+// Invariants: free has a bit set for each free slab, and used counts the other slabs. The block is
+// in its class's partial list exactly when 0 < used < slabs per block, and in a free list exactly
+// when used is 0. The zero value is a free block.
 type block struct {
 	class      int8
 	touched    bool // its memory may be resident
@@ -56,12 +55,12 @@ type block struct {
 	free       [slabsPerBlockMax / 64]uint64
 
 	slabs []core.Slab // the headers of its class
-	// carved holds the headers of each class this block has been carved for. They
-	// are kept for the next time, so that steady work allocates nothing.
+	// carved caches the slab headers of each class that this block has been used for, to avoid
+	// allocations in steady state.
 	carved *[classCount][]core.Slab
 }
 
-// carve makes a free block a block of a class with all slabs at home.
+// carve splits a free block into free slabs of the given class.
 func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
 	if b.carved == nil {
 		b.carved = new([classCount][]core.Slab)
@@ -86,7 +85,7 @@ func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
 	}
 }
 
-// take gives out the first slab at home; there must be one.
+// take allocates the first free slab, which must exist.
 func (b *block) take() *core.Slab {
 	for i, word := range b.free {
 		if word != 0 {
@@ -99,7 +98,7 @@ func (b *block) take() *core.Slab {
 	panic("assertion failed: a block in the partial list has a free slab")
 }
 
-// give takes a slab home.
+// give marks a slab as free.
 func (b *block) give(index int) {
 	mask := uint64(1) << (index % 64)
 	core.Assert(b.free[index/64]&mask == 0, "a slab must be freed only once")

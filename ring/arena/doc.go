@@ -1,5 +1,5 @@
-// Package arena gives out payload memory in slabs, outside the Go heap and on
-// huge pages, within a fixed budget.
+// Package arena allocates payload memory in slabs, outside the Go heap and on huge pages, within a
+// fixed budget.
 //
 //	reserved address space, 2 MiB aligned, one mapping
 //	┌──────────────┬──────────────┬──────────────┬──────────────┬─ ─ ─
@@ -7,17 +7,16 @@
 //	│ 512 x 4 KiB  │ 1 x 2 MiB    │ free         │ 8 x 256 KiB  │
 //	└──────────────┴──────────────┴──────────────┴──────────────┴─ ─ ─
 //
-// A block is one huge page and belongs to one size class while any of its slabs
-// is out; when the last comes home the block is free for any class. So no class
-// has a share of its own that could run out while others lie idle.
+// A block is one huge page. It belongs to one size class while any of its slabs is in use, and is
+// then free for any class. So no class has a fixed share that could run out while others are idle.
 //
-// A slab for a batch that is larger than a block is a mapping of its own (large). It lends
-// the budget of free blocks, wherever they lie.
+// A slab for a batch that is larger than a block gets its own mapping (see large). It borrows the
+// budget of free blocks, which need not be adjacent.
 //
-// Memory is touched on use. Blocks that were used before are given out first, and
-// Trim returns the free ones to the kernel.
+// Memory becomes resident on first use. Previously used blocks are allocated first, and Trim
+// returns free blocks to the kernel.
 //
-// An Arena belongs to one thread, which gets slabs, and takes them back from one
-// other thread through a ring that has room for every slab there can be, so that
-// a release never waits. A Local belongs to one thread altogether.
+// An Arena belongs to one thread, which allocates slabs. One other thread returns them through a
+// ring that has room for every possible slab, so a release never blocks. A Local is used by a
+// single thread for both.
 package arena

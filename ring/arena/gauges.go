@@ -1,9 +1,9 @@
 package arena
 
-// Gauges says how an arena's budget is used.
+// Gauges describes how an arena's budget is used.
 type Gauges struct {
 	ReservedBytes int64 // the budget, in whole blocks
-	InUseBytes    int64 // slabs that are out or on their way home
+	InUseBytes    int64 // slabs that are in use, or released but not yet reclaimed
 	TouchedBytes  int64 // blocks whose memory may be resident
 }
 

@@ -6,26 +6,26 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// large is a slab above the largest class. Blocks that lie side by side are hard to find
-// in an arena that is in use, so it is a mapping of its own, and lends the budget of as
-// many free blocks, whose memory goes back to the kernel. One that came home is kept for
-// the next batch of its size until something else needs the blocks.
+// large is a slab above the largest size class. Adjacent free blocks are rare in a busy arena, so
+// it has its own mapping. It borrows the budget of the same number of free blocks, whose memory is
+// returned to the kernel. A released large slab is kept for the next batch of its size, until the
+// blocks are needed for something else.
 type large struct {
 	space   *space
 	slab    *core.Slab
-	mapping []byte  // as the kernel gave it
-	blocks  []int32 // whose budget it has
-	page    uint32  // its name on the way home, behind those of the blocks' slabs
+	mapping []byte  // as returned by mmap
+	blocks  []int32 // the blocks whose budget it borrows
+	page    uint32  // its ID in the return ring, after the page numbers of all blocks
 	out     bool
 }
 
-// Put sends the slab home. core.Slab calls it.
+// Put returns the slab to its arena. core.Slab calls it.
 func (l *large) Put(slab *core.Slab) {
 	l.space.released(slab)
 	l.space.home.arrive(l.page)
 }
 
-// getLarge gives out a slab of whole blocks, or nil.
+// getLarge allocates a slab of whole blocks, or returns nil.
 func (s *space) getLarge(n int) *core.Slab {
 	count := (n + blockBytes - 1) / blockBytes
 	if count > len(s.blocks) {
@@ -53,7 +53,7 @@ func (s *space) issueLarge(l *large) *core.Slab {
 	return l.slab.Issue()
 }
 
-// mapLarge makes a slab out of the budget of free blocks; nil when the kernel refuses.
+// mapLarge maps a slab, using the budget of free blocks. It returns nil if the kernel refuses.
 func (s *space) mapLarge(count int) *large {
 	mapping, err := reserve((count + 1) * blockBytes)
 	if err != nil {
@@ -87,7 +87,8 @@ func (s *space) mapLarge(count int) *large {
 	return l
 }
 
-// popUntouched takes a free block without memory, or takes the memory of one.
+// popUntouched takes a free block that is not resident. If there is none, it first returns a
+// resident block's memory to the kernel.
 func (s *space) popUntouched() int32 {
 	if last := len(s.freeUntouched) - 1; last >= 0 {
 		number := s.freeUntouched[last]
@@ -95,12 +96,12 @@ func (s *space) popUntouched() int32 {
 		return number
 	}
 	if s.trim(blockBytes) == 0 {
-		return blockNone // the kernel does not take it
+		return blockNone // the kernel refused to take the memory back
 	}
 	return s.popUntouched()
 }
 
-// largeOf finds a slab that the owner of the arena has.
+// largeOf returns the entry for a large slab that the arena's owner holds.
 func (s *space) largeOf(slab *core.Slab) *large {
 	for _, l := range s.larges {
 		if l != nil && l.slab == slab {
@@ -110,7 +111,7 @@ func (s *space) largeOf(slab *core.Slab) *large {
 	panic("assertion failed: a slab must be returned to the arena that allocated it")
 }
 
-// putLarge takes a large slab home.
+// putLarge marks a large slab as free.
 func (s *space) putLarge(page uint32) {
 	l := s.larges[int(page)-len(s.blocks)*slabsPerBlockMax]
 	core.Assert(l != nil && l.out, "a slab must be freed only once")
@@ -118,8 +119,7 @@ func (s *space) putLarge(page uint32) {
 	s.inUse.Add(-int64(len(l.blocks)) * blockBytes)
 }
 
-// dropLarges gives up large slabs at home until so many blocks are free; false when there are too
-// few.
+// dropLarges unmaps free large slabs until count blocks are free, and reports whether it succeeded.
 func (s *space) dropLarges(count int) bool {
 	for i := 0; len(s.freeTouched)+len(s.freeUntouched) < count; i++ {
 		if i == len(s.larges) {
@@ -130,7 +130,7 @@ func (s *space) dropLarges(count int) bool {
 	return true
 }
 
-// dropLarge gives a large slab's memory to the kernel and its blocks back, if it is at home.
+// dropLarge unmaps a large slab and frees its blocks, unless the slab is in use.
 func (s *space) dropLarge(at int) {
 	l := s.larges[at]
 	if l == nil || l.out || unreserve(l.mapping) != nil {
@@ -143,5 +143,5 @@ func (s *space) dropLarge(at int) {
 
 func (s *space) giveBlocks(l *large) { s.freeUntouched = append(s.freeUntouched, l.blocks...) }
 
-// Scarce says that little of the budget is left.
+// Scarce reports whether less than a quarter of the budget is left.
 func (l *large) Scarce() bool { return l.space.scarce() }

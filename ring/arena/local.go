@@ -2,7 +2,7 @@ package arena
 
 import "github.com/pulsemq/pulsemq/core"
 
-// Local is a core.SlabSource whose slabs are got and released on one thread.
+// Local is a core.SlabSource whose slabs are allocated and released on the same thread.
 type Local struct{ space *space }
 
 var (
@@ -25,7 +25,7 @@ func NewLocal(budgetBytes int64) (*Local, error) {
 // arena is exhausted or n is above core.SlabBytesMax.
 func (l *Local) Get(n int) *core.Slab { return l.space.get(n) }
 
-// Put takes a slab home. core.Slab calls it.
+// Put returns a slab to the arena. core.Slab calls it.
 func (l *Local) Put(slab *core.Slab) {
 	l.space.released(slab)
 	l.arrive(l.space.pageOf(slab))
@@ -33,25 +33,25 @@ func (l *Local) Put(slab *core.Slab) {
 
 func (l *Local) arrive(page uint32) { l.space.put(page) }
 
-// Trim returns at most bytesMax of free memory to the kernel and says how much.
+// Trim gives up to bytesMax of free memory back to the kernel, and returns the amount.
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
 
-// Shrink is that of Arena.
+// Shrink is like Arena.Shrink.
 func (l *Local) Shrink(now int64) { l.space.shrink(now) }
 
 // Gauges may be called from any thread.
 func (l *Local) Gauges() Gauges { return l.space.gauges() }
 
-// Close gives the address space back. Every slab must be at home.
+// Close unmaps the address space. Every slab must have been released.
 func (l *Local) Close() error { return l.space.close() }
 
-// Spoil has slabs overwritten when they come home, so that who still reads one is
-// found out. It is called before the first Get.
+// Spoil makes the arena overwrite released slabs, to detect a use after free. Call it before the
+// first Get.
 func (l *Local) Spoil() { l.space.spoils = true }
 
-// Abandon leaves the memory to the next arena although slabs are out: what the end of a
-// process does, for a simulated one.
+// Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
+// process.
 func (l *Local) Abandon() error { return l.space.end(keepAbandoned) }
 
-// Scarce says that little of the budget is left.
+// Scarce reports whether less than a quarter of the budget is left.
 func (l *Local) Scarce() bool { return l.space.scarce() }

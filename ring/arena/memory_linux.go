@@ -17,5 +17,5 @@ func release(bytes []byte) bool { return unix.Madvise(bytes, unix.MADV_DONTNEED)
 
 func unreserve(mapping []byte) error { return unix.Munmap(mapping) }
 
-// populate makes memory resident. Before Linux 5.14 it fails, and the first write does that.
+// populate makes memory resident. Before Linux 5.14 it fails, and the first write faults it in.
 func populate(bytes []byte) { _ = unix.Madvise(bytes, unix.MADV_POPULATE_WRITE) }

@@ -5,22 +5,23 @@ import (
 	"sync/atomic"
 )
 
-// The first touch of a block has the kernel, and a hypervisor below it, find and clear 2 MiB, which
-// can take milliseconds. An arena that grows has another goroutine do that for the next few.
+// The first access to a block makes the kernel, and any hypervisor, allocate and zero 2 MiB, which
+// can take milliseconds. A growing arena prefaults its next few blocks on another goroutine.
 
 const (
-	// prefaultFromBytes is the size up to which an arena holds no more than it has needed.
+	// prefaultFromBytes is the resident size below which an arena does not prefault.
 	prefaultFromBytes = 16 << 20
 
-	// prefaultBlocks is how many free blocks are kept resident beyond that, at most one for each
-	// prefaultFromBytes of the arena.
+	// prefaultBlocks is the most free blocks that are kept resident, at a rate of one for each
+	// prefaultFromBytes of resident memory.
 	prefaultBlocks = 16
 )
 
-// prefaulter is that goroutine. It changes no byte, so a block may be used before its turn.
+// prefaulter is the goroutine that prefaults blocks. It does not modify their contents, so a block
+// may be used while it is still queued.
 type prefaulter struct {
 	blocks  chan []byte
-	waiting atomic.Int32 // of them, not done
+	waiting atomic.Int32 // blocks that are queued or in progress
 	ended   chan struct{}
 }
 
@@ -41,13 +42,13 @@ func (p *prefaulter) stop() {
 	<-p.ended
 }
 
-// prefaulting says that every free block with memory still waits for it. To take one would have two
-// threads clear a page each for the same place.
+// prefaulting reports whether all blocks in freeTouched are still waiting to be prefaulted. Using
+// one of them would make two threads each zero a page for the same address.
 func (s *space) prefaulting() bool {
 	return s.prefaulter != nil && int(s.prefaulter.waiting.Load()) >= len(s.freeTouched)
 }
 
-// prefault replaces a free block that was taken.
+// prefault queues more blocks for prefaulting after a free block was taken.
 func (s *space) prefault() {
 	if s.prefaulter == nil {
 		return

@@ -1,20 +1,21 @@
 package arena
 
 const (
-	// shrinkPeriodNanos is for how long memory has to be unused before it goes back.
+	// shrinkPeriodNanos is how long memory must be unused before it is returned to the kernel.
 	shrinkPeriodNanos = 20e9
 
-	// shrinkSpareBytes stays beyond what is used: prefaulted blocks, and one begun for each class.
+	// shrinkSpareBytes is kept in addition to the memory in use. It covers the prefaulted blocks
+	// and one partial block per class.
 	shrinkSpareBytes = int64(prefaultBlocks+classCount) * blockBytes
 
-	// The owner waits while the kernel takes memory, so that gets shrinkStepBytes for each
-	// shrinkStepNanos. An owner that calls seldom has nothing else to do.
+	// Returning memory blocks the owner, so it is limited to shrinkStepBytes per shrinkStepNanos.
+	// An owner that calls rarely is idle, and can afford several steps at once.
 	shrinkStepBytes = 16 * blockBytes
 	shrinkStepNanos = 100e6
 	shrinkStepsMax  = 10
 )
 
-// shrink returns a part of what the last period did not need.
+// shrink gives back part of the memory that was unused during the last period.
 func (s *space) shrink(now int64) {
 	u := &s.usage
 	steps := min((now-u.shrunkAt)/shrinkStepNanos, shrinkStepsMax)

@@ -9,38 +9,38 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// roomyBlocks is from how many blocks on an arena can afford one for each size class, and some that
-// are prefaulted. A smaller one has the powers of two alone.
+// roomyBlocks is the number of blocks from which an arena can afford one block per size class, plus
+// prefaulted blocks. Smaller arenas use only power-of-two classes.
 const roomyBlocks = 128
 
-// space is the budget: its mapping, its blocks and their lists. One thread uses it.
+// space manages an arena's mapping, blocks and block lists. Only one thread uses it.
 type space struct {
-	mapping []byte // as the kernel gave it
-	bytes   []byte // the aligned part that is carved
+	mapping []byte // as returned by mmap
+	bytes   []byte // the aligned part, divided into blocks
 	base    uintptr
-	home    home // what the headers name as their home
-	spoils  bool // slabs that come home are overwritten
+	home    home // where released slabs are returned
+	spoils  bool // whether to overwrite released slabs
 
 	blocks  []block
-	partial [classCount]int32 // first block of each class with slabs at home and out
+	partial [classCount]int32 // each class's first partly used block
 	// Free blocks, as stacks. Those with resident memory are used first.
 	freeTouched, freeUntouched []int32
-	larges                     []*large // nil: a free place
+	larges                     []*large // nil marks a free slot
 
-	prefaulter *prefaulter // nil in a small one
+	prefaulter *prefaulter // nil in a small arena
 	usage      usage
 
-	// Bytes of slabs that are out. Unlike inUse it falls on the thread that releases them.
+	// out counts the bytes of slabs in use. Unlike inUse, it is decreased by the releasing thread.
 	out atomic.Int64
 
 	// Gauges. The owner writes them, metrics read them.
 	inUse, touched atomic.Int64
 }
 
-// home is where slabs go when they are released, on whichever thread that is.
+// home receives released slabs, on the thread that releases them.
 type home interface {
 	core.SlabHome
-	// arrive takes a slab by the number of its first page.
+	// arrive accepts a released slab, identified by the number of its first page.
 	arrive(page uint32)
 }
 
@@ -51,7 +51,7 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 		return nil, fmt.Errorf("a memory arena of %d bytes is too small: the minimum is %d (one huge page)",
 			budgetBytes, blockBytes)
 	}
-	// One block more than is used, to find an aligned start in it.
+	// Reserve one extra block, so that the start can be aligned.
 	mapping, err := reserveOrReuse(int((count + 1) * blockBytes))
 	if err != nil {
 		return nil, fmt.Errorf("cannot reserve %d bytes of address space for a memory arena: %w",
@@ -82,15 +82,15 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 	return s, nil
 }
 
-// usage is how much of an arena was needed of late.
+// usage tracks an arena's recent memory use.
 type usage struct {
-	peak     int64 // of inUse in this period
-	ends     int64 // monotonic, this period
-	surplus  int64 // what the period before did not need, and the kernel has not got yet
+	peak     int64 // the highest inUse in this period
+	ends     int64 // monotonic time at which this period ends
+	surplus  int64 // bytes unused in the previous period and not yet given back
 	shrunkAt int64 // monotonic
 }
 
-// get gives out a slab of at least n bytes, or nil.
+// get allocates a slab of at least n bytes, or returns nil.
 func (s *space) get(n int) *core.Slab {
 	if n > core.SlabClassBytesMax {
 		if n > core.SlabBytesMax {
@@ -127,7 +127,7 @@ func (s *space) get(n int) *core.Slab {
 	return slab.Issue()
 }
 
-// put takes home the slab that starts at the given page.
+// put frees the slab that starts at the given page.
 func (s *space) put(page uint32) {
 	number := int32(page / slabsPerBlockMax)
 	if int(number) >= len(s.blocks) {
@@ -150,7 +150,7 @@ func (s *space) put(page uint32) {
 	}
 }
 
-// pageOf names a slab of a block by the number of its first page.
+// pageOf returns the number of the first page of a slab within a block.
 func (s *space) pageOf(slab *core.Slab) uint32 {
 	offset := uintptr(unsafe.Pointer(unsafe.SliceData(slab.Bytes))) - s.base
 	core.Assert(offset < uintptr(len(s.bytes)), "a slab must be returned to the arena that allocated it")
@@ -184,7 +184,8 @@ func (s *space) close() error {
 	return s.end(unreserve)
 }
 
-// end gives the address space up, once, whoever still uses it.
+// end passes the mapping to giveUp and unmaps large slabs, even if slabs are in use. Later calls do
+// nothing.
 func (s *space) end(giveUp func(mapping []byte) error) error {
 	if s.mapping == nil {
 		return nil
@@ -203,13 +204,13 @@ func (s *space) end(giveUp func(mapping []byte) error) error {
 	return err
 }
 
-// spoilByte fills slabs that came home to an arena that spoils them.
+// spoilByte is the byte that released slabs are filled with after Spoil.
 const spoilByte = 0xdb
 
-// scarce says that less than a quarter is left. Any thread may ask.
+// scarce reports whether less than a quarter of the budget is left. Any thread may call it.
 func (s *space) scarce() bool { return s.out.Load() > int64(len(s.bytes))/4*3 }
 
-// released takes note of a slab on its way home, and spoils it if that is wanted.
+// released accounts for a released slab, and overwrites it if spoils is set.
 func (s *space) released(slab *core.Slab) {
 	s.out.Add(-int64(len(slab.Bytes)))
 	if !s.spoils {
