@@ -1,7 +1,7 @@
-// Package blocking makes system calls in which a thread expects to sleep for long.
+// Package blocking makes system calls that are expected to block for a long time.
 //
-// The Go runtime leaves a thread its processor for the first 10 ms of an ordinary call, and its
-// monitor wakes some 60 times meanwhile. For a node that only exchanges pings that is half of all
-// its processor time. A call from here gives the processor up at once, which costs a busy thread
-// more than it saves.
+// During an ordinary system call, the Go runtime lets the thread keep its P for the first 10 ms,
+// and sysmon wakes about 60 times in that period. On a node that only exchanges pings, this is half
+// of all CPU time. This package releases the P immediately, which costs a busy thread more than it
+// saves.
 package blocking

@@ -5,7 +5,7 @@ import (
 	_ "unsafe" // for linkname
 )
 
-// The runtime keeps these two for packages outside it: go.dev/issue/67401.
+// The runtime keeps these two functions available to other packages: go.dev/issue/67401.
 
 //go:linkname entersyscallblock runtime.entersyscallblock
 func entersyscallblock()
@@ -13,8 +13,8 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// Syscall6 is syscall.Syscall6. What its arguments point to has to be on the heap and kept alive.
-// Between the runtime's two calls the stack must not grow.
+// Syscall6 is like syscall.Syscall6. Memory that its arguments point to must be on the heap and
+// kept alive. The stack must not grow between the two runtime calls.
 //
 //go:nosplit
 //go:norace
