@@ -5,15 +5,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// AnswerKind says which request an Answer answers.
+// AnswerKind is the type of an Answer.
 type AnswerKind uint8
 
 const (
-	// AnswerError fails the request: Err.
+	// AnswerError fails the request with Err.
 	AnswerError AnswerKind = iota + 1
 	AnswerProduce
 	AnswerFetch
-	// AnswerSubscribe tells that a partition was added, or why not (Err).
+	// AnswerSubscribe confirms that a partition was added, or has the reason for failure in Err.
 	AnswerSubscribe
 	// AnswerDeliver pushes batches, or an error that ends this partition's subscription.
 	AnswerDeliver
@@ -26,17 +26,19 @@ const (
 	// AnswerCursor carries a *CursorState in Body; AnswerCursors a []CursorState.
 	AnswerCursor
 	AnswerCursors
-	// AnswerLease tells that a partition was added to a lease subscription, or why not (Err).
+	// AnswerLease confirms that a partition was added to a lease subscription, or has the reason
+	// for failure in Err.
 	AnswerLease
-	// AnswerLeased pushes leased records, Body is a *Leased and Batches their batches; or with Err
-	// ends this partition's part of the lease subscription, without Batches and a Body.
-	// More tells that it was the last credit and there are more records.
+	// AnswerLeased pushes leased records: Body is a *Leased, and Batches holds their batches. If
+	// Err is set, it instead removes the partition from the lease subscription, and has no Batches
+	// or Body. More means that the credit is used up and more records are available.
 	AnswerLeased
-	// AnswerLeaseCredit gives Records of credit back that a recall asked for, and has ID from it.
-	// More tells that there are records and no credit: it is told without being asked as well, once
-	// until credit comes.
+	// AnswerLeaseCredit returns Records of credit in response to a recall, and has the recall's ID.
+	// More means that the shard has records but no credit. The shard also sends that unprompted,
+	// once until it gets credit.
 	AnswerLeaseCredit
-	// AnswerSettle carries a *proto.SettleResponse in Body, when the outcomes are durable.
+	// AnswerSettle carries a *proto.SettleResponse in Body. It is sent once the outcomes are
+	// durable.
 	AnswerSettle
 	// AnswerQueue carries a *proto.QueuePartition in Body; AnswerQueues a []proto.QueuePartition.
 	AnswerQueue
@@ -48,10 +50,11 @@ type Answer struct {
 	Kind       AnswerKind
 	Durability core.Durability // AnswerProduce: the level reached
 	Duplicate  bool            // AnswerProduce: the batch was stored before
-	// AnswerFetch: another answer for this request follows; AnswerLeased, AnswerLeaseCredit
+	// More means for AnswerFetch that another response to this request follows. See also
+	// AnswerLeased and AnswerLeaseCredit.
 	More     bool
 	Recalled bool   // AnswerLeaseCredit: it answers a recall
-	Records  uint32 // AnswerLeaseCredit: given back
+	Records  uint32 // AnswerLeaseCredit: the credit returned
 
 	Conn ConnRef
 	ID   uint64
@@ -60,34 +63,33 @@ type Answer struct {
 	LeaderEpoch core.LeaderEpoch
 
 	Offset core.Offset // base offset, or the offset looked up (-1: none)
-	// append time, or that of the record looked up; milliseconds, -1: none
+	// Timestamp is the append time or the found record's timestamp in milliseconds, or -1 for none.
 	Timestamp      int64
 	LogStartOffset core.Offset
 	HighWatermark  core.Offset
 	LogEndOffset   core.Offset
 	SizeBytes      int64
 
-	// Received is copied from the request, for the latency of the whole way.
+	// Received is copied from the request, to measure end-to-end latency.
 	Received int64
 
 	// Err is set for AnswerError and for per-partition failures.
 	Err *proto.Error
 	// Batches holds the batches of AnswerFetch and AnswerDeliver; nil when there are none.
 	Batches *Batches
-	// Body is a *proto.XxxResponse; of AnswerProduce a *proto.DroppedRecords or nil.
+	// Body is a *proto.XxxResponse. For AnswerProduce, it is a *proto.DroppedRecords or nil.
 	Body any
 }
 
-// Batches are record batches on their way out, in order. They belong to
-// the reactor until they are given back; Slices point into slabs that the shard
-// holds for them. Shards keep Batches in a pool.
+// Batches holds outgoing record batches, in order. It belongs to the reactor until the reactor
+// returns it. Slices point into slabs that the shard retains until then. Shards pool Batches.
 type Batches struct {
 	Slices [][]byte
-	// Bytes is the sum of the slices.
+	// Bytes is the total length of Slices.
 	Bytes int
 	// Slabs are released by the shard when the batches return.
 	Slabs []*core.Slab
-	// Owner is the shard's note of what goes on when the batches return. Reactors
-	// leave it alone.
+	// Owner identifies the work that the shard resumes when the batches return. Reactors must not
+	// touch it.
 	Owner any
 }

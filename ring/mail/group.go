@@ -5,33 +5,33 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// GroupCommand is a command about a consumer group on its way to the group's coordinator.
+// GroupCommand is a consumer group command for the group's coordinator.
 type GroupCommand struct {
 	// Message is a *proto.XxxRequest of JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, FENCE_GROUP,
 	// LIST_GROUPS, DESCRIBE_GROUP or DELETE_GROUP.
 	Message proto.Message
-	// Kafka stands in its place for a client of Kafka.
+	// Kafka is set instead of Message for a Kafka client.
 	Kafka *KafkaCommand
-	// View is the newest one that the reactor has: the coordinator looks topics up in it.
+	// View is the reactor's newest View. The coordinator uses it to look up topics.
 	View core.View
 	// Host is the address that the client has connected from.
 	Host string
-	// Visible says which groups LIST_GROUPS may show; nil is all.
+	// Visible reports whether LIST_GROUPS may show a group. If it is nil, all groups are visible.
 	Visible func(group string) bool
 	// Quota is nil unless the shard has to check the client's quota before it creates a group.
 	Quota *Quota
 }
 
-// GroupsTopicWanted asks the shard of the metadata to make core.GroupsTopic.
+// GroupsTopicWanted asks the metadata shard to create core.GroupsTopic.
 type GroupsTopicWanted struct{}
 
-// CursorOp says what a Cursor asks for.
+// CursorOp is the operation that a Cursor requests.
 type CursorOp uint8
 
 const (
-	// CursorAsk tells what is committed.
+	// CursorAsk reads the committed offset.
 	CursorAsk CursorOp = iota
-	// CursorOwn takes the partition over under the owner epoch.
+	// CursorOwn takes ownership of the partition with the given owner epoch.
 	CursorOwn
 	// CursorCommit commits an offset, CursorSeek sets it.
 	CursorCommit
@@ -48,18 +48,18 @@ type Cursor struct {
 	Metadata  string
 }
 
-// CursorState answers a Cursor: what the partition knows of the group.
+// CursorState is the response to a Cursor: the group's state in the partition.
 type CursorState struct {
 	Topic     core.TopicID
 	Number    core.PartitionNumber
 	Owner     int64
-	Offset    int64 // committed; -1 nothing
+	Offset    int64 // the committed offset, or -1 for none
 	LastEpoch int32
 	Metadata  string
 	Time      int64 // of the commit, milliseconds; -1 none
 
 	LogStartOffset, HighWatermark core.Offset
 
-	// Err says that the partition was taken over and the log no longer holds the offset.
+	// Err is set if ownership was taken but the log no longer contains the offset.
 	Err *proto.Error
 }

@@ -8,18 +8,19 @@ import (
 // KafkaCommand is a Kafka client's request about one group.
 type KafkaCommand struct {
 	Group string
-	// Request is a *GroupOffsets, or a request of package kmsg. The answer's Body is the same
-	// *GroupOffsets, or the response; of a request about several groups, the part about Group.
+	// Request is a *GroupOffsets or a kmsg request. The Answer's Body is the same *GroupOffsets, or
+	// the kmsg response. If the request covers several groups, Body has only the part for Group.
 	Request any
-	// Client is the client's name for itself.
+	// Client is the client ID.
 	Client string
-	// NewMemberID is for a member that joins without one. It is random, which a shard cannot be.
+	// NewMemberID is the ID for a member that joins without one. It is supplied here because a
+	// shard cannot generate random values.
 	NewMemberID string
 	// InitialDelay is how long an empty classic group waits for more members, in nanoseconds.
 	InitialDelay int64
 }
 
-// OffsetsOp says what GroupOffsets asks for.
+// OffsetsOp is the operation that a GroupOffsets requests.
 type OffsetsOp uint8
 
 const (
@@ -33,12 +34,12 @@ const (
 	OffsetsDeleteQueue
 )
 
-// GroupOffsets has a coordinator read or write offsets at the partitions' leaders. It belongs to
-// the shard until it is answered.
+// GroupOffsets asks a coordinator to read or write offsets on the partitions' leaders. It belongs
+// to the shard until the shard responds.
 type GroupOffsets struct {
 	Op OffsetsOp
-	// Who commits. Generation is a member epoch in groups that the broker assigns, and negative
-	// for a client that is no member.
+	// These fields identify the committer. Generation is the member epoch in groups with
+	// broker-side assignment, and negative for a client that is not a member.
 	Member, Instance string
 	Generation       int32
 
@@ -53,34 +54,38 @@ type GroupOffset struct {
 	LastEpoch int32
 	Metadata  string
 
-	// Refused is the coordinator's reason not to ask the partition, as an error code of Kafka.
+	// Refused is a Kafka error code if the coordinator rejected the item without asking the
+	// partition.
 	Refused int16
-	// Code is what the partition answered.
+	// Code is the partition's response code.
 	Code proto.Code
 }
 
-// ShareGroup is the body of RequestShareGroup and of its answer: what any node may have to know of
-// a queue group for Kafka's share consumers.
+// ShareGroup is the body of RequestShareGroup and its response. It has the queue group state that
+// any node may need to serve Kafka share consumers.
 type ShareGroup struct {
 	Group string
-	// Member asks for its Epoch, which is -1 when it is none.
+	// Member is the member whose Epoch is requested. Epoch is -1 if there is no such member.
 	Member string
 	Epoch  int64
-	// Settings are set where they are not negative; the answer has those that hold.
+	// Settings updates the settings whose fields are not negative. The response has the values in
+	// effect.
 	Settings ShareSettings
 }
 
-// ShareSettings are what native members say in LEASE, and Kafka keeps with the group.
+// ShareSettings are the options that native workers send in LEASE, and that Kafka stores with the
+// group.
 type ShareSettings struct {
-	Earliest    int32 // 1: a partition is begun at its start; 0: at its end
-	LeaseMillis int32 // 0: the topic's
+	Earliest    int32 // 1 starts at the beginning of a partition, 0 at its end
+	LeaseMillis int32 // 0 uses the topic's setting
 }
 
-// Keyless is the body of the answer that refuses a batch for a compacted topic: the indexes of its
-// first records without a key. Kafka's clients tell those from the others of their batch.
+// Keyless is the body of the response that rejects a batch for a compacted topic. It lists the
+// indexes of the first records without a key. Kafka clients distinguish those records from the rest
+// of the batch.
 type Keyless []int32
 
-// Lagging are the voters that their leaders do not count as in sync.
+// Lagging lists, by partition, the voters that the leader considers out of sync.
 type Lagging map[core.PartitionID][]core.NodeID
 
 // MetadataEpoch asks the metadata shard for an epoch that includes every change committed before the

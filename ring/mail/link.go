@@ -8,17 +8,17 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// Kicker ends the sleep of one thread. A kick costs a load when the thread is
-// awake; a producer publishes its work first and kicks once per batch.
+// Kicker wakes one thread. A kick costs one atomic load if the thread is awake. A producer
+// publishes its work first, and kicks once per batch.
 type Kicker interface {
 	Kick()
 }
 
-// Arena is the memory for batches on their way from one reactor to one shard.
-// The reactor gets and discards; the shard releases, which carries slabs home.
+// Arena is the memory for batches from one reactor to one shard. The reactor allocates and discards
+// slabs. The shard releases them, which returns them to the arena.
 type Arena interface {
 	core.SlabSource
-	// Discard takes back a slab that the reactor got and never handed over.
+	// Discard frees a slab that the reactor allocated but never handed off.
 	Discard(*core.Slab)
 }
 
@@ -30,28 +30,27 @@ type Link struct {
 
 	// Shard wakes the shard: the reactor kicks it after it has published requests.
 	Shard Kicker
-	// Reactor wakes the reactor: the shard kicks it after it has published answers.
-	// The server of the reactors sets it before it sends the first request: until
-	// then a shard has nothing to answer.
+	// Reactor wakes the reactor: the shard kicks it after it has published responses. The reactors'
+	// server sets it before sending the first request, so it is set before a shard needs it.
 	Reactor Kicker
 
 	Arena Arena
 
-	// OutOfSlabs is set by the reactor when the arena had no slab for a batch. The shard,
-	// whose tail cache keeps slabs of the arena, gives some up at its next turn; without
-	// that, an arena full of slabs of other sizes would refuse batches for good.
+	// OutOfSlabs is set by the reactor when the arena has no slab for a batch. On its next turn,
+	// the shard releases some of the arena's slabs from its tail cache. Otherwise, an arena full of
+	// slabs of other sizes would reject batches forever.
 	OutOfSlabs atomic.Bool
 }
 
-// Views holds the newest View. The shard of the metadata partition publishes,
-// every reactor loads; a View itself never changes.
+// Views holds the newest View. The metadata shard publishes it, and every reactor loads it. A View
+// itself never changes.
 type Views struct {
 	newest atomic.Pointer[core.View]
 	silent atomic.Pointer[[]core.NodeID]
 	stale  atomic.Pointer[string]
 }
 
-// SetStale says why the newest View may be out of date, or "" if there is no such reason.
+// SetStale records why the newest View may be out of date. An empty reason clears it.
 func (v *Views) SetStale(reason string) { v.stale.Store(&reason) }
 
 // Stale returns the reason that was last set.
@@ -62,11 +61,11 @@ func (v *Views) Stale() string {
 	return ""
 }
 
-// SetSilent says which other nodes have not been heard for a while. That is this node's own
-// impression, and so no part of a View.
+// SetSilent records the nodes that this node has not heard from for a while. That is a local
+// observation, so it is not part of a View.
 func (v *Views) SetSilent(nodes []core.NodeID) { v.silent.Store(&nodes) }
 
-// Silent says whether a node is among them.
+// Silent reports whether a node was in the last list passed to SetSilent.
 func (v *Views) Silent(node core.NodeID) bool {
 	nodes := v.silent.Load()
 	return nodes != nil && slices.Contains(*nodes, node)

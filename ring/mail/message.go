@@ -5,54 +5,56 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Address is a shard of the cluster.
+// Address identifies a shard in the cluster.
 type Address struct {
 	Node  core.NodeID
 	Shard core.ShardID
 }
 
-// MessageKind says what one shard tells another. Numbers are on the wire between nodes and are
-// never reused; replication has its own from 0x10 on.
+// MessageKind is the type of a message between shards. The values are sent between nodes and must
+// never be reused. Replication has its own values, starting at 0x10.
 type MessageKind uint16
 
 const (
-	// MessageAnswer answers each of the others. Code says why nothing came of the question.
+	// MessageAnswer is the response to any request. Code has the reason if the request failed.
 	MessageAnswer MessageKind = 1
-	// MessageFindOffsets asks a shard what Group has committed to its partitions: Time is that of
-	// the latest commit, Owner the highest owner epoch. In a cluster this and the next are answered
-	// only for all partitions that the shard led by the metadata of Epoch.
-	// Records counts the partitions that need its progress if it is a queue group.
+	// MessageFindOffsets asks a shard about Group's commits to its partitions. In the response,
+	// Time is the time of the latest commit, and Owner the highest owner epoch. For a queue group,
+	// Records counts the partitions that need its progress. In a cluster, a shard responds to this
+	// message and to MessageDeleteOffsets only if it can cover all partitions that it led in the
+	// metadata of Epoch.
 	MessageFindOffsets MessageKind = 2
-	// MessageDeleteOffsets asks a shard to delete, durably, what Group has committed to its
-	// partitions, except where its owner epoch is above Owner.
+	// MessageDeleteOffsets asks a shard to durably delete Group's commits to its partitions, except
+	// where the owner epoch is higher than Owner.
 	MessageDeleteOffsets MessageKind = 3
-	// MessageFindGroup asks the partition that keeps Group whether there is one: if not, the
-	// answer has UNKNOWN_GROUP.
+	// MessageFindGroup asks Group's coordinator whether the group exists. If it doesn't, the
+	// response has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
-	// MessageAppendDeadLetters asks a partition of a dead-letter topic to store Batch. Records is
-	// how many of its records, from the first on, lie there durably. Scheduled messages that are
-	// due come to their topic in the same way.
+	// MessageAppendDeadLetters asks a partition of a dead-letter topic to store Batch. In the
+	// response, Records is the number of leading records that are durable. Scheduled messages are
+	// delivered to their topic in the same way.
 	MessageAppendDeadLetters MessageKind = 5
-	// MessageAwaitMetadata asks a node to answer when its clients see the metadata of Epoch.
+	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
-	// MessageConsensus has in Body what one member of the metadata group tells another. It is no
-	// question.
+	// MessageConsensus carries a message between members of the metadata group in Body. It has no
+	// response.
 	MessageConsensus MessageKind = 7
-	// MessageNodeStart asks a member to propose the command in Body, with which the sending node
-	// says who it is. It is no question: the metadata tell when it has happened.
+	// MessageNodeStart asks a member to propose the command in Body, which registers the sending
+	// node. It has no response: the sender sees the result in the metadata.
 	MessageNodeStart MessageKind = 8
-	// MessageReplicaReport has in Body what a shard tells the controller of its replicas, and
-	// MessageReplicaOrder what it is told: lists of controller.Note. They are no questions.
+	// MessageReplicaReport carries a shard's report on its replicas to the controller, and
+	// MessageReplicaOrder the controller's commands. Body is a list of controller.Note. Neither has
+	// a response.
 	MessageReplicaReport MessageKind = 9
 	MessageReplicaOrder  MessageKind = 10
 )
 
-// What is asked for clients of Kafka. Package shard/group has the layouts of the bodies.
+// Requests on behalf of Kafka clients. Package shard/group defines the layouts of their bodies.
 const (
-	// MessageShareGroup asks the partition that keeps Group what a ShareGroup does.
+	// MessageShareGroup sends a ShareGroup request to Group's coordinator.
 	MessageShareGroup MessageKind = 12
-	// MessageSetOffset asks a partition to store the offset in Body for Group, durably, unless an
-	// epoch above Owner owns it.
+	// MessageSetOffset asks a partition to durably store the offset in Body for Group, unless its
+	// owner epoch is higher than Owner.
 	MessageSetOffset MessageKind = 13
 	// MessageGetOffset asks a partition for the offset of Group; the answer has it in Body.
 	MessageGetOffset MessageKind = 14
@@ -68,65 +70,66 @@ const (
 // u64. It is answered when the scrub has finished. It needs core.LevelSafeguards.
 const MessageScrubReplica MessageKind = 0x51
 
-// MessageToken tells the other nodes the sender's newest durable core.StartToken, which is in Body.
-// It is no question, and it needs core.LevelSafeguards.
+// MessageToken sends the sender's newest durable core.StartToken to the other nodes in Body. It has
+// no response, and it needs core.LevelSafeguards.
 const MessageToken MessageKind = 0x5a
 
-// MessageWrote tells the shard of the metadata that another shard of its node has written to a log.
+// MessageWrote tells the metadata shard that another shard on its node has written to a log.
 const MessageWrote MessageKind = 0x8180
 
-// What holds a queue group to its limits.
+// Messages that enforce a queue group's limits.
 const (
-	// MessageQueueReport asks the partition that keeps Group for permits, with a limit.Report in
-	// Body. The answer has them in Records, and a proto.QueueHold in Owner.
+	// MessageQueueReport asks Group's coordinator for permits, with a limit.Report in Body. The
+	// response has the permits in Records, and a proto.QueueHold in Owner.
 	MessageQueueReport MessageKind = 0x40
-	// MessageQueuePermits tells a partition that permits wait for its next report about Group. It
-	// is no question.
+	// MessageQueuePermits notifies a partition that its next report for Group will get permits. It
+	// has no response.
 	MessageQueuePermits MessageKind = 0x41
 )
 
-// What follows from a change of the metadata stays inside of a node: every node applies the
-// metadata for itself. Epoch is that of the change, Topic the topic after it.
+// Messages that result from a metadata change. They never leave the node, because every node
+// applies the metadata itself. Epoch is the epoch of the change, and Topic is the topic after it.
 const (
 	// MessageCreatePartition asks a shard to create partition Number of Topic.
 	MessageCreatePartition MessageKind = 0x8000 + iota
-	// MessageConfigurePartition hands it a changed configuration.
+	// MessageConfigurePartition gives a shard the partition's new configuration.
 	MessageConfigurePartition
-	// MessageDeletePartition asks it to delete the partition.
+	// MessageDeletePartition asks a shard to delete the partition.
 	MessageDeletePartition
-	// MessageAssignPartition stands for the first two in a cluster, and says with Base and Target
-	// who leads and keeps the partition.
+	// MessageAssignPartition replaces the first two messages in a cluster. Base and Target specify
+	// the partition's leader and replicas.
 	MessageAssignPartition
 )
 
-// What the connections with other nodes tell the shard of the metadata.
+// Notifications from the inter-node connections to the metadata shard.
 const (
-	// MessageFound says that no seed belongs to a cluster, and that this node is to found one.
-	// Body has the ids of the other seeds, u32 each.
+	// MessageFound reports that no seed belongs to a cluster, and that this node must bootstrap
+	// one. Body has the IDs of the other seeds, each a u32.
 	MessageFound MessageKind = 0x8100 + iota
-	// MessageJoin says that a seed belongs to a cluster.
+	// MessageJoin reports that a seed belongs to a cluster.
 	MessageJoin
-	// MessageHeard says that node From.Node lives; Body has the nodes that it hears, each u32.
+	// MessageHeard reports that From.Node is alive. Body lists the nodes that it hears from, each a
+	// u32.
 	MessageHeard
-	// MessageRefused says that another node does not talk to this one; Body says why.
+	// MessageRefused reports that another node has rejected this one. Body has the reason.
 	MessageRefused
-	// MessageEnded says that the process of node From.Node has ended: its connections are closed,
-	// and nobody listens at its address. It is said once for each end.
+	// MessageEnded reports that the process of From.Node has exited: its connections are closed,
+	// and nothing is listening at its address. It is sent once per exit.
 	MessageEnded
-	// MessageExpelled says that the cluster's metadata rules this data directory out, even if the
-	// node is already running. Body says why.
+	// MessageExpelled reports that the cluster's metadata rejects this data directory, even if the
+	// node is already running. Body has the reason.
 	MessageExpelled
 )
 
-// Message is what one shard tells another: a question or its answer. Questions are sent again until
-// they are answered, so that each may come twice, late, or after one that was sent behind it. It is
-// copied by value into the ring; fields that a kind does not name are zero.
+// Message is a request (a "question"), response or notification between shards. Requests are
+// retried until they get a response, so they may be duplicated, delayed or reordered. A Message is
+// copied into the ring by value. Fields that its kind does not use are zero.
 type Message struct {
 	Kind     MessageKind
 	From, To Address
-	// Question is the number that the asking shard has given to the question.
+	// Question is the request ID that the requesting shard assigned.
 	Question uint64
-	// Partition is whom a question is for; 0 is the shard itself.
+	// Partition is the partition that a request is for, or 0 for the shard itself.
 	Partition core.PartitionID
 
 	Epoch        uint64
@@ -138,14 +141,14 @@ type Message struct {
 	Owner int64 // epoch; -1 none
 	Time  int64 // wall clock, milliseconds; 0 none
 
-	// Batch has the broker's own producer, so that a repetition is known for one. Nobody writes to
-	// it: who has asked keeps it until there is an answer.
+	// Batch uses an internal producer ID, so that retries are recognized as duplicates. It is
+	// read-only, and the sender keeps it until the response arrives.
 	Batch   proto.Batch
 	Records uint32
 
 	Code proto.Code
 
-	// Body is what MessageConsensus and MessageNodeStart carry, and of any message to or from
-	// another node what AppendBody makes of it.
+	// Body is the payload of MessageConsensus and MessageNodeStart. For any message to or from
+	// another node, it is the encoding from AppendBody.
 	Body []byte
 }

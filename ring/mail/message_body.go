@@ -12,11 +12,11 @@ import (
 // MessageBodyBytesMax bounds the body of a message between nodes.
 const MessageBodyBytesMax = core.BatchBytesMax + 16
 
-// ErrMessage reports a body that no shard sends.
+// ErrMessage reports a malformed message body.
 var ErrMessage = errors.New("malformed message between shards")
 
-// AppendBody appends what a message says beside its kind and addresses, which the connection
-// between two nodes carries. All integers are big-endian.
+// AppendBody appends the encoding of a message, except for its kind and addresses, which the
+// connection between the nodes carries. All integers are big-endian.
 //
 //	ANSWER               question u64 | code u16 | records u32 | owner i64 | time i64 | body
 //	FIND_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
@@ -39,7 +39,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //	REPLICA_ORDER        question u64 (0) | body
 //	TOKEN                question u64 (0) | body
 //
-// Group and batch end with the body.
+// Group and batch extend to the end of the body.
 func (m *Message) AppendBody(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, m.Question)
 	switch m.Kind {
@@ -82,7 +82,7 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 	return b
 }
 
-// Leaves says whether messages of a kind may go to another node.
+// Leaves reports whether messages of this kind may be sent to another node.
 func (k MessageKind) Leaves() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
@@ -90,8 +90,7 @@ func (k MessageKind) Leaves() bool {
 		k == MessageToken || k == MessageCountGroups
 }
 
-// ParseMessage reads what AppendBody wrote. The message keeps no part of the body but Batch
-// and Body.
+// ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
 func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, error) {
 	m := Message{Kind: kind, From: from, To: to}
 	if !kind.Leaves() {
@@ -155,7 +154,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	return m, nil
 }
 
-// bodyReader cuts integers off a body; short says that there were not enough bytes.
+// bodyReader reads integers from a body, and sets short if it runs out of bytes.
 type bodyReader struct {
 	rest  []byte
 	short bool
@@ -171,7 +170,8 @@ func (r *bodyReader) take(n int) []byte {
 	return b
 }
 
-// epochBehindGroup cuts an epoch off the end, if there is one: no name has a zero byte.
+// epochBehindGroup removes the optional epoch after the group name. This is unambiguous because
+// names contain no zero bytes.
 func (r *bodyReader) epochBehindGroup() (epoch uint64) {
 	if at := len(r.rest) - 9; at >= 0 && r.rest[at] == 0 {
 		if epoch = binary.BigEndian.Uint64(r.rest[at+1:]); epoch != 0 {

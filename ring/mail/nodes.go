@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 )
 
-// Nodes is what the shards of this node and its connections with other nodes share: rings for each
-// shard, and who is who.
+// Nodes is the state shared between this node's shards and its connections to other nodes: each
+// shard's rings, and the cluster membership.
 type Nodes struct {
-	// Recovering says that this startup only fetches the metadata. It is set before connecting.
+	// Recovering is true if this startup only fetches the metadata. It is set before connecting.
 	Recovering bool
 
 	Shards []NodesLink
@@ -19,56 +19,57 @@ type Nodes struct {
 	Members Views
 	// Clock is the shards' clock. The connections tell it which time the nodes agree on.
 	Clock *core.ClusterClock
-	// Kicker wakes the thread of the connections.
+	// Kicker wakes the connections' thread.
 	Kicker Kicker
-	// Credit is how many bytes one connection may have under way to this node.
+	// Credit is how many bytes one connection may have in flight to this node.
 	Credit uint32
 }
 
-// NodesLink is what one shard and the connections share.
+// NodesLink is the state shared between one shard and the connections.
 type NodesLink struct {
-	// Messages have their Body only, and may be dropped.
+	// These messages carry their contents only in Body, and may be dropped.
 	Out *ring.SPSC[Message] // shard -> other nodes
 	In  *ring.SPSC[Message] // other nodes -> shard
 
-	// Replication loses nothing while a connection stands, and keeps its order.
+	// Replication packets are ordered, and are not lost while the connection is up.
 	Sent, Received *Packets
-	// Arena is the memory of what is Received.
+	// Arena provides the memory for received packets.
 	Arena Arena
 
 	Shard Kicker
 }
 
-// PacketKind says what a Packet is.
+// PacketKind is the type of a Packet.
 type PacketKind uint8
 
 const (
-	// PacketOpened tells a shard of a connection that it may send on, with Shards and Credit.
+	// PacketOpened notifies a shard of a connection that it may send on. It has Shards and Credit.
 	PacketOpened PacketKind = iota + 1
-	// PacketClosed tells it of the end of that connection.
+	// PacketClosed notifies a shard that the connection has closed.
 	PacketClosed
-	// PacketHeard tells it that a node lives and hears this one.
+	// PacketHeard notifies a shard that a node is alive and hears from this node.
 	PacketHeard
-	// PacketBatch has frames in Body: from a shard with Entries, to one with Heads, Sequence, Cost.
+	// PacketBatch has frames in Body. An outgoing batch also has Entries, and an incoming one has
+	// Heads, Sequence and Cost.
 	PacketBatch
-	// PacketMessage has Message and Body; to a shard also Cost.
+	// PacketMessage has Message and Body. An incoming one also has Cost.
 	PacketMessage
-	// PacketAck is a shard's word that the batch of Sequence and Cost is done.
+	// PacketAck reports that a shard has finished the batch with the given Sequence and Cost.
 	PacketAck
-	// PacketRelease is its word that a message of Cost is taken.
+	// PacketRelease reports that a shard has consumed a message with the given Cost.
 	PacketRelease
-	// PacketAcked tells a shard the Credit that it has got back in all, and sequences in Body.
+	// PacketAcked gives a shard the total Credit returned so far, and sequence numbers in Body.
 	PacketAcked
 )
 
-// Packet is what a shard and the thread of the connections tell each other about replication. What
-// a shard sends stays in the shard's memory, which it keeps until the packet is taken.
+// Packet is a replication message between a shard and the connections' thread. Outgoing data stays
+// in the shard's memory, and the shard must keep it until the packet is consumed.
 type Packet struct {
 	Kind    PacketKind
 	Dialed  bool // the connection is the shard's own link
 	Message link.MessageKind
 	Peer    link.Address
-	// Connection is never given twice by one process. What is sent for one that is gone is dropped.
+	// Connection is an ID that a process never reuses. Packets for a closed connection are dropped.
 	Connection uint64
 
 	Sequence uint64
@@ -79,20 +80,21 @@ type Packet struct {
 	Entries []link.Entry
 	Heads   link.Entries
 	Body    []byte
-	// Slab holds what a shard receives, and is released by it; nil: the Go heap does.
+	// Slab holds received data, and the shard releases it. If it is nil, the data is on the Go
+	// heap.
 	Slab *core.Slab
 }
 
-// Packets is a ring that refuses nothing: what finds no room waits in a backlog of the producer,
-// which the credit of the links bounds.
+// Packets is a ring that never rejects a packet. Packets that don't fit wait in the producer's
+// backlog, which is bounded by the links' credit.
 type Packets struct {
 	*ring.SPSC[Packet]
 	// Blocked asks the consumer to wake the producer when it has made room.
 	Blocked atomic.Bool
 
-	// Of the producer.
+	// These fields belong to the producer.
 	backlog        core.Queue[Packet]
-	put, published uint64 // since the beginning
+	put, published uint64 // cumulative counts
 }
 
 // NewPackets returns an empty ring.
@@ -113,11 +115,10 @@ func (r *Packets) Backlog() int { return r.backlog.Len() }
 // Taken is how many packets the consumer is done with. Producer only.
 func (r *Packets) Taken() uint64 { return r.published - uint64(r.Len()) }
 
-// Flush shows the consumer what there is room for, and says whether that is anything new. Producer
-// only.
+// Flush publishes as many packets as fit, and reports whether there were any. Producer only.
 func (r *Packets) Flush() bool {
 	if r.backlog.Len() > 0 {
-		r.Blocked.Store(true) // before the look for room, so that one of the two sees the other
+		r.Blocked.Store(true) // set before checking for room, so that no wakeup is lost
 		for r.backlog.Len() > 0 && r.Stage(*r.backlog.Front()) {
 			r.backlog.Pop()
 		}
@@ -129,7 +130,8 @@ func (r *Packets) Flush() bool {
 	return r.published > before
 }
 
-// Done frees what was dropped, and says whether the producer is to be woken. Consumer only.
+// Done frees the slots of consumed packets, and reports whether the producer must be woken.
+// Consumer only.
 func (r *Packets) Done() bool {
 	r.Free()
 	return r.Blocked.Load() && r.Blocked.Swap(false)

@@ -14,7 +14,7 @@ type Probes struct {
 	stop       atomic.Pointer[core.StopCheck]
 }
 
-// SetWaiting says what the node is waiting for before it is ready, or "" if there is nothing.
+// SetWaiting records why the node is not ready yet. An empty reason clears it.
 func (p *Probes) SetWaiting(reason string) { p.waiting.Store(&reason) }
 
 // Waiting returns the reason that was last set.

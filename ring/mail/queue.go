@@ -5,9 +5,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A lease subscription is named by its connection and ID, as a subscription of SUBSCRIBE is, and
-// apart from those. Its credit counts records. The reactor keeps it and lends it out in parts that
-// add up to it, so that all shards together never lease more than the member asked for:
+// A lease subscription is identified by its connection and ID, like a SUBSCRIBE subscription but in
+// a separate namespace. Its credit counts records. The reactor holds the credit and lends parts of
+// it to shards, so that together they never lease more than the worker asked for:
 //
 //	shard                                      reactor
 //	has records and no credit: More -------->  remembers that it wants
@@ -16,17 +16,16 @@ import (
 //	                            <------------  RequestLeaseRecall: another shard wants, and nothing is left
 //	AnswerLeaseCredit: the rest ------------>
 //
-// A shard keeps credit that it has no records for until it is recalled, so that a record which
-// comes then waits for nobody.
+// A shard keeps unused credit until it is recalled, so that a new record can be leased immediately.
 
 // Lease is the body of RequestLease: one partition for a lease subscription.
 type Lease struct {
 	Group, Member string
 	Owner         int64       // owner epoch of the member's assignment
-	Start         core.Offset // where the group begins when it has not begun; -1 nowhere
-	TimeoutMillis uint32      // of its leases; 0 the topic's
-	Workers       uint32      // on how many records the member works at a time; 0 unknown
-	BytesMax      uint32      // of a delivery, unless its first batch is larger; 0 the shard's
+	Start         core.Offset // where a new group starts, or -1 for no start offset
+	TimeoutMillis uint32      // lease timeout; 0 uses the topic's
+	Workers       uint32      // how many records the worker processes at once; 0 if unknown
+	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 uses the shard's limit
 }
 
 // Leased is the body of AnswerLeased. It belongs to the reactor until the answer's batches are
@@ -34,14 +33,14 @@ type Lease struct {
 type Leased struct {
 	Topic         core.TopicID
 	Number        core.PartitionNumber
-	Records       uint32              // leased, all ranges together: what is spent of the credit
-	TimeoutMillis uint32              // from now until the leases are over
+	Records       uint32              // total records in all ranges, which is the credit spent
+	TimeoutMillis uint32              // time until the leases expire
 	Ranges        []proto.LeasedRange // ascending
 }
 
-// Settle is the body of RequestSettle: outcomes for one partition, at most core.SettleRangesMax
-// ranges, ascending and apart, of known outcomes, with reasons of core.SettleReasonBytesMax at
-// most.
+// Settle is the body of RequestSettle, with the outcomes for one partition. It has at most
+// core.SettleRangesMax ranges, which are ascending and do not overlap. Each has a known outcome and
+// a reason of at most core.SettleReasonBytesMax.
 type Settle struct {
 	Group, Member string
 	Ranges        []proto.SettledRange

@@ -4,7 +4,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// RequestKind says what a shard is asked.
+// RequestKind is the type of a Request.
 type RequestKind uint8
 
 const (
@@ -24,66 +24,68 @@ const (
 	RequestListOffset
 	// RequestDescribe asks for a partition's offsets and size.
 	RequestDescribe
-	// RequestVerify has everything sealed of a partition read again, and asks as RequestDescribe
-	// does.
+	// RequestVerify starts a reread of a partition's sealed data, and gets the same response as
+	// RequestDescribe.
 	RequestVerify
-	// RequestReplicas asks a leader how far its followers are.
+	// RequestReplicas asks a leader for its followers' progress.
 	RequestReplicas
 	// RequestTrim deletes records before Offset (-1: the high watermark).
 	RequestTrim
 	// RequestSchedule carries a decoded command about scheduled messages in Body, for the partition
 	// of a schedule topic. It is answered by AnswerAdmin.
 	RequestSchedule
-	// RequestAdmin carries a decoded command of proto for the shard that owns the
-	// metadata partition: create, delete or alter a topic, a producer id. A
-	// *proto.MetadataRequest in Body creates those of its names that do not exist
-	// (topics.auto-create); its answer has no Body, and the newest View says what is there.
+	// RequestAdmin carries a decoded proto command for the metadata shard: to create, delete or
+	// alter a topic, or to allocate a producer ID. A *proto.MetadataRequest in Body creates the
+	// named topics that do not exist (topics.auto-create). Its response has no Body, and the result
+	// is in the newest View.
 	RequestAdmin
 	// RequestGroup carries a command about a consumer group, a *GroupCommand in Body, for the
 	// partition of core.GroupsTopic that keeps the group. It is answered by AnswerAdmin.
 	RequestGroup
-	// RequestCursor carries a *Cursor in Body, for the partition that it speaks of.
+	// RequestCursor carries a *Cursor in Body for Partition.
 	RequestCursor
-	// RequestCursors asks a shard, and no partition, for what a group has committed to all of
-	// its partitions; Body is the group's name, a string.
+	// RequestCursors asks a shard for a group's commits to all of the shard's partitions. Body is
+	// the group name, a string.
 	RequestCursors
-	// RequestLease adds Partition to lease subscription (Conn, ID); Body is a *Lease. It is
-	// answered by AnswerLease, durably begun, and by AnswerLeased as there are records and credit.
+	// RequestLease adds Partition to lease subscription (Conn, ID). Body is a *Lease. The shard
+	// sends AnswerLease once the group's start is durable, and then AnswerLeased as records and
+	// credit allow.
 	RequestLease
-	// RequestUnlease takes Partition off lease subscription (Conn, ID); leases that are out stay.
-	// Partition 0 ends the subscription on this shard: its leases are given back, and its credit is
-	// forgotten. Their attempts count unless Body is ReleaseLeases. It has no answer.
+	// RequestUnlease removes Partition from lease subscription (Conn, ID). Outstanding leases stay
+	// valid. Partition 0 ends the subscription on this shard, which releases its leases and
+	// discards its credit. Those leases count as attempts unless Body is ReleaseLeases. There is no
+	// response.
 	RequestUnlease
-	// RequestLeaseCredit lends Records of credit to lease subscription (Conn, ID) on this shard. It
-	// has no answer. A shard that does not know the subscription forgets it.
+	// RequestLeaseCredit lends Records of credit to lease subscription (Conn, ID) on this shard.
+	// There is no response. A shard that does not know the subscription discards the credit.
 	RequestLeaseCredit
-	// RequestLeaseRecall asks for the credit that lease subscription (Conn, ID) has no records for
-	// on this shard: the shard leases first what it can, also with credit that came in the same
-	// turn, or two shards would take one record's credit from each other for ever. It is answered
-	// by AnswerLeaseCredit, also when there is none and when the shard does not know it.
+	// RequestLeaseRecall recalls the unused credit of lease subscription (Conn, ID) from this
+	// shard. The shard first leases all that it can, including with credit from the same turn.
+	// Otherwise two shards could take one record's credit from each other forever. The response is
+	// AnswerLeaseCredit, even if there is no credit or the subscription is unknown.
 	RequestLeaseRecall
 	// RequestSettle carries a *Settle in Body for Partition. It is answered by AnswerSettle.
 	RequestSettle
-	// RequestQueue asks how a queue group stands in Partition; Body is its name, a string. The
-	// answer lists up to RecordsMax retrying jobs, starting at Offset.
+	// RequestQueue asks for a queue group's state in Partition. Body is the group name, a string.
+	// The response lists up to RecordsMax retrying jobs, starting at Offset.
 	RequestQueue
-	// RequestQueues asks a shard, and no partition, the same of all of its partitions that the
-	// group has begun in; Body is its name, a string.
+	// RequestQueues asks a shard for a queue group's state in all of the shard's partitions where
+	// the group has started. Body is the group name, a string.
 	RequestQueues
-	// RequestLagging has a shard ask those of all nodes for their Lagging, which is the Body of its
-	// AnswerAdmin.
+	// RequestLagging makes a shard collect the lagging voters from the shards of all nodes. The
+	// response is an AnswerAdmin with a Lagging in Body.
 	RequestLagging
 	// RequestShareGroup has a shard pass the *ShareGroup in Body to the coordinator of Partition,
 	// which may be on another node. It is answered by AnswerAdmin.
 	RequestShareGroup
 	// RequestReturn gives batches back.
 	RequestReturn
-	// RequestDisconnect forgets waiters and subscriptions of Conn; leases are given back. It has no
-	// answer.
+	// RequestDisconnect drops Conn's waiting requests and subscriptions, and releases its leases.
+	// There is no response.
 	RequestDisconnect
 )
 
-// Lookup says what RequestListOffset looks for.
+// Lookup selects the offset that RequestListOffset looks up.
 type Lookup uint8
 
 const (
@@ -93,20 +95,20 @@ const (
 	LookupTime
 	// LookupMaxTimestamp finds the record with the largest timestamp.
 	LookupMaxTimestamp
-	// LookupEpochEnd finds the newest leader epoch up to LastEpoch, and the offset behind its
-	// records.
+	// LookupEpochEnd finds the newest leader epoch up to LastEpoch, and the offset after its last
+	// record.
 	LookupEpochEnd
 )
 
-// ConnRef names a connection of a reactor. Slots are reused, so the serial tells
-// a late answer for a closed connection from one for its successor.
+// ConnRef identifies a reactor's connection. Slots are reused, so Serial distinguishes a late
+// response for a closed connection from a response for the slot's next connection.
 type ConnRef struct {
 	Slot   uint32
 	Serial uint32
 }
 
-// Request is one message from a reactor to a shard. It is copied by value into
-// the ring; fields that a kind does not name are zero.
+// Request is one message from a reactor to a shard. It is copied into the ring by value. Fields
+// that its kind does not use are zero.
 type Request struct {
 	Kind    RequestKind
 	Acks    uint8 // RequestProduce: as in the command
@@ -123,22 +125,22 @@ type Request struct {
 	Gaps Gaps
 
 	Conn ConnRef
-	ID   uint64 // request id of the wire; for subscriptions the subscription's
+	ID   uint64 // the request ID from the wire, or the subscription ID
 
 	Partition   core.PartitionID
-	LeaderEpoch core.LeaderEpoch // believed by the client; -1 unknown
+	LeaderEpoch core.LeaderEpoch // as known to the client; -1 if unknown
 	LastEpoch   core.LeaderEpoch // of the last record read; -1 unknown
 
-	// RequestProduce: the batch is Slab.Bytes[Start : Start+Bytes]. One of at least
-	// core.DirectWriteBytesMin has core.BatchRoomBytes before it and padding room behind;
-	// small ones may share a slab, of which each has a reference. The header has been
-	// validated and the checksum verified by the reactor, which hands on the checksum of
-	// the records when it has computed it on the way.
+	// RequestProduce: the batch is Slab.Bytes[Start : Start+Bytes]. A batch of at least
+	// core.DirectWriteBytesMin has core.BatchRoomBytes before it and room for padding after it.
+	// Small batches may share a slab, each with its own reference. The reactor has validated the
+	// header and verified the checksum, and passes on the checksum of the records if it computed
+	// it.
 	Slab  *core.Slab
 	Start uint32
 	Bytes uint32 // also the credit of RequestCredit
-	// Castagnoli over the record area, bytes [61, end) of the batch; 0 for one below
-	// core.CombineBytesMin may mean that nobody computed it
+	// RecordsCRC is the CRC-32C of the records, bytes [61, end) of the batch. For a batch smaller
+	// than core.CombineBytesMin, 0 may mean that it was not computed.
 	RecordsCRC uint32
 
 	Offset     core.Offset
@@ -149,7 +151,7 @@ type Request struct {
 	Records    uint32 // credit of RequestLeaseCredit
 	// Wait is how long the request may wait, in nanoseconds from Received.
 	Wait int64
-	// Received is the monotonic clock when the reactor had the whole request.
+	// Received is the monotonic time at which the reactor had read the whole request.
 	Received int64
 
 	// Body is a *proto.XxxRequest for RequestAdmin.
@@ -161,14 +163,15 @@ type Request struct {
 // ReleaseLeases is the Body of a RequestUnlease from a member that shuts down gracefully.
 type ReleaseLeases struct{}
 
-// Gaps says how a reader is told of offsets whose records have expired or were duplicates.
+// Gaps selects how a reader sees the offsets of expired or duplicate records.
 type Gaps uint8
 
 const (
-	// GapsShown covers each with a batch without records.
+	// GapsShown covers each gap with an empty batch.
 	GapsShown Gaps = iota
-	// GapsSkipped reads on when an answer would have only such batches and the log has more.
+	// GapsSkipped keeps reading if a response would have only empty batches and the log has more.
 	GapsSkipped
-	// GapsHidden never sends such a batch. The reader stays before a gap until a record follows it.
+	// GapsHidden never sends an empty batch. The reader stays before a gap until a record follows
+	// it.
 	GapsHidden
 )
