@@ -1,13 +1,12 @@
-// Package ring connects two pinned threads: a bounded queue with one producer
-// and one consumer (SPSC), and a Waker that ends the consumer's sleep.
+// Package ring connects two pinned threads with a bounded single-producer, single-consumer queue
+// (SPSC), and a Waker that wakes the consumer.
 //
 //	producer                                  consumer
 //	   Push, Push, Push ──> [ | | |x|x|x| ] ──> Pop until empty
 //	   Kick once per batch ──> eventfd ───────> Announce, look again, park, Retract
 //
-// Go channels are not used between pinned threads: a hand-over through a channel
-// goes through the scheduler of both sides and costs tens of microseconds, a
-// ring costs two cache lines.
+// Pinned threads do not use Go channels. A handoff through a channel involves the scheduler on both
+// sides and takes tens of microseconds, while a ring costs two cache lines.
 //
 // Every ring is bounded. Push returns false when the ring is full; the producer
 // keeps the value and applies its own backpressure.

@@ -2,11 +2,11 @@ package ring
 
 import "time"
 
-// spinFloor is below what a spin is not worth its clock readings.
+// spinFloor is the shortest spin that is worth the cost of reading the clock.
 const spinFloor = 2 * time.Microsecond
 
-// Spinner says how long a thread spins before it parks. That doubles when a spin found work, or
-// when a park was so short that spinning would have; it halves when a spin was in vain.
+// Spinner adapts how long a thread spins before it parks. The time doubles when a spin finds work,
+// or when a park was so short that a longer spin would have. It halves otherwise.
 type Spinner struct {
 	Limit   time.Duration
 	current time.Duration // 0, or between spinFloor and Limit
@@ -15,10 +15,10 @@ type Spinner struct {
 // Time is how long the next spin may take.
 func (s *Spinner) Time() time.Duration { return s.current }
 
-// Paid notes a spin that found work.
+// Paid records a spin that found work.
 func (s *Spinner) Paid() { s.current = min(s.Limit, max(spinFloor, 2*s.current)) }
 
-// Parked notes how long the thread has waited in all, when its spin found none.
+// Parked records the total wait after a spin that found no work.
 func (s *Spinner) Parked(waited time.Duration) {
 	if waited < s.Limit {
 		s.Paid()

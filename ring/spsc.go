@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lineBytes separates what two threads write. It is two cache lines because
-// the prefetcher of common processors fetches lines in pairs.
+// lineBytes is the padding that prevents false sharing. It is two cache lines, because common CPUs
+// prefetch lines in pairs.
 const lineBytes = 128
 
 // SPSC is a bounded queue for exactly one producer thread and one consumer
@@ -46,7 +46,7 @@ func NewSPSC[T any](capacity int) *SPSC[T] {
 // Slots is how many slots a ring needs to hold capacity values.
 func Slots(capacity int) int { return 1 << bits.Len(uint(capacity-1)) }
 
-// NewSPSCIn returns an empty ring in the caller's memory, which has a power of two of slots.
+// NewSPSCIn returns an empty ring that uses the given slots. Their number must be a power of two.
 func NewSPSCIn[T any](slots []T) *SPSC[T] {
 	core.Assert(bits.OnesCount(uint(len(slots))) == 1, "the number of slots in a ring must be a power of two")
 	return &SPSC[T]{slots: slots, mask: uint64(len(slots) - 1)}
@@ -55,9 +55,9 @@ func NewSPSCIn[T any](slots []T) *SPSC[T] {
 // Cap is the number of values the ring can hold.
 func (r *SPSC[T]) Cap() int { return len(r.slots) }
 
-// Len is how many values are published and not popped. Either side gets a value
-// that its own calls cannot make wrong in the direction that matters to it: the
-// producer sees at least what is there, the consumer at most. Others see a hint.
+// Len returns the number of values that are published but not yet popped. The result may be stale,
+// but only in the safe direction: it is an upper bound for the producer, and a lower bound for the
+// consumer. For other threads it is only a hint.
 func (r *SPSC[T]) Len() int {
 	// Head is read first: tail only grows, so the difference is never negative.
 	head := r.head.Load()
@@ -65,8 +65,7 @@ func (r *SPSC[T]) Len() int {
 	return int(tail - head)
 }
 
-// Push adds a value and shows it to the consumer, or returns false when the ring
-// is full. Producer only.
+// Push adds and publishes a value, or returns false if the ring is full. Producer only.
 func (r *SPSC[T]) Push(value T) bool {
 	if !r.Stage(value) {
 		return false
@@ -75,8 +74,8 @@ func (r *SPSC[T]) Push(value T) bool {
 	return true
 }
 
-// Stage adds a value without showing it; Publish shows all that were staged with
-// one store. Producer only.
+// Stage adds a value without publishing it. Publish then makes all staged values visible with one
+// store. Producer only.
 func (r *SPSC[T]) Stage(value T) bool {
 	slot := r.Room()
 	if slot == nil {
@@ -87,12 +86,12 @@ func (r *SPSC[T]) Stage(value T) bool {
 	return true
 }
 
-// Room shows the slot of the next value, which is zero, so that it can be filled where
-// it lies; nil when the ring is full. Fill stages it. Producer only.
+// Room returns the next slot, zeroed, so that it can be filled in place, or nil if the ring is
+// full. Fill then stages it. Producer only.
 //
-// A large value that is made elsewhere and copied here costs more than its bytes: the copy
-// reads with wider loads than the value was just written with, and the processor then
-// waits until all stores before them are done.
+// Building a large value elsewhere and copying it here defeats store forwarding: the copy uses
+// wider loads than the stores that just wrote the value, so the CPU stalls until those stores
+// complete.
 func (r *SPSC[T]) Room() *T {
 	if r.tailNext-r.headSeen == uint64(len(r.slots)) {
 		r.headSeen = r.head.Load()
@@ -103,13 +102,13 @@ func (r *SPSC[T]) Room() *T {
 	return &r.slots[r.tailNext&r.mask]
 }
 
-// Fill stages the value that Room showed and the producer has filled in. Producer only.
+// Fill stages the slot that Room returned, after the producer has filled it. Producer only.
 func (r *SPSC[T]) Fill() {
 	core.Assert(r.tailNext-r.headSeen < uint64(len(r.slots)), "a full ring must not be written to")
 	r.tailNext++
 }
 
-// Publish shows the staged values to the consumer. Producer only.
+// Publish makes the staged values visible to the consumer. Producer only.
 func (r *SPSC[T]) Publish() {
 	if r.tail.Load() != r.tailNext {
 		r.tail.Store(r.tailNext)
@@ -127,14 +126,14 @@ func (r *SPSC[T]) Pop() (T, bool) {
 	}
 	slot := &r.slots[r.headNext&r.mask]
 	value := *slot
-	*slot = zero // the ring must not keep alive what it has handed over
+	*slot = zero // let the garbage collector free the value
 	r.headNext++
 	r.head.Store(r.headNext)
 	return value, true
 }
 
-// Peek shows the oldest value where it lies, nil when there is none. It is the
-// consumer's until Drop. Consumer only.
+// Peek returns a pointer to the oldest value, or nil if the ring is empty. The pointer is valid
+// until Drop. Consumer only.
 func (r *SPSC[T]) Peek() *T {
 	if r.headNext == r.tailSeen {
 		r.tailSeen = r.tail.Load()
@@ -145,8 +144,8 @@ func (r *SPSC[T]) Peek() *T {
 	return &r.slots[r.headNext&r.mask]
 }
 
-// Drop clears the value that Peek shows and goes on to the next. The producer gets
-// the room with Free; until then Len counts what was dropped. Consumer only.
+// Drop clears the value that Peek returned and advances to the next. The producer can reuse the
+// slot only after Free, and Len counts it until then. Consumer only.
 func (r *SPSC[T]) Drop() {
 	core.Assert(r.headNext != r.tailSeen, "an empty ring must not be consumed from")
 	var zero T
@@ -154,8 +153,7 @@ func (r *SPSC[T]) Drop() {
 	r.headNext++
 }
 
-// Free gives the room of all that was dropped to the producer, with one store.
-// Consumer only.
+// Free returns all dropped slots to the producer with one store. Consumer only.
 func (r *SPSC[T]) Free() {
 	if r.head.Load() != r.headNext {
 		r.head.Store(r.headNext)

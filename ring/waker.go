@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// The sleeper's state. Kick moves parked to kicked, at most once per sleep, and
-// only the one who moved it writes to the descriptor.
+// The states of the sleeping thread. Kick changes parked to kicked at most once per sleep, and only
+// the thread that made that change writes to the descriptor.
 const (
 	stateAwake uint32 = iota
 	stateParked
@@ -24,14 +24,13 @@ type Waker struct {
 	state atomic.Uint32
 	_     [lineBytes]byte
 
-	fds [2]int // to read from, to write to; the same one for an eventfd
+	fds [2]int // read end and write end; the same for an eventfd
 
-	// owed counts kicks whose write has not been read yet. A kicker may be
-	// suspended between its move to kicked and its write; without this count the
-	// late write would leave the descriptor readable for ever, and every park
-	// would return at once. Sleeper only.
+	// owed counts kicks whose write has not been read yet. A kicking thread may be suspended
+	// between changing the state and writing. Without this count, the late write would leave the
+	// descriptor readable forever, and every park would return immediately. Sleeper only.
 	owed  uint64
-	kicks [8]byte // what was read; here so that reading allocates nothing. Sleeper only.
+	kicks [8]byte // read buffer, kept here to avoid allocations. Sleeper only.
 }
 
 // NewWaker opens the descriptor.
@@ -53,11 +52,10 @@ func (w *Waker) Kick() {
 	}
 }
 
-// Announce says that the sleeper is about to sleep. It must look at its queues
-// once more before it does.
+// Announce marks the thread as about to sleep. The thread must recheck its queues before it does.
 func (w *Waker) Announce() { w.state.Store(stateParked) }
 
-// Retract says that the sleeper is awake and reads what kickers have written.
+// Retract marks the thread as awake and drains pending kicks.
 func (w *Waker) Retract() {
 	if w.state.Swap(stateAwake) == stateKicked {
 		w.owed++

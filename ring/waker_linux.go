@@ -30,7 +30,7 @@ func (w *Waker) write() {
 	}
 }
 
-// read returns how many kicks the eventfd had gathered.
+// read drains the eventfd and returns the number of kicks.
 func (w *Waker) read() uint64 {
 	for {
 		_, err := unix.Read(w.fds[0], w.kicks[:])

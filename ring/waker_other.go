@@ -34,7 +34,7 @@ func (w *Waker) write() {
 	}
 }
 
-// read returns how many kicks the pipe had gathered.
+// read drains the pipe and returns the number of kicks read.
 func (w *Waker) read() uint64 {
 	for {
 		n, err := unix.Read(w.fds[0], w.kicks[:])
