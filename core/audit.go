@@ -11,8 +11,8 @@ type AuditEvent struct {
 	Object    string `json:"object,omitempty"`
 	Detail    string `json:"detail,omitempty"`
 
-	// ForwardedFor is the HTTP caller that Remote says it acts for. Like X-Forwarded-For, it is only
-	// as trustworthy as Remote.
+	// ForwardedFor is the HTTP caller that Remote claims to act for. Like X-Forwarded-For, it is
+	// only as trustworthy as Remote.
 	ForwardedFor string `json:"forwarded_for,omitempty"`
 }
 

@@ -25,7 +25,8 @@ func EscapeC1(json []byte) []byte {
 	return escaped
 }
 
-// C1Escaper applies EscapeC1 to the output of a JSON encoder, which writes one whole value at a time.
+// C1Escaper applies EscapeC1 to the output of a JSON encoder, which writes one whole value at a
+// time.
 type C1Escaper struct{ io.Writer }
 
 func (e C1Escaper) Write(value []byte) (int, error) {

@@ -7,7 +7,7 @@ package core
 // work and its sleep:
 //
 //	w.Announce()
-//	if there is no work in any queue {  // the second look, after announcing
+//	if there is no work in any queue {  // check again after announcing
 //		driver.Park(timeout)
 //	}
 //	w.Retract()

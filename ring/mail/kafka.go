@@ -88,6 +88,6 @@ type Keyless []int32
 // Lagging lists, by partition, the voters that the leader considers out of sync.
 type Lagging map[core.PartitionID][]core.NodeID
 
-// MetadataEpoch asks the metadata shard for an epoch that includes every change committed before the
-// request. The response has the same type.
+// MetadataEpoch asks the metadata shard for an epoch that includes every change committed before
+// the request. The response has the same type.
 type MetadataEpoch struct{ Epoch uint64 }

@@ -10,10 +10,10 @@ import (
 // it to shards, so that together they never lease more than the worker asked for:
 //
 //	shard                                      reactor
-//	has records and no credit: More -------->  remembers that it wants
-//	leases, at most that many   <------------  RequestLeaseCredit: an even part of what is not lent
+//	has records and no credit: More -------->  notes that the shard needs credit
+//	leases, at most that many   <------------  RequestLeaseCredit: equal share of unlent credit
 //	AnswerLeased: spent         ------------>
-//	                            <------------  RequestLeaseRecall: another shard wants, and nothing is left
+//	                            <------------  RequestLeaseRecall: another shard needs credit
 //	AnswerLeaseCredit: the rest ------------>
 //
 // A shard keeps unused credit until it is recalled, so that a new record can be leased immediately.
@@ -25,7 +25,7 @@ type Lease struct {
 	Start         core.Offset // where a new group starts, or -1 for no start offset
 	TimeoutMillis uint32      // lease timeout; 0 uses the topic's
 	Workers       uint32      // how many records the worker processes at once; 0 if unknown
-	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 uses the shard's limit
+	BytesMax      uint32      // per delivery, unless its first batch is larger; 0 is the default
 }
 
 // Leased is the body of AnswerLeased. It belongs to the reactor until the answer's batches are
