@@ -81,7 +81,7 @@ func (a *Admin) CreateUser(ctx context.Context, name, secret string, roles ...st
 func (a *Admin) RotateSecret(ctx context.Context, name, secret string,
 	keepOld time.Duration) error {
 	user, old := "user:"+name, &proto.AccessSecret{Salt: random(proto.ScramSaltBytes)}
-	if keepOld > 0 { // a login is told one salt, whichever secret it has
+	if keepOld > 0 { // a login gets one salt, whichever password it uses
 		all, err := a.DescribeAccess(ctx)
 		if err != nil {
 			return err

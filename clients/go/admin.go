@@ -21,7 +21,7 @@ import (
 // try again.
 type Admin struct {
 	client *Client
-	absent *absences // nil unless it is partial
+	absent *absences // nil unless this Admin is partial
 }
 
 // TopicCreated describes the topic that [Admin.CreateTopic] created.
@@ -77,8 +77,8 @@ func (a *Admin) AlterTopic(ctx context.Context, name string, change TopicChange)
 		return 0, err
 	}
 	if !change.ValidateOnly {
-		// It is done, whatever comes of the question: who does not know the new partitions asks
-		// again.
+		// The change has succeeded even if this refresh fails. A caller that misses the new
+		// partitions refreshes again.
 		bound, cancel := context.WithTimeout(ctx, a.client.config.dialTimeout)
 		defer cancel()
 		_ = a.client.cluster.Expect(bound, name, answer.Partitions)
@@ -317,7 +317,7 @@ func (a *Admin) DeleteRecords(ctx context.Context, topic string, partition uint3
 	return logStart, err
 }
 
-// withLeader calls f with a connection to a partition's leader, and again when that changes.
+// withLeader calls f with a connection to a partition's leader, and retries if the leader changes.
 func (a *Admin) withLeader(ctx context.Context, topic string, partition uint32,
 	f func(*conn.Conn, *cluster.Topic) error) error {
 	c := a.client.cluster
@@ -362,7 +362,7 @@ func partitionError(topic string, partition uint32, partitions int) error {
 			partition, topic, partitions, partitions-1).Text}
 }
 
-// learn asks for a topic and the brokers' addresses.
+// learn fetches a topic's metadata and the brokers' addresses.
 func (a *Admin) learn(ctx context.Context, topic string) error {
 	_, err := a.client.cluster.Refresh(ctx, topic)
 	return err
@@ -373,8 +373,8 @@ type answerMessage[R any] interface {
 	proto.Message
 }
 
-// ask calls any broker. A question that changes nothing is asked once more when its connection
-// ends: that a broker was started again since the last call is not the caller's concern.
+// ask calls any broker. A read-only request is retried once if the connection ends, so that the
+// caller doesn't notice a broker restart since the last call.
 func ask[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto.Message) (*R,
 	error) {
 	for r := (failover{client: a.client}); ; {
@@ -387,7 +387,7 @@ func ask[R any, P answerMessage[R]](ctx context.Context, a *Admin, request proto
 			a.client.cluster.Learn(&proto.MetadataResponse{MetadataEpoch: m.MetadataEpoch,
 				ClusterID: m.ClusterID, Brokers: m.Brokers})
 		}
-		harmless := errors.Is(err, ErrShuttingDown) // as a refusal: nothing was done
+		harmless := errors.Is(err, ErrShuttingDown) // a rejection: nothing was done
 		if errors.Is(err, ErrDisconnected) {
 			harmless = readOnly(request.Command())
 		}
@@ -418,8 +418,8 @@ func askNode[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint
 	}
 }
 
-// timeoutMs is what the broker may take: all of the context but a little, in which its answer comes
-// back.
+// timeoutMs returns the broker-side timeout: the context's remaining time, less a margin for the
+// response.
 func timeoutMs(ctx context.Context) uint32 {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -430,7 +430,7 @@ func timeoutMs(ctx context.Context) uint32 {
 	return uint32(max(min(left.Milliseconds(), 1<<31-1), 1))
 }
 
-// topicConfigs puts settings in the order of their keys, so that a request is the same each time.
+// topicConfigs sorts settings by key, so that requests are deterministic.
 func topicConfigs(m map[string]string) []proto.TopicConfig {
 	var list []proto.TopicConfig
 	for _, key := range slices.Sorted(maps.Keys(m)) {

@@ -50,7 +50,7 @@ func (a *Admin) Missing() error {
 	return err
 }
 
-// askLeader is askNode, but the answer is nil when a partial Admin leaves the node out.
+// askLeader is like askNode, but returns a nil response if a partial Admin skips the node.
 func askLeader[R any, P answerMessage[R]](ctx context.Context, a *Admin, node uint32,
 	request proto.Message) (*R, error) {
 	if a.absent == nil || !a.client.cluster.Several() {

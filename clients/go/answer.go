@@ -9,10 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// damagedRetriesMax is how often a batch is sent again because its bytes changed on the way.
+// damagedRetriesMax is the number of times a batch is resent after being corrupted in transit.
 const damagedRetriesMax = 3
 
-// answered takes the answer to a batch in flight. It runs on the connection's reader.
+// answered handles the response to an in-flight batch. It runs on the connection's reader
+// goroutine.
 func (q *queue) answered(b *batch, payload []byte, err error) {
 	var response proto.ProduceResponse
 	if err == nil {
@@ -34,12 +35,12 @@ func (q *queue) answered(b *batch, payload []byte, err error) {
 	q.producer.look(q)
 }
 
-// stored is the good end of a batch.
+// stored completes a batch that the broker has stored.
 func (q *queue) stored(b *batch, r *proto.ProduceResponse) {
 	q.remove(b)
 	q.failures, q.lastErr = 0, nil
 	if b.over {
-		return // given up before the answer came; the deliverer has its result
+		return // the batch already failed, and the deliverer has its result
 	}
 	b.result = Result{Offset: r.BaseOffset, Durability: r.Durability, Duplicate: r.Duplicate}
 	if r.Dropped != nil {
@@ -66,8 +67,8 @@ func (q *queue) remove(b *batch) {
 // first reports whether no batch in flight is before b.
 func (q *queue) first(b *batch) bool { return len(q.inFlight) > 0 && q.inFlight[0] == b }
 
-// afterLoss is for a refusal of a batch that had been given up: nobody is told any more, but the
-// ones behind it have to go on.
+// afterLoss handles the rejection of a batch that has already failed. Its callbacks are not called
+// again, but the later batches must still make progress.
 func (q *queue) afterLoss(err error) {
 	if !errors.Is(err, ErrDuplicateSequence) {
 		q.recovering = true
@@ -76,7 +77,7 @@ func (q *queue) afterLoss(err error) {
 	}
 }
 
-// refused decides what becomes of a batch and the ones behind it.
+// refused decides what happens to a rejected batch and to the batches after it.
 func (q *queue) refused(b *batch, err error) {
 	code, known := proto.CodeOf(err)
 	if !known {
@@ -94,9 +95,9 @@ func (q *queue) refused(b *batch, err error) {
 	case ErrInvalidTimestamp, ErrInvalidRequest:
 		q.sift(b, code, err)
 	case ErrUnknownTopic:
-		// Deleted, or deleted and created again under another id: the metadata tells.
+		// The topic was deleted, or recreated with a new ID. The metadata will show which.
 		q.again(b, err, false)
-		if b.sentTo == q.id { // else a namesake is known already
+		if b.sentTo == q.id { // otherwise the recreated topic is already known
 			q.suspended = true
 			q.producer.checkTopic(q.topic, q.id)
 		}
@@ -119,7 +120,7 @@ func (q *queue) refused(b *batch, err error) {
 	}
 }
 
-// nothingDone reports whether a refusal is the broker's word that it stored nothing.
+// nothingDone reports whether an error code guarantees that the broker stored nothing.
 func nothingDone(code proto.Code) bool {
 	switch code {
 	case ErrOverloaded, ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrStorageFull:
@@ -128,7 +129,7 @@ func nothingDone(code proto.Code) bool {
 	return false
 }
 
-// again keeps a batch in its place to be sent once more.
+// again marks a batch for retry and keeps its position in the queue.
 func (q *queue) again(b *batch, err error, maybeStored bool) {
 	b.retry = true
 	b.maybeStored = b.maybeStored || maybeStored
@@ -141,26 +142,26 @@ func (q *queue) again(b *batch, err error, maybeStored bool) {
 	}
 }
 
-// giveUp ends a batch that the broker will never take. The sequences it had are never used again,
-// so the ones behind it are refused for the gap and then numbered anew: see outOfStep.
+// giveUp fails a batch that the broker will never accept. Its sequence numbers are never reused, so
+// later batches are rejected because of the gap and then renumbered. See outOfStep.
 func (q *queue) giveUp(b *batch, err error) {
 	q.remove(b)
 	q.finish(b, fmt.Errorf("pulsemq: topic %q partition %d: %w", q.topic.name, q.partition, err))
 }
 
-// outOfStep is for a sequence that does not follow what the broker knows.
+// outOfStep handles a batch whose sequence number is not the one that the broker expects.
 //
-// Behind a batch that failed this is what keeps the order, and the batch is simply sent again. With
-// nothing before it in flight, what was before it is not there: it was given up here, or lost there
-// with a topic whose durability allows it.
+// After a failed batch, this rejection preserves ordering, and the batch is simply resent. If no
+// earlier batch is in flight, the predecessor is missing: the client gave up on it, or the broker
+// lost it on a topic whose durability allows that.
 //
-// OUT_OF_ORDER_SEQUENCE is the broker's word that neither this batch nor any behind it is stored,
-// since each would need its predecessor. So all of them may be numbered anew, from 0 under a
-// producer id that has not been used here yet, and nothing can be stored twice.
+// OUT_OF_ORDER_SEQUENCE guarantees that neither this batch nor any later one is stored, since each
+// needs its predecessor. They can all be renumbered from 0, under a producer ID that this partition
+// has not used yet, without creating duplicates.
 //
-// UNKNOWN_PRODUCER is no such word: the broker has forgotten the producer, and with it whether an
-// earlier attempt was stored. A batch whose attempts were all refused is numbered anew; one whose
-// attempt ended without an answer fails with this error, and the application decides.
+// UNKNOWN_PRODUCER gives no such guarantee: the broker has forgotten the producer, and with it
+// whether an earlier attempt was stored. A batch whose attempts were all rejected is renumbered. A
+// batch with an unanswered attempt fails with this error, and the application decides what to do.
 func (q *queue) outOfStep(b *batch, code proto.Code, err error) {
 	if !q.first(b) {
 		q.again(b, err, false)
@@ -177,7 +178,7 @@ func (q *queue) outOfStep(b *batch, code proto.Code, err error) {
 	q.lastErr = err
 }
 
-// renew takes a new producer id for what has not been stored.
+// renew switches to a new producer ID for the batches that have not been stored.
 func (q *queue) renew() {
 	q.renumber = true
 	q.recovering = true
@@ -185,8 +186,8 @@ func (q *queue) renew() {
 	q.identity = nil
 }
 
-// tooLarge halves a batch of many records: the topic allows less than the producer was told to
-// gather.
+// tooLarge splits a multi-record batch in half. The topic's size limit is lower than the producer's
+// configured batch size.
 func (q *queue) tooLarge(b *batch, err error) {
 	var refusal *proto.Error
 	if b.count() == 1 || !errors.As(err, &refusal) {
@@ -199,8 +200,8 @@ func (q *queue) tooLarge(b *batch, err error) {
 	q.replace(b, err, b.count()/2, b.count())
 }
 
-// replace puts pieces of a batch in its place, to be sent again, and returns them; none when it had
-// to be given up.
+// replace splits a batch, queues the pieces for retry in its position, and returns them. It returns
+// no pieces if the batch had to be failed.
 func (q *queue) replace(b *batch, err error, ends ...int) []*batch {
 	pieces, splitErr := b.split(q.producer.config.compression, ends...)
 	if splitErr != nil {
@@ -213,12 +214,12 @@ func (q *queue) replace(b *batch, err error, ends ...int) []*batch {
 		piece.retry = true
 	}
 	q.recovering = true
-	// Its callbacks and bytes belong to the pieces now. It is over and given, and nobody is told.
+	// The pieces now own its callbacks and bytes. Mark it as finished without reporting a result.
 	b.over, b.given, b.bytes = true, true, 0
 	return pieces
 }
 
-// learn takes from a refusal where the leader is, or asks for it.
+// learn updates the leader from the error's hint, or requests a metadata refresh.
 func (q *queue) learn(err error) {
 	var refusal *proto.Error
 	if errors.As(err, &refusal) && !staleMetadata(err) && refusal.Code != ErrPartitionUnavailable &&
@@ -228,15 +229,15 @@ func (q *queue) learn(err error) {
 	c := q.producer.client.cluster
 	if refusal != nil && c.LearnLeader(q.topic.name, q.topic.meta.Load().ID, q.partition,
 		refusal.Leader) {
-		// The way is known: there is nothing to wait for.
+		// The new leader is known, so no backoff is needed.
 		q.notBefore = time.Time{}
 		return
 	}
 	c.RefreshLater(q.topic.name)
 }
 
-// recover puts what failed back in front, once nothing is in flight any more; false while something
-// is.
+// recover moves failed batches back to the front of the queue once no response is outstanding. It
+// returns false until then.
 func (q *queue) recover() bool {
 	for _, b := range q.inFlight {
 		if !b.retry {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// batchKind is what a message needs of the batch that it travels in.
+// batchKind is the kind of batch that a message requires.
 type batchKind uint8
 
 const (
@@ -29,7 +29,7 @@ func (m *Message) batchKind() batchKind {
 	return batchPlain
 }
 
-// attributeHeaders is room for the attributes of one message until it is in its batch.
+// attributeHeaders is scratch space for one message's attributes until it is added to a batch.
 type attributeHeaders struct {
 	list []proto.Header
 	id   []byte
@@ -38,13 +38,13 @@ type attributeHeaders struct {
 
 var attributeHeaderPool = sync.Pool{New: func() any { return new(attributeHeaders) }}
 
-// fill makes the headers of a message that is sent now, and returns at least the bytes they take.
+// fill builds the headers of a message sent at now, and returns an upper bound on their size.
 func (h *attributeHeaders) fill(m *Message, now time.Time) (size int, err error) {
 	if m.Delay < 0 || m.TTL < 0 || m.TTL != 0 && !m.ExpiresAt.IsZero() {
 		return 0, ErrInvalidRequest.Errorf("a message for topic %q has Delay %v and TTL %v; neither can be negative, and TTL cannot be combined with ExpiresAt",
 			m.Topic, m.Delay, m.TTL)
 	}
-	// Never early: what is finer than a millisecond is rounded up.
+	// Times are rounded up to a millisecond, so nothing happens early.
 	h.id = append(h.id[:0], m.ID...)
 	a := proto.Attributes{ID: h.id, Priority: m.Priority}
 	if m.Delay > 0 {
@@ -92,7 +92,7 @@ func (r *Record) ExpiresAt() time.Time {
 // Priority returns the priority that the message was sent with.
 func (r *Record) Priority() uint8 { return uint8(r.number(proto.HeaderPriority)) }
 
-// header is the value of the last header of a name.
+// header returns the value of the last header with the given name.
 func (r *Record) header(name string) []byte {
 	for _, h := range slices.Backward(r.Headers) {
 		if h.Key == name {
@@ -102,7 +102,7 @@ func (r *Record) header(name string) []byte {
 	return nil
 }
 
-// number is 0 for a header that is missing or no number.
+// number returns a header's numeric value, or 0 if it is missing or not a number.
 func (r *Record) number(name string) (n int64) {
 	if value := r.header(name); value != nil {
 		n, _ = strconv.ParseInt(string(value), 10, 64)

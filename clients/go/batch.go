@@ -9,23 +9,23 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// batch is records of one partition that share their fate, from the first record to the last
-// result.
+// batch holds records of one partition that succeed or fail together. It lives from the first
+// record until the last result is delivered.
 //
-// Everything but the results is guarded by its queue's lock. Invariants:
-//
-//	len(done) == len(times) == the number of records
-//	numbered: id, epoch and sequence are in wire, and no other records will ever carry them
-//	over is set once, and whoever sets it hands the batch to the deliverer
-//	holds counts those outside the queue's lock who read wire; it is used again only when holds is 0 and the
-//	results have been given
+// The queue's lock guards everything except the results. Invariants:
+//   - len(done) == len(times) == the number of records.
+//   - Once the batch is numbered, id, epoch and sequence are in wire, and no other records ever
+//     carry them.
+//   - over is set once, and the code that sets it passes the batch to the deliverer.
+//   - holds counts the readers of wire outside the queue's lock. The buffer is reused only when
+//     holds is 0 and the results have been delivered.
 type batch struct {
 	builder proto.BatchBuilder
 	kind    batchKind
 	wire    proto.Batch // built; nil while records are added
 	done    []func(Result, error)
 	times   []int64 // Unix milliseconds, as the messages have them
-	bytes   int64   // of the producer's buffer
+	bytes   int64   // bytes reserved in the producer's buffer
 
 	opened   time.Time
 	deadline time.Time
@@ -39,14 +39,14 @@ type batch struct {
 
 	attempts int
 	sentTo   [16]byte // the topic's id in the last attempt
-	// in flight, and its last attempt has failed: it waits for the others to return
+	// The last attempt failed, and the batch is waiting for the other in-flight batches.
 	retry       bool
-	maybeStored bool     // an attempt ended without the broker's word that nothing was stored
-	cause       error    // what ended the last attempt
-	verdict     *verdict // what is known of single records; nil when the broker has refused none
+	maybeStored bool     // an attempt may have been stored
+	cause       error    // why the last attempt failed
+	verdict     *verdict // which records are invalid; nil if none was rejected
 	over        bool
 	holds       int
-	given       bool // results have been given
+	given       bool // the results have been delivered
 
 	result     Result // of the first record
 	appendTime bool   // the broker's time replaces the records' own
@@ -56,7 +56,7 @@ type batch struct {
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-// newBatch opens a batch. Its buffers have been used before.
+// newBatch opens a batch, using recycled buffers.
 func newBatch(codec Compression, now, deadline time.Time) *batch {
 	b := batches.Get().(*batch)
 	b.builder.Reset(codec)
@@ -74,7 +74,7 @@ func (b *batch) recycle() {
 
 func (b *batch) count() int { return len(b.done) }
 
-// need makes the batch one for messages of a kind.
+// need adapts the batch to hold messages of the given kind.
 func (b *batch) need(kind batchKind) {
 	if kind > b.kind {
 		b.kind = kind
@@ -82,7 +82,7 @@ func (b *batch) need(kind batchKind) {
 	}
 }
 
-// build makes the wire form. Nothing is added afterwards.
+// build encodes the batch. No records can be added afterward.
 func (b *batch) build() error {
 	wire, err := b.builder.Build()
 	b.wire = wire
@@ -95,9 +95,9 @@ func (b *batch) number(id int64, epoch int16, sequence int32) {
 	b.numbered, b.id, b.epoch, b.sequence = true, id, epoch, sequence
 }
 
-// split makes several batches of one that the broker refused; ends are the record numbers at which
-// they end, the last one being count(). Each goes on with the sequence behind the one before, so
-// that the records behind them keep theirs. b is not used again: the pieces have its callbacks.
+// split divides a rejected batch into several. ends holds the record index at which each piece
+// ends; the last is count(). The pieces have consecutive sequence numbers, so later records keep
+// theirs. The pieces take over the callbacks, and b must not be used again.
 func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 	pieces := make([]*batch, len(ends))
 	var it proto.RecordIterator
@@ -143,7 +143,7 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 // give calls every callback of the batch, in the order of its records.
 func (b *batch) give(c *clientConfig) {
 	r, dropped := b.result, b.dropped
-	if b.kind == batchScheduled { // they get their places when they are due
+	if b.kind == batchScheduled { // offsets are assigned when the messages are due
 		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
 		r.Offset = OffsetUnknown
 	}

@@ -12,7 +12,7 @@ import (
 // and the report are JSON. The reports are listed in docs/protocol/describe_broker.md.
 func (a *Admin) DescribeBroker(ctx context.Context, node uint32, report string,
 	query []byte) ([]byte, error) {
-	// Who asks how a broker is must not wait out the back-off of one that is down.
+	// A status check must not wait for the reconnect backoff of a broker that is down.
 	live, err := a.client.cluster.Link(cluster.RoleProduce, node).Probe(ctx)
 	if err != nil {
 		return nil, err

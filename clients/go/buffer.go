@@ -9,11 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// buffer bounds what a producer holds. It counts; the bytes lie in the batches.
+// buffer limits the bytes and messages that a producer holds. It only counts them; the data is in
+// the batches.
 //
-// Invariant: 0 <= bytes <= bytesMax, 0 <= messages <= messagesMax. Room goes to those that wait in
-// the order in which they came: a large message would else wait for ever while small ones take what
-// is given back.
+// Invariant: 0 <= bytes <= bytesMax, 0 <= messages <= messagesMax. Waiters get space in FIFO order.
+// Otherwise small messages could starve a large one.
 type buffer struct {
 	bytesMax    int64
 	messagesMax int64
@@ -25,10 +25,10 @@ type buffer struct {
 	waiting  []*roomWait
 }
 
-// roomWait is a message that waits for room.
+// roomWait is a message that is waiting for buffer space.
 type roomWait struct {
 	bytes int64
-	taken chan struct{} // has an element when room has been taken for it
+	taken chan struct{} // signaled once space has been reserved
 }
 
 var roomWaits = sync.Pool{New: func() any { return &roomWait{taken: make(chan struct{}, 1)} }}
@@ -38,8 +38,8 @@ func newBuffer(c *producerConfig) *buffer {
 		block: c.bufferBlock}
 }
 
-// take makes room for one message, waiting for it until ctx ends or closed is closed. It says
-// whether it had to wait.
+// take reserves space for one message, blocking until there is space, ctx ends or closed is closed.
+// It reports whether it had to wait.
 func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) (waited bool,
 	err error) {
 	b.mu.Lock()
@@ -77,12 +77,12 @@ func (b *buffer) take(ctx context.Context, bytes int64, closed <-chan struct{}) 
 	if at := slices.Index(b.waiting, w); at >= 0 {
 		b.waiting = slices.Delete(b.waiting, at, at+1)
 	} else {
-		<-w.taken // it came at the same moment
+		<-w.taken // space was granted concurrently
 		b.bytes -= bytes
 		b.messages--
 	}
 	roomWaits.Put(w)
-	b.serveLocked() // it may have stood before smaller ones
+	b.serveLocked() // it may have been blocking smaller messages
 	return true, err
 }
 
@@ -95,7 +95,7 @@ func (b *buffer) tryLocked(bytes int64) bool {
 	return true
 }
 
-// serveLocked takes room for those that wait, as far as there is any.
+// serveLocked reserves space for as many waiters as fit.
 func (b *buffer) serveLocked() {
 	n := 0
 	for n < len(b.waiting) && b.tryLocked(b.waiting[n].bytes) {
@@ -107,7 +107,7 @@ func (b *buffer) serveLocked() {
 	}
 }
 
-// give gives room back.
+// give releases reserved space.
 func (b *buffer) give(bytes, messages int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -116,7 +116,7 @@ func (b *buffer) give(bytes, messages int64) {
 	b.serveLocked()
 }
 
-// held is what is taken now.
+// held returns the current usage.
 func (b *buffer) held() (bytes, messages int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

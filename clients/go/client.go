@@ -23,8 +23,8 @@ type Client struct {
 	users  map[user]struct{}
 }
 
-// user is a producer, a consumer or a member of a group, which ends with its client. abandon
-// returns when it has ended, also when somebody else closes it.
+// user is a producer, consumer or group member that is closed together with its client. abandon
+// returns once it has stopped, even if another goroutine is closing it.
 type user interface{ abandon() }
 
 // Connect connects to a cluster. brokers is a list such as "mq://host:port,host:port". The scheme
@@ -104,8 +104,7 @@ func (c *Client) Close() error {
 		<-c.ended
 		return nil
 	}
-	// Members of groups come first: they have to tell their brokers, and their handlers may still
-	// send.
+	// Close group members first: they must notify their brokers, and their handlers may still send.
 	var members sync.WaitGroup
 	for u := range users {
 		if _, ok := u.(member); ok {
@@ -126,13 +125,14 @@ func (c *Client) Close() error {
 // Admin returns the administration API for this client's cluster.
 func (c *Client) Admin() *Admin { return &Admin{client: c} }
 
-// member is a user that is removed from its group when its broker hears nothing of it for a time.
+// member is a user that is removed from its group when its session times out.
 type member interface{ sessionTimeout() time.Duration }
 
 func (g *GroupConsumer) sessionTimeout() time.Duration { return g.config.session }
 func (q *QueueConsumer) sessionTimeout() time.Duration { return q.config.session }
 
-// enter notes a user, which can be abandoned from then on; false when the client is closed.
+// enter registers a user, which may be abandoned from then on. It returns false if the client is
+// closed.
 func (c *Client) enter(u user) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

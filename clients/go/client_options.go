@@ -12,7 +12,7 @@ import (
 // A ClientOption configures [Connect].
 type ClientOption func(*clientConfig)
 
-// clientConfig is what the options change. Every field has a value; none means "unlimited".
+// clientConfig holds the client options. Every field has a value, and no value means "unlimited".
 type clientConfig struct {
 	name           string
 	version        string
@@ -102,7 +102,7 @@ func ClientLogger(l *slog.Logger) ClientOption {
 	return func(c *clientConfig) { c.logger, c.warnings = l, l }
 }
 
-// warn logs what the program's author has to know.
+// warn logs a warning meant for the application's developer.
 func (c *clientConfig) warn(message string, args ...any) {
 	l := c.warnings
 	if l == nil {
@@ -118,7 +118,7 @@ func ClientDial(dial func(ctx context.Context, network, address string) (net.Con
 	return func(c *clientConfig) { c.dial = dial }
 }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (c *clientConfig) validate() error {
 	var faults []error
 	for _, text := range []struct{ option, value string }{{"ClientName", c.name},

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// clientSecurity is how a client encrypts and logs in.
+// clientSecurity holds a client's TLS and authentication settings.
 type clientSecurity struct {
 	encrypt           bool
 	base              *tls.Config
@@ -70,7 +70,7 @@ func FromFile(file string) func(context.Context) (string, error) {
 	}
 }
 
-// transport reads a broker list, and fills in how its brokers are spoken to.
+// transport parses a broker list and fills in the connection options for it.
 func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []string, err error) {
 	if strings.HasPrefix(brokers, conn.SchemeUnix) {
 		o.Socket = brokers
@@ -90,7 +90,7 @@ func (s *clientSecurity) transport(brokers string, o *conn.Options) (seeds []str
 	return conn.ParseAddresses(brokers)
 }
 
-// tlsConfig is a new configuration with what the files hold now.
+// tlsConfig builds a new TLS configuration from the files' current contents.
 func (s *clientSecurity) tlsConfig() (*tls.Config, error) {
 	config := s.base.Clone()
 	if config == nil {
@@ -110,7 +110,8 @@ func (s *clientSecurity) tlsConfig() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("certificate %s with key %s: %w", s.certFile, s.keyFile, err)
 		}
-		// Also to a broker that names other authorities: its refusal says more than no login does.
+		// Send the certificate even if the broker lists other CAs. Its rejection is more
+		// informative than a missing login.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &pair, nil
 		}

@@ -128,7 +128,7 @@ func (a *Admin) DescribeCluster(ctx context.Context) (ClusterDescription, error)
 	for _, n := range best.Nodes {
 		node := Node{ID: n.NodeID, State: n.State, Voter: n.Voter, LevelMax: n.LevelMax,
 			Leaders: int(n.Leaders), Replicas: int(n.Replicas), Err: ErrUnreachable}
-		if one := answers[n.NodeID]; one != nil { // else it has joined just now
+		if one := answers[n.NodeID]; one != nil { // otherwise it has only just joined
 			node.Address = net.JoinHostPort(one.Host, strconv.Itoa(int(one.Port)))
 			node.Rack, node.Version, node.Err = one.Rack, one.version, one.err
 			if one.err == nil {
@@ -188,7 +188,7 @@ func partitionReplicas(key partKey, factor int, node uint32,
 	return r
 }
 
-// nodeAnswer is what one node has said, or why it has not.
+// nodeAnswer is one node's response or error.
 type nodeAnswer[R any] struct {
 	proto.MetadataBroker
 	version string
@@ -196,7 +196,7 @@ type nodeAnswer[R any] struct {
 	err     error
 }
 
-// askEach calls all brokers at the same time. It fails only when none answers.
+// askEach calls all brokers concurrently. It fails only if none responds.
 func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, error)) (
 	map[uint32]*nodeAnswer[R], error) {
 	metadata, err := ask[proto.MetadataResponse](ctx, a,
@@ -225,14 +225,14 @@ func askEach[R any](ctx context.Context, a *Admin, call func(*conn.Conn) (R, err
 		if one.err == nil {
 			return answers, nil
 		}
-		if errors.Is(err, ErrUnreachable) { // a refusal says more
+		if errors.Is(err, ErrUnreachable) { // a rejection is more informative
 			err = one.err
 		}
 	}
 	return nil, err
 }
 
-// askPromptly is a call that one silent node does not hold up for long.
+// askPromptly makes a call with a short timeout, so that an unresponsive node cannot stall it.
 func askPromptly[R any, P answerMessage[R]](ctx context.Context, live *conn.Conn,
 	request proto.Message) (*R, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeAnswerMax)

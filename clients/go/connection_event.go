@@ -51,7 +51,7 @@ func ClientOnConnection(f func(ConnectionEvent)) ClientOption {
 	return func(c *clientConfig) { c.onConnection = f }
 }
 
-// hook is onConnection as the cluster calls it.
+// hook adapts onConnection to the cluster package's event type.
 func (c *clientConfig) hook() func(cluster.Event) {
 	if c.onConnection == nil {
 		return nil

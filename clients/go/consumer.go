@@ -26,23 +26,23 @@ type Consumer struct {
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 
-	polling chan struct{} // has one element while nobody polls
+	polling chan struct{} // holds a token while no Poll is running
 	ended   chan struct{} // closed when everything has ended
 
 	closed bool
 	parts  map[partKey]*part
-	// topics whose new partitions are read too, with the id they had
+	// Topics whose new partitions are also read, with their original IDs.
 	follow map[string][16]byte
-	// that have something to return, in the order of their turns: see part.list
+	// Partitions with something to return, in turn order. See part.list.
 	ready       []*part
 	some        chan struct{} // closed when ready or the end may have changed
-	bytes       int64         // read ahead, and asked for
-	fetches     int           // FETCH requests unanswered
-	hungry      []*part       // that wait for bytes or fetches to become less
-	feeding     bool          // one of them has its turn
-	unpacking   *part         // whose first item a Poll decodes without the lock
+	bytes       int64         // prefetched or requested
+	fetches     int           // FETCH requests in flight
+	hungry      []*part       // partitions waiting for bytes or fetches to drop
+	feeding     bool          // a hungry partition has the turn
+	unpacking   *part         // Poll is decoding its first item without the lock
 	pausedAhead bool          // paused partitions may hold some of bytes
-	reuse       *reuse        // nil: records are the application's for good
+	reuse       *reuse        // nil if the application owns records permanently
 }
 
 // partKey names a partition.
@@ -106,7 +106,7 @@ func (k *Consumer) Seek(ctx context.Context, topic string, partition uint32, to 
 	return k.assign(ctx, topic, []uint32{partition}, to, false)
 }
 
-// assign finds the offsets of a place and starts the partitions there.
+// assign resolves a start position to offsets and starts the partitions there.
 func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, from Start,
 	add bool) error {
 	if err := from.validate(); err != nil {
@@ -163,7 +163,7 @@ func (k *Consumer) assign(ctx context.Context, topic string, numbers []uint32, f
 		if k.config.stopAtEnd {
 			p.end = end[i]
 			if begin[i] > p.end {
-				// behind the end there is nothing to read, which the broker is to say
+				// The offset is past the end. Fetch anyway, so that the broker reports it.
 				p.end = begin[i] + 1
 			} else if begin[i] == p.end {
 				k.signal()
@@ -192,7 +192,8 @@ func (k *Consumer) newPart(topic string, number uint32) *part {
 	return p
 }
 
-// offsets is where a place is in each of the partitions. What can be repeated is, until ctx ends.
+// offsets resolves a start position to an offset in each partition. It retries retriable errors
+// until ctx ends.
 func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, at Start) ([]int64,
 	error) {
 	found := make([]int64, len(numbers))
@@ -208,7 +209,7 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 	case startTime:
 		spec = OffsetSpec{kind: proto.OffsetKindTimestamp, ms: at.ms}
 	}
-	left := make([]int, len(numbers)) // places in found
+	left := make([]int, len(numbers)) // indexes into found
 	for i := range left {
 		left[i] = i
 	}
@@ -235,8 +236,8 @@ func (k *Consumer) offsets(ctx context.Context, topic string, numbers []uint32, 
 			if len(missing) == 0 {
 				return found, nil
 			}
-			// Nothing is as late as that time: the end is the place, also for what comes later with
-			// an earlier time.
+			// No record is that recent, so start at the end. Records appended later are read even
+			// if their timestamps are earlier.
 			again, spec = missing, OffsetLatest()
 			left = again
 			continue
@@ -362,7 +363,7 @@ func (k *Consumer) Buffered() int64 {
 	return n
 }
 
-// learned is told of newer metadata: partitions may have been added.
+// learned is called with newer metadata, which may include new partitions.
 func (k *Consumer) learned(t *cluster.Topic) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -376,7 +377,8 @@ func (k *Consumer) learned(t *cluster.Topic) {
 	}
 }
 
-// refresh keeps the metadata of what is read from growing old; pushed partitions would never ask.
+// refresh periodically refreshes the metadata of the consumed topics. Pushed partitions would never
+// request it themselves.
 func (k *Consumer) refresh() {
 	ticker := time.NewTicker(k.client.config.metadataAge)
 	defer ticker.Stop()
@@ -398,7 +400,7 @@ func (k *Consumer) refresh() {
 	}
 }
 
-// signal tells a Poll that waits to look again. It is called with the lock held.
+// signal wakes a waiting Poll. The caller must hold the lock.
 func (k *Consumer) signal() {
 	close(k.some)
 	k.some = make(chan struct{})
@@ -433,12 +435,11 @@ func (k *Consumer) Close() error {
 	return nil
 }
 
-// abandon is for a client that is closed.
+// abandon closes the consumer when its client is closed.
 func (k *Consumer) abandon() { k.Close() }
 
-// startAt begins a partition where a group has committed. The leader epoch of the record before
-// lets the broker say when that record is not the one that was read. end is where ConsumerStopAtEnd
-// stops.
+// startAt starts a partition at a group's committed offset. The leader epoch of the preceding
+// record lets the broker detect that the log has diverged. end is where ConsumerStopAtEnd stops.
 func (k *Consumer) startAt(t *cluster.Topic, number uint32, at handedOut, end int64, paused bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -29,11 +29,12 @@ const (
 	ConsumerResetError    ConsumerResetPolicy = iota // stop the partition (the default)
 	ConsumerResetEarliest                            // continue at the oldest retained message
 	ConsumerResetLatest                              // continue after the newest message
-	// tell, and go on at a time: see ConsumerResetAt
+	// Report the error and resume at a timestamp. See ConsumerResetAt.
 	consumerResetAt
 )
 
-// consumerConfig is what the options change. Every field has a value; none means "unlimited".
+// consumerConfig holds the consumer options. Every field has a value, and no value means
+// "unlimited".
 type consumerConfig struct {
 	mode             ConsumerModeKind
 	fetchBytes       int
@@ -158,7 +159,7 @@ func ConsumerRetry(min, max time.Duration) ConsumerOption {
 	return func(c *consumerConfig) { c.retryMin, c.retryMax = min, max }
 }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (c *consumerConfig) validate() error {
 	var faults []error
 	between := func(option string, n, low, high int) {

@@ -2,10 +2,9 @@ package pulsemq
 
 import "sync"
 
-// deliverer calls the callbacks of a producer, one after the other on a goroutine of its own: a
-// callback that takes its time delays other callbacks, not the connection. What waits here is
-// bounded by the producer's buffer, whose count of messages goes down only when their callbacks are
-// about to run.
+// deliverer runs a producer's callbacks in order on its own goroutine, so a slow callback delays
+// other callbacks but not the connection. The producer's buffer bounds its backlog, because the
+// buffer's message count drops only when the callbacks are about to run.
 type deliverer struct {
 	mu      sync.Mutex
 	waiting []delivery
@@ -14,7 +13,7 @@ type deliverer struct {
 	done    chan struct{} // when it has ended
 }
 
-// delivery is a batch whose results are known, or a mark that a Flush has left.
+// delivery is a batch whose results are known, or a marker from Flush.
 type delivery struct {
 	queue *queue
 	batch *batch
@@ -35,7 +34,7 @@ func (d *deliverer) push(v delivery) {
 	}
 }
 
-// close ends the deliverer once everything that waits has been given.
+// close stops the deliverer after all pending results have been delivered.
 func (d *deliverer) close() {
 	d.mu.Lock()
 	d.closing = true
@@ -84,7 +83,7 @@ type flush struct {
 	done chan struct{} // closed at 0
 }
 
-// newFlush begins with one that its maker finishes when everything has been added.
+// newFlush starts the count at one. The caller finishes that one after adding everything else.
 func newFlush() *flush { return &flush{left: 1, done: make(chan struct{})} }
 
 func (f *flush) add() {

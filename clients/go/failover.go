@@ -9,16 +9,16 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// leaderRetry is the pause of a call that waits for a leader. News of one ends it early.
+// leaderRetry is the backoff while waiting for a leader. Learning of a leader ends the wait early.
 var leaderRetry = conn.Backoff{Min: 10 * time.Millisecond, Max: 250 * time.Millisecond}
 
-// electionWait is how long a description waits for a leader before it says that there is none.
+// electionWait is how long a describe call waits for a leader before reporting that there is none.
 const electionWait = time.Second
 
-// electionRetries is how many refusals in a row may be those of one election.
+// electionRetries is the number of consecutive rejections that one election may cause.
 const electionRetries = 32
 
-// leaderless says whether a call has failed in a way that another leader would mend.
+// leaderless reports whether a failed call could succeed with a new leader.
 func leaderless(err error) bool {
 	if code, ok := proto.CodeOf(err); ok && !errors.Is(err, ErrDisconnected) {
 		return code == ErrNotLeader || code == ErrFencedLeaderEpoch ||
@@ -28,8 +28,8 @@ func leaderless(err error) bool {
 	return Retriable(err)
 }
 
-// retryWait is how long a partition rests after so many failures: no shorter than an overloaded
-// broker has asked for, and not for long during an election.
+// retryWait returns a partition's backoff after the given number of failures. It is at least the
+// delay that an overloaded broker requested, and stays short during an election.
 func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	wait := backoff.After(failures)
 	if errors.Is(err, ErrNotLeader) && failures <= electionRetries {
@@ -42,16 +42,16 @@ func retryWait(backoff conn.Backoff, failures int, err error) time.Duration {
 	return wait
 }
 
-// failover decides whether a call to leaders is made again. It is for calls that do no harm twice.
+// failover decides whether to retry a call to partition leaders. Use it only for idempotent calls.
 type failover struct {
 	client   *Client
 	failures int
 	began    time.Time
 }
 
-// again says whether to repeat a call that has ended with err, and returns when it is time to, with
-// the topics looked up anew. Once it is repeated anywhere. In a cluster it is for as long as there
-// is no leader, within ctx and the request timeout.
+// again reports whether to retry a call that ended with err. If so, it returns after the backoff,
+// with the topics' metadata refreshed. One retry is always allowed. In a cluster, retries continue
+// while there is no leader, bounded by ctx and the request timeout.
 func (r *failover) again(ctx context.Context, err error, topics ...string) bool {
 	c := r.client.cluster
 	if r.failures++; r.failures == 1 {
@@ -71,12 +71,12 @@ func (r *failover) again(ctx context.Context, err error, topics ...string) bool 
 		}
 	}
 	for _, topic := range topics {
-		_, _ = c.Refresh(ctx, topic) // the call finds out what is wrong with it
+		_, _ = c.Refresh(ctx, topic) // the retry reports any problem with the topic
 	}
 	return ctx.Err() == nil
 }
 
-// retried makes a call until it needs no repeating.
+// retried runs call, retrying it as failover allows.
 func retried[R any](ctx context.Context, c *Client, call func() (R, error), topics ...string) (R,
 	error) {
 	for r := (failover{client: c}); ; {
@@ -86,8 +86,8 @@ func retried[R any](ctx context.Context, c *Client, call func() (R, error), topi
 	}
 }
 
-// answeredBy returns a broker's error. One that does not lead may be cut off and know nothing of
-// its successor, so the others are asked.
+// answeredBy returns a broker's error. A broker that is no longer the leader may be partitioned and
+// unaware of its successor, so the other brokers are asked.
 func (c *Client) answeredBy(node uint32, err error) error {
 	if leaderless(err) {
 		c.cluster.Suspect(node)

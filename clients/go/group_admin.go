@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// groupsTopic is the topic whose partitions keep the groups.
+// groupsTopic is the internal topic that stores group state.
 const groupsTopic = "__groups"
 
 // GroupKind distinguishes consumer groups from queue groups.
@@ -90,7 +90,7 @@ func (o GroupOffset) Lag() int64 {
 	return max(0, o.HighWatermark-max(o.Committed, o.LogStartOffset))
 }
 
-// askCoordinator calls the broker that keeps a group, and again when that has changed.
+// askCoordinator calls a group's coordinator, and retries if the coordinator changes.
 func askCoordinator[R any, P answerMessage[R]](ctx context.Context, c *Client, group string,
 	request proto.Message) (*R, error) {
 	return retried(ctx, c, func() (*R, error) {
@@ -103,7 +103,7 @@ func askCoordinator[R any, P answerMessage[R]](ctx context.Context, c *Client, g
 	}, groupsTopic)
 }
 
-// coordinator connects to the broker that keeps a group; any, before there are groups.
+// coordinator connects to a group's coordinator, or to any broker if no groups exist yet.
 func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, error) {
 	t, err := c.cluster.Topic(ctx, groupsTopic)
 	switch {
@@ -124,7 +124,7 @@ func (c *Client) coordinator(ctx context.Context, group string) (*conn.Conn, err
 // the last element carries the error.
 func (a *Admin) ListGroups(ctx context.Context) iter.Seq2[GroupListing, error] {
 	return func(yield func(GroupListing, error) bool) {
-		seen := map[string]bool{} // after a failover the list is read anew
+		seen := map[string]bool{} // the list is read again after a failover
 		for r := (failover{client: a.client}); ; {
 			err := a.listGroups(ctx, func(g GroupListing) bool {
 				known := seen[g.Group]
@@ -164,7 +164,7 @@ func (a *Admin) listGroups(ctx context.Context, each func(GroupListing) bool) er
 	return err
 }
 
-// groupNodes are the brokers that keep groups.
+// groupNodes returns the brokers that coordinate groups.
 func (a *Admin) groupNodes(ctx context.Context) (nodes []uint32, err error) {
 	t, err := a.client.cluster.Refresh(ctx, groupsTopic)
 	if errors.Is(err, ErrUnknownTopic) {
@@ -223,7 +223,8 @@ func (a *Admin) DeleteGroup(ctx context.Context, group string) error {
 	return err
 }
 
-// leaders are the names of all topics, or of only one, and the brokers that lead their partitions.
+// leaders returns the names of all topics (or only the given one) and the brokers that lead their
+// partitions.
 func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]string,
 	leaders map[uint32]bool, err error) {
 	names, leaders = map[TopicID]string{}, map[uint32]bool{}
@@ -239,7 +240,7 @@ func (a *Admin) leaders(ctx context.Context, only string) (names map[TopicID]str
 			leaders[p.Leader] = true
 		}
 	}
-	delete(leaders, 0) // of partitions without a leader
+	delete(leaders, 0) // 0 stands for partitions without a leader
 	return names, leaders, nil
 }
 
@@ -318,7 +319,7 @@ func (a *Admin) SeekGroup(ctx context.Context, group, topic string, offsets map[
 	return errors.Join(failed...)
 }
 
-// commit is what is to be committed to one partition.
+// commit is an offset to commit for one partition.
 type commit struct {
 	key    partKey
 	owner  int64
@@ -326,14 +327,14 @@ type commit struct {
 	epoch  int32
 }
 
-// committed is what became of a commit.
+// committed is the result of a commit.
 type committed struct {
 	commit
-	at  int64 // what the group has committed then
+	at  int64 // the group's committed offset afterward
 	err error
 }
 
-// byLeader groups things by the leader of their partition. Those without one fail.
+// byLeader groups items by their partition's leader. Items without a leader fail.
 func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partKey,
 	fail func(T, error)) map[uint32][]T {
 	topics := map[string]*cluster.Topic{}
@@ -363,7 +364,7 @@ func byLeader[T any](ctx context.Context, c *Client, list []T, key func(T) partK
 	return found
 }
 
-// commitOffsets commits, and in a cluster waits for leaders that are missing.
+// commitOffsets commits offsets. In a cluster, it waits for missing leaders to be elected.
 func (c *Client) commitOffsets(ctx context.Context, group string, commits []commit,
 	seek bool) (results []committed) {
 	for r := (failover{client: c}); ; {
@@ -387,7 +388,7 @@ func (c *Client) commitOffsets(ctx context.Context, group string, commits []comm
 	}
 }
 
-// commitOnce commits at every leader at the same time.
+// commitOnce sends the commits to all leaders concurrently.
 func (c *Client) commitOnce(ctx context.Context, group string, commits []commit,
 	seek bool) []committed {
 	var mu sync.Mutex

@@ -12,10 +12,12 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Partitions of a GroupConsumer that come and go, on the goroutine that applies assignments. What
-// is under way when Close ends it stays the member's, and Close sees to it.
+// This file adds and revokes a GroupConsumer's partitions, on the goroutine that applies
+// assignments. If Close interrupts a change, the member keeps the partitions involved, and Close
+// releases them.
 
-// apply gives up what is not in an assignment, commits it, and takes over what is new.
+// apply commits and releases the partitions that are not in an assignment, and takes over the new
+// ones.
 func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, newer func() bool) {
 	want := map[partKey]int64{}
 	for _, t := range a.Topics {
@@ -40,7 +42,7 @@ func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, new
 		g.mu.Unlock()
 		return
 	}
-	g.applied = a.Version // others may have what was given up
+	g.applied = a.Version // other members may now take the released partitions
 	fresh := map[partKey]int64{}
 	for key, owner := range want {
 		if g.owned[key] == nil {
@@ -50,7 +52,7 @@ func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, new
 	g.mu.Unlock()
 	g.takeOver(ctx, fresh, newer)
 	if len(fresh) > 0 || ctx.Err() != nil {
-		return // the next assignment goes on
+		return // the next assignment continues from here
 	}
 	if len(a.Topics) == 0 {
 		g.warnOfPattern(ctx)
@@ -62,8 +64,8 @@ func (g *GroupConsumer) apply(ctx context.Context, a *proto.GroupAssignment, new
 	g.event()
 }
 
-// giveUp stops reading partitions, waits until what was handed out of them is processed, and
-// commits that.
+// giveUp stops reading partitions, waits until their delivered records are processed, and commits
+// them.
 func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	g.mu.Lock()
 	for _, key := range keys {
@@ -88,7 +90,7 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	}
 	if g.config.commit > 0 {
 		last, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
-		_ = g.commit(last, keys) // else what is not committed is processed again
+		_ = g.commit(last, keys) // on failure, uncommitted records are processed again
 		cancel()
 	}
 	if ctx.Err() == nil {
@@ -96,8 +98,9 @@ func (g *GroupConsumer) giveUp(ctx context.Context, keys []partKey) {
 	}
 }
 
-// returned waits until nothing of the partitions is with the application any more, for three
-// quarters of the time that there is: then others get them, and process again what is not done.
+// returned waits until the application holds no records of the partitions, for up to three quarters
+// of the available time. After that, other members get the partitions and reprocess the unfinished
+// records.
 func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
 	patience := time.NewTimer(g.config.rebalance * 3 / 4)
 	defer patience.Stop()
@@ -122,7 +125,7 @@ func (g *GroupConsumer) returned(ctx context.Context, keys []partKey) {
 	}
 }
 
-// keys are the partitions that the member has.
+// keys returns the partitions that the member owns.
 func (g *GroupConsumer) keys() []partKey {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -151,8 +154,8 @@ func (g *GroupConsumer) forget(keys []partKey) {
 	}
 }
 
-// revoke notes that partitions go, and returns where the member is in those of which the
-// application does not know yet.
+// revoke marks partitions as revoked, and returns the positions of those that the application has
+// not been notified about yet.
 func (g *GroupConsumer) revoke(keys []partKey) []GroupPartition {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -167,7 +170,7 @@ func (g *GroupConsumer) revoke(keys []partKey) []GroupPartition {
 	return places
 }
 
-// loseAll is for a member that was removed.
+// loseAll drops all partitions after the member was removed from the group.
 func (g *GroupConsumer) loseAll() {
 	keys := g.keys()
 	g.mu.Lock()
@@ -176,7 +179,8 @@ func (g *GroupConsumer) loseAll() {
 	g.drop(keys, -1)
 }
 
-// drop stops reading partitions that others have; with an owner epoch only those under it.
+// drop stops reading partitions that other members now own. Given an owner epoch, it drops only the
+// partitions held under that epoch.
 func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 	g.mu.Lock()
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key partKey) bool {
@@ -193,14 +197,14 @@ func (g *GroupConsumer) drop(keys []partKey, owner int64) {
 	g.tell(g.ctx, g.config.lost, places)
 }
 
-// taking is a partition on its way to this member.
+// taking is a partition that this member is taking over.
 type taking struct {
 	key   partKey
 	owner int64
 }
 
-// takeOver fences the former owners of partitions, and begins where the group has committed. What
-// cannot be taken now is tried again until the next assignment, and left in fresh.
+// takeOver fences the partitions' previous owners and starts at the group's committed offsets. A
+// partition that cannot be taken yet stays in fresh and is retried until the next assignment.
 func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, newer func() bool) {
 	for failures := 0; len(fresh) > 0 && ctx.Err() == nil && !newer(); failures++ {
 		if failures > 0 {
@@ -249,14 +253,14 @@ func (g *GroupConsumer) takeOver(ctx context.Context, fresh map[partKey]int64, n
 	}
 }
 
-// taken takes what became of a partition that was to be taken over: whether it is this member's,
-// and else whether to ask again.
+// taken handles the result of a takeover. It reports whether this member owns the partition and, if
+// not, whether to retry.
 func (g *GroupConsumer) taken(t taking, refusal error) (owned, again bool) {
-	_, final := proto.CodeOf(refusal) // else nobody has answered
+	_, final := proto.CodeOf(refusal) // no code means that there was no response
 	switch {
 	case refusal == nil, errors.Is(refusal, ErrOffsetOutOfRange):
 		return true, false
-	case errors.Is(refusal, ErrStaleEpoch): // it is somebody else's by now
+	case errors.Is(refusal, ErrStaleEpoch): // another member owns it by now
 		return false, false
 	case !final || memberMayGoOn(refusal):
 		g.client.cluster.RefreshLater(t.key.topic)
@@ -270,7 +274,7 @@ func (g *GroupConsumer) taken(t taking, refusal error) (owned, again bool) {
 	return false, false
 }
 
-// own takes partitions of one leader over.
+// own takes over partitions that share a leader.
 func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 	list []taking) (*proto.FetchOffsetsResponse, error) {
 	request := &proto.FetchOffsetsRequest{Group: g.group}
@@ -294,8 +298,8 @@ func (g *GroupConsumer) own(ctx context.Context, leader uint32,
 	return answer, err
 }
 
-// startAll begins to read what was taken over, once the application knows of it: it may have it
-// begin elsewhere, or not yet.
+// startAll starts reading newly owned partitions after notifying the application, which may seek or
+// pause them first.
 func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 	found map[partKey]*proto.FetchOffsetsResult) {
 	if len(got) == 0 {
@@ -330,13 +334,13 @@ func (g *GroupConsumer) startAll(ctx context.Context, got []taking,
 	g.event()
 }
 
-// start begins to read a partition, or tells why not.
+// start starts reading a partition, or reports why it cannot.
 func (g *GroupConsumer) start(topic *cluster.Topic, t taking, end int64, stopped *PartitionError) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.owned[t.key]
 	if p == nil || p.owner != t.owner {
-		return // a commit was told that it is lost
+		return // a commit revealed that the partition was lost
 	}
 	p.starting = false
 	if stopped != nil && !p.sought {
@@ -346,8 +350,8 @@ func (g *GroupConsumer) start(topic *cluster.Topic, t taking, end int64, stopped
 	g.reader.startAt(topic, t.key.number, handedOut{p.began, p.epoch}, end, p.paused)
 }
 
-// begins is where partitions begin: where the group has committed, else where GroupStart says.
-// Those that cannot begin have an error to be told.
+// begins returns each partition's start offset: the committed offset, or else the GroupStart
+// position. A partition that cannot start gets an error to report.
 func (g *GroupConsumer) begins(ctx context.Context, got []taking,
 	found map[partKey]*proto.FetchOffsetsResult) (map[partKey]handedOut,
 	map[partKey]*PartitionError) {
@@ -362,7 +366,7 @@ func (g *GroupConsumer) begins(ctx context.Context, got []taking,
 			stopped[t.key] = &PartitionError{Topic: t.key.topic, Partition: t.key.number,
 				Err: ErrNoOffset, Stopped: true, Base: r.LogStartOffset, Next: r.LogStartOffset}
 		case g.config.start.kind == startLatest && g.known.isNew(t.key, r.TopicID):
-			// all of it has come since the member reads
+			// The partition was created after the member started, so read all of it.
 			begin[t.key] = handedOut{r.LogStartOffset, -1}
 		default:
 			unknown[t.key.topic] = append(unknown[t.key.topic], t.key.number)

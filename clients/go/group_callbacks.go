@@ -7,17 +7,17 @@ import (
 	"sync"
 )
 
-// callbacks calls the application's functions about partitions, one after the other, on a goroutine
-// that is there while one runs. So an application may hold a lock that such a function takes in
-// whatever it calls, and one that hangs holds up partitions that come and go, but neither signs of
-// life nor Close. What waits is bounded by the partitions: each is assigned, revoked or lost once.
+// callbacks runs the application's rebalance callbacks in order, on a goroutine that exists only
+// while there is one to run. The application may therefore call the consumer while holding a lock
+// that a callback takes. A callback that hangs blocks rebalancing, but not heartbeats or Close. The
+// number of partitions bounds the backlog: each is assigned, revoked or lost once.
 type callbacks struct {
 	mu      sync.Mutex
 	waiting []func()
 	running bool
 }
 
-// add has a function called behind those that wait. What it returns is closed when that is over.
+// add queues f. The returned channel is closed after f has run.
 func (c *callbacks) add(f func()) <-chan struct{} {
 	over := make(chan struct{})
 	c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *callbacks) run() {
 	}
 }
 
-// idle waits until no function runs or waits; false when ctx ends before.
+// idle waits until no callback is running or queued. It returns false if ctx ends first.
 func (c *callbacks) idle(ctx context.Context) bool {
 	c.mu.Lock()
 	running := c.running
@@ -64,13 +64,14 @@ func (c *callbacks) idle(ctx context.Context) bool {
 	}
 }
 
-// rebalance is what happens to partitions: the functions that want to know.
+// rebalance holds the callbacks for one kind of assignment change.
 type rebalance struct {
 	plain func([]GroupPartition)
 	hook  func(context.Context, *GroupConsumer, []GroupPartition)
 }
 
-// tell calls the application in the background. What it returns is closed when that is over.
+// tell runs the application's callback in the background. The returned channel is closed when it
+// has finished.
 func (g *GroupConsumer) tell(ctx context.Context, about rebalance,
 	places []GroupPartition) <-chan struct{} {
 	if about.plain == nil && about.hook == nil || len(places) == 0 {
@@ -87,15 +88,15 @@ func (g *GroupConsumer) tell(ctx context.Context, about rebalance,
 	})
 }
 
-// closedSignal is what nobody has to wait for.
+// closedSignal is a channel that is already closed.
 var closedSignal = func() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// calledFrom says whether a method of this package is among the callers of the code that asks:
-// whoever waits for the application has to know when it is the application itself that waits.
+// calledFrom reports whether the given method of this package is on the call stack. Code that waits
+// for the application uses it to avoid waiting for its own caller.
 func calledFrom(method string) bool {
 	pcs := make([]uintptr, 64)
 	for skip := 2; ; skip += len(pcs) {

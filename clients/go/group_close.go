@@ -9,14 +9,13 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// closeLeast is the time that Close has for the record at hand, and then again for the last commit
-// and for leaving, when its context ends sooner: most programs are ended by the very context that
-// they close with, and one that does not leave keeps its partitions from others for its session
-// time-out.
+// closeLeast is the minimum time that Close allows for the current record, and again for the final
+// commit and leaving the group, even if its context ends sooner. Most programs call Close with the
+// very context whose cancellation stopped them, and a member that does not leave blocks its
+// partitions until its session times out.
 const closeLeast = time.Second
 
-// closeRetries is for how long a broker that cannot be reached, as it is started again perhaps, is
-// asked again.
+// closeRetries is how long Close retries an unreachable broker, which may be restarting.
 const closeRetries = 5 * time.Second
 
 // Close shuts the consumer down gracefully. It waits for a Records loop to finish its current
@@ -37,7 +36,7 @@ func (g *GroupConsumer) Close(ctx context.Context) error { return g.end(ctx, fal
 // Do not call Drain from the polling goroutine.
 func (g *GroupConsumer) Drain(ctx context.Context) error { return g.end(ctx, true) }
 
-// abandon is for a client that is closed.
+// abandon closes the consumer when its client is closed.
 func (g *GroupConsumer) abandon() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -51,14 +50,14 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	g.closed = true
 	g.settling.fire()
 	g.mu.Unlock()
-	// an application that hangs holds nobody up for ever
+	// An application that hangs must not block the group forever.
 	ctx, forget := context.WithTimeout(ctx, g.config.rebalance)
 	defer forget()
 	patience, cancel := atLeast(ctx, closeLeast)
 	defer cancel()
 	if !first {
 		if inLoop || inCallback {
-			return nil // the first one may wait for this
+			return nil // the first Close may be waiting for this caller
 		}
 		select {
 		case <-g.over:
@@ -84,7 +83,7 @@ func (g *GroupConsumer) end(ctx context.Context, drain bool) error {
 	return g.overErr
 }
 
-// part gives everything up and leaves the group.
+// part releases all partitions and leaves the group.
 func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) error {
 	g.mu.Lock()
 	joined := g.joined
@@ -123,7 +122,7 @@ func (g *GroupConsumer) part(ctx, patience context.Context, inCallback bool) err
 	return errors.Join(hangs, err, left)
 }
 
-// insist does something again while that may help and there is time.
+// insist retries do while the error is retriable and time remains.
 func insist(ctx context.Context, begun time.Time, do func() error) error {
 	for failures := 1; ; failures++ {
 		err := do()
@@ -138,8 +137,8 @@ func insist(ctx context.Context, begun time.Time, do func() error) error {
 	}
 }
 
-// finished waits until the application is not at a record any more: that of a loop, and with drain
-// also what the last Poll has returned. False when ctx ends before.
+// finished waits until the application has finished its current record in a loop and, with drain,
+// the records from the last Poll. It returns false if ctx ends first.
 func (g *GroupConsumer) finished(ctx context.Context, drain bool) bool {
 	for {
 		g.mu.Lock()
@@ -157,8 +156,8 @@ func (g *GroupConsumer) finished(ctx context.Context, drain bool) bool {
 	}
 }
 
-// unprocessed says whether something of the last Poll does not count as processed. It is called
-// with the lock held.
+// unprocessed reports whether any record from the last Poll is not yet counted as processed. The
+// caller must hold the lock.
 func (g *GroupConsumer) unprocessed() bool {
 	for key, h := range g.atHand.handed {
 		if p := g.owned[key]; p != nil && p.processed < h.offset && g.atHand.left == nil {
@@ -168,7 +167,7 @@ func (g *GroupConsumer) unprocessed() bool {
 	return false
 }
 
-// atLeast is a context that ends with another one, but not before its own time.
+// atLeast returns a context that ends with ctx, but lasts for at least own.
 func atLeast(ctx context.Context, own time.Duration) (context.Context, context.CancelFunc) {
 	least := time.Now().Add(own)
 	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))

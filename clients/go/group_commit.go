@@ -10,10 +10,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// What a GroupConsumer commits. Commit and the background commit marks, which follow what the
-// application has processed; CommitOffset and CommitRecord commit what they are told, and nothing
-// else. The order in which commits arrive does not matter: the broker leaves out one that is below
-// what it has.
+// This file commits a GroupConsumer's offsets. Commit and auto-commit use marks that track the
+// records that the application has processed. CommitOffset and CommitRecord commit exactly the
+// offset given. Commits may arrive in any order, because the broker ignores one that is lower than
+// its stored offset.
 
 // Commit commits all processed messages and waits until the commit is durable. It includes the
 // messages from the last Poll, or the last message that a Records loop yielded. It returns
@@ -68,8 +68,8 @@ func (g *GroupConsumer) CommitOffset(ctx context.Context, topic string, partitio
 	return err
 }
 
-// committing notes that the application commits until the function is called that it returns: Drain
-// waits for that.
+// committing marks a commit as in progress until the returned function is called. Drain waits for
+// such commits.
 func (g *GroupConsumer) committing() (over func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -82,7 +82,7 @@ func (g *GroupConsumer) committing() (over func()) {
 	}
 }
 
-// commitOf is a commit by hand; false when the partition is not the member's.
+// commitOf builds a manual commit. It returns false if the member does not own the partition.
 func (g *GroupConsumer) commitOf(key partKey, offset int64, epoch int32) (commit, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -94,7 +94,8 @@ func (g *GroupConsumer) commitOf(key partKey, offset int64, epoch int32) (commit
 	return commit{key, p.owner, offset, epoch}, true
 }
 
-// astray is why what was read of a partition is not committed. It is called with the lock held.
+// astray returns the error that explains why a partition's records cannot be committed. The caller
+// must hold the lock.
 func (g *GroupConsumer) astray(key partKey) error {
 	why := ""
 	if g.atHand.stuck {
@@ -105,7 +106,7 @@ func (g *GroupConsumer) astray(key partKey) error {
 		key.topic, key.number, why)
 }
 
-// commitExactly commits one offset, and returns the one that the group has then.
+// commitExactly commits one offset and returns the group's resulting offset.
 func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, error) {
 	done := g.client.commitOffsets(ctx, g.group, []commit{c}, false)[0]
 	if done.err != nil {
@@ -123,7 +124,7 @@ func (g *GroupConsumer) commitExactly(ctx context.Context, c commit) (int64, err
 	return done.at, nil
 }
 
-// commit commits what was processed of some partitions, of all when none are named.
+// commit commits the processed offsets of the given partitions, or of all if none are given.
 func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 	var commits []commit
 	g.mu.Lock()
@@ -154,7 +155,7 @@ func (g *GroupConsumer) commit(ctx context.Context, keys []partKey) error {
 	return errors.Join(failed...)
 }
 
-// refused sees to what a refusal tells.
+// refused handles a rejected commit.
 func (g *GroupConsumer) refused(c committed) {
 	if staleMetadata(c.err) {
 		g.client.cluster.RefreshLater(c.key.topic)
@@ -164,15 +165,15 @@ func (g *GroupConsumer) refused(c committed) {
 	}
 }
 
-// trimmed says whether a commit was refused because the log has lost what lies before it: there is
-// nothing to go back to.
+// trimmed reports whether a commit was rejected because its offset has been deleted from the log,
+// so there is nothing to return to.
 func trimmed(err error, offset int64) bool {
 	var refusal *proto.Error
 	return errors.Is(err, ErrOffsetOutOfRange) && errors.As(err, &refusal) &&
 		refusal.Offsets != nil && offset < refusal.Offsets.Earliest
 }
 
-// autoCommit commits from time to time. What fails is tried again with the next.
+// autoCommit commits periodically. A failed commit is retried at the next interval.
 func (g *GroupConsumer) autoCommit() {
 	ticker := time.NewTicker(g.config.commit)
 	defer ticker.Stop()
@@ -188,16 +189,16 @@ func (g *GroupConsumer) autoCommit() {
 	}
 }
 
-// commitStarts commits where the group begins in partitions that it has never committed to, when
-// that is not simply their first record. Else it would seem to be behind by what it never wants to
-// read, and the next member would begin anew at what is the latest record then. What fails comes
-// with the first commit.
+// commitStarts commits the start offset of partitions that have no committed offset, unless the
+// group starts at the first record. Otherwise the group would show lag for records that it never
+// intends to read, and the next member would start over at the latest record. If this fails, the
+// first regular commit covers it.
 func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking,
 	found map[partKey]*proto.FetchOffsetsResult) {
 	var keys []partKey
 	g.mu.Lock()
 	for _, t := range got {
-		// and it was not sought
+		// Skip partitions that were repositioned by a seek.
 		if p := g.owned[t.key]; p != nil && p.owner == t.owner && p.committed < 0 &&
 			(p.processed > found[t.key].LogStartOffset ||
 				p.processed >= 0 && g.config.start.kind == startLatest) {
@@ -213,9 +214,9 @@ func (g *GroupConsumer) commitStarts(ctx context.Context, got []taking,
 	_ = g.commit(bound, keys)
 }
 
-// commitSkipped commits where reading goes on behind what is gone, before that is told: a program
-// that ends because of it is not told again each time that it is started. With commits by hand it
-// does so only when nothing before waits for one.
+// commitSkipped commits the offset after a gap before the gap is reported, so that a program that
+// exits on the error does not get it again on every restart. With manual commits, it does so only
+// if no earlier record is still uncommitted.
 func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError) {
 	key := partKey{about.Topic, about.Partition}
 	g.mu.Lock()
@@ -229,5 +230,5 @@ func (g *GroupConsumer) commitSkipped(ctx context.Context, about *PartitionError
 	g.mu.Unlock()
 	bound, cancel := context.WithTimeout(ctx, g.config.rebalance/4)
 	defer cancel()
-	_, _ = g.commitExactly(bound, c) // else it is told again
+	_, _ = g.commitExactly(bound, c) // on failure, the gap is reported again
 }

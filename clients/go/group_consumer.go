@@ -28,55 +28,55 @@ type GroupConsumer struct {
 	config groupConfig
 	reader *Consumer
 
-	ctx        context.Context // of the background; Close ends it once nothing is at hand any more
+	ctx        context.Context // for background work; Close cancels it once processing ends
 	cancel     context.CancelFunc
-	joining    context.Context // ends when Close has no more time
+	joining    context.Context // ends when Close runs out of time
 	stopJoin   context.CancelFunc
 	goroutines sync.WaitGroup
-	// under which the member has asked to be taken in, of the goroutine that joins; empty: not
-	// asked
+	// The member ID of the pending join, or empty if there is none. Join goroutine only.
 	joinID    string
 	callbacks callbacks
 
-	// when the member came; of the goroutines that join and apply assignments
+	// The topics that existed when the member was created. Used by the join and assignment
+	// goroutines.
 	known       knownTopics
-	patternSeen bool // see warnOfPattern; of the goroutine that applies assignments
+	patternSeen bool // see warnOfPattern; assignment goroutine only
 
-	events chan struct{} // has an element when a Poll that waits has to look again
+	events chan struct{} // wakes a waiting Poll
 
 	mu       sync.Mutex
 	closed   bool          // no more records are handed out
 	over     chan struct{} // closed when Close has ended, with its error in overErr
 	overErr  error
-	fatal    error // why the member cannot go on
+	fatal    error // why the member cannot continue
 	told     []*PartitionError
 	memberID string
 	joined   bool
 	epoch    int64
 	applied  int64    // version of the assignment that is in force
-	settled  bool     // the member reads all that it has been given
-	settling signal   // fires when that becomes so
-	absent   []string // topics that did not exist when the member came
+	settled  bool     // the member is reading all its assigned partitions
+	settling signal   // fires when settled becomes true
+	absent   []string // topics that did not exist when the member was created
 	owned    map[partKey]*groupPart
 	atHand   atHand
 }
 
-// groupPart is a partition that the member has.
+// groupPart is a partition that the member owns.
 type groupPart struct {
 	owner     int64
-	began     int64 // where reading has begun, or was sought to; -1 nowhere yet
+	began     int64 // start or seek offset; -1 if not started
 	processed int64 // offset of the next record to process; -1 none yet
 	epoch     int32 // leader epoch of the record before it
-	committed int64 // as last answered; -1 none
+	committed int64 // last offset confirmed by the broker; -1 if none
 
-	starting bool // GroupOnAssigned is being told, and nothing is read yet
+	starting bool // GroupOnAssigned is running; reading has not started
 	sought   bool // by GroupOnAssigned
 	paused   bool // by GroupOnAssigned
-	leaving  bool // it is being given up
-	revoked  bool // GroupOnRevoked was told
+	leaving  bool // the partition is being released
+	revoked  bool // GroupOnRevoked was called
 }
 
-// place is where the member is in it, for people and callbacks.
+// place returns the member's position in the partition, for status reports and callbacks.
 func (p *groupPart) place(key partKey) GroupPartition {
 	at := p.processed
 	if at < 0 {
@@ -85,7 +85,7 @@ func (p *groupPart) place(key partKey) GroupPartition {
 	return GroupPartition{key.topic, key.number, at}
 }
 
-// signal wakes everybody who waits for something to change. It is used with a lock held.
+// signal wakes all goroutines waiting for a change. The caller must hold a lock.
 type signal struct{ changed chan struct{} }
 
 func (s *signal) wait() <-chan struct{} {
@@ -106,7 +106,7 @@ func (s *signal) fire() {
 // [GroupStartNone] or [QueueStartNone].
 var ErrNoOffset = errors.New("pulsemq: the group has no committed offset")
 
-// groupRetry is between attempts that failed.
+// groupRetry is the backoff between failed attempts.
 var groupRetry = conn.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // NewGroupConsumer creates a consumer that joins a consumer group in the background. Temporary
@@ -167,7 +167,7 @@ func (g *GroupConsumer) WaitAssigned(ctx context.Context) ([]GroupPartition, err
 	}
 }
 
-// waitsFor is why the member reads nothing. It is called with the lock held.
+// waitsFor explains why the member is not reading. The caller must hold the lock.
 func (g *GroupConsumer) waitsFor() string {
 	switch {
 	case len(g.absent) > 0 && len(g.owned) == 0:
@@ -207,7 +207,7 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.owned[key] != p { // it went meanwhile
+	if g.owned[key] != p { // it was revoked in the meantime
 		g.reader.Unassign(topic, partition)
 		return g.notOwned(topic, partition)
 	}
@@ -215,7 +215,8 @@ func (g *GroupConsumer) Seek(ctx context.Context, topic string, partition uint32
 	return nil
 }
 
-// beginAt has a partition that is not read yet begin at a place; false when it is read by now.
+// beginAt sets the start position of a partition that is not being read yet. It returns false if
+// reading has already started.
 func (g *GroupConsumer) beginAt(ctx context.Context, key partKey, p *groupPart, to Start) (bool,
 	error) {
 	if err := to.validate(); err != nil {
@@ -256,7 +257,7 @@ func (g *GroupConsumer) pause(topic string, partition uint32, paused bool) error
 		p.paused = paused
 		return nil
 	case p.leaving:
-		return nil // nothing more of it is returned
+		return nil // no more of its records will be returned
 	}
 	return g.reader.pause(topic, partition, paused)
 }

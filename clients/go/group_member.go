@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The part of a GroupConsumer that runs in the background: joining and signs of life. Partitions
-// that come and go are in group_assign.go.
+// This file holds a GroupConsumer's background work: joining and heartbeats. Assignment changes are
+// in group_assign.go.
 
 // belong keeps the member in its group until Close.
 func (g *GroupConsumer) belong() {
@@ -53,8 +53,8 @@ func (g *GroupConsumer) belong() {
 	}
 }
 
-// warnOfPattern warns once of a pattern that no topic matches. It is asked for a member that was
-// given nothing, which may also be because others have all partitions.
+// warnOfPattern warns once if no topic matches the pattern. It is called when the member gets an
+// empty assignment, which can also mean that other members own all the partitions.
 func (g *GroupConsumer) warnOfPattern(ctx context.Context) {
 	if g.config.pattern == "" || g.patternSeen {
 		return
@@ -62,7 +62,7 @@ func (g *GroupConsumer) warnOfPattern(ctx context.Context) {
 	g.patternSeen = true
 	pattern, err := regexp.Compile("^(?:" + g.config.pattern + ")$")
 	if err != nil {
-		return // the broker's word counts
+		return // trust the broker
 	}
 	for t, err := range g.client.Admin().Topics(ctx) {
 		if err != nil || pattern.MatchString(t.Name) {
@@ -73,15 +73,15 @@ func (g *GroupConsumer) warnOfPattern(ctx context.Context) {
 		"group", g.group, "pattern", g.config.pattern)
 }
 
-// errStuck says that the application has not polled for too long.
+// errStuck means that the application has not polled for too long.
 var errStuck = errors.New("pulsemq: Poll was not called within GroupMaxPollInterval")
 
-// waitForPoll waits, after the member was stuck, for the application to come back.
+// waitForPoll waits for a stuck application to poll again.
 func (g *GroupConsumer) waitForPoll() bool {
 	for {
 		g.mu.Lock()
 		h := &g.atHand
-		if !h.stuck || h.polling { // it may have come back while the member was leaving
+		if !h.stuck || h.polling { // it may have resumed while the member was leaving
 			h.stuck = false
 			g.mu.Unlock()
 			return true
@@ -96,9 +96,9 @@ func (g *GroupConsumer) waitForPoll() bool {
 	}
 }
 
-// join asks the coordinator to take the member in. An attempt that nobody answered may have been
-// heard: the next one is under the same id, and Close lets it end, for who leaves has to know its
-// epoch. Else a member that nobody is would keep partitions for a session time-out.
+// join asks the coordinator to add the member. An attempt without a response may still have
+// succeeded, so the retry uses the same ID. Close lets the attempt finish, because leaving requires
+// the member's epoch. Otherwise a phantom member would hold partitions until its session timed out.
 func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	ctx, cancel := context.WithTimeout(g.joining, g.config.session)
 	defer cancel()
@@ -121,7 +121,7 @@ func (g *GroupConsumer) join() (*proto.GroupAssignment, error) {
 	return &answer.Assignment, nil
 }
 
-// live sends signs of life and applies assignments until the membership is over.
+// live sends heartbeats and applies assignments until the membership ends.
 func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 	ctx, cancel := context.WithCancel(g.ctx)
 	defer cancel()
@@ -155,7 +155,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			g.leaveStuck()
 			return errStuck
 		}
-		if now != seen { // an assignment is being applied: the broker would answer at once
+		if now != seen { // still applying an assignment; the broker would respond at once
 			select {
 			case <-applied:
 			case <-time.After(g.config.session / 4):
@@ -171,7 +171,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			failures, heard = 0, time.Now()
 			if a := answer.Assignment; a != nil && a.Version != seen {
 				seen = a.Version
-				select { // the older one need not be applied any more
+				select { // discard the superseded assignment
 				case <-newest:
 				default:
 				}
@@ -181,7 +181,7 @@ func (g *GroupConsumer) live(first *proto.GroupAssignment) error {
 			return err
 		default:
 			if time.Since(heard) > g.config.session {
-				return ErrUnknownMember // others may have everything by now
+				return ErrUnknownMember // others may own all its partitions by now
 			}
 			failures++
 			select {
@@ -207,7 +207,7 @@ func (g *GroupConsumer) heartbeat(ctx context.Context) (*proto.HeartbeatResponse
 	return answer, err
 }
 
-// leaveStuck leaves the group because the application does not come back.
+// leaveStuck leaves the group because the application has stopped polling.
 func (g *GroupConsumer) leaveStuck() {
 	g.client.config.warn("leaving the consumer group because the application did not poll or commit in time",
 		"group", g.group, "GroupMaxPollInterval", g.config.maxPoll)
@@ -218,6 +218,6 @@ func (g *GroupConsumer) leaveStuck() {
 	g.mu.Unlock()
 	ctx, cancel := context.WithTimeout(g.ctx, g.config.session)
 	defer cancel()
-	// else its session ends
+	// If this fails, the session times out instead.
 	_, _ = askCoordinator[proto.LeaveGroupResponse](ctx, g.client, g.group, request)
 }

@@ -17,7 +17,7 @@ type GroupPartition struct {
 	Offset    int64 // where reading starts; in OnRevoked and OnLost, where it stopped
 }
 
-// groupConfig is what the options change.
+// groupConfig holds the GroupConsumer options.
 type groupConfig struct {
 	memberConfig
 	maxPoll   time.Duration
@@ -155,7 +155,7 @@ func GroupConsumerOptions(options ...ConsumerOption) GroupOption {
 // GroupReads is an older name for [GroupConsumerOptions].
 func GroupReads(options ...ConsumerOption) GroupOption { return GroupConsumerOptions(options...) }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (c *groupConfig) validate(group string) error {
 	faults := c.memberConfig.faults(group, "Group")
 	for _, d := range []struct {

@@ -7,53 +7,53 @@ import (
 	"time"
 )
 
-// pollRecordsFirst is how many records the first Poll of a member returns at most: nobody knows yet
-// how long they take.
+// pollRecordsFirst limits the records in a member's first Poll, when the processing time is still
+// unknown.
 const pollRecordsFirst = 100
 
-// atHand is what the application has been given, and what it is doing.
+// atHand tracks the records delivered to the application, and the application's activity.
 type atHand struct {
 	handed map[partKey]handedOut // returned, and not yet processed
-	left   *leftRecord           // at which a loop was left; nil for none
-	// of what was handed out, whose partition went away before it was committed
+	left   *leftRecord           // the record at which a loop exited; nil if none
+	// Errors for delivered records whose partition was lost before they were committed.
 	astray []error
 
 	polling bool      // a Poll is under way
 	looping bool      // a loop over Records has a record
-	commits int       // calls of Commit and its like that run
-	heard   time.Time // when the application last gave a sign of life; it is one while it polls
-	stuck   bool      // the member has left because none came
-	moved   signal    // fires when the application asks for more, leaves its loop, or has committed
+	commits int       // commit calls in progress
+	heard   time.Time // the application's last activity; a running Poll counts as activity
+	stuck   bool      // the member left because the application was inactive
+	moved   signal    // fires when the application polls, exits its loop or commits
 
 	returned int       // records of the last Poll
 	since    time.Time // when it returned them
-	most     int       // that the next one returns
+	most     int       // record limit for the next Poll
 }
 
-// handedOut is how far the application was given a partition.
+// handedOut is the position up to which a partition's records were delivered.
 type handedOut struct {
 	offset int64
 	epoch  int32
 }
 
-// leftRecord is the record at which a loop was left.
+// leftRecord is the record at which the application exited a loop.
 type leftRecord struct {
 	taken taken
-	at    int // in its records
+	at    int // index into the records
 }
 
 func newAtHand() atHand {
 	return atHand{handed: map[partKey]handedOut{}, heard: time.Now(), most: pollRecordsFirst}
 }
 
-// forget drops what is known of a partition that goes on elsewhere.
+// forget drops the state of a partition that is resuming elsewhere.
 func (h *atHand) forget(key partKey) { delete(h.handed, key) }
 
-// alive notes a sign of life of an application that is at work.
+// alive records that the application is active.
 func (h *atHand) alive() { h.heard = time.Now() }
 
-// pace sets how many records the next Poll returns, by how long the last ones took: a slow
-// application is back in time. It grows only as far as was shown.
+// pace sizes the next Poll from the time that the last records took, so that a slow application
+// polls again in time. The limit grows only as far as measurements support.
 func (h *atHand) pace(took, pollInterval time.Duration) {
 	each := max(took/time.Duration(h.returned), 1)
 	h.most = max(1, min(int(pollInterval/4/each), max(h.most, 4*h.returned)))
@@ -90,7 +90,7 @@ func (g *GroupConsumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 
 func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) bool) {
 	var t taken
-	at := -1 // the record of t that the loop has
+	at := -1 // index in t of the loop's current record
 	defer func() { g.leave(&t, at) }()
 	for {
 		var err error
@@ -108,7 +108,7 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 		}
 		for i := range t.records {
 			if !g.hand(&t, i+1, true) {
-				break // given up, or sought
+				break // revoked, or repositioned by a seek
 			}
 			at = i
 			if !yield(&t.records[i], nil) {
@@ -117,13 +117,14 @@ func (g *GroupConsumer) loop(ctx context.Context, yield func(*Record, error) boo
 			at = -1
 			if news := g.ask(); news || ctx.Err() != nil {
 				g.reader.putBack(&t, i+1)
-				break // the next round ends the loop, or tells
+				break // the next iteration ends the loop or reports an error
 			}
 		}
 	}
 }
 
-// leave notes that a loop has ended, and at which record it was left, by whatever way: -1 for none.
+// leave records that a loop has ended, for any reason, and the record at which it exited (-1 for
+// none).
 func (g *GroupConsumer) leave(t *taken, at int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -133,7 +134,7 @@ func (g *GroupConsumer) leave(t *taken, at int) {
 	g.atHand.away(false)
 }
 
-// take waits for records, or for something to tell.
+// take waits for records, or for an error to report.
 func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 	for {
 		g.ask()
@@ -152,7 +153,7 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 		case errors.Is(err, errWoken):
 			continue
 		case errors.Is(err, ErrEndOfLog) && !g.hasAll():
-			select { // nothing is not the end
+			select { // an empty result is not the end
 			case <-g.events:
 			case <-ctx.Done():
 			}
@@ -165,9 +166,9 @@ func (g *GroupConsumer) take(ctx context.Context, paced bool) (taken, error) {
 	}
 }
 
-// ask counts what was handed out as processed: the application asks for more. A record at which it
-// has left its loop is not, unless it was committed, and comes again. It says whether there is
-// something to tell before the next record.
+// ask counts the delivered records as processed, because the application is asking for more. The
+// exception is a record at which it exited its loop: unless committed, that record is delivered
+// again. ask reports whether there is an error to return before the next record.
 func (g *GroupConsumer) ask() (news bool) {
 	g.mu.Lock()
 	h := &g.atHand
@@ -210,8 +211,8 @@ func (g *GroupConsumer) countProcessed() {
 	}
 }
 
-// hand notes that the first n records are the application's now, the last of them in a loop; false
-// when there are none for it any more.
+// hand marks the first n records as delivered, and in a loop the last of them as current. It
+// returns false if the records may no longer be delivered.
 func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	if !g.reader.handOut(t, n-1, loop) {
 		return false
@@ -235,8 +236,7 @@ func (g *GroupConsumer) hand(t *taken, n int, loop bool) bool {
 	return true
 }
 
-// news is what the application is to be told before it gets records. A partition's error is told
-// once.
+// news returns the error to report before any more records. A partition's error is reported once.
 func (g *GroupConsumer) news(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -255,14 +255,14 @@ func (g *GroupConsumer) news(ctx context.Context) error {
 	return nil
 }
 
-// hasAll says whether the member has partitions, and reads all that it has been given.
+// hasAll reports whether the member has partitions and is reading all of them.
 func (g *GroupConsumer) hasAll() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.settled && len(g.owned) > 0
 }
 
-// event has a Poll that waits look again.
+// event wakes a waiting Poll.
 func (g *GroupConsumer) event() {
 	select {
 	case g.events <- struct{}{}:
@@ -276,15 +276,15 @@ func (g *GroupConsumer) away(loop bool) {
 	g.atHand.away(loop)
 }
 
-// away notes that the application is at its own work, in a loop or behind it.
+// away records that the application is running its own code, inside or after a loop.
 func (h *atHand) away(loop bool) {
 	h.polling, h.looping, h.heard = false, loop, time.Now()
 	h.moved.fire()
 }
 
-// skip follows the reader to where it goes on. Behind a place that a broker has lost its end up to,
-// what was processed is gone, and other records come under those offsets: to commit them now would
-// leave those out.
+// skip moves the processed offset to where the reader resumes. After a log truncation, the records
+// processed beyond that point are gone and new records reuse their offsets. Committing the old
+// offsets would skip the new records.
 func (g *GroupConsumer) skip(about *PartitionError) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -295,7 +295,7 @@ func (g *GroupConsumer) skip(about *PartitionError) {
 	case about.Next < p.processed:
 		p.processed, p.epoch, p.committed = about.Next, -1, min(p.committed, about.Next)
 	default:
-		// told is processed: the next one does not have to hear it again
+		// A reported gap counts as processed, so the next owner doesn't report it again.
 		g.atHand.handed[key] = handedOut{about.Next, -1}
 	}
 }

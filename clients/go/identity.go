@@ -8,27 +8,26 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// identity is a producer id that the broker gave out. A producer uses one for all partitions, until
-// one of them has to begin anew: see outOfStep. Ids are never used twice.
+// identity is a producer ID issued by the broker. A producer uses one ID for all partitions until a
+// partition has to restart its sequence numbers (see outOfStep). IDs are never reused.
 //
-// Under one id a partition sees each sequence once. So it may number the records of a partition
-// once: a queue that begins anew, also one that has taken the place of a forgotten one, gets
-// another. Under the old id the broker would take its first batches for those that it has, and
-// acknowledge what it does not store.
+// A partition must see each sequence number only once per ID. A queue that restarts its numbering,
+// or that replaces a forgotten queue, therefore gets a new ID. Under the old ID, the broker would
+// treat its first batches as duplicates and acknowledge them without storing them.
 type identity struct {
 	id    int64
 	epoch int16
 	used  map[place]bool // guarded by the producer's mu
 }
 
-// place is a partition as it is named, whatever id its topic has.
+// place identifies a partition by topic name, regardless of the topic's ID.
 type place struct {
 	topic     string
 	partition uint32
 }
 
-// currentIdentity is an identity to begin with, or nil while it is asked for; then the queue is
-// looked at later.
+// currentIdentity returns an identity for q to start with. It returns nil while one is being
+// requested, and q is then scheduled again later.
 func (p *Producer) currentIdentity(q *queue) *identity {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +52,7 @@ func (p *Producer) dropIdentity(used *identity) {
 	}
 }
 
-// askIdentity asks until it is given one. Those that wait have their deadlines.
+// askIdentity requests a producer ID until it gets one. Waiting batches have their own deadlines.
 func (p *Producer) askIdentity() {
 	for failures := 1; ; failures++ {
 		answer, err := p.initProducer()

@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// knownTopics are those that there were when a member of a group was made: who is told to begin at
-// the latest record means those, and not what comes later. It is nil when nobody can say what is
-// new, or has to know.
+// knownTopics holds the topics that existed when a group member was created. Starting at the latest
+// record applies only to these, not to topics created later. It is nil if that set is unknown or
+// not needed.
 type knownTopics map[string]knownTopic
 
-// knownTopic is as much of a topic as tells what came later.
+// knownTopic holds enough of a topic's metadata to detect later additions.
 type knownTopic struct {
 	id         TopicID
 	partitions int
 }
 
-// isNew says whether a partition has come since.
+// isNew reports whether a partition was created after the snapshot.
 func (k knownTopics) isNew(key partKey, id TopicID) bool {
 	t := k[key.topic]
 	return k != nil && (t.id != id || int(key.number) >= t.partitions)
 }
 
-// lookAround says, before a member joins, which topics there are if that makes a difference for
-// where it begins, and which of those that it names do not exist: a name may be mistyped.
+// lookAround runs before a member joins. It returns the existing topics, if they affect the start
+// offset, and the subscribed topics that don't exist, since a name may be mistyped.
 func (c *Client) lookAround(ctx context.Context, group string, member *memberConfig,
 	latest bool) (known knownTopics, absent []string) {
 	ask := c.cluster.Topic
 	if latest {
 		known = knownTopics{}
-		ask = c.cluster.Refresh // what is known may be old
+		ask = c.cluster.Refresh // cached metadata may be stale
 	}
 	for _, name := range member.topics {
 		t, err := ask(ctx, name)

@@ -7,12 +7,12 @@ import (
 	"github.com/pulsemq/pulsemq/clients/go/internal/conn"
 )
 
-// links is how tasks come to the connections that they share. A task that finds none is told when
-// there is an outcome; one attempt runs for all that wait for the same broker.
+// links gives tasks access to shared connections. A task that finds no connection is notified when
+// the connection attempt ends. All tasks waiting for the same broker share one attempt.
 type links struct {
 	cluster *cluster.Cluster
 	role    cluster.Role
-	tell    func(task, error) // of the outcome, nil when connected
+	tell    func(task, error) // reports the attempt's result; nil on success
 
 	mu      sync.Mutex
 	waiting map[uint32][]task

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// memberConfig is what a member of a group of either kind says of itself.
+// memberConfig holds the member settings common to consumer groups and queue groups.
 type memberConfig struct {
 	topics     []string
 	pattern    string
@@ -17,10 +17,10 @@ type memberConfig struct {
 	session    time.Duration
 	rebalance  time.Duration
 
-	unheard bool // the last heartbeat had no answer; of the goroutine that sends them
+	unheard bool // the last heartbeat got no response; heartbeat goroutine only
 }
 
-// faults are what is wrong with it; options have the prefix.
+// faults returns the validation errors. Option names in them start with prefix.
 func (c *memberConfig) faults(group, prefix string) (faults []error) {
 	if group == "" || len(group) > 255 {
 		faults = append(faults, fmt.Errorf("group name %q must be 1 to 255 bytes long", group))
@@ -46,9 +46,9 @@ func (c *memberConfig) joinRequest(group string, kind GroupKind,
 	}
 }
 
-// heartbeatWait is how long a heartbeat waits for another assignment. One behind a failure does not
-// wait: where connections end all the time no answer would come in time, and the member would take
-// itself for removed.
+// heartbeatWait returns how long a heartbeat long-polls for a new assignment. The heartbeat after a
+// failure does not wait: if connections keep dropping, no response would arrive in time, and the
+// member would assume that it had been removed.
 func (c *memberConfig) heartbeatWait() time.Duration {
 	if c.unheard {
 		return 0
@@ -56,10 +56,10 @@ func (c *memberConfig) heartbeatWait() time.Duration {
 	return min(c.session/4, 5*time.Second)
 }
 
-// memberOver says whether a member has to join anew: it was removed, with the group or from it.
+// memberOver reports whether a member must rejoin because it was removed or its group was deleted.
 func memberOver(err error) bool {
 	return errors.Is(err, ErrUnknownMember) || errors.Is(err, ErrUnknownGroup)
 }
 
-// memberMayGoOn says whether a failed call of a member may succeed later.
+// memberMayGoOn reports whether a member's failed call is worth retrying.
 func memberMayGoOn(err error) bool { return Retriable(err) || staleMetadata(err) }

@@ -32,8 +32,8 @@ type Message struct {
 	// time of sending.
 	Timestamp time.Time
 
-	// The fields below are attributes, on which the broker acts: docs/queues.md. A batch with any
-	// is not compressed, and fails with ErrUnsupportedVersion below feature level 3.
+	// The fields below are attributes that the broker acts on (see docs/queues.md). A batch with
+	// attributes is not compressed, and fails with ErrUnsupportedVersion below feature level 3.
 
 	// ID is a deduplication ID of up to 255 bytes. A partition drops messages that repeat an ID
 	// within the topic's dedup.window.ms. If there is no key, the ID selects the partition.
@@ -78,10 +78,10 @@ func writtenByBroker(header string) bool {
 }
 
 const (
-	// messagePartBytesMax keeps every sum of lengths far from where a batch's 31-bit lengths end.
+	// messagePartBytesMax keeps any sum of lengths well below a batch's 31-bit length limit.
 	messagePartBytesMax = 1 << 30
 
-	// headerBytesExtraMax is more than a header takes beside its name and value.
+	// headerBytesExtraMax is an upper bound on a header's size excluding its name and value.
 	headerBytesExtraMax = 10
 )
 
@@ -97,8 +97,8 @@ func PartitionNumber(n uint32) PartitionChoice { return PartitionChoice{set: tru
 // Number returns the selected partition, or false if none is selected.
 func (p PartitionChoice) Number() (uint32, bool) { return p.number, p.set }
 
-// validate refuses what no broker takes, and returns at least the bytes that the message will take
-// in a batch.
+// validate rejects a message that no broker would accept, and returns an upper bound on its size in
+// a batch.
 func (m *Message) validate() (size int, err error) {
 	if m.Topic == "" {
 		return 0, ErrInvalidName.Errorf("the message has no topic")

@@ -19,7 +19,8 @@ func (a *Admin) ListOffsets(ctx context.Context, topic string, spec OffsetSpec,
 	return listOffsets(ctx, a.client, cluster.RoleProduce, topic, spec, partitions)
 }
 
-// listOffsets asks each leader once for all of its partitions, and those that have moved again.
+// listOffsets sends one request per leader for all of its partitions, and retries partitions that
+// have moved.
 func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic string,
 	spec OffsetSpec, partitions []uint32) ([]PartitionOffset, error) {
 	c := client.cluster
@@ -33,7 +34,7 @@ func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic s
 		}
 	}
 	results := make([]PartitionOffset, len(partitions))
-	ask := make([]int, len(partitions)) // places in results
+	ask := make([]int, len(partitions)) // indexes into results
 	for i, p := range partitions {
 		if int(p) >= len(t.Partitions) {
 			return nil, partitionError(topic, p, len(t.Partitions))
@@ -56,7 +57,7 @@ func listOffsets(ctx context.Context, client *Client, role cluster.Role, topic s
 	}
 }
 
-// listOffsetsOnce fills in the results at the places of ask, all leaders at the same time.
+// listOffsetsOnce fills in the results at the indexes in ask, querying all leaders concurrently.
 func listOffsetsOnce(ctx context.Context, c *cluster.Cluster, role cluster.Role, t *cluster.Topic,
 	spec OffsetSpec, results []PartitionOffset, ask []int) {
 	byLeader := map[uint32][]int{}

@@ -11,22 +11,24 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// turnsAheadMax is how often in a row a partition may return records before others that have waited
-// longer, because its own are older. One that has fallen behind catches up with the others, and
-// cannot keep them from being read.
+// turnsAheadMax is the number of consecutive times that a partition with older records may go ahead
+// of partitions that have waited longer. A lagging partition can catch up but cannot starve the
+// others.
 const turnsAheadMax = 4
 
-// refetchesMax is how often bytes that fail their checksum are asked for again before they are
+// refetchesMax is the number of times data with a bad checksum is refetched before the error is
 // reported.
 const refetchesMax = 3
 
-// part is one partition that a consumer reads. Everything is guarded by the consumer's lock.
+// part is one partition that a consumer reads. The consumer's lock guards all fields.
 //
-// Invariants: position <= the offset of the first record in items <= next
-//
-//	generation rises with everything that makes what was read worthless, so that nothing stale is returned after Seek
-//	inquiry rises with everything that makes what is on its way worthless: answers and pushes of an older one are dropped
-//	at most one of fetching and subscription is set
+// Invariants:
+//   - position <= the offset of the first record in items <= next.
+//   - generation increases whenever prefetched records become invalid, so that nothing stale is
+//     returned after Seek.
+//   - inquiry increases whenever in-flight data becomes invalid. Responses and pushes for an older
+//     value are dropped.
+//   - At most one of fetching and subscription is set.
 type part struct {
 	partitionBase
 
@@ -34,39 +36,39 @@ type part struct {
 
 	generation    uint32
 	inquiry       uint32
-	begun         bool  // a record has been read, or its place was the application's choice
-	position      int64 // of the next record to be returned
+	begun         bool  // a record was read, or the application chose the offset
+	position      int64 // offset of the next record to return
 	positionEpoch int32 // leader epoch of the record before it; -1 when none
-	next          int64 // of the next record to be asked for
+	next          int64 // offset of the next record to request
 	nextEpoch     int32 // leader epoch of the record before it; -1 when none
 	highWatermark int64 // -1 until known
 	end           int64 // where ConsumerStopAtEnd stops; -1 when it does not
-	ended         bool  // an answer has shown that nothing is left before end
+	ended         bool  // a response showed that no records remain before end
 
 	paused    bool
 	removed   bool
 	refetches int
 
 	items      []*item
-	bytes      int64 // of items, as they came
+	bytes      int64 // size of items, as received
 	listed     bool  // in the consumer's ready
-	turnsAhead int   // that it has taken in a row
+	turnsAhead int   // consecutive turns taken ahead of others
 	hungry     bool  // in the consumer's hungry
-	fed        bool  // has just been taken out of it: it is its turn
+	fed        bool  // just removed from hungry; it has the turn
 
 	fetching bool
 
-	follower    uint32    // that it reads from; 0: the leader
-	leaderUntil time.Time // a follower has failed, and is left alone so long
+	follower    uint32    // follower to read from; 0 for the leader
+	leaderUntil time.Time // read from the leader until then, after a follower failed
 }
 
-// item is something to be returned: records or an error.
+// item is a set of records, or an error, waiting to be returned.
 type item struct {
 	err     *PartitionError
-	payload []byte // that the batches came in
-	raw     []byte // batches that are still packed
+	payload []byte // the frame that holds the batches
+	raw     []byte // batches not yet decoded
 	decoded []Record
-	slab    *slab // that decoded lies in; nil before it is decoded
+	slab    *slab // backs decoded; nil before decoding
 	through int64 // position once decoded is returned
 	epoch   int32 // leader epoch of the last record in decoded
 	bytes   int64 // of the consumer's buffer
@@ -85,7 +87,7 @@ func (p *part) start(id [16]byte, offset int64, earliest bool) {
 	p.consumer.scheduler.look(p)
 }
 
-// discard makes everything read ahead or on its way worthless.
+// discard invalidates all prefetched and in-flight records.
 func (p *part) discard() {
 	p.generation++
 	p.inquiry++
@@ -94,7 +96,7 @@ func (p *part) discard() {
 	}
 	p.items = nil
 	p.unsubscribe()
-	p.fetching = false // its answer is dropped, and gives its bytes back then
+	p.fetching = false // the response is dropped and releases its bytes on arrival
 }
 
 // free gives the bytes of an item back.
@@ -113,17 +115,17 @@ func (p *part) free(i *item) {
 	k.scheduler.look(p)
 }
 
-// feed gives the first of those that wait for room its turn, when there is room. One has it at a
-// time and passes it on (passTurn): were many called for the room of one, the others would go to
-// the end of the line, and with thousands of partitions some would be asked ten times before others
-// are asked once. It is called with the lock held.
+// feed gives the turn to the first partition waiting for buffer space, if there is space. Only one
+// partition has the turn, and it passes it on (passTurn). If many were woken for a single slot, the
+// rest would go to the back of the line, and with thousands of partitions some would be fetched ten
+// times before others were fetched once. The caller must hold the lock.
 func (k *Consumer) feed() {
 	if k.feeding || len(k.hungry) == 0 {
 		return
 	}
 	bytes := k.hungry[0].reserve()
 	if !k.roomFor(bytes) && k.pausedAhead && k.fetches < k.config.fetchConcurrency {
-		// it is bytes that are missing
+		// The shortage is buffer space, not fetch slots.
 		k.feeding = true
 		k.dropPaused(func() bool { return k.roomFor(bytes) })
 		k.feeding = false
@@ -138,7 +140,7 @@ func (k *Consumer) feed() {
 	k.scheduler.look(p)
 }
 
-// list puts the partition in line when it has something to return.
+// list adds the partition to the ready list if it has something to return.
 func (p *part) list() {
 	k := p.consumer
 	if len(p.items) == 0 || p.listed || p.paused || p.removed {
@@ -167,7 +169,7 @@ func (p *part) head() int64 {
 	if b, _, err := proto.NextBatch(i.raw); err == nil {
 		return b.BaseTimestamp()
 	}
-	return math.MinInt64 // something to tell, or to find out
+	return math.MinInt64 // an error to report, or a time not yet known
 }
 
 // step asks for records when there is room for them.
@@ -205,7 +207,7 @@ func (p *part) step(now time.Time) time.Time {
 	return again
 }
 
-// passTurn gives the turn to the next, whether this one has used it or not.
+// passTurn passes the turn to the next partition, whether or not this one used it.
 func (p *part) passTurn() {
 	if p.fed {
 		p.fed, p.consumer.feeding = false, false
@@ -213,7 +215,7 @@ func (p *part) passTurn() {
 	}
 }
 
-// received takes in batches that are the answer to a request or were pushed, in payload.
+// received accepts fetched or pushed batches, which point into payload.
 func (p *part) received(batches []byte, highWatermark int64, payload []byte, from *delivering) {
 	p.failures = 0
 	p.highWatermark = highWatermark
@@ -253,9 +255,8 @@ func (p *part) received(batches []byte, highWatermark int64, payload []byte, fro
 	}
 }
 
-// damaged is for bytes that do not hold together on arrival: they are asked for again, and reported
-// when that does not help. base and next are the offsets they stand for; equal when not even that
-// is known.
+// damaged handles data that is corrupt on arrival. The data is refetched, and an error is reported
+// if that doesn't help. base and next give its offset range, and are equal if the range is unknown.
 func (p *part) damaged(base, next int64, err error) {
 	refused := p.consumer.decompress.refused(err)
 	if p.refetches < refetchesMax && !refused {
@@ -276,7 +277,7 @@ func (p *part) damaged(base, next int64, err error) {
 	p.report(&PartitionError{Err: err, Base: base, Next: next, Stopped: true})
 }
 
-// restart goes on at an offset and drops what was read ahead.
+// restart resumes at an offset and drops prefetched records.
 func (p *part) restart(offset int64, epoch int32) {
 	p.discard()
 	p.position, p.next = offset, offset
@@ -284,7 +285,7 @@ func (p *part) restart(offset int64, epoch int32) {
 	p.consumer.scheduler.look(p)
 }
 
-// report puts an error in line, behind the records that came before it.
+// report queues an error after the records that preceded it.
 func (p *part) report(e *PartitionError) {
 	e.Topic, e.Partition = p.topic, p.number
 	if e.Stopped {
@@ -294,7 +295,7 @@ func (p *part) report(e *PartitionError) {
 	p.list()
 }
 
-// refused decides what becomes of a partition whose request failed.
+// refused handles a failed request for the partition.
 func (p *part) refused(err error) {
 	k := p.consumer
 	if p.leaveFollower() {
@@ -334,7 +335,7 @@ func (p *part) refused(err error) {
 	}
 }
 
-// outOfRange follows the policy, and tells.
+// outOfRange applies the offset reset policy and reports the error.
 func (p *part) outOfRange(err error, have *proto.OffsetRange) {
 	base := p.next
 	to := have.Latest
@@ -343,7 +344,8 @@ func (p *part) outOfRange(err error, have *proto.OffsetRange) {
 	}
 	switch {
 	case !p.begun:
-		// It asked for the earliest record, which has been dropped meanwhile: that is no news.
+		// The earliest record was requested and has since been deleted. That is not worth
+		// reporting.
 		p.restart(have.Earliest, -1)
 		p.begun = true
 		return
@@ -359,7 +361,7 @@ func (p *part) outOfRange(err error, have *proto.OffsetRange) {
 	p.goOn(err, to)
 }
 
-// goOn leaves out what does not exist, and tells. What was read ahead is still good, and comes
+// goOn skips missing offsets and reports the gap. Prefetched records remain valid and are returned
 // first.
 func (p *part) goOn(err error, to int64) {
 	base := p.next
@@ -368,7 +370,7 @@ func (p *part) goOn(err error, to int64) {
 	p.consumer.scheduler.look(p)
 }
 
-// resetAt finds out where the time of the policy is, and goes on there.
+// resetAt looks up the offset for the reset policy's timestamp and resumes there.
 func (p *part) resetAt(cause error) {
 	k := p.consumer
 	p.meanwhile(func() func() {
@@ -384,8 +386,8 @@ func (p *part) resetAt(cause error) {
 	})
 }
 
-// meanwhile asks something of a broker while the partition waits, and then does what ask returns
-// with the lock held, unless the partition has been sought or is not read any more.
+// meanwhile suspends the partition while ask queries a broker. It then runs the function that ask
+// returned with the lock held, unless the partition was repositioned or unassigned in the meantime.
 func (p *part) meanwhile(ask func() func()) {
 	k := p.consumer
 	if p.checking || k.closed {
@@ -406,12 +408,12 @@ func (p *part) meanwhile(ask func() func()) {
 	})
 }
 
-// truncated goes on where the logs part. Records behind that which have been read ahead no longer
-// exist; if none of them has been returned, there is nothing to tell.
+// truncated resumes at the offset where the logs diverge. Prefetched records after that offset no
+// longer exist. If none of them was returned to the application, no error is reported.
 func (p *part) truncated(err error, t *proto.Truncation) {
 	if p.position <= t.EndOffset && p.positionEpoch <= t.Epoch {
 		p.restart(p.position, p.positionEpoch)
-		// should it not help, it must not go round and round
+		// Back off, to avoid a busy loop if the error repeats.
 		p.consumer.retryLater(p, time.Now(), nil)
 		return
 	}
@@ -421,8 +423,8 @@ func (p *part) truncated(err error, t *proto.Truncation) {
 
 func (p *part) unknown(time.Time) { p.checkTopic() }
 
-// checkTopic finds out whether the topic still exists. An offset means nothing in a namesake: the
-// application decides.
+// checkTopic checks whether the topic still exists. Offsets are meaningless in a recreated topic,
+// so the application decides what to do in that case.
 func (p *part) checkTopic() {
 	k := p.consumer
 	p.meanwhile(func() func() {
@@ -440,7 +442,7 @@ func (p *part) checkTopic() {
 	})
 }
 
-// misses says why a topic is not what the partition belongs to; nil when it is.
+// misses returns an error if the partition does not belong to t.
 func (p *part) misses(t *cluster.Topic) error {
 	if t.ID != p.id {
 		return ErrUnknownTopic.Errorf("topic %q was deleted and recreated; call Seek to read the new topic",

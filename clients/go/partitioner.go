@@ -39,7 +39,8 @@ func PartitionAtRandom(m *Message, partitions uint32) uint32 {
 	return rand.Uint32N(partitions)
 }
 
-// partitionByID is where every client and the broker's scheduler put a message with an ID.
+// partitionByID returns the partition for a message with an ID. All clients and the broker's
+// scheduler make the same choice.
 func partitionByID(m *Message, partitions uint32) uint32 {
 	if m.Key != nil {
 		return proto.PartitionForKey(m.Key, partitions)

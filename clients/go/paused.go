@@ -2,12 +2,12 @@ package pulsemq
 
 import "github.com/pulsemq/pulsemq/proto"
 
-// What was read ahead of a paused partition lies in the buffer that all partitions share. It stays
-// there for as long as nobody else needs the room: a partition whose worker is busy must not keep
-// the others from being read.
+// The prefetched records of a paused partition occupy the buffer that all partitions share. They
+// stay only until another partition needs the space, so that a busy worker's partition cannot block
+// the others.
 
-// dropPaused forgets what was read ahead of paused partitions until there is enough room. It is
-// called with the lock held.
+// dropPaused discards prefetched records of paused partitions until there is enough space. The
+// caller must hold the lock.
 func (k *Consumer) dropPaused(enough func() bool) {
 	later := false
 	for _, p := range k.parts {
@@ -15,7 +15,7 @@ func (k *Consumer) dropPaused(enough func() bool) {
 			continue
 		}
 		if p.fetching || k.unpacking == p {
-			later = true // what it has is in use
+			later = true // its records are in use
 			continue
 		}
 		if p.dropAhead(); enough() {
@@ -25,9 +25,9 @@ func (k *Consumer) dropPaused(enough func() bool) {
 	k.pausedAhead = later
 }
 
-// dropPausedOf leaves a subscription at least three quarters of its credit for partitions that are
-// not paused: the broker sends nothing more to anybody when it is used up. Until then a paused
-// partition stays subscribed, so that a short pause costs nothing.
+// dropPausedOf keeps at least three quarters of a subscription's credit available for unpaused
+// partitions, because the broker stops pushing altogether when credit runs out. Below that
+// threshold a paused partition stays subscribed, so a short pause costs nothing.
 func (k *Consumer) dropPausedOf(s *delivering) {
 	held := func() (bytes int64) {
 		for _, p := range k.parts {
@@ -46,8 +46,8 @@ func (k *Consumer) dropPausedOf(s *delivering) {
 	}
 }
 
-// dropAhead forgets what was read ahead and not returned, to ask for it again. What the application
-// has is not touched, and what there is to tell stays, with the records before it.
+// dropAhead discards prefetched records so that they are fetched again. Records that the
+// application holds are untouched. Pending errors are kept, along with the records before them.
 func (p *part) dropAhead() {
 	first := len(p.items)
 	for first > 0 && p.items[first-1].err == nil && p.items[first-1].bytes > 0 {
@@ -67,8 +67,8 @@ func (p *part) dropAhead() {
 	}
 }
 
-// begin is the offset of the first record that an item still has, and the leader epoch of the one
-// before it; -1 when that is not known, and then the broker does not compare it.
+// begin returns the offset of an item's first remaining record and the leader epoch of the record
+// before it. The epoch is -1 if unknown, and the broker then skips the check.
 func (i *item) begin(p *part) (offset int64, epoch int32) {
 	if len(i.decoded) > 0 {
 		offset = i.decoded[0].Offset

@@ -56,7 +56,7 @@ func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 				if !more || ctx.Err() != nil {
 					k.putBack(&t, i+1)
 					if more {
-						break // the next round ends it
+						break // the next iteration ends the loop
 					}
 					return
 				}
@@ -65,8 +65,9 @@ func (k *Consumer) Records(ctx context.Context) iter.Seq2[*Record, error] {
 	}
 }
 
-// loopOver says whether a loop over records ends without a word. The end of its context is how one
-// ends that goes on for ever; one that is to read to the end of the log would pass for complete.
+// loopOver reports whether a loop over records ends without an error. Canceling the context is the
+// normal way to stop an endless loop. A loop that should read to the end of the log gets the error,
+// or it would appear to have completed.
 func (k *Consumer) loopOver(ctx context.Context, err error) bool {
 	if errors.Is(err, ErrEndOfLog) || errors.Is(err, ErrClosed) {
 		return true
@@ -74,10 +75,10 @@ func (k *Consumer) loopOver(ctx context.Context, err error) bool {
 	return ctx.Err() != nil && errors.Is(err, ctx.Err()) && !k.config.stopAtEnd
 }
 
-// taken is records on their way to the application.
+// taken holds records that are being delivered to the application.
 type taken struct {
 	part       *part
-	item       *item // that they are from
+	item       *item // the item that the records come from
 	generation uint32
 	records    []Record
 	through    int64 // position after the last of them
@@ -86,7 +87,7 @@ type taken struct {
 
 func (t *taken) key() partKey { return partKey{t.part.topic, t.part.number} }
 
-// returned notes that the first n records have been returned.
+// returned marks the first n records as returned.
 func (p *part) returned(t *taken, n int) {
 	if n == 0 {
 		return
@@ -95,13 +96,13 @@ func (p *part) returned(t *taken, n int) {
 	if n == len(t.records) {
 		position, epoch = t.through, t.epoch
 	}
-	if position > p.position { // else another Poll was faster
+	if position > p.position { // otherwise another Poll got there first
 		p.position, p.positionEpoch = position, epoch
 	}
 }
 
-// handOut notes that record i is returned; false when its place has been left meanwhile, or when
-// a loop has paused the partition: then the rest waits for Resume.
+// handOut marks record i as returned. It returns false if the partition has been repositioned
+// since, or if a loop has paused it, in which case the remaining records wait for Resume.
 func (k *Consumer) handOut(t *taken, i int, loop bool) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -116,7 +117,7 @@ func (k *Consumer) handOut(t *taken, i int, loop bool) bool {
 	return true
 }
 
-// putBack makes records from i on the next ones again.
+// putBack requeues the records from index i, so that they are returned next.
 func (k *Consumer) putBack(t *taken, i int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -134,7 +135,7 @@ func (k *Consumer) putBackLocked(t *taken, i int) {
 	p.list()
 }
 
-// putBackFrom makes record i the next one again, which has been returned.
+// putBackFrom rewinds to record i, which has already been returned.
 func (k *Consumer) putBackFrom(t *taken, i int) {
 	k.mu.Lock()
 	if p := t.part; p.generation == t.generation {
@@ -147,7 +148,7 @@ func (k *Consumer) putBackFrom(t *taken, i int) {
 	k.putBack(t, i)
 }
 
-// positionOf is the offset of the next record of a partition; -1 when it is not read.
+// positionOf returns the offset of a partition's next record, or -1 if it is not being read.
 func (k *Consumer) positionOf(key partKey) int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -157,11 +158,11 @@ func (k *Consumer) positionOf(key partKey) int64 {
 	return -1
 }
 
-// errWoken says that a poll has ended because it was woken.
+// errWoken means that a poll was interrupted by its wake channel.
 var errWoken = errors.New("pulsemq: the poll was interrupted")
 
-// poll takes the next records of the partition whose turn it is, most at most. While there are
-// none, wake ends it.
+// poll takes up to most records from the partition whose turn it is. While it waits for records,
+// wake interrupts it.
 func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (taken, error) {
 	select {
 	case <-k.polling:
@@ -210,13 +211,14 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 		t := taken{part: p, item: i, generation: p.generation}
 		from, end := p.position, p.end
 		if len(i.decoded) == 0 && (i.slab == nil || k.reuse == nil) {
-			// without reuse the records that lie in the last one are the application's
+			// Without reuse, the application owns the records in the previous slab.
 			i.slab = k.reuse.slab()
 		}
 		k.unpacking = p
 		k.mu.Unlock()
-		// Decompressing takes its time: neither connections nor other calls wait for it. Nobody
-		// else reads this item, for only one polls, and whoever discards it forgets it.
+		// Decompression is slow, so it must not block connections or other calls. No other
+		// goroutine reads this item: only one polls at a time, and discarding an item only drops
+		// the reference.
 		bad := i.decode(p, from, end, k.config.pollRecords, k.config.recordBytesMax,
 			k.decompress)
 		k.mu.Lock()
@@ -226,7 +228,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			continue
 		}
 		if p.items[0] != i {
-			p.list() // a loop that was left early has put records back before these
+			p.list() // a loop that exited early put records back before these
 			k.mu.Unlock()
 			continue
 		}
@@ -246,7 +248,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 			k.reuse.finished(i)
 		}
 		if n == 0 {
-			p.position, p.positionEpoch = t.through, t.epoch // batches that compaction has emptied
+			p.position, p.positionEpoch = t.through, t.epoch // skip batches emptied by compaction
 			k.signal()
 		}
 		p.list()
@@ -257,7 +259,7 @@ func (k *Consumer) poll(ctx context.Context, most int, wake <-chan struct{}) (ta
 	}
 }
 
-// turn is the partition that returns something next; nil when none has anything.
+// turn returns the next partition to deliver from, or nil if none is ready.
 func (k *Consumer) turn() *part {
 	for len(k.ready) > 0 {
 		p := k.ready[0]
@@ -271,7 +273,7 @@ func (k *Consumer) turn() *part {
 	return nil
 }
 
-// pop drops the first item, and puts the partition back in line.
+// pop drops the first item and requeues the partition.
 func (p *part) pop() {
 	p.free(p.items[0])
 	p.items[0] = nil
@@ -279,8 +281,8 @@ func (p *part) pop() {
 	p.list()
 }
 
-// atEnd reports whether every partition has been returned to its end. Partitions that have stopped
-// are at theirs.
+// atEnd reports whether every partition has been consumed to its end. A stopped partition counts as
+// ended.
 func (k *Consumer) atEnd() bool {
 	for _, p := range k.parts {
 		if !p.stopped && !p.ended && p.position < p.end || len(p.items) > 0 {
@@ -290,14 +292,14 @@ func (k *Consumer) atEnd() bool {
 	return true
 }
 
-// badBatch is a batch that does not hold together.
+// badBatch describes a corrupt batch.
 type badBatch struct {
 	base, next int64
 	err        error
 }
 
-// decode unpacks batches until there are enough records. Those before from and behind end are left
-// out. With a bad batch it stops before it.
+// decode decodes batches until it has enough records, skipping those before from and past end. It
+// stops before a corrupt batch.
 func (i *item) decode(p *part, from, end int64, enough, bytesMax int,
 	decompress decompressor) *badBatch {
 	if len(i.decoded) > 0 || len(i.raw) == 0 {

@@ -31,7 +31,7 @@ type Producer struct {
 	deliverer *deliverer
 	unwatch   func()
 
-	ownPartitioner bool        // the application has given one
+	ownPartitioner bool        // the application supplied a partitioner
 	warnedIgnored  atomic.Bool // a dropped attribute header has been logged
 
 	ctx        context.Context // ends when nothing is sent any more
@@ -39,13 +39,13 @@ type Producer struct {
 	goroutines sync.WaitGroup
 
 	topics   atomic.Pointer[map[string]*producerTopic]
-	stopped  atomic.Bool   // read under a queue's lock: nothing is added any more
+	stopped  atomic.Bool   // no more messages are added; read under a queue's lock
 	closing  chan struct{} // closed when no more messages are taken
 	ended    chan struct{} // closed when everything has ended, with closeErr
 	closeErr error
 
 	mu              sync.Mutex
-	all             []*producerTopic // also those that are forgotten
+	all             []*producerTopic // includes forgotten topics
 	closed          bool
 	identity        *identity
 	identityWaiters []*queue
@@ -92,7 +92,7 @@ func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 	return p, nil
 }
 
-// sendWait is a Send that waits.
+// sendWait is the state of a blocked Send.
 type sendWait struct {
 	done   chan struct{}
 	result Result
@@ -124,7 +124,7 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 		sendWaits.Put(w)
 		return result, err
 	case <-ctx.Done():
-		// w is not used again: its result is still to come.
+		// Don't recycle w: its result has yet to arrive.
 		return Result{}, fmt.Errorf("pulsemq: the message is not acknowledged yet and may still be stored: %w",
 			ctx.Err())
 	}
@@ -220,10 +220,10 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 	return nil
 }
 
-// look makes the scheduler look at a queue.
+// look schedules a queue to run.
 func (p *Producer) look(q *queue) { p.scheduler.look(q) }
 
-// choose is the partition of a message.
+// choose returns the partition for a message.
 func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, size int) (uint32,
 	error) {
 	partitions := t.partitions()
@@ -233,7 +233,7 @@ func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, siz
 			partitions = p.recentPartitions(ctx, t)
 		}
 		if number = p.config.partitioner(m, partitions); number == StickyPartition {
-			if m.ID != "" { // its duplicates have to meet it
+			if m.ID != "" { // duplicates must go to the same partition
 				return partitionByID(m, partitions), nil
 			}
 			return t.stick(size), nil
@@ -248,8 +248,9 @@ func (p *Producer) choose(ctx context.Context, t *producerTopic, m *Message, siz
 	return number, nil
 }
 
-// recentPartitions is for messages with ids: a producer that was idle may not know of partitions
-// that were added long ago. A busy one renews its metadata in time, and never waits here.
+// recentPartitions returns an up-to-date partition count for messages with IDs. An idle producer
+// may not know about partitions added long ago. A busy one refreshes its metadata in time and never
+// waits here.
 func (p *Producer) recentPartitions(ctx context.Context, t *producerTopic) uint32 {
 	meta := t.meta.Load()
 	if time.Since(meta.Fetched)/2 > p.client.config.metadataAge && t.waitedAt.Load() != meta {
@@ -260,8 +261,7 @@ func (p *Producer) recentPartitions(ctx context.Context, t *producerTopic) uint3
 	return t.partitions()
 }
 
-// grown asks how many partitions a topic has by now. What is known stands when nobody answers in
-// time.
+// grown fetches a topic's current partition count. On a timeout it returns the cached count.
 func (p *Producer) grown(ctx context.Context, t *producerTopic) uint32 {
 	ctx, cancel := context.WithTimeout(ctx, p.config.deliveryTimeout)
 	defer cancel()
@@ -269,8 +269,8 @@ func (p *Producer) grown(ctx context.Context, t *producerTopic) uint32 {
 	return t.partitions()
 }
 
-// checkSize refuses a message that no broker of the cluster takes. With compression only the broker
-// can tell.
+// checkSize rejects a message that is too large for every broker. With compression, only the broker
+// can decide that.
 func (p *Producer) checkSize(t *producerTopic, r *proto.Record, size int) error {
 	if size+proto.BatchHeaderBytes <= t.batchBytes() || p.config.compression != CompressionNone {
 		return nil
@@ -288,12 +288,12 @@ func (p *Producer) checkSize(t *producerTopic, r *proto.Record, size int) error 
 	return nil
 }
 
-// protoHeaders shares the bytes of the names: they are only read, and copied before SendAsync
-// returns. What a broker wrote into a dead letter is left out.
+// protoHeaders converts headers without copying their names, which are only read and are copied
+// before SendAsync returns. It omits the dead-letter headers added by a broker.
 func protoHeaders(to []proto.Header, from []Header) []proto.Header {
 	for i := range from {
 		if strings.HasPrefix(from[i].Key, HeaderPrefixReserved) {
-			continue // validate has let only those pass
+			continue // validate lets only dead-letter headers through
 		}
 		to = append(to, proto.Header{Key: unsafe.Slice(unsafe.StringData(from[i].Key),
 			len(from[i].Key)), Value: from[i].Value})
@@ -301,7 +301,7 @@ func protoHeaders(to []proto.Header, from []Header) []proto.Header {
 	return to
 }
 
-// inFlight is how many batches of a partition may be unanswered.
+// inFlight returns the maximum number of in-flight batches per partition.
 func (p *Producer) inFlight() int {
 	n := p.config.inFlight
 	if limits := p.client.cluster.Limits(); limits != nil && p.config.idempotent {
@@ -310,7 +310,7 @@ func (p *Producer) inFlight() int {
 	return n
 }
 
-// connected is told how an attempt to connect for a queue has ended.
+// connected is called with the result of a queue's connection attempt.
 func (p *Producer) connected(t task, err error) {
 	q := t.(*queue)
 	if err != nil {
@@ -320,7 +320,7 @@ func (p *Producer) connected(t task, err error) {
 		if errors.Is(err, ErrClosed) {
 			return
 		}
-		p.client.cluster.RefreshLater(q.topic.name) // perhaps another leads by now
+		p.client.cluster.RefreshLater(q.topic.name) // the leader may have changed
 	}
 	p.look(q)
 }
@@ -341,7 +341,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 			p.look(q)
 		}
 	}
-	// What has its result and waits for its callback is before this mark.
+	// This marker is queued after the finished batches whose callbacks are still pending.
 	f.add()
 	p.deliverer.push(delivery{mark: f})
 	f.finish()
@@ -378,7 +378,7 @@ func (q *queue) flush(f *flush) {
 	}
 }
 
-// spawn runs f on a goroutine that Close waits for; not at all when the producer has ended.
+// spawn runs f on a goroutine that Close waits for. It does nothing if the producer has stopped.
 func (p *Producer) spawn(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -413,8 +413,8 @@ func (p *Producer) Close(ctx context.Context) error {
 	}
 }
 
-// abandon is Close without patience, for a client that is closed. A Close that is under way keeps
-// its own.
+// abandon closes the producer without waiting, when its client is closed. A Close that is already
+// running keeps its own deadline.
 func (p *Producer) abandon() {
 	if p.beginClose() {
 		p.endClose(ErrClosed)
@@ -433,7 +433,7 @@ func (p *Producer) beginClose() bool {
 	return true
 }
 
-// endClose gives everything that is left its result and ends all goroutines.
+// endClose completes all remaining batches and stops all goroutines.
 func (p *Producer) endClose(err error) error {
 	p.mu.Lock()
 	p.stopped.Store(true)

@@ -11,11 +11,12 @@ import (
 // A ProducerOption configures [Client.NewProducer].
 type ProducerOption func(*producerConfig)
 
-// producerInFlightMax is how many batches of one producer and partition a broker remembers, and so
-// the most that may be unanswered when a retry must not store anything twice.
+// producerInFlightMax is the number of batches that a broker remembers per producer and partition.
+// With more in flight, a retry could create duplicates.
 const producerInFlightMax = 5
 
-// producerConfig is what the options change. Every field has a value; none means "unlimited".
+// producerConfig holds the producer options. Every field has a value, and no value means
+// "unlimited".
 type producerConfig struct {
 	linger          time.Duration
 	batchBytes      int
@@ -121,7 +122,7 @@ func ProducerPartitioner(p Partitioner) ProducerOption {
 	return func(c *producerConfig) { c.partitioner = p }
 }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (c *producerConfig) validate() error {
 	var faults []error
 	between := func(option string, n, low, high int) {

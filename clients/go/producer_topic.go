@@ -18,15 +18,16 @@ type producerTopic struct {
 	meta     atomic.Pointer[cluster.Topic]
 	queues   atomic.Pointer[[]*queue] // by partition; it only grows
 
-	scheduleTopic string // its name
-	// waitedAt is the last meta whose renewal was waited for: in an outage that is done once.
+	scheduleTopic string // name of this topic's schedule topic
+	// waitedAt is the last metadata whose refresh was waited for, so that an outage causes only one
+	// wait.
 	waitedAt atomic.Pointer[cluster.Topic]
 
-	batchBytesMax atomic.Int64 // what its broker accepts in one batch, as far as known
+	batchBytesMax atomic.Int64 // the broker's batch size limit, as far as known
 	sticky        atomic.Uint32
 	stickyBytes   atomic.Int64
 
-	mu       sync.Mutex // of the one that adds queues
+	mu       sync.Mutex // held while adding queues
 	checking bool
 }
 
@@ -46,14 +47,14 @@ func newProducerTopic(p *Producer, meta *cluster.Topic) *producerTopic {
 // batchBytes is the size at which a batch is full.
 func (t *producerTopic) batchBytes() int { return int(t.batchBytesMax.Load()) }
 
-// limit is told the largest batch that the topic takes.
+// limit records the topic's maximum batch size.
 func (t *producerTopic) limit(bytes int) {
 	if int64(bytes) < t.batchBytesMax.Load() {
 		t.batchBytesMax.Store(int64(bytes))
 	}
 }
 
-// learn takes in newer metadata: more partitions, or a namesake.
+// learn applies newer metadata: added partitions or a recreated topic.
 func (t *producerTopic) learn(meta *cluster.Topic) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,10 +73,11 @@ func (t *producerTopic) learn(meta *cluster.Topic) {
 	}
 }
 
-// partitions is how many there are now; fewer than queues when a namesake is smaller.
+// partitions returns the current partition count. It is lower than the number of queues if the
+// topic was recreated with fewer partitions.
 func (t *producerTopic) partitions() uint32 { return uint32(len(t.meta.Load().Partitions)) }
 
-// stick is the partition that messages without one go to now.
+// stick returns the current sticky partition, used for messages with no partition of their own.
 func (t *producerTopic) stick(size int) uint32 {
 	if t.stickyBytes.Add(int64(size)) > t.batchBytesMax.Load() {
 		t.unstick(int64(size))
@@ -87,7 +89,7 @@ func (t *producerTopic) stick(size int) uint32 {
 	return min(t.sticky.Load(), t.partitions()-1)
 }
 
-// unstick takes another partition at random, one with a leader if there is one.
+// unstick picks another sticky partition at random, preferring one with a leader.
 func (t *producerTopic) unstick(bytes int64) {
 	partitions := t.meta.Load().Partitions
 	if len(partitions) == 0 {
@@ -107,9 +109,8 @@ func (t *producerTopic) unstick(bytes int64) {
 	t.sticky.Store(uint32(n))
 }
 
-// checkTopic finds out what has become of a topic that the broker does not know: deleted, or
-// replaced by a namesake. It is called with a queue's lock held; was is the id that the broker does
-// not know.
+// checkTopic determines whether a topic that the broker doesn't know was deleted or recreated. was
+// is the rejected topic ID. The caller must hold a queue's lock.
 func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -118,7 +119,7 @@ func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 	}
 	t.checking = true
 	p.spawn(func() {
-		// Those that wait have their deadlines; the question is asked until it is answered.
+		// Retry until there is a response. Waiting batches have their own deadlines.
 		meta, err := p.client.cluster.Refresh(p.ctx, t.name)
 		t.mu.Lock()
 		t.checking = false
@@ -147,8 +148,8 @@ func (p *Producer) checkTopic(t *producerTopic, was [16]byte) {
 	})
 }
 
-// lookup is the topic of a name, asked for when it is not known. The wait ends with ctx or the
-// delivery timeout.
+// lookup returns the named topic, fetching its metadata if needed. It waits until ctx ends or the
+// delivery timeout expires.
 func (p *Producer) lookup(ctx context.Context, name string) (*producerTopic, error) {
 	if t := (*p.topics.Load())[name]; t != nil {
 		return t, nil
@@ -183,7 +184,7 @@ func (p *Producer) lookup(ctx context.Context, name string) (*producerTopic, err
 	return t, nil
 }
 
-// forget makes the next message for a name ask for its topic again.
+// forget drops a cached topic, so that the next message looks it up again.
 func (p *Producer) forget(t *producerTopic) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,19 +13,19 @@ const (
 	// their turn.
 	fetchWaitShared = 10 * time.Millisecond
 
-	// fetchBytesIdle is what a partition asks for that has been read to its end. It will wait at
-	// the broker, and what it asks for is set aside meanwhile: with the full size a few idle
-	// partitions would take all of the buffer.
+	// fetchBytesIdle is the fetch size for a partition that has caught up. Its fetch waits at the
+	// broker with the requested bytes reserved, so at full size a few idle partitions would take up
+	// the whole buffer.
 	fetchBytesIdle = 64 << 10
 )
 
-// fetch asks for records, or puts the partition in line when there is no room. It is called with
-// the consumer's lock held.
+// fetch requests records, or queues the partition if there is no buffer space. The caller must hold
+// the consumer's lock.
 func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 	k := p.consumer
 	config := &k.config
 	if p.bytes >= int64(config.fetchBytes) {
-		return // enough is read ahead; returning it looks here again
+		return // enough is prefetched; returning it reschedules the partition
 	}
 	reserve := p.reserve()
 	if !p.fed && len(k.hungry) > 0 || !k.roomFor(reserve) {
@@ -41,19 +41,19 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 		int64(len(k.parts))*reserve > int64(config.bufferBytes) {
 		wait = min(wait, fetchWaitShared)
 		if p.highWatermark < 0 {
-			// whether it has anything is not known yet, and the others of thousands want to know,
-			// too
+			// The partition may be empty, and thousands of others may be waiting for their first
+			// fetch.
 			wait = 0
 		}
 	}
 	if p.end >= 0 {
-		wait = 0 // there is an end: nothing is waited for
+		wait = 0 // reading to a fixed end never waits
 	}
 	inquiry := p.inquiry
 	p.fetching = true
 	k.fetches++
 	k.bytes += reserve
-	over := false // of the answering connection's reader alone
+	over := false // used only by the connection's reader
 	request := &conn.Request{
 		Message: &proto.FetchRequest{
 			TopicID: p.id, Partition: p.number, LeaderEpoch: leader.LeaderEpoch, Offset: p.next,
@@ -104,7 +104,7 @@ func (p *part) fetch(live *conn.Conn, leader cluster.Partition) {
 	}
 }
 
-// reserve is what a request of the partition sets aside of the buffer.
+// reserve returns the buffer space that a fetch for the partition reserves.
 func (p *part) reserve() int64 {
 	bytes := int64(p.consumer.config.fetchBytes)
 	if p.next == p.highWatermark {
@@ -113,13 +113,13 @@ func (p *part) reserve() int64 {
 	return bytes
 }
 
-// roomFor says whether there may be another request, which sets so many bytes aside.
+// roomFor reports whether another fetch that reserves the given bytes is allowed.
 func (k *Consumer) roomFor(bytes int64) bool {
 	return k.fetches < k.config.fetchConcurrency &&
 		(k.bytes == 0 || k.bytes+bytes <= int64(k.config.bufferBytes))
 }
 
-// fetched takes in one frame of an answer, which came in payload.
+// fetched handles one frame of a fetch response, decoded from payload.
 func (p *part) fetched(r *proto.FetchResponse, payload []byte) {
 	if len(r.Batches) > 0 {
 		p.received(r.Batches, r.HighWatermark, payload, nil)
@@ -128,7 +128,7 @@ func (p *part) fetched(r *proto.FetchResponse, payload []byte) {
 	p.failures = 0
 	p.highWatermark = r.HighWatermark
 	if p.end >= 0 && !r.More && r.HighWatermark >= p.end {
-		// Nothing is left before the end: compaction has emptied what was there.
+		// No records remain before the end, because compaction removed them.
 		p.ended = true
 		p.consumer.signal()
 	}

@@ -6,11 +6,11 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// delivering is a subscription made with SUBSCRIBE: records come in DELIVER frames, and credit
-// counts their bytes.
+// delivering is a subscription made with SUBSCRIBE. Records arrive in DELIVER frames, and credit is
+// counted in bytes.
 //
-// Invariant: the credit that the broker holds, what has been received and not been returned to the
-// application, and owed add up to credit, but for the last push that may overdraw it by a batch.
+// Invariant: the broker's remaining credit + the bytes received but not yet returned to the
+// application + owed == credit. The last push may overdraw the credit by one batch.
 type delivering struct {
 	subscription
 	consumer *Consumer
@@ -27,7 +27,8 @@ func (k *Consumer) subscribe(p *part, live *conn.Conn, leader cluster.Partition)
 	}).put(p)
 }
 
-// creditShare is a broker's part of the buffer: all brokers that lead what is read have the same.
+// creditShare returns one broker's share of the buffer, which is split evenly among the leaders of
+// the consumed partitions.
 func (k *Consumer) creditShare() int64 {
 	leaders := map[uint32]bool{}
 	for key := range k.parts {
@@ -42,8 +43,7 @@ func (k *Consumer) creditShare() int64 {
 // unsubscribe stops pushes of a partition.
 func (p *part) unsubscribe() {
 	if s := p.subscription; s != nil {
-		// what is on its way is dropped, and must not be taken for what comes after another
-		// subscribe
+		// Drop in-flight pushes, so that they aren't mistaken for those of a later subscription.
 		p.inquiry++
 		s.take(p)
 	}
@@ -89,7 +89,7 @@ func (d *delivering) idle() { d.owe(0) }
 
 func (d *delivering) over(error) {}
 
-// push takes a DELIVER.
+// push handles a DELIVER frame.
 func (d *delivering) push(payload []byte) {
 	var m proto.DeliverPush
 	err := m.Decode(payload)
@@ -97,8 +97,7 @@ func (d *delivering) push(payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err != nil || d.ended {
-		// of a broker whose pushes cannot be read nothing is kept; the connection's own checks end
-		// it
+		// Ignore a push that cannot be decoded. The connection's own checks will close it.
 		return
 	}
 	p, _ := d.parts[proto.TopicPartition{TopicID: m.TopicID, Partition: m.Partition}].(*part)
@@ -114,7 +113,7 @@ func (d *delivering) push(payload []byte) {
 	p.received(m.Batches, m.HighWatermark, nil, d)
 }
 
-// owe gives bytes back to the broker, in pieces that are worth a frame.
+// owe returns credit to the broker, in amounts large enough to justify a frame.
 func (d *delivering) owe(bytes int64) {
 	d.owed += bytes
 	if d.ended || d.id == 0 || d.owed == 0 || d.owed < d.credit/creditFraction {

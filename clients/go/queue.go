@@ -11,21 +11,20 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// queue is what a producer holds for one partition:
+// queue holds a producer's batches for one partition:
 //
 //	open ─(full, due)─> ready ─(sent)─> inFlight ─(answered)─> deliverer
 //	                      ^                │
 //	                      └──(recovered)───┘
 //
-// Invariants: the records in inFlight, ready and open, in this order, are in the order in which
-// they were taken. Numbered batches come before those without numbers, and their sequences rise
-// without a gap, except behind a batch that was given up. All of inFlight went over the connection
-// conn.
+// Invariants: inFlight, ready and open, in that order, hold the records in the order in which they
+// were accepted. Numbered batches come before unnumbered ones, and their sequence numbers have no
+// gaps, except after a batch that failed permanently. All of inFlight was sent over conn.
 //
-// When a batch fails in a way that can be repeated, the queue recovers: it sends nothing until each
-// batch in flight has been answered or its connection has ended, and then sends those that failed
-// again, in order, with the sequences they had. Batches behind the one that failed are refused with
-// OUT_OF_ORDER_SEQUENCE meanwhile, which is what keeps the order.
+// After a retriable failure, the queue recovers. It sends nothing until every in-flight batch has a
+// response or its connection has ended. It then resends the failed batches in order, with their
+// original sequence numbers. In the meantime, the broker rejects the batches after the failed one
+// with OUT_OF_ORDER_SEQUENCE, which preserves ordering.
 type queue struct {
 	producer  *Producer
 	topic     *producerTopic
@@ -38,13 +37,13 @@ type queue struct {
 	inFlight   []*batch
 	conn       *conn.Conn
 	recovering bool
-	renumber   bool // after recovery, numbers are given anew
-	// with renumber: what may have been stored cannot be told any more and is given up
+	renumber   bool // renumber the batches after recovery
+	// With renumber: fail the batches that may have been stored, since there is no way to find out.
 	uncertain bool
 	suspended bool // until the topic has been looked up again
 	failures  int
 	notBefore time.Time
-	lastErr   error // what keeps it from sending; nil when nothing does
+	lastErr   error // why the queue cannot send; nil if it can
 
 	identity *identity
 	sequence int32 // of the next record to be numbered
@@ -52,11 +51,11 @@ type queue struct {
 	taskPlace
 }
 
-// recordBytesExtraMax is more than a record takes beside its key, value and headers.
+// recordBytesExtraMax is an upper bound on a record's size excluding its key, value and headers.
 const recordBytesExtraMax = 40
 
-// append adds a message. It reports whether the scheduler has to look, and false when the producer
-// no longer takes any.
+// append adds a message. It reports whether the scheduler must be woken and whether the producer
+// still accepts messages.
 func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
 	done func(Result, error)) (look, taken bool, err error) {
 	config := &q.producer.config
@@ -89,7 +88,7 @@ func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
 	return look, true, nil
 }
 
-// step gives up what is too old and sends what can be sent.
+// step fails expired batches and sends those that are ready.
 func (q *queue) step(now time.Time) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,7 +98,7 @@ func (q *queue) step(now time.Time) time.Time {
 	return q.next(now)
 }
 
-// expire gives up what has waited for too long.
+// expire fails the batches that are past their deadline.
 func (q *queue) expire(now time.Time) {
 	q.endInFlight(func(b *batch) error {
 		if now.Before(b.deadline) {
@@ -118,10 +117,10 @@ func (q *queue) expire(now time.Time) {
 	}
 }
 
-// endInFlight finishes the batches in flight for which fate returns an error. One whose answer may
-// still come keeps its place, so that the order of the others is known and its bytes stay; one that
-// only waits to be sent again is gone, since nothing else holds it and it may be used again at
-// once.
+// endInFlight finishes the in-flight batches for which fate returns an error. A batch whose
+// response may still arrive keeps its position, which preserves the order of the others and keeps
+// its bytes valid. A batch that is only waiting for a retry is removed, because nothing else holds
+// it and it may be recycled immediately.
 func (q *queue) endInFlight(fate func(*batch) error) {
 	kept := q.inFlight[:0]
 	for _, b := range q.inFlight {
@@ -151,10 +150,10 @@ func (q *queue) closed(b *batch) error {
 	return q.unacknowledged(b, fmt.Errorf("%w before the message was acknowledged", ErrClosed))
 }
 
-// unacknowledged says why a message has no acknowledgement: what ended the waiting, how far the
-// message came, and what kept it.
+// unacknowledged returns the error for an unacknowledged message: why the wait ended, how far the
+// message got, and what blocked it.
 func (q *queue) unacknowledged(b *batch, end error) error {
-	cause := q.lastErr // what keeps it now
+	cause := q.lastErr // the current obstacle
 	if cause == nil {
 		cause = b.cause
 	}
@@ -173,7 +172,7 @@ func (q *queue) unacknowledged(b *batch, end error) error {
 		end, cause)
 }
 
-// next is when step has something to do of its own accord.
+// next returns the time at which step next has work to do.
 func (q *queue) next(now time.Time) time.Time {
 	var at time.Time
 	earlier := func(t time.Time) {
@@ -205,8 +204,8 @@ func (q *queue) next(now time.Time) time.Time {
 	return at
 }
 
-// tooOld is when an open batch takes no more records although it cannot be sent: they would inherit
-// its deadline.
+// tooOld returns the time after which an open batch accepts no more records, even if it cannot be
+// sent yet. New records would inherit its deadline.
 func (q *queue) tooOld(b *batch) time.Time {
 	return b.opened.Add(max(q.producer.config.linger, q.producer.config.deliveryTimeout/16))
 }
@@ -224,7 +223,7 @@ func (q *queue) sendOne(now time.Time) bool {
 	most := p.inFlight()
 	if q.failures > 0 || len(q.ready) > 0 && q.ready[0].verdict != nil ||
 		len(q.inFlight) > 0 && q.inFlight[0].verdict != nil {
-		// one goes ahead to see: were it refused again, the ones behind it would be for nothing
+		// Send one batch as a probe. If it is rejected again, sending later ones would be wasted.
 		most = 1
 	}
 	if len(q.inFlight) >= most {
@@ -247,8 +246,8 @@ func (q *queue) sendOne(now time.Time) bool {
 		return true
 	}
 	if t.ID != q.id {
-		// A namesake has taken the topic's place, and knows none of our sequences. What is in
-		// flight to the old one comes back first.
+		// The topic was recreated and knows none of our sequence numbers. Batches in flight to the
+		// old topic must return first.
 		q.id = t.ID
 		q.renew()
 		return true
@@ -286,9 +285,9 @@ func (q *queue) sendOne(now time.Time) bool {
 	return q.send(b, live, t.ID, leader.LeaderEpoch, now)
 }
 
-// unsettled reports whether a batch in flight may be stored already. The broker remembers a
-// producer's last batches only: new ones must not push it out of that memory before its retry has
-// been answered, or its offset would be unknown.
+// unsettled reports whether an in-flight batch may already be stored. The broker remembers only a
+// producer's most recent batches. New batches must not evict this one before its retry gets a
+// response, or its offset would be unknown.
 func (q *queue) unsettled() bool {
 	for _, b := range q.inFlight {
 		if b.maybeStored && !b.over {
@@ -314,8 +313,7 @@ func (q *queue) candidate(now time.Time) *batch {
 	return b
 }
 
-// build makes the wire form without holding the lock: compressing takes its time, and senders must
-// not wait for it.
+// build encodes a batch without holding the lock, so that senders don't wait for compression.
 func (q *queue) build(b *batch) bool {
 	b.holds++
 	q.mu.Unlock()
@@ -383,7 +381,7 @@ func (q *queue) release(b *batch) {
 	}
 }
 
-// delivered is told by the deliverer that a batch's results have been given.
+// delivered is called by the deliverer after it has delivered a batch's results.
 func (q *queue) delivered(b *batch) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -393,8 +391,8 @@ func (q *queue) delivered(b *batch) {
 	}
 }
 
-// finish gives a batch its outcome, once. Its bytes stay with the buffer for as long as the
-// connection reads them.
+// finish sets a batch's result, once. Its bytes count against the buffer for as long as the
+// connection is reading them.
 func (q *queue) finish(b *batch, err error) {
 	if b.over {
 		return
@@ -408,17 +406,17 @@ func (q *queue) finish(b *batch, err error) {
 	q.producer.deliverer.push(delivery{queue: q, batch: b})
 }
 
-// retryLater keeps the queue from sending for a while that grows with each failure.
+// retryLater pauses sending, with a backoff that grows after each failure.
 func (q *queue) retryLater(now time.Time, err error) {
 	q.failures++
 	q.lastErr = err
 	q.notBefore = now.Add(retryWait(q.producer.backoff, q.failures, err))
 }
 
-// failAll gives up everything.
+// failAll fails every batch with err.
 func (q *queue) failAll(err error) { q.failEach(func(*batch) error { return err }) }
 
-// failEach gives up every batch for what fate says of it.
+// failEach fails every batch with the error that fate returns for it.
 func (q *queue) failEach(fate func(*batch) error) {
 	q.endInFlight(fate)
 	for i, b := range q.ready {

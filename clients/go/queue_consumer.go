@@ -30,47 +30,46 @@ type QueueConsumer struct {
 	cancel   context.CancelFunc
 	joining  context.Context // ends with the context of Close
 	giveUp   context.CancelFunc
-	finish   context.CancelFunc // ends over
+	finish   context.CancelFunc // cancels over
 	handling sync.WaitGroup
 	ended    chan struct{} // closed when the first Close has ended
-	// under which the member has asked to be taken in, of the goroutine that joins; empty: not
-	// asked
+	// The member ID of the pending join, or empty if there is none. Join goroutine only.
 	joinID string
 
 	closed   bool
-	fatal    error // why the member cannot go on
+	fatal    error // why the member cannot continue
 	told     []*PartitionError
 	memberID string
 	joined   bool
 	epoch    int64
-	known    knownTopics            // when the member came
-	parts    map[partKey]*queuePart // that are assigned
-	// its subscriptions, also those that only end what was begun
+	known    knownTopics            // topics that existed when the member was created
+	parts    map[partKey]*queuePart // the assigned partitions
+	// All subscriptions, including retired ones that are finishing their jobs.
 	all   map[*leasing]struct{}
 	ready []*QueueMessage // leased, and not handed out
-	// that a loop was left with; given back when the next one begins
+	// Messages at which a loop exited. They are released when the next loop starts.
 	left     []*QueueMessage
 	pace     pace
-	polls    int       // calls of Poll that wait
-	wanted   int       // messages that they wait for, with QueueOnDemand
-	polled   time.Time // when one has ended last
-	handlers int       // calls of Handle that run
+	polls    int       // waiting Poll calls
+	wanted   int       // messages those calls want, with QueueOnDemand
+	polled   time.Time // when the last Poll returned
+	handlers int       // running Handle calls
 	// with QueueAtMostOnce: acknowledged, and not handed out
 	acked  []*QueueMessage
-	acking int // the same, on their way
-	// what connections that have ended leave behind
+	acking int // like acked, but the ack is still in flight
+	// Outcomes and extensions left over from closed connections.
 	adrift  map[proto.TopicPartition][]*QueueOutcome
 	some    chan struct{} // closed when there may be something for Poll
 	timeout time.Duration // the shortest lease seen; 0 none
-	// has an element when the timeout has become shorter
+	// Signaled when timeout gets shorter.
 	beats chan struct{}
-	// topics without a dead-letter topic, whose dead messages the log has told
+	// Topics for which the missing dead-letter topic has already been logged.
 	warned   map[string]bool
 	reports  []queueReport
 	reporter chan struct{} // has an element when there are reports
 }
 
-// queueReport is something for QueueOnError.
+// queueReport is a pending call to QueueOnError.
 type queueReport struct {
 	message *QueueMessage
 	err     error
@@ -81,7 +80,7 @@ type queuePart struct {
 	partitionBase
 	consumer *QueueConsumer
 	owner    int64
-	start    int64 // where the group begins if it has not; -1 until it was found out
+	start    int64 // start offset for a new group; -1 until resolved
 }
 
 // NewQueueConsumer creates a worker that joins a queue group in the background. Temporary failures
@@ -115,7 +114,7 @@ func (c *Client) NewQueueConsumer(group string, options ...QueueOption) (*QueueC
 	q.goroutines.Go(q.belong)
 	q.goroutines.Go(q.extend)
 	if config.onError != nil {
-		go q.tell() // Close does not wait for it: it may have been called by it
+		go q.tell() // Close doesn't wait for this, since the callback may call Close
 	}
 	return q, nil
 }
@@ -160,8 +159,8 @@ func (q *QueueConsumer) PollBatch(ctx context.Context, most int) ([]*QueueMessag
 	return messages, nil
 }
 
-// demand changes how many messages are waited for, with QueueOnDemand. Credit cannot be taken back,
-// so what it still brings is released.
+// demand adjusts the number of messages wanted, with QueueOnDemand. Credit cannot be revoked, so
+// surplus messages are released when they arrive.
 func (q *QueueConsumer) demand(change int) {
 	if !q.config.onDemand {
 		return
@@ -180,7 +179,7 @@ func (q *QueueConsumer) demand(change int) {
 	}
 }
 
-// wait is Poll, with the lock held.
+// wait implements Poll. The caller must hold the lock.
 func (q *QueueConsumer) wait(ctx context.Context) (*QueueMessage, error) {
 	q.polls++
 	defer func() {
@@ -192,7 +191,7 @@ func (q *QueueConsumer) wait(ctx context.Context) (*QueueMessage, error) {
 			return nil, err
 		}
 		switch {
-		case q.closed && len(q.acked)+q.acking > 0: // nobody else gets them
+		case q.closed && len(q.acked)+q.acking > 0: // no other consumer will get these
 		case q.closed:
 			return nil, ErrClosed
 		case q.fatal != nil:
@@ -217,7 +216,7 @@ func (q *QueueConsumer) wait(ctx context.Context) (*QueueMessage, error) {
 	}
 }
 
-// next hands out the message that has waited longest; nil when none waits.
+// next hands out the oldest waiting message, or returns nil if there is none.
 func (q *QueueConsumer) next() *QueueMessage {
 	if q.config.atMostOnce {
 		if len(q.acked) == 0 {
@@ -236,23 +235,22 @@ func (q *QueueConsumer) next() *QueueMessage {
 	return m
 }
 
-// first takes the message that has waited longest off those that are leased and not begun; nil when
-// there is none.
+// first removes and returns the oldest leased message that has not been started, or nil.
 func (q *QueueConsumer) first() *QueueMessage {
 	for len(q.ready) > 0 {
 		m := q.ready[0]
 		q.ready[0] = nil
 		q.ready = q.ready[1:]
-		if !m.settled && m.lost == nil { // else given back meanwhile
+		if !m.settled && m.lost == nil { // otherwise it was released meanwhile
 			return m
 		}
 	}
 	return nil
 }
 
-// ackAhead acknowledges messages before they are handed out, with QueueAtMostOnce: as many as
-// somebody waits for, or as Handle soon takes. What is not acknowledged can be given back by Close.
-// It is called with the lock held.
+// ackAhead acknowledges messages before they are handed out, with QueueAtMostOnce. It acknowledges
+// only as many as callers are waiting for or Handle will soon take, so that Close can release the
+// rest. The caller must hold the lock.
 func (q *QueueConsumer) ackAhead() {
 	if !q.config.atMostOnce || q.closed {
 		return
@@ -275,12 +273,12 @@ func (q *QueueConsumer) ackAhead() {
 	}
 }
 
-// ackedAhead takes what became of such an acknowledgement.
+// ackedAhead handles the result of an acknowledgment sent by ackAhead.
 func (q *QueueConsumer) ackedAhead(m *QueueMessage, err error) {
 	if q.acking--; err == nil {
 		q.acked = append(q.acked, m)
 	} else {
-		m.lease.drop(m) // it was for nobody
+		m.lease.drop(m) // it was never handed out
 	}
 	q.signal()
 }
@@ -319,7 +317,7 @@ func (q *QueueConsumer) Messages(ctx context.Context) iter.Seq2[*QueueMessage, e
 	}
 }
 
-// leave notes the message that a loop was left with.
+// leave records the message at which a loop exited.
 func (q *QueueConsumer) leave(m *QueueMessage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -328,7 +326,7 @@ func (q *QueueConsumer) leave(m *QueueMessage) {
 	}
 }
 
-// giveBackLeft has the messages delivered again that loops were left with, unless they were settled
+// giveBackLeft has the messages at which loops exited redelivered, unless they have been settled
 // since.
 func (q *QueueConsumer) giveBackLeft() {
 	q.mu.Lock()
@@ -340,8 +338,8 @@ func (q *QueueConsumer) giveBackLeft() {
 	}
 }
 
-// settleBy settles a message unless its application has. One whose Nack was not sent is given back,
-// not acknowledged.
+// settleBy settles a message unless the application already has. A message whose Nack could not be
+// sent is given back instead of acknowledged.
 func (m *QueueMessage) settleBy(outcome proto.Settlement, delay time.Duration, reason string) {
 	m.consumer.mu.Lock()
 	settled, unsent := m.settled, m.unsent
@@ -360,7 +358,7 @@ func (q *QueueConsumer) signal() {
 	q.some = make(chan struct{})
 }
 
-// report has QueueOnError told. It is called with the lock held.
+// report queues a call to QueueOnError. The caller must hold the lock.
 func (q *QueueConsumer) report(m *QueueMessage, err error) {
 	if q.config.onError == nil {
 		return
@@ -378,7 +376,7 @@ func (q *QueueConsumer) tell() {
 		select {
 		case <-q.reporter:
 		case <-q.over.Done():
-			over = true // with what there is still to tell
+			over = true // after delivering the remaining reports
 		}
 		q.mu.Lock()
 		reports := q.reports
@@ -412,7 +410,7 @@ func (p *queuePart) step(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// unknown waits: the next assignment or heartbeat tells more.
+// unknown waits for the next assignment or heartbeat to update the metadata.
 func (p *queuePart) unknown(now time.Time) {
 	p.consumer.client.cluster.RefreshLater(p.topic)
 	p.consumer.retryLater(p, now, nil)
@@ -440,7 +438,7 @@ func (p *queuePart) refused(err error) {
 	}
 }
 
-// stop tells why nothing comes of a partition any more.
+// stop reports why a partition has stopped delivering.
 func (q *QueueConsumer) stop(p *queuePart, err error) {
 	p.stopped = true
 	about := &PartitionError{Topic: p.topic, Partition: p.number, Err: err, Stopped: true}
@@ -452,7 +450,7 @@ func (q *QueueConsumer) stop(p *queuePart, err error) {
 	q.signal()
 }
 
-// begin finds out where the group begins in a partition.
+// begin resolves the group's start offset in a partition.
 func (q *QueueConsumer) begin(p *queuePart, refusal *proto.Error) {
 	start := q.config.start
 	switch {
@@ -472,7 +470,7 @@ func (q *QueueConsumer) begin(p *queuePart, refusal *proto.Error) {
 	q.scheduler.look(p)
 }
 
-// beginAt asks where a time is; behind the last record it is the end.
+// beginAt looks up the offset for a timestamp. A time after the last record resolves to the end.
 func (q *QueueConsumer) beginAt(p *queuePart, start Start) {
 	p.checking = true
 	q.goroutines.Go(func() {
@@ -566,7 +564,7 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	}
 	q.forgetAdrift(time.Time{}, true)
 	q.mu.Unlock()
-	for _, answered := range closing { // a connection that closed first would count the attempts
+	for _, answered := range closing { // closing the connection first would count attempts
 		_ = waitFor(last, answered)
 	}
 	q.finish()
@@ -588,14 +586,14 @@ func (q *QueueConsumer) Close(ctx context.Context) error {
 	return errors.Join(err, left)
 }
 
-// abandon is the end of the client.
+// abandon closes the consumer when its client is closed.
 func (q *QueueConsumer) abandon() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	_ = q.Close(ctx)
 }
 
-// done is closed when the group is done.
+// done returns a channel that is closed when the wait group finishes.
 func done(group *sync.WaitGroup) <-chan struct{} {
 	over := make(chan struct{})
 	go func() {
@@ -605,7 +603,7 @@ func done(group *sync.WaitGroup) <-chan struct{} {
 	return over
 }
 
-// waitFor waits, until ctx ends.
+// waitFor waits until over is closed or ctx ends.
 func waitFor(ctx context.Context, over <-chan struct{}) error {
 	select {
 	case <-over:
@@ -648,7 +646,7 @@ func (q *QueueConsumer) settled(ctx context.Context) error {
 	}
 	q.mu.Unlock()
 	for _, s := range last {
-		_ = s.Wait(ctx) // what became of it is told to who has settled it
+		_ = s.Wait(ctx) // the code that settled the message gets the result
 	}
 	return ctx.Err()
 }

@@ -52,7 +52,7 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 					q.report(nil, err)
 					q.mu.Unlock()
 				case err != nil:
-					cancel(err) // the first one says why
+					cancel(err) // the first error becomes the cause
 					rests()
 					for m := q.remaining(); m != nil; m = q.remaining() {
 						m.handle(ctx, handle)
@@ -71,8 +71,8 @@ func (q *QueueConsumer) Handle(ctx context.Context,
 	return nil
 }
 
-// remaining is a message that is acknowledged already and that nobody else gets, with
-// QueueAtMostOnce; nil when there is none.
+// remaining returns a message that QueueAtMostOnce has already acknowledged, which no other
+// consumer will get, or nil.
 func (q *QueueConsumer) remaining() *QueueMessage {
 	if !q.config.atMostOnce {
 		return nil
@@ -91,8 +91,8 @@ func (q *QueueConsumer) remaining() *QueueMessage {
 	return q.next()
 }
 
-// handle runs the function for one message. Its context does not end with that of Handle: what was
-// begun is ended.
+// handle runs the handler for one message. Its context outlives Handle's, so that started jobs can
+// finish.
 func (m *QueueMessage) handle(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))

@@ -10,25 +10,27 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// leasing is a subscription made with LEASE: records come in LEASED frames, and credit counts them.
+// leasing is a subscription made with LEASE. Records arrive in LEASED frames, and credit is counted
+// in records.
 //
-// Invariant: what the broker may still lease (open) and what is held are together at most as many
-// as the consumer's pace wants.
+// Invariant: the broker's remaining credit (open) plus the held messages does not exceed the number
+// that the consumer's pace wants.
 type leasing struct {
 	subscription
 	consumer *QueueConsumer
-	// under which the records are leased, also when the consumer has joined anew since
+	// The member ID that holds the leases, even if the consumer has since rejoined.
 	member string
 	open   int // credit that the broker has
-	// messages of the last connection that have to go on here before there is credit
+	// Messages from the previous connection that must be resumed before credit is granted.
 	resuming int
-	retired  bool // nothing more is leased; it ends with what is held
+	retired  bool // leases no more; ends once the held messages are settled
 
-	// to be added, and the last connection has left something behind: so there is no credit yet
+	// Partitions being added that have leftovers from the previous connection. No credit is granted
+	// while there are any.
 	resumes  map[readPartition]struct{}
 	held     map[*QueueMessage]struct{} // neither settled nor lost
 	settlers map[proto.TopicPartition]*settler
-	// of topics, also of partitions that are not leased from any more
+	// Topic names, including those of partitions that are no longer leased from.
 	names map[proto.TopicPartition]string
 	ids   map[partKey][16]byte
 }
@@ -63,7 +65,8 @@ func (l *leasing) lease(p *queuePart) {
 	l.put(p)
 }
 
-// unlease takes a partition off; what waits of it is given back, what is worked on stays.
+// unlease removes a partition. Its prefetched messages are released, and those in progress are
+// kept.
 func (l *leasing) unlease(p *queuePart) {
 	if slices.Contains(l.add, readPartition(p)) {
 		delete(l.resumes, p) // the broker was never asked
@@ -74,15 +77,15 @@ func (l *leasing) unlease(p *queuePart) {
 	})
 }
 
-// stop takes every partition off and gives back what waits. In this order: what is given back first
-// might be leased to this member again, with credit that it has left, and would count as delivered
-// when the subscription ends.
+// stop removes all partitions and then releases the prefetched messages. The order matters: a
+// message released first could be leased to this member again with leftover credit, and would count
+// as delivered when the subscription ends.
 func (l *leasing) stop() {
 	l.take(slices.Collect(maps.Values(l.parts))...)
 	l.giveBack(func(*QueueMessage) bool { return true })
 }
 
-// giveBack releases messages that wait here.
+// giveBack releases the prefetched messages that match which.
 func (l *leasing) giveBack(which func(*QueueMessage) bool) {
 	for m := range l.held {
 		if m.begun.IsZero() && which(m) {
@@ -91,8 +94,7 @@ func (l *leasing) giveBack(which func(*QueueMessage) bool) {
 	}
 }
 
-// release gives a message back as if it had not been delivered; false when it is acknowledged
-// already.
+// release returns a message to the broker as if it had not been delivered.
 func (l *leasing) release(m *QueueMessage) {
 	if m.settled {
 		return
@@ -104,7 +106,7 @@ func (l *leasing) release(m *QueueMessage) {
 	l.drop(m)
 }
 
-// drop takes a message off those that are held: the broker may lease another.
+// drop removes a message from the held set, so that the broker may lease another.
 func (l *leasing) drop(m *QueueMessage) {
 	if _, ok := l.held[m]; ok {
 		delete(l.held, m)
@@ -112,8 +114,8 @@ func (l *leasing) drop(m *QueueMessage) {
 	}
 }
 
-// credit is what the broker is given with the next LEASE: pieces that are worth a frame, or
-// whatever there is when somebody has nothing to do.
+// credit returns the credit to grant with the next LEASE: an amount large enough to justify a
+// frame, or all that is available if a worker is idle.
 func (l *leasing) credit() int {
 	p := &l.consumer.pace
 	owed := p.credit - l.open - len(l.held)
@@ -181,11 +183,11 @@ func (l *leasing) response(payload []byte) (uint64, []proto.PartitionError, erro
 	return r.Subscription, r.Errors, err
 }
 
-// added goes on with what the last connection has left behind of a partition.
+// added resumes a partition's leftovers from the previous connection.
 func (l *leasing) added(a readPartition, refusal error) {
 	p := a.(*queuePart)
 	if refusal == nil && (p.subscription == &l.subscription || l.consumer.parts[p.key()] != p) {
-		// else another broker leads it by now, and gets what was left behind
+		// Otherwise the leader has changed, and the new leader gets the leftovers.
 		l.resume(p.topicPartition())
 	}
 	delete(l.resumes, p)
@@ -194,12 +196,11 @@ func (l *leasing) added(a readPartition, refusal error) {
 	}
 }
 
-// push takes what the broker leases.
+// push handles a LEASED frame.
 func (l *leasing) push(payload []byte) {
 	var d proto.LeasedPush
 	if err := d.Decode(payload); err != nil {
-		// of a broker whose pushes cannot be read nothing is kept; the connection's own checks end
-		// it
+		// Ignore a push that cannot be decoded. The connection's own checks will close it.
 		return
 	}
 	tp := proto.TopicPartition{TopicID: d.TopicID, Partition: d.Partition}
@@ -223,7 +224,7 @@ func (l *leasing) push(payload []byte) {
 	q.mu.Lock()
 	name := l.names[tp]
 	q.mu.Unlock()
-	messages, others := unpack(&d, name, q.decompress) // decompressing takes its time
+	messages, others := unpack(&d, name, q.decompress) // decompression is slow
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i := range d.Leases {
@@ -242,7 +243,7 @@ func (l *leasing) push(payload []byte) {
 	for _, m := range messages {
 		m.consumer, m.lease, m.extendAt, m.until = q, l, now.Add(timeout/2), now.Add(timeout)
 		m.AckTimeout, l.held[m] = timeout, struct{}{}
-		if l.parts[tp] == nil || q.closed { // taken off while this was under way
+		if l.parts[tp] == nil || q.closed { // removed while this push was in flight
 			l.release(m)
 		} else {
 			q.ready = append(q.ready, m)
@@ -255,8 +256,9 @@ func (l *leasing) push(payload []byte) {
 	l.change()
 }
 
-// unpack makes messages of the records that a push leases, and outcomes for those that are in none
-// of its batches: what compaction has taken out is done, and what is damaged is given back.
+// unpack decodes the leased records of a push into messages. It also returns outcomes for leased
+// offsets that are in none of the batches: records removed by compaction are acknowledged, and
+// corrupt ones are given back.
 func unpack(d *proto.LeasedPush, topic string,
 	decompress decompressor) (messages []*QueueMessage, others []QueueOutcome) {
 	ranges := d.Leases
@@ -315,8 +317,8 @@ func unpack(d *proto.LeasedPush, topic string,
 	return messages, others
 }
 
-// retire leases nothing more: what waits is given back, and it ends when what is worked on is
-// settled.
+// retire stops leasing and releases the prefetched messages. The subscription ends once the
+// messages in progress are settled.
 func (l *leasing) retire() {
 	if l.ended || l.retired {
 		return
@@ -329,7 +331,7 @@ func (l *leasing) retire() {
 	l.idle()
 }
 
-// idle ends a retired one at the broker, when nothing is held and nothing on its way.
+// idle closes a retired subscription at the broker once nothing is held or in flight.
 func (l *leasing) idle() {
 	if l.consumer.closed {
 		l.consumer.signal() // for awaitRemovals
@@ -345,8 +347,8 @@ func (l *leasing) idle() {
 	l.close()
 }
 
-// over lets what is held go on over the next connection, unless the consumer ends: then the broker
-// has taken it back.
+// over carries the held messages over to the next connection. If the consumer is closing, they are
+// lost instead, because the broker has reclaimed them.
 func (l *leasing) over(err error) {
 	q := l.consumer
 	delete(q.all, l)
@@ -360,14 +362,14 @@ func (l *leasing) over(err error) {
 	q.signal()
 }
 
-// loseAll is for messages that the broker has taken back by itself.
+// loseAll marks messages as lost after the broker has reclaimed their leases.
 func (l *leasing) loseAll(err error, which func(*QueueMessage) bool) {
 	for m := range l.held {
 		if m.settled || !which(m) {
 			continue
 		}
 		delete(l.held, m)
-		m.settled = m.begun.IsZero() // nobody has seen it
+		m.settled = m.begun.IsZero() // the application never saw it
 		m.lose(ErrLeaseLost.Errorf("the broker revoked the lease: %v", err))
 	}
 }

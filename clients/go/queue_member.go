@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The part of a QueueConsumer that runs in the background: membership, partitions that come and go,
-// and leases that are extended.
+// This file holds a QueueConsumer's background work: membership, assignment changes and lease
+// extension.
 
 // belong keeps the member in its group until Close.
 func (q *QueueConsumer) belong() {
@@ -28,7 +28,7 @@ func (q *QueueConsumer) belong() {
 		case q.ctx.Err() != nil:
 			return
 		case memberOver(err):
-			// what was begun may still be settled: it is leased to the id that the member had
+			// Started jobs can still be settled, because they are leased to the old member ID.
 			q.loseAll()
 			continue
 		case err != nil && !memberMayGoOn(err):
@@ -47,9 +47,9 @@ func (q *QueueConsumer) belong() {
 	}
 }
 
-// join asks the coordinator to take the member in. An attempt that nobody answered may have been
-// heard: the next one is under the same id, and Close lets it end, for who leaves has to know its
-// epoch.
+// join asks the coordinator to add the member. An attempt without a response may still have
+// succeeded, so the retry uses the same ID. Close lets the attempt finish, because leaving requires
+// the member's epoch.
 func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
 	ctx, cancel := context.WithTimeout(q.joining, q.config.session)
 	defer cancel()
@@ -72,7 +72,7 @@ func (q *QueueConsumer) join() (*proto.GroupAssignment, error) {
 	return &answer.Assignment, nil
 }
 
-// live sends signs of life and applies assignments until the membership is over.
+// live sends heartbeats and applies assignments until the membership ends.
 func (q *QueueConsumer) live(first *proto.GroupAssignment) error {
 	q.apply(first)
 	applied, heard := first.Version, time.Now()
@@ -141,7 +141,7 @@ func (q *QueueConsumer) apply(a *proto.GroupAssignment) {
 	}
 }
 
-// drop takes a partition off.
+// drop stops leasing from a partition.
 func (q *QueueConsumer) drop(p *queuePart) {
 	delete(q.parts, p.key())
 	if s := p.subscription; s != nil {
@@ -149,7 +149,8 @@ func (q *QueueConsumer) drop(p *queuePart) {
 	}
 }
 
-// loseAll is for a member that was removed: what waits is given back, what was begun goes on.
+// loseAll handles the member's removal from the group. Prefetched messages are released, and
+// started ones continue.
 func (q *QueueConsumer) loseAll() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -162,7 +163,7 @@ func (q *QueueConsumer) loseAll() {
 	}
 }
 
-// leaseLasts notes how long leases last. It is called with the lock held.
+// leaseLasts records the lease duration. The caller must hold the lock.
 func (q *QueueConsumer) leaseLasts(timeout time.Duration) {
 	if q.timeout == 0 || timeout < q.timeout {
 		q.timeout = timeout
@@ -173,8 +174,8 @@ func (q *QueueConsumer) leaseLasts(timeout time.Duration) {
 	}
 }
 
-// extend keeps leases from running out while messages are worked on. Those that wait here for half
-// of their lease are given back: somebody else may have time.
+// extend renews the leases of messages in progress. A prefetched message that has waited for half
+// of its lease is released, since another worker may be free.
 func (q *QueueConsumer) extend() {
 	for {
 		q.mu.Lock()
@@ -209,7 +210,7 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 				l.drop(m)
 			case m.begun.IsZero():
 				l.release(m)
-			case now.Sub(m.begun) >= q.config.handleMax: // it is over with its lease
+			case now.Sub(m.begun) >= q.config.handleMax: // let its lease expire
 				m.extendAt = m.until
 				time.AfterFunc(m.until.Sub(now), func() { q.overdue(m) })
 			default:
@@ -222,8 +223,8 @@ func (q *QueueConsumer) extendAll(now time.Time) {
 	}
 }
 
-// overdue ends a message that is worked on for too long: its lease is over, and somebody else has
-// it.
+// overdue abandons a message that has been processed for too long. Its lease has expired, and it
+// goes to another worker.
 func (q *QueueConsumer) overdue(m *QueueMessage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

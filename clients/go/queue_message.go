@@ -28,12 +28,12 @@ type QueueMessage struct {
 	lease     *leasing
 	extendAt  time.Time    // when its lease is extended next
 	until     time.Time    // when its lease is over, unless it is extended
-	extended  bool         // an extension was put on the list
+	extended  bool         // an extension has been queued
 	abandoned bool         // its lease is no longer extended
-	adrift    bool         // its connection has ended: what it waits for is in the consumer's adrift
-	begun     time.Time    // when it was handed out; zero while it waits here
+	adrift    bool         // its connection ended; see the consumer's adrift
+	begun     time.Time    // when it was handed out; zero while prefetched
 	settled   bool         // an outcome was given
-	unsent    error        // why a Nack or Snooze was not sent; then the message is not acknowledged by itself
+	unsent    error        // why a Nack or Snooze was not sent; prevents the automatic ack
 	final     QueueOutcome // that outcome
 	lost      error        // why the lease is over; nil while it is not
 	ended     func(error)
@@ -100,7 +100,7 @@ func (m *QueueMessage) Lost() error {
 	return m.lost
 }
 
-// settle sends an outcome on its way.
+// settle queues an outcome to be sent.
 func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	reason string) *QueueOutcome {
 	q := m.consumer
@@ -142,21 +142,22 @@ func (m *QueueMessage) settle(outcome proto.Settlement, delay time.Duration,
 	} else {
 		m.lease.settle(proto.TopicPartition{TopicID: m.lease.topic(m), Partition: m.Partition}, s)
 	}
-	if m.settled { // behind the outcome: what is given back is leased before what is newer
+	if m.settled { // after the outcome, so a released job is leased before newer ones
 		q.pace.handled(m, time.Since(m.begun))
 		m.lease.drop(m)
 	}
 	return s
 }
 
-// What the broker allows; it would refuse the outcomes of other messages together with one outside.
+// The broker's limits. One outcome outside them would make it reject the other outcomes in the same
+// request too.
 const (
 	nackDelayMax    = proto.NackDelayMsMax * time.Millisecond
 	leaseTimeoutMin = proto.LeaseTimeoutMsMin * time.Millisecond
 	leaseTimeoutMax = proto.LeaseTimeoutMsMax * time.Millisecond
 )
 
-// delayFault says what is wrong with the time of an outcome; nil when nothing is.
+// delayFault returns an error if d is not a valid duration for the outcome.
 func delayFault(outcome proto.Settlement, d time.Duration) error {
 	switch {
 	case outcome == proto.SettlementNack && (d < 0 || d > nackDelayMax):
@@ -173,12 +174,12 @@ func delayFault(outcome proto.Settlement, d time.Duration) error {
 	return nil
 }
 
-// millis are whole milliseconds: a delay that is not 0 stays one.
+// millis converts d to whole milliseconds. A nonzero delay never becomes zero.
 func millis(d time.Duration) uint32 {
 	return uint32(min(max((d+time.Millisecond-1)/time.Millisecond, 0), 1<<32-1))
 }
 
-// cut shortens a text to bytes, and leaves out the half of a character at its end.
+// cut truncates text to the given number of bytes without splitting a character.
 func cut(text string, bytes int) string {
 	if len(text) <= bytes {
 		return text
@@ -189,8 +190,8 @@ func cut(text string, bytes int) string {
 	return text[:bytes]
 }
 
-// lose ends the lease of a message from outside, and has that told unless nobody has been handed
-// it. It is called with the consumer's lock held.
+// lose marks a message's lease as lost, and reports that if the message was handed out. The caller
+// must hold the consumer's lock.
 func (m *QueueMessage) lose(err error) {
 	if m.lost != nil {
 		return
@@ -210,21 +211,21 @@ type Settling = QueueOutcome
 // QueueOutcome tracks an ack, nack or other outcome that is being sent to the broker.
 type QueueOutcome struct {
 	consumer *QueueConsumer
-	message  *QueueMessage // nil for records that nobody was handed
+	message  *QueueMessage // nil for records that were never handed out
 	base     int64
 	next     int64
 	attempt  uint32
 	outcome  proto.Settlement
 	delay    uint32 // milliseconds
 	reason   string
-	alone    bool // a request with others was refused: it is sent again, as the only range
-	// an extension over another connection than the one that leased the message
+	alone    bool // resend on its own, after a combined request was rejected
+	// An extension sent over a different connection from the one that leased the message.
 	resumes bool
-	again   error       // why it is sent once more; it may have reached the broker before
+	again   error       // why it is resent; it may have reached the broker already
 	traced  func(error) // nil without a Tracer
 	over    bool
 	err     error
-	done    chan struct{} // made by who waits
+	done    chan struct{} // created by the first waiter
 }
 
 // Wait blocks until the outcome is durable on the broker. [ErrLeaseLost] means that the lease had
@@ -251,7 +252,7 @@ func (s *QueueOutcome) Wait(ctx context.Context) error {
 	}
 }
 
-// finish tells what became of it. It is called with the consumer's lock held.
+// finish reports the outcome's result. The caller must hold the consumer's lock.
 func (s *QueueOutcome) finish(err error) {
 	if s.over {
 		return

@@ -9,11 +9,11 @@ import (
 // A QueueOption configures [Client.NewQueueConsumer].
 type QueueOption func(*queueConfig)
 
-// queueConfig is what the options change.
+// queueConfig holds the QueueConsumer options.
 type queueConfig struct {
 	memberConfig
 	concurrency int
-	prefetch    int // 0: by the pace
+	prefetch    int // 0 means adaptive; see pace
 	ackTimeout  time.Duration
 	handleMax   time.Duration
 	start       Start
@@ -115,7 +115,7 @@ func QueueOnError(f func(*QueueMessage, error)) QueueOption {
 	return func(c *queueConfig) { c.onError = f }
 }
 
-// validate reports every fault at once.
+// validate reports all invalid options at once.
 func (c *queueConfig) validate(group string) error {
 	faults := c.memberConfig.faults(group, "Queue")
 	for _, n := range []struct {

@@ -3,32 +3,32 @@ package pulsemq
 import "time"
 
 const (
-	// paceAhead is for how long a message may wait here while another member may be idle: as many
-	// are leased ahead as are handled in that time.
+	// paceAhead is the amount of work to prefetch, measured in processing time. It bounds how long
+	// a message waits here while another worker may be idle.
 	paceAhead = 100 * time.Millisecond
 
-	// paceAfter is how many messages are leased one by one first. One that kills the process then
-	// takes few others along, each time that the process is started again.
+	// paceAfter is the number of messages leased one at a time before prefetching starts. A message
+	// that crashes the process then affects few others on each restart.
 	paceAfter = 32
 
-	// paceMax and paceBytesMax bound what is leased ahead.
+	// paceMax and paceBytesMax limit the prefetch.
 	paceMax      = 8192
 	paceBytesMax = 32 << 20
 )
 
-// pace decides how many messages a broker leases to a queue consumer at a time: those that are
-// worked on, and without QueuePrefetch as many more as it handles in paceAhead. It is guarded by
-// the consumer's lock.
+// pace decides how many messages a broker leases to a queue consumer at a time: those in progress
+// plus, unless QueuePrefetch is set, as many as it can process in paceAhead. The consumer's lock
+// guards it.
 type pace struct {
 	fixed  int // QueuePrefetch; 0 when there is none
-	least  int // as many as are worked on at a time
+	least  int // the number of messages processed concurrently
 	credit int
 	seen   int
-	// messages handled in busy, the latest paceAhead of handling or less; older ones count half and
-	// half again
+	// Messages processed during busy, which covers at most the last paceAhead of processing. The
+	// weight of older messages is halved repeatedly.
 	recent float64
 	busy   float64 // nanoseconds
-	bytes  float64 // of a message; a moving average
+	bytes  float64 // moving average of the message size
 }
 
 func newPace(c *queueConfig) pace {
@@ -39,9 +39,9 @@ func newPace(c *queueConfig) pace {
 	return p
 }
 
-// handled takes how long a message took. The credit doubles with each round of quick ones, up to
-// what is wanted. One message that had to wait for a processor among thousands of quick ones makes
-// no difference: the time counts, not the messages.
+// handled records a message's processing time. Credit doubles with each round of fast messages, up
+// to the target. The estimate is based on total time, so one message that waited for a CPU among
+// thousands of fast ones makes no difference.
 func (p *pace) handled(m *QueueMessage, took time.Duration) {
 	const weight = 1.0 / 8
 	p.seen++
@@ -51,7 +51,8 @@ func (p *pace) handled(m *QueueMessage, took time.Duration) {
 	}
 	p.bytes += (float64(len(m.Key)+len(m.Value)) - p.bytes) * weight
 	if p.fixed > 0 || p.seen <= paceAfter || m.Last {
-		// were it killed, what waits here on its last delivery would be dead
+		// If the process crashed, prefetched messages on their final attempt would be
+		// dead-lettered.
 		return
 	}
 	if want := p.least + p.ahead(); p.credit < want {
@@ -61,7 +62,7 @@ func (p *pace) handled(m *QueueMessage, took time.Duration) {
 	}
 }
 
-// ahead is how many messages are handled in paceAhead.
+// ahead returns the number of messages processed in paceAhead.
 func (p *pace) ahead() int {
 	if p.seen == 0 {
 		return 0
@@ -70,23 +71,23 @@ func (p *pace) ahead() int {
 		paceBytesMax/max(p.bytes, 1)))
 }
 
-// calm begins anew: those who handle are busy for longer than they were.
+// calm resets the estimate when handlers have become slower.
 func (p *pace) calm() {
 	if p.fixed == 0 {
 		p.credit, p.recent, p.busy = p.least, 1, float64(paceAhead)
 	}
 }
 
-// atLeast lets a program have so many messages at a time.
+// atLeast lets the application hold at least n messages at a time.
 func (p *pace) atLeast(n int) {
 	if p.least = max(p.least, n); p.fixed == 0 {
 		p.credit = max(p.credit, p.least)
 	}
 }
 
-// rest gives back what waits here when everybody has been busy for a while: others may be idle.
-// Credit that the broker still has is not given anew, so that what comes back because of it soon
-// ends. It is called with the lock held.
+// rest releases prefetched messages when all handlers have been busy for a while, since other
+// workers may be idle. The broker's outstanding credit is not renewed, so the redeliveries that it
+// causes soon stop. The caller must hold the lock.
 func (q *QueueConsumer) rest(now time.Time) {
 	if q.pace.fixed > 0 || q.polls > 0 || q.polled.IsZero() || now.Sub(q.polled) < paceAhead {
 		return

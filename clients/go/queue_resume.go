@@ -8,14 +8,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// When a connection ends the broker takes back what it has leased over it, and gives it to whoever
-// is there. What nobody has had since is still this consumer's: over the next connection it first
-// sends the outcomes that the last one took along, and an extension for each message that it works
-// on, or that waits here. Only then it gives credit, so that none of them comes again as another
-// delivery. The same goes for one partition whose leader changes.
+// When a connection ends, the broker reclaims the messages leased over it and offers them to any
+// worker. A message that has not been leased again still belongs to this consumer. On the next
+// connection, the consumer first resends the outcomes that were lost, and an extension for each
+// message that is in progress or prefetched. Only then does it grant credit, so that none of them
+// is redelivered. The same applies to a single partition whose leader changes.
 
-// part takes along what a subscription leaves behind whose connection has ended. It is called with
-// the lock held.
+// part saves the state of a subscription whose connection has ended, to be resumed later. The
+// caller must hold the lock.
 func (l *leasing) part(err error) {
 	l.setHeldAdrift(func(*QueueMessage) bool { return true })
 	for _, t := range l.settlers {
@@ -24,8 +24,8 @@ func (l *leasing) part(err error) {
 	}
 }
 
-// leaderChanged takes along what a subscription has of a partition that its broker leads no longer;
-// sent are outcomes that were refused for it. It is called with the lock held.
+// leaderChanged saves a subscription's state for a partition that its broker no longer leads. sent
+// holds the outcomes that were rejected for that reason. The caller must hold the lock.
 func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, err error) {
 	l.setHeldAdrift(func(m *QueueMessage) bool {
 		return m.Partition == tp.Partition && l.topic(m) == tp.TopicID
@@ -34,7 +34,7 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 		t.setAdrift(sent, err)
 	}
 	switch p := l.consumer.parts[partKey{l.names[tp], tp.Partition}]; {
-	case p == nil || p.subscription == nil: // the next subscription goes on with them
+	case p == nil || p.subscription == nil: // the next subscription resumes them
 	case p.subscription == &l.subscription:
 		l.take(p)
 		p.refused(err)
@@ -44,7 +44,7 @@ func (l *leasing) leaderChanged(tp proto.TopicPartition, sent []*QueueOutcome, e
 	l.change()
 }
 
-// setHeldAdrift has messages without an outcome extended by the next subscription.
+// setHeldAdrift arranges for the next subscription to extend the messages that have no outcome.
 func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 	q := l.consumer
 	for m := range l.held {
@@ -63,8 +63,8 @@ func (l *leasing) setHeldAdrift(which func(*QueueMessage) bool) {
 	q.ready = slices.DeleteFunc(q.ready, func(m *QueueMessage) bool { return m.adrift })
 }
 
-// setAdrift has the next subscription send the outcomes that wait, and those that were sent in
-// vain.
+// setAdrift arranges for the next subscription to send the queued outcomes and those whose request
+// failed.
 func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 	all := slices.Concat(sent, t.waiting)
 	t.waiting = nil
@@ -77,7 +77,7 @@ func (t *settler) setAdrift(sent []*QueueOutcome, err error) {
 			s.finish(err)
 			continue
 		case s.outcome == proto.SettlementExtend && !s.resumes:
-			s.message = nil // it is not lost for that: the next subscription extends it
+			s.message = nil // not lost: the next subscription extends it
 			s.finish(err)
 			continue
 		case s.resumes && s.message.settled:
@@ -97,8 +97,7 @@ func (q *QueueConsumer) setAdrift(tp proto.TopicPartition, s *QueueOutcome) {
 	q.adrift[tp] = append(q.adrift[tp], s)
 }
 
-// resume goes on with what the last connection has left behind of a partition. It is called with
-// the lock held.
+// resume sends a partition's leftovers from the previous connection. The caller must hold the lock.
 func (l *leasing) resume(tp proto.TopicPartition) {
 	q := l.consumer
 	list := q.adrift[tp]
@@ -115,14 +114,14 @@ func (l *leasing) resume(tp proto.TopicPartition) {
 	}
 }
 
-// resumed takes what the broker says of a message that was to go on.
+// resumed handles the broker's response for a resumed message.
 func (l *leasing) resumed(m *QueueMessage, err error) {
 	l.resuming--
 	q := l.consumer
 	switch {
 	case m.settled || m.lost != nil:
 	case err != nil:
-		m.settled = m.begun.IsZero() // nobody has seen it
+		m.settled = m.begun.IsZero() // the application never saw it
 		m.lose(err)
 	default:
 		l.held[m] = struct{}{}
@@ -135,8 +134,8 @@ func (l *leasing) resumed(m *QueueMessage, err error) {
 	l.change()
 }
 
-// forgetAdrift gives up what no connection has come for in time, or all of it. It is called with
-// the lock held.
+// forgetAdrift fails the leftovers for which no connection came in time, or all of them if all is
+// set. The caller must hold the lock.
 func (q *QueueConsumer) forgetAdrift(now time.Time, all bool) {
 	for tp, list := range q.adrift {
 		var left []*QueueOutcome

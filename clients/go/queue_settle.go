@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// settleRangesMax is how many ranges one SETTLE has at most, settleReasonBytesMax how long a
-	// reason is.
+	// settleRangesMax limits the ranges in one SETTLE, and settleReasonBytesMax the length of a
+	// reason.
 	settleRangesMax      = 1024
 	settleReasonBytesMax = 1024
 )
 
-// settler sends the outcomes of one partition's messages: one SETTLE at a time, with all that have
-// gathered since the last. Everything is guarded by the consumer's lock.
+// settler sends the outcomes for one partition. One SETTLE is in flight at a time, and carries the
+// outcomes queued since the previous one. The consumer's lock guards all fields.
 type settler struct {
 	leasing  *leasing
 	place    proto.TopicPartition
@@ -27,7 +27,7 @@ type settler struct {
 	failures int
 }
 
-// settle puts an outcome on the list.
+// settle queues an outcome.
 func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 	if s.message != nil && s.message.adrift {
 		l.consumer.setAdrift(tp, s)
@@ -46,7 +46,7 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 		switch {
 		case s.outcome == proto.SettlementExtend:
 			m.extended = true
-		case m.extended: // looked for only where there can be one: many outcomes may wait
+		case m.extended: // search only if needed: the list may be long
 			t.outdo(m)
 		}
 	}
@@ -54,7 +54,7 @@ func (l *leasing) settle(tp proto.TopicPartition, s *QueueOutcome) {
 	t.send()
 }
 
-// outdo takes extensions of a message off the list that wait: it has an outcome now.
+// outdo removes a message's queued extensions, now that it has an outcome.
 func (t *settler) outdo(m *QueueMessage) {
 	t.waiting = slices.DeleteFunc(t.waiting, func(s *QueueOutcome) bool {
 		if s.message != m {
@@ -65,7 +65,7 @@ func (t *settler) outdo(m *QueueMessage) {
 	})
 }
 
-// send sends what waits, as ranges, unless something is on its way.
+// send sends the queued outcomes as ranges, unless a request is in flight.
 func (t *settler) send() {
 	l := t.leasing
 	if len(t.sent) > 0 || len(t.waiting) == 0 || l.ended {
@@ -87,7 +87,8 @@ func (t *settler) send() {
 	m := &proto.SettleRequest{Group: l.consumer.group, MemberID: l.member, TopicID: t.place.TopicID,
 		Partition: t.place.Partition}
 	n := 0
-	// extended twice, or extended after another outcome: one range in a request speaks of a message
+	// A message may appear in only one range per request, but it can be extended twice, or extended
+	// after another outcome.
 	var again []*QueueOutcome
 	for ; n < len(t.waiting); n++ {
 		s := t.waiting[n]
@@ -117,13 +118,13 @@ func (t *settler) send() {
 	}
 }
 
-// follows says whether an outcome can share a range.
+// follows reports whether the outcome can be merged into range r.
 func (s *QueueOutcome) follows(r *proto.SettledRange) bool {
 	return s.base == r.NextOffset && s.attempt == r.Attempt && s.outcome == r.Outcome &&
 		s.delay == r.DelayMs && s.reason == r.Reason
 }
 
-// answered tells each outcome what became of it.
+// answered handles a SETTLE response and reports each outcome's result.
 func (t *settler) answered(request *proto.SettleRequest, payload []byte, err error) {
 	apart := len(request.Ranges) > 1 &&
 		(errors.Is(err, ErrInvalidTimeout) || errors.Is(err, ErrInvalidRequest))
@@ -144,7 +145,7 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 	switch {
 	case err == nil:
 		t.failures = 0
-		i := 0 // both are in the order of their offsets
+		i := 0 // both lists are sorted by offset
 		for _, s := range sent {
 			for s.base >= request.Ranges[i].NextOffset {
 				i++
@@ -165,7 +166,7 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 		return
 	case errors.Is(err, ErrNotLeader) && !q.closed && !l.retired:
 		l.leaderChanged(t.place, sent, err)
-	case apart: // nothing was done because of one of them: only that one is to fail
+	case apart: // one outcome caused the rejection; only that one should fail
 		for _, s := range sent {
 			s.alone = true
 		}
@@ -179,7 +180,7 @@ func (t *settler) answered(request *proto.SettleRequest, payload []byte, err err
 	l.idle()
 }
 
-// fail ends what waits and what is on its way.
+// fail fails all queued and in-flight outcomes.
 func (t *settler) fail(err error) {
 	all := append(t.sent, t.waiting...)
 	t.sent, t.waiting = nil, nil
@@ -193,8 +194,8 @@ func (t *settler) fail(err error) {
 // its offset.
 var ErrNoDeadLetterTopic = errors.New("pulsemq: the job failed permanently, and no dead-letter topic is configured (dead.letter.topic)")
 
-// deadInPlace has the program told that a message is dead, and the log of its client once for each
-// topic. It is called with the lock held.
+// deadInPlace reports to the application that a message has failed permanently, and logs a warning
+// once per topic. The caller must hold the lock.
 func (q *QueueConsumer) deadInPlace(m *QueueMessage) {
 	q.report(m, ErrNoDeadLetterTopic)
 	if q.warned[m.Topic] {

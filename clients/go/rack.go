@@ -16,7 +16,7 @@ const followerPause = 5 * time.Second
 // leader while the follower is down or lagging.
 func ConsumerRack(rack string) ConsumerOption { return func(c *consumerConfig) { c.rack = rack } }
 
-// source is subscriber.leader, or the follower that stands in for the leader.
+// source is like subscriber.leader, but may return a follower to read from instead.
 func (p *part) source(now time.Time) (*conn.Conn, cluster.Partition) {
 	k := p.consumer
 	if p.follower = p.nearFollower(now); p.follower == 0 {
@@ -26,8 +26,9 @@ func (p *part) source(now time.Time) (*conn.Conn, cluster.Partition) {
 		cluster.Partition{Leader: p.follower, LeaderEpoch: proto.LeaderEpochAnyReplica}
 }
 
-// nearFollower is the follower to read from; 0: none. Who stops at the end that the leader has
-// named, and waits for nothing, reads the rest there once it has all that the follower had.
+// nearFollower returns the follower to read from, or 0 for none. A consumer that stops at the
+// leader's end offset doesn't wait for the follower to catch up: it reads what the follower has and
+// then the rest from the leader.
 func (p *part) nearFollower(now time.Time) uint32 {
 	k := p.consumer
 	if k.config.rack == "" || now.Before(p.leaderUntil) ||
@@ -41,7 +42,8 @@ func (p *part) nearFollower(now time.Time) uint32 {
 	return k.client.cluster.FollowerIn(k.config.rack, t.Partitions[p.number])
 }
 
-// leaveFollower turns to the leader after a failure; false when that was the leader's.
+// leaveFollower switches to the leader after a failure. It returns false if the leader itself
+// failed.
 func (p *part) leaveFollower() bool {
 	if p.follower == 0 {
 		return false
@@ -50,8 +52,8 @@ func (p *part) leaveFollower() bool {
 	return true
 }
 
-// returnToFollower ends a subscription at the leader when the follower is worth another try. It
-// says when that is, if it is later.
+// returnToFollower ends a subscription at the leader when it is time to retry the follower. If that
+// time is still ahead, it returns it.
 func (p *part) returnToFollower(now time.Time) time.Time {
 	if p.subscription != nil && p.follower == 0 && p.nearFollower(now) != 0 {
 		p.unsubscribe()

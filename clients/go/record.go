@@ -41,7 +41,7 @@ func (r *Record) Clone() Record {
 	return c
 }
 
-// clone keeps null and empty apart.
+// clone copies b, preserving the difference between nil and empty.
 func clone(b []byte) []byte {
 	if b == nil {
 		return nil

@@ -30,8 +30,8 @@ func (e *ReplyError) Error() string { return "pulsemq: the request failed: " + e
 type Requester struct {
 	producer *Producer
 	consumer *Consumer
-	topic    string        // of the replies
-	ended    chan struct{} // closed when no replies are read any more, with err
+	topic    string        // the reply topic
+	ended    chan struct{} // closed when reading replies has stopped; see err
 	err      error
 
 	mu    sync.Mutex
@@ -106,7 +106,8 @@ func (r *Requester) Request(ctx context.Context, m *Message) (Record, error) {
 	case <-r.ended:
 		return Record{}, r.err
 	case <-ctx.Done():
-		// Not known earlier: a second try of this very request is a duplicate too.
+		// This cannot be detected earlier, because a retry of this same request is also a
+		// duplicate.
 		if sent.Duplicate && m.ID != "" {
 			return Record{}, fmt.Errorf("pulsemq: no reply: topic %q dropped the request as a duplicate of an earlier message with ID %q: %w",
 				m.Topic, m.ID, ctx.Err())

@@ -40,7 +40,7 @@ func (p *Producer) Responder(respond func(context.Context, *Record) ([]byte, err
 		}
 		switch {
 		case err != nil && work.Err() != nil:
-			return ctx.Err() // nil: nobody waits any more; else another member is to answer
+			return ctx.Err() // nil if the requester gave up; otherwise another member replies
 		case err == nil && errors.As(failure, new(*rejection)):
 			return failure
 		}
@@ -48,7 +48,7 @@ func (p *Producer) Responder(respond func(context.Context, *Record) ([]byte, err
 	}
 }
 
-// sendReply does not have the work repeated for a reply that would be refused again.
+// sendReply sends a reply. The request is not retried if its reply would be rejected again.
 func (p *Producer) sendReply(ctx context.Context, m *Message, to reply.Address,
 	failure error) error {
 	if to.Partition != reply.AnyPartition {

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// reusePayloadBytesMin is the size from which the room of an answer is worth keeping.
+	// reusePayloadBytesMin is the smallest response buffer worth keeping.
 	reusePayloadBytesMin = 16 << 10
 
-	// reusePayloadBytesStep is what the room of answers is rounded up to, so that it fits the next
-	// one of about the size.
+	// reusePayloadBytesStep is the multiple that response buffers are rounded up to, so that they
+	// fit later responses of similar size.
 	reusePayloadBytesStep = 64 << 10
 
-	// reuseSlabsMax and reuseSlabRecordsMax bound the records that are kept for another turn: a
-	// turn takes one slab, and a partition keeps one for as long as it has been returned in part.
+	// reuseSlabsMax and reuseSlabRecordsMax limit the slabs kept for reuse. Each turn takes one
+	// slab, and a partition keeps one while its item is only partly returned.
 	reuseSlabsMax       = 4
 	reuseSlabRecordsMax = 1 << 16
 )
@@ -25,12 +25,12 @@ const (
 type slab struct {
 	records []Record
 	headers []Header
-	shared  proto.RecordIterator    // of batches whose records lie in the payload
-	own     []*proto.RecordIterator // of compressed ones, which hold the records' bytes
-	used    int                     // of own
+	shared  proto.RecordIterator    // for batches whose records point into the payload
+	own     []*proto.RecordIterator // for compressed batches; each owns its records' bytes
+	used    int                     // iterators of own in use
 }
 
-// begin makes room for records; what lay there before is written over.
+// begin makes room for count records, overwriting the previous ones.
 func (s *slab) begin(count int) []Record {
 	if cap(s.records) < count {
 		s.records = make([]Record, 0, count)
@@ -39,8 +39,8 @@ func (s *slab) begin(count int) []Record {
 	return s.records[:0]
 }
 
-// iterator walks over a batch. Each compressed one has an iterator of its own: the records keep its
-// buffer.
+// iterator returns an iterator for a batch. Each compressed batch gets its own, because the records
+// point into its buffer.
 func (s *slab) iterator(b proto.Batch) *proto.RecordIterator {
 	if b.Codec() == proto.CodecNone {
 		return &s.shared
@@ -64,21 +64,20 @@ func (s *slab) takeHeaders(from []proto.Header) []Header {
 	return s.headers[first:len(s.headers):len(s.headers)]
 }
 
-// reuse keeps the memory of records that have been returned, for those that come after the next
-// Poll. A nil one keeps nothing: then records are the application's for good. What is discarded
-// before it was returned is left to the collector. All but buffer and its room is guarded by the
-// consumer's lock.
+// reuse recycles the memory of returned records after the next Poll. A nil reuse keeps nothing, and
+// the application then owns its records permanently. Records discarded before being returned are
+// left to the garbage collector. The consumer's lock guards everything except buffer and its pool.
 type reuse struct {
-	bytesMax int // of all payloads kept
+	bytesMax int // limit on the total size of payloads
 	returned []*item
 	slabs    []*slab
 
 	mu       sync.Mutex
-	payloads [][]byte // the longest kept first
+	payloads [][]byte // oldest first
 	bytes    int
 }
 
-// buffer is room for an answer: what a connection's reader fills.
+// buffer returns a buffer for a connection's reader to read a response into.
 func (r *reuse) buffer(n int) []byte {
 	if n < reusePayloadBytesMin {
 		return make([]byte, n)
@@ -95,7 +94,7 @@ func (r *reuse) buffer(n int) []byte {
 	return make([]byte, n, (n+reusePayloadBytesStep-1)/reusePayloadBytesStep*reusePayloadBytesStep)
 }
 
-// slab is room for the records of an item.
+// slab returns memory for an item's records.
 func (r *reuse) slab() *slab {
 	if r == nil || len(r.slabs) == 0 {
 		return new(slab)
@@ -112,7 +111,7 @@ func (r *reuse) finished(i *item) {
 	}
 }
 
-// keep hands the memory of an item on to its rest, which has been put back.
+// keep transfers an item's memory to its remainder, which has been put back.
 func (r *reuse) keep(of, rest *item) {
 	if r == nil {
 		return
@@ -123,7 +122,7 @@ func (r *reuse) keep(of, rest *item) {
 	}
 }
 
-// recycle takes the memory of what was returned: the application asks for more.
+// recycle reclaims the memory of returned records when the application asks for more.
 func (r *reuse) recycle() {
 	if r == nil {
 		return
@@ -140,8 +139,8 @@ func (r *reuse) recycle() {
 	r.returned = r.returned[:0]
 }
 
-// give keeps room of an answer. The oldest goes when it is too much: it is the one that no answer
-// has fitted for longest.
+// give adds a response buffer to the pool. If the pool is full, it evicts the oldest buffer, which
+// has gone unused the longest.
 func (r *reuse) give(payload []byte) {
 	if cap(payload) < reusePayloadBytesMin || cap(payload) > r.bytesMax {
 		return

@@ -7,23 +7,23 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// deliverPartition is the header that fixes the partition of a scheduled message, which waits in
-// the one partition of its topic's schedule topic. Without it the broker chooses as PartitionByKey
-// does, among the partitions that there are when the message is due.
+// deliverPartition returns the header that pins a scheduled message's destination partition. The
+// message waits in the schedule topic's single partition. Without the header, the broker chooses
+// like PartitionByKey, among the partitions that exist when the message is due.
 func deliverPartition(number uint32) proto.Header {
 	return proto.Header{Key: []byte(proto.HeaderDeliverPartition),
 		Value: strconv.AppendUint(nil, uint64(number), 10)}
 }
 
-// deliverPartitionBytes is more than that header takes.
+// deliverPartitionBytes is an upper bound on that header's size.
 const deliverPartitionBytes = headerBytesExtraMax + len(proto.HeaderDeliverPartition) + 10
 
-// lookupScheduleTopic is where the scheduled messages of a topic are sent.
+// lookupScheduleTopic returns the topic that receives a topic's scheduled messages.
 func (p *Producer) lookupScheduleTopic(ctx context.Context, of *producerTopic) (*producerTopic,
 	error) {
 	t, err := p.lookup(ctx, of.scheduleTopic)
 	if err != nil && len(of.scheduleTopic) <= topicNameBytesMax {
-		if code, _ := proto.CodeOf(err); code == ErrInvalidName { // an older broker's word for it
+		if code, _ := proto.CodeOf(err); code == ErrInvalidName { // how older brokers report this
 			return nil, errNoAttributes
 		}
 	}

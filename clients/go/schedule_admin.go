@@ -163,7 +163,7 @@ func (a *Admin) DescribeScheduled(ctx context.Context, topic string, limit int,
 	return page, nil
 }
 
-// waitingMessages are those of a page, with null and empty as they were sent.
+// waitingMessages converts a page of scheduled messages, keeping null and empty distinct.
 func waitingMessages(topic string, page *proto.DescribeScheduledResponse) (list []Message) {
 	nulls, headers := cmp.Or(page.Nulls, new(proto.ScheduledNulls)), 0
 	among := func(places []uint32, place int) bool {
@@ -210,7 +210,7 @@ func waitingMessage(topic string, from proto.ScheduledMessage) Message {
 	return m
 }
 
-// schedules says whether a topic has a schedule topic, without making one as METADATA would.
+// schedules reports whether a topic has a schedule topic, without creating one as METADATA would.
 func (a *Admin) schedules(ctx context.Context, topic string) (bool, error) {
 	_, err := ask[proto.DescribeTopicResponse](ctx, a,
 		&proto.DescribeTopicRequest{Name: proto.ScheduleTopic(topic)})

@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// scheduler is the one goroutine that moves the queues of a producer or the partitions of a
-// consumer on. Whoever changes one of them puts it on the list and wakes the scheduler; those that
-// wait for a time stand in a heap. There is no goroutine and no timer per message, batch or
-// partition.
+// scheduler is the single goroutine that drives a producer's queues or a consumer's partitions.
+// Code that changes a task adds it to the list and wakes the scheduler. Tasks waiting for a
+// deadline are kept in a heap. There is no goroutine or timer per message, batch or partition.
 type scheduler struct {
 	mu    sync.Mutex
 	dirty []task
@@ -18,21 +17,21 @@ type scheduler struct {
 	done  chan struct{}
 }
 
-// task is what a scheduler moves on.
+// task is a unit of work that a scheduler drives.
 type task interface {
-	// step does whatever is to be done now and says when to look again; zero when something else
-	// has to happen first. It is called by the scheduler alone.
+	// step does the work that is due and returns the time to run again, or zero to wait for an
+	// event. Only the scheduler calls it.
 	step(now time.Time) time.Time
 
 	place() *taskPlace
 }
 
-// taskPlace is where a task stands with its scheduler.
+// taskPlace is a task's scheduling state.
 type taskPlace struct {
 	dirty bool // in the list; guarded by the scheduler's lock
-	// place in the heap plus 1, 0 when not there; of the scheduler's goroutine alone
+	// Heap index plus 1, or 0 if not in the heap. Scheduler goroutine only.
 	heap int
-	at   time.Time // when to look again; of the scheduler's goroutine alone
+	at   time.Time // next run time; scheduler goroutine only
 }
 
 func (p *taskPlace) place() *taskPlace { return p }
@@ -44,7 +43,7 @@ func newScheduler() *scheduler {
 	return s
 }
 
-// look makes the scheduler look at a task soon.
+// look schedules a task to run soon.
 func (s *scheduler) look(t task) {
 	s.mu.Lock()
 	p := t.place()
@@ -112,10 +111,10 @@ func (s *scheduler) run() {
 	}
 }
 
-// taskHeap has the task that has to be looked at first in front.
+// taskHeap is a min-heap of tasks, ordered by next run time.
 type taskHeap []task
 
-// set puts t where its time belongs; a zero time takes it out.
+// set schedules t for the given time. A zero time removes it.
 func (h *taskHeap) set(t task, at time.Time) {
 	p := t.place()
 	if at.IsZero() {

@@ -7,32 +7,32 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A broker takes a batch or refuses it. When it refuses one for what a single record is, the others
-// are not to blame: they are sent again without it. The refusal does not say which record it was,
-// so this is found out, and never by a change of order.
+// A broker accepts or rejects a batch as a whole. If a single record caused the rejection, the
+// others are resent without it. The error does not identify the record, so the client has to work
+// that out, without ever reordering records.
 
-// verdict is what refusals have said about the records of one batch. The pieces that it was cut
-// into share it.
+// verdict holds what rejections have revealed about the records of a batch. The pieces of a split
+// batch share it.
 type verdict struct {
 	timeMin int64 // records of this time, in Unix milliseconds, and later ones are refused
 	noKey   bool  // records without a key are refused
 }
 
-// sift fails those records of a refused batch that no broker of the topic will take, and sends the
-// others again.
+// sift fails the records of a rejected batch that the topic will never accept, and resends the
+// others.
 func (q *queue) sift(b *batch, code proto.Code, err error) {
 	again := b.verdict != nil
 	if !again {
 		b.verdict = &verdict{timeMin: math.MaxInt64}
 	}
-	if b.kind != batchPlain && b.count() > 1 { // only the broker knows whose attributes it refuses
+	if b.kind != batchPlain && b.count() > 1 { // only the broker knows which attributes are invalid
 		q.replace(b, err, b.count()/2, b.count())
 		return
 	}
 	v := b.verdict
 	var bad []bool
 	if code == ErrInvalidTimestamp {
-		// The latest is too late, and whatever is not earlier.
+		// The latest timestamp is too far ahead, and so is any at or after it.
 		v.timeMin = min(v.timeMin, slices.Max(b.times))
 		for _, t := range b.times {
 			bad = append(bad, t >= v.timeMin)
@@ -40,7 +40,7 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 	} else {
 		bad = b.withoutKey()
 		if !slices.Contains(bad, true) {
-			q.giveUp(b, err) // it is not about keys, and so about all of them
+			q.giveUp(b, err) // keys are not the cause, so all records fail
 			return
 		}
 		v.noKey = v.noKey || !slices.Contains(bad, false)
@@ -56,8 +56,8 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 		if n < len(bad) && bad[n] == bad[from] {
 			continue
 		}
-		// What was refused a second time is halved as well: were all of its times different and too
-		// late, it would come back once for each of them.
+		// Also halve a batch that was rejected twice. If its timestamps were all distinct and too
+		// far ahead, it would otherwise be rejected once per record.
 		if half := from + (n-from)/2; again && !bad[from] && half > from {
 			ends, refused = append(ends, half), append(refused, false)
 		}
@@ -66,7 +66,7 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 	}
 	certain := code == ErrInvalidTimestamp || v.noKey
 	if !certain {
-		// Whether it is about keys is known when records without one are refused alone.
+		// Keys are confirmed as the cause only when keyless records are rejected on their own.
 		ends = []int{ends[0], b.count()}
 	}
 	for i, piece := range q.replace(b, err, ends...) {
@@ -76,7 +76,7 @@ func (q *queue) sift(b *batch, code proto.Code, err error) {
 	}
 }
 
-// withoutKey says of each record whether its key is null.
+// withoutKey reports, for each record, whether its key is null.
 func (b *batch) withoutKey() []bool {
 	null := make([]bool, 0, b.count())
 	var it proto.RecordIterator

@@ -48,7 +48,7 @@ func (s Start) String() string {
 	return "earliest"
 }
 
-// validate refuses places that no partition can have.
+// validate rejects start positions that are invalid for every partition.
 func (s Start) validate() error {
 	if s.kind == startOffset && s.offset < 0 {
 		return ErrInvalidRequest.Errorf("start offset %d is negative; use StartEarliest or StartLatest to start at either end",

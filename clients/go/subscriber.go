@@ -11,9 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// subscriber is what a Consumer and a QueueConsumer have in common: it finds the leaders of
-// partitions and connections to them, keeps one subscription at each leader that pushes, and waits
-// longer with each failure of a partition.
+// subscriber is the code shared by Consumer and QueueConsumer. It finds and connects to partition
+// leaders, keeps one push subscription per leader, and backs off when a partition fails.
 type subscriber struct {
 	client    *Client
 	backoff   conn.Backoff
@@ -21,11 +20,11 @@ type subscriber struct {
 	links     *links
 
 	goroutines sync.WaitGroup
-	over       context.Context // ends when no subscription is to live any longer
+	over       context.Context // ends when all subscriptions must stop
 
 	// guards the consumer, its partitions and its subscriptions
 	mu            sync.Mutex
-	subscriptions map[uint32]*subscription // by the broker's node, those that take partitions
+	subscriptions map[uint32]*subscription // by node ID; only those that accept partitions
 }
 
 // readPartition is a partition that a consumer reads. Its step asks the leader for records.
@@ -33,14 +32,14 @@ type readPartition interface {
 	task
 	base() *partitionBase
 
-	// refused decides what becomes of the partition when a broker does not serve it.
+	// refused handles a broker's refusal to serve the partition.
 	refused(err error)
 
-	// unknown is called when what is known of the topic does not have the partition.
+	// unknown is called when the cached metadata does not include the partition.
 	unknown(now time.Time)
 }
 
-// partitionBase is what either consumer knows of a partition. It is guarded by the consumer's lock.
+// partitionBase is the partition state common to both consumers. The consumer's lock guards it.
 type partitionBase struct {
 	taskPlace
 
@@ -49,8 +48,8 @@ type partitionBase struct {
 	id     [16]byte // of the topic
 
 	subscription *subscription // that pushes it; nil when none does
-	serial       uint32        // rises with each subscription that takes it up
-	checking     bool          // something about it is asked of a broker
+	serial       uint32        // incremented each time a subscription adds it
+	checking     bool          // a broker query about it is in progress
 	stopped      bool
 	failures     int
 	notBefore    time.Time
@@ -64,7 +63,7 @@ func (b *partitionBase) topicPartition() proto.TopicPartition {
 	return proto.TopicPartition{TopicID: b.id, Partition: b.number}
 }
 
-// open makes the parts that run. Its consumer calls it before anything else.
+// open initializes the subscriber's running components. It must be called first.
 func (r *subscriber) open(c *Client, backoff conn.Backoff, over context.Context) {
 	r.client, r.backoff, r.over = c, backoff, over
 	r.subscriptions = map[uint32]*subscription{}
@@ -72,7 +71,7 @@ func (r *subscriber) open(c *Client, backoff conn.Backoff, over context.Context)
 	r.links = newLinks(c.cluster, cluster.RoleConsume, r.connected)
 }
 
-// connected is told how an attempt to connect for a partition has ended.
+// connected is called with the result of a partition's connection attempt.
 func (r *subscriber) connected(t task, err error) {
 	if err != nil {
 		if errors.Is(err, ErrClosed) {
@@ -88,8 +87,8 @@ func (r *subscriber) connected(t task, err error) {
 	r.scheduler.look(t)
 }
 
-// leader is the connection to the broker that leads a partition. When there is none now it returns
-// nil, and the scheduler looks at the partition again when there may be.
+// leader returns the connection to a partition's leader. If there is none yet, it returns nil, and
+// the partition is rescheduled when one may be available.
 func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster.Partition) {
 	b := p.base()
 	t := r.client.cluster.Cached(b.topic)
@@ -106,8 +105,8 @@ func (r *subscriber) leader(p readPartition, now time.Time) (*conn.Conn, cluster
 	return r.links.get(leader.Leader, p), leader
 }
 
-// retryLater keeps a partition from being asked for a while that grows with each failure, and is no
-// shorter than a broker that is overloaded has asked for.
+// retryLater backs off a partition. The delay grows with each failure, and is at least the delay
+// that an overloaded broker requested.
 func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 	b := p.base()
 	b.failures++
@@ -115,8 +114,8 @@ func (r *subscriber) retryLater(p readPartition, now time.Time, err error) {
 	r.scheduler.look(p)
 }
 
-// tryAgain is for a refusal that is over some time. When another broker leads the partition it is
-// asked at once if the refusal names it, else when it has been found out.
+// tryAgain handles a temporary error. If the leader has changed, it retries immediately when the
+// error names the new leader, and otherwise after a metadata refresh.
 func (r *subscriber) tryAgain(p readPartition, err error, refusal *proto.Error) {
 	r.retryLater(p, time.Now(), err)
 	if !staleMetadata(err) && refusal.Code != ErrPartitionUnavailable &&

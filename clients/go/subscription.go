@@ -7,24 +7,23 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// creditFraction is the part of its credit that a subscription gives back at one time, so that it
-// is worth a frame.
+// creditFraction sets the share of its credit that a subscription returns at a time, large enough
+// to justify a frame.
 const creditFraction = 4
 
-// subscription is what one broker pushes to a consumer over one connection, and how the broker is
-// told of changes. Everything is guarded by the consumer's lock.
+// subscription is a push stream from one broker to a consumer over one connection. It also sends
+// changes to the broker. The consumer's lock guards all fields.
 //
-// Invariant: at most one request is on its way; changes gather meanwhile and go together with the
-// next.
+// Invariant: at most one request is in flight. Changes made in the meantime go in the next one.
 type subscription struct {
 	subscriber *subscriber
 	request    pushRequest
 	node       uint32
 	conn       *conn.Conn
-	id         uint64 // 0 until the broker has made it
+	id         uint64 // 0 until the broker has created it
 	asking     bool
 	ended      bool
-	// closed when the broker has answered the request that closes it; nil until that is sent
+	// Closed when the broker responds to the close request; nil until that is sent.
 	closeAnswered chan struct{}
 
 	parts  map[proto.TopicPartition]readPartition
@@ -32,43 +31,43 @@ type subscription struct {
 	remove []proto.TopicPartition
 }
 
-// pushRequest is what SUBSCRIBE and LEASE do not have in common: their layouts, what credit counts,
-// and what becomes of what is pushed. All but response and push are called with the consumer's lock
-// held.
+// pushRequest abstracts the differences between SUBSCRIBE and LEASE: their formats, the unit of
+// credit, and the handling of pushes. All methods except response and push are called with the
+// consumer's lock held.
 type pushRequest interface {
-	// message is the next request: it adds and removes partitions and gives credit. It is nil when
-	// there is nothing to say.
+	// message returns the next request, which adds and removes partitions and grants credit, or nil
+	// if there is nothing to send.
 	message(add []readPartition, remove []proto.TopicPartition) proto.Message
 
-	// closing ends the subscription at the broker.
+	// closing returns the request that closes the subscription.
 	closing() proto.Message
 
-	// response is what the broker answers to either.
+	// response decodes the broker's response to either request.
 	response(payload []byte) (id uint64, refused []proto.PartitionError, err error)
 
-	// push takes what the broker sends.
+	// push handles a frame pushed by the broker.
 	push(payload []byte)
 
-	// added is called for each partition that a request was to add, with the refusal if there is
-	// one, before the partition is told.
+	// added is called for each partition that a request tried to add, with its error if any, before
+	// the partition itself is notified.
 	added(p readPartition, refusal error)
 
-	// idle is called when there is nothing to say.
+	// idle is called when there is nothing to send.
 	idle()
 
 	// over is called when the subscription has ended, and its partitions look for another.
 	over(err error)
 }
 
-// asked is a partition that a request adds. Once it has been taken off, the answer is not about it
-// any more, also when it is there again.
+// asked is a partition that a request adds. Once the partition is removed, the response no longer
+// applies to it, even if it is added again.
 type asked struct {
 	part   readPartition
 	serial uint32
 }
 
-// subscriptionAt is the subscription at a broker. When there is none over this connection, begin
-// makes what is particular to it.
+// subscriptionAt returns the subscription at a broker. If this connection has none, it creates one,
+// and calls begin for its type-specific part.
 func (r *subscriber) subscriptionAt(node uint32, live *conn.Conn,
 	begin func(subscription) *subscription) *subscription {
 	if s := r.subscriptions[node]; s != nil {
@@ -80,7 +79,7 @@ func (r *subscriber) subscriptionAt(node uint32, live *conn.Conn,
 	s := begin(subscription{subscriber: r, node: node, conn: live,
 		parts: map[proto.TopicPartition]readPartition{}})
 	r.subscriptions[node] = s
-	// Partitions of a connection that ends find another.
+	// When the connection ends, its partitions look for another.
 	r.goroutines.Go(func() {
 		select {
 		case <-live.Closed():
@@ -103,7 +102,7 @@ func (s *subscription) put(p readPartition) {
 	s.change()
 }
 
-// take takes partitions off.
+// take removes partitions.
 func (s *subscription) take(parts ...readPartition) {
 	for _, p := range parts {
 		b := p.base()
@@ -117,13 +116,13 @@ func (s *subscription) take(parts ...readPartition) {
 	s.change()
 }
 
-// change sends what has changed, unless a change is on its way.
+// change sends the pending changes, unless a request is in flight.
 func (s *subscription) change() {
 	if s.asking || s.ended {
 		return
 	}
 	if s.id == 0 {
-		s.remove = nil // the broker knows of nothing yet
+		s.remove = nil // the broker has nothing to remove yet
 	}
 	var m proto.Message
 	if s.id != 0 || len(s.add) > 0 {
@@ -153,7 +152,7 @@ func (s *subscription) change() {
 	}
 }
 
-// answered takes the answer to a change.
+// answered handles the response to a change request.
 func (s *subscription) answered(payload []byte, err error, added []asked) {
 	var id uint64
 	var list []proto.PartitionError
@@ -170,7 +169,7 @@ func (s *subscription) answered(payload []byte, err error, added []asked) {
 	made := s.id == 0
 	s.id = id
 	if s.ended {
-		if made { // else who ended it has closed it
+		if made { // otherwise it was closed when it was ended
 			s.closeThere()
 		}
 		return
@@ -190,8 +189,8 @@ func (s *subscription) answered(payload []byte, err error, added []asked) {
 	s.change()
 }
 
-// fail is for a change that was refused as a whole, or could not be sent. What the broker pushes is
-// not what is wanted then: the partitions begin anew with another subscription.
+// fail handles a change that was rejected as a whole or could not be sent. The broker's state no
+// longer matches the consumer's, so the partitions start over with a new subscription.
 func (s *subscription) fail(err error, added []asked) {
 	for _, a := range added {
 		s.refuse(a, err)
@@ -199,7 +198,7 @@ func (s *subscription) fail(err error, added []asked) {
 	s.closeAs(err)
 }
 
-// refuse takes a partition off that the broker does not push.
+// refuse removes a partition that the broker declined to push.
 func (s *subscription) refuse(a asked, err error) {
 	if b := a.part.base(); b.subscription == s && b.serial == a.serial {
 		b.subscription = nil
@@ -215,7 +214,7 @@ func (s *subscription) closeAs(err error) {
 	if s.ended {
 		return
 	}
-	if s.id != 0 { // else it is closed when the broker has made it
+	if s.id != 0 { // otherwise it is closed once the broker has created it
 		s.closeThere()
 	}
 	s.end(err)
@@ -235,7 +234,7 @@ func (s *subscription) closeThere() {
 	}
 }
 
-// end lets the partitions find another way.
+// end ends the subscription locally, so that its partitions look for another.
 func (s *subscription) end(err error) {
 	if s.ended {
 		return

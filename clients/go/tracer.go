@@ -46,7 +46,7 @@ func (p *Producer) sendTraced(ctx context.Context, m *Message, done func(Result,
 	return err
 }
 
-// pollTraced is poll for the application.
+// pollTraced wraps poll with tracing, for calls made by the application.
 func (k *Consumer) pollTraced(ctx context.Context, group string, most int,
 	wake <-chan struct{}) (taken, error) {
 	tracer := k.client.config.tracer
@@ -61,7 +61,7 @@ func (k *Consumer) pollTraced(ctx context.Context, group string, most int,
 	return t, err
 }
 
-// process runs the function of Handle.
+// process runs the handler passed to Handle.
 func (m *QueueMessage) process(ctx context.Context,
 	handle func(context.Context, *QueueMessage) error) (err error) {
 	if tracer := m.consumer.client.config.tracer; tracer != nil {
