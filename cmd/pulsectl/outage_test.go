@@ -45,9 +45,13 @@ func TestConsumeTellsThatItsBrokerIsGone(t *testing.T) {
 		b.kill()
 		problems := bufio.NewReader(said)
 		line, err := problems.ReadString('\n')
-		if want := "pulsectl: cannot connect to " + address +
-			" (connection refused); retrying\n"; line != want {
-			t.Errorf("%q says %q (%v), want %q", args, line, err, want)
+		// The kernel closes a killed process's sockets one by one. A client that reconnects before
+		// the listener has been closed is reset, and one that reconnects later is refused.
+		prefix := "pulsectl: cannot connect to " + address
+		refused, reset := prefix+" (connection refused); retrying\n",
+			prefix+" (connection reset by peer); retrying\n"
+		if line != refused && line != reset {
+			t.Errorf("%q says %q (%v), want %q or %q", args, line, err, refused, reset)
 		}
 		// it tries to leave its group for as long as --timeout says, which is not waited for
 		cancel()
