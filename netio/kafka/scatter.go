@@ -9,10 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// scatterInFlightMax limits the parts of one request that are in flight to shards.
-const scatterInFlightMax = 64
-
-// changesInFlightMax is that limit for metadata changes, whose queue all clients share.
+// changesInFlightMax limits the metadata changes of one request that are in flight, because all
+// clients share their queue.
 const changesInFlightMax = 2
 
 // parts is a request that is split into several shard requests.
@@ -26,54 +24,31 @@ type parts interface {
 	finish() kmsg.Response
 }
 
-// scatter sends a request's parts to the shards with bounded concurrency, and responds when all of
-// them have finished.
+// scatter serves an exchange with a netio.Scatter, and responds when all parts have finished.
 type scatter struct {
-	session  *session
-	number   uint32 // of the exchange
-	parts    parts
-	count    int
-	next     int
-	inFlight int
+	netio.Scatter
+	session *session
+	number  uint32 // of the exchange
+	parts   parts
 }
 
 var _ call = (*scatter)(nil)
 
 // scatter starts serving the oldest exchange as count parts.
 func (s *session) scatter(count int, p parts) {
-	c := &scatter{session: s, number: s.first, parts: p, count: count}
+	c := &scatter{session: s, number: s.first, parts: p}
+	c.Scatter = netio.NewScatter(count, c)
 	s.call = c
 	c.resume()
 }
 
-// resume sends parts up to the in-flight limit, and finishes the request after the last one.
+// resume sends more parts, and finishes the request after the last one.
 func (c *scatter) resume() {
 	s := c.session
-	for c.next < c.count && c.inFlight < scatterInFlightMax {
-		q := mail.Request{ID: requestID(c.number, c.next), LeaderEpoch: -1,
-			Received: s.reactor.Now(), Wait: s.reactor.settings.RequestTimeout}
-		shard, e := c.parts.build(c.next, &q)
-		if e == nil && s.outgrown(&q) {
-			e = netio.ErrOverloaded
-		}
-		if e != nil {
-			c.fail(c.next, e)
-			c.next++
-			continue
-		}
-		if q.Kind == mail.RequestAdmin && c.inFlight >= changesInFlightMax {
-			return
-		}
-		if !s.conn.Ask(shard, &q) {
-			if c.inFlight == 0 {
-				s.conn.AwaitTurn()
-			}
-			return
-		}
-		c.next++
-		c.inFlight++
-	}
-	if c.next == c.count && c.inFlight == 0 {
+	switch c.Advance() {
+	case netio.ScatterBlocked:
+		s.conn.AwaitTurn()
+	case netio.ScatterDone:
 		s.call = nil
 		if response := c.parts.finish(); response != nil {
 			s.answer(response)
@@ -81,21 +56,37 @@ func (c *scatter) resume() {
 	}
 }
 
-func (c *scatter) fail(part int, e *proto.Error) {
-	c.session.reactor.Stats.Fail(e.Code)
-	c.parts.done(part, nil, e)
+// SendPart implements netio.Parts.
+func (c *scatter) SendPart(part int) (bool, *proto.Error) {
+	s := c.session
+	q := mail.Request{ID: requestID(c.number, part), LeaderEpoch: -1,
+		Received: s.reactor.Now(), Wait: s.reactor.settings.RequestTimeout}
+	shard, e := c.parts.build(part, &q)
+	switch {
+	case e != nil:
+		return false, e
+	case s.outgrown(&q):
+		return false, netio.ErrOverloaded
+	case q.Kind == mail.RequestAdmin && c.InFlight() >= changesInFlightMax:
+		return false, nil
+	}
+	return s.conn.Ask(shard, &q), nil
+}
+
+// PartDone implements netio.Parts.
+func (c *scatter) PartDone(part int, a *mail.Answer, e *proto.Error) {
+	if e != nil {
+		c.session.reactor.Stats.Fail(e.Code)
+		c.parts.done(part, nil, e)
+		return
+	}
+	c.session.chargeResponse(answerBytes(a.Body))
+	c.parts.done(part, a, nil)
 }
 
 func (c *scatter) answer(shard core.ShardID, part int, a *mail.Answer) {
 	c.session.reactor.Return(shard, a.Batches)
-	core.Assert(c.inFlight > 0 && part < c.next, "each part of a request must get one response, after it was sent")
-	c.inFlight--
-	if a.Err != nil {
-		c.fail(part, a.Err)
-	} else {
-		c.session.chargeResponse(answerBytes(a.Body))
-		c.parts.done(part, a, nil)
-	}
+	c.Receive(part, a)
 	c.resume()
 }
 

@@ -61,8 +61,6 @@ func (d *describeParts) build(i int, q *mail.Request) (core.ShardID, *proto.Erro
 	return d.reactor.Shard(partition.ID), nil
 }
 
-func (d *describeParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (d *describeParts) failed(i int, e *proto.Error) {
 	d.reactor.Stats.Fail(e.Code)
 	leader := &d.topic.Partitions[i]

@@ -58,8 +58,6 @@ func (d *queueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) 
 	return d.reactor.Shard(partition.ID), nil
 }
 
-func (d *queueParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (d *queueParts) failed(i int, e *proto.Error) {
 	d.reactor.Stats.Fail(e.Code)
 	item := &d.request.Items[i]
@@ -119,8 +117,6 @@ func (o *allQueueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Erro
 	q.Offset, q.RecordsMax = core.Offset(o.request.RetryingFrom), o.request.RetryingMax
 	return core.ShardID(i), nil
 }
-
-func (o *allQueueParts) sent(int, *mail.Request, core.ShardID) {}
 
 func (o *allQueueParts) failed(_ int, e *proto.Error) {
 	o.reactor.Stats.Fail(e.Code)

@@ -58,8 +58,6 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 	return d.reactor.Shard(q.Partition), nil
 }
 
-func (d *replicaParts) sent(int, *mail.Request, core.ShardID) {}
-
 // failed leaves the entry as it would be for a partition that this node does not lead.
 func (d *replicaParts) failed(int, *proto.Error) {}
 

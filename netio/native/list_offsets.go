@@ -62,8 +62,6 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	return o.reactor.Shard(partition.ID), nil
 }
 
-func (o *offsetParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (o *offsetParts) failed(i int, e *proto.Error) {
 	o.reactor.Stats.Fail(e.Code)
 	o.response.Items[i] = proto.ListOffsetsResult{Error: *e, Offset: -1, TimestampMs: -1,

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -195,7 +196,7 @@ func TestScatterIsBounded(t *testing.T) {
 	b.view.topics[0] = testTopic(topicA, "alpha", core.PartitionsPerTopicMax, 16)
 	s, c := b.connect()
 	b.receive(s, proto.AppendFrame(nil, 5, &proto.DescribeTopicRequest{TopicID: topicA}))
-	if n := s.scatters[1].inFlight; n > scatterInFlightMax {
+	if n := s.scatters[1].InFlight(); n > netio.ScatterInFlightMax {
 		t.Fatalf("%d parts are under way", n)
 	}
 	b.run()

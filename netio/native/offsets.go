@@ -82,8 +82,6 @@ func (r scope) cursorRequest(q *mail.Request, topic [16]byte, number uint32,
 	return r.Shard(partition.ID), nil
 }
 
-func (c *commitParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (c *commitParts) failed(i int, e *proto.Error) {
 	c.reactor.Stats.Fail(e.Code)
 	c.response.Items[i] = proto.CommitOffsetResult{Error: *e, Committed: -1}
@@ -153,8 +151,6 @@ func (f *fetchOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.E
 		&mail.Cursor{Op: op, Group: f.request.Group, Owner: item.OwnerEpoch})
 }
 
-func (f *fetchOffsetParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (f *fetchOffsetParts) failed(i int, e *proto.Error) {
 	f.reactor.Stats.Fail(e.Code)
 	item := &f.request.Items[i]
@@ -199,8 +195,6 @@ func (o *allOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Err
 		o.reactor.settings.RequestTimeout, o.group
 	return core.ShardID(i), nil
 }
-
-func (o *allOffsetParts) sent(int, *mail.Request, core.ShardID) {}
 
 func (o *allOffsetParts) failed(_ int, e *proto.Error) {
 	o.reactor.Stats.Fail(e.Code)

@@ -8,9 +8,6 @@ import (
 )
 
 const (
-	// scatterInFlightMax limits the parts of one request that are in flight to shards.
-	scatterInFlightMax = 64
-
 	// scatterPartsMax limits the parts of one request to the maximum partitions of a topic.
 	scatterPartsMax = core.PartitionsPerTopicMax
 
@@ -25,9 +22,8 @@ const scatterIDBit = proto.ServerIDBit
 // parts is a request that is split into several shard requests, usually one per partition.
 type parts interface {
 	// build fills in a part's shard request, or returns an error. It is called again if the backlog
-	// was full. sent is called once the request has been sent.
+	// was full.
 	build(i int, q *mail.Request) (core.ShardID, *proto.Error)
-	sent(i int, q *mail.Request, shard core.ShardID)
 	// failed and answered store a part's result.
 	failed(i int, e *proto.Error)
 	answered(i int, a *mail.Answer)
@@ -35,25 +31,25 @@ type parts interface {
 	finish() proto.Message
 }
 
-// scatter sends a request's parts to the shards with bounded concurrency, and collects the results.
-//
-// Invariant: answered parts + inFlight == next <= count.
+// scatter serves a request with a netio.Scatter, and responds when all parts have finished.
 type scatter struct {
-	session  *session
-	id       uint64 // the client's request ID
-	token    uint32
-	parts    parts
-	count    int
-	next     int
-	inFlight int
-	results  int  // counted in reactor.results
-	blocked  bool // in session.blocked
+	netio.Scatter
+	session *session
+	id      uint64 // the client's request ID
+	token   uint32
+	parts   parts
+	results int  // counted in reactor.results
+	blocked bool // in session.blocked
+
+	// sent, if not nil, is called after each part has been sent.
+	sent func(i int, q *mail.Request, shard core.ShardID)
 }
 
 // scatter registers a scattered request. Call advance to start it.
 func (s *session) scatter(id uint64, count int, p parts) *scatter {
 	s.scatterID = (s.scatterID + 1) & (1<<31 - 1)
-	sc := &scatter{session: s, id: id, token: s.scatterID, parts: p, count: count}
+	sc := &scatter{session: s, id: id, token: s.scatterID, parts: p}
+	sc.Scatter = netio.NewScatter(count, sc)
 	if s.scatters == nil {
 		s.scatters = make(map[uint32]*scatter)
 	}
@@ -88,34 +84,20 @@ func (sc *scatter) partID(i int) uint64 {
 	return scatterIDBit | uint64(sc.token)<<32 | uint64(uint32(i))
 }
 
-// advance sends parts up to the in-flight limit, and finishes the request after the last one.
+// advance sends more parts, and finishes the request after the last one.
 func (sc *scatter) advance() {
 	s := sc.session
 	if s.state != stateOpen || s.scatters[sc.token] != sc {
 		return
 	}
-	for sc.next < sc.count && sc.inFlight < scatterInFlightMax {
-		q := mail.Request{ID: sc.partID(sc.next), Received: s.reactor.Now()}
-		shard, e := sc.parts.build(sc.next, &q)
-		if e != nil {
-			sc.parts.failed(sc.next, e)
-			sc.next++
-			continue
+	switch sc.Advance() {
+	case netio.ScatterBlocked:
+		if !sc.blocked {
+			sc.blocked = true
+			s.blocked = append(s.blocked, sc)
+			s.conn.AwaitTurn()
 		}
-		if !s.send(shard, &q) {
-			// Retry on the next response if parts are in flight, and otherwise on the next turn.
-			if sc.inFlight == 0 && !sc.blocked {
-				sc.blocked = true
-				s.blocked = append(s.blocked, sc)
-				s.conn.AwaitTurn()
-			}
-			return
-		}
-		sc.parts.sent(sc.next, &q, shard)
-		sc.next++
-		sc.inFlight++
-	}
-	if sc.next == sc.count && sc.inFlight == 0 {
+	case netio.ScatterDone:
 		delete(s.scatters, sc.token)
 		s.reactor.results -= sc.results
 		s.endPending(sc.id)
@@ -125,15 +107,31 @@ func (sc *scatter) advance() {
 	}
 }
 
-// answered handles a shard's response for one part.
-func (sc *scatter) answered(i int, a *mail.Answer) {
-	core.Assert(sc.inFlight > 0 && i < sc.next, "each part of a request must get one response, after it was sent")
-	sc.inFlight--
-	if a.Err != nil {
-		sc.parts.failed(i, a.Err)
+// SendPart implements netio.Parts.
+func (sc *scatter) SendPart(i int) (bool, *proto.Error) {
+	q := mail.Request{ID: sc.partID(i), Received: sc.session.reactor.Now()}
+	shard, e := sc.parts.build(i, &q)
+	if e != nil || !sc.session.send(shard, &q) {
+		return false, e
+	}
+	if sc.sent != nil {
+		sc.sent(i, &q, shard)
+	}
+	return true, nil
+}
+
+// PartDone implements netio.Parts.
+func (sc *scatter) PartDone(i int, a *mail.Answer, e *proto.Error) {
+	if e != nil {
+		sc.parts.failed(i, e)
 	} else {
 		sc.parts.answered(i, a)
 	}
+}
+
+// answered handles a shard's response for one part.
+func (sc *scatter) answered(i int, a *mail.Answer) {
+	sc.Receive(i, a)
 	sc.advance()
 }
 

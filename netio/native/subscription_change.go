@@ -114,6 +114,7 @@ func (c *subscriptionChange) apply() {
 	sub.change = c
 	sub.credit.add(c.credit)
 	c.scatter = s.scatter(c.id, c.additions.count(), c)
+	c.scatter.sent = c.sent
 	c.scatter.advance()
 }
 

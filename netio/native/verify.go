@@ -48,8 +48,6 @@ func (v *verifyParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	return v.reactor.Shard(partition.ID), nil
 }
 
-func (v *verifyParts) sent(int, *mail.Request, core.ShardID) {}
-
 func (v *verifyParts) failed(i int, e *proto.Error) {
 	v.reactor.Stats.Fail(e.Code)
 	v.response.Partitions[i] = proto.VerifyPartition{Error: *e}
