@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/clients/conformance/proxy"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
-	"github.com/pulsemq/pulsemq/clients/go/internal/faultnet"
 )
 
 // networkRounds is one of each fault; PULSEMQ_NETWORK_ROUNDS is for longer runs, and
@@ -25,7 +25,7 @@ const networkPartitions = 4
 // networkRun is every kind of user behind one bad network, and the ledger of what they did.
 type networkRun struct {
 	t      *testing.T
-	proxy  *faultnet.Proxy
+	proxy  *proxy.Proxy
 	ending chan struct{} // closed when there is enough
 	sent   chan struct{} // closed when all that was sent has its result
 
@@ -70,15 +70,13 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 	seed := networkNumber(t, "PULSEMQ_NETWORK_SEED", 1)
 	t.Logf("PULSEMQ_NETWORK_SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	proxy, err := faultnet.New()
+	b := realBroker(t, "--set", "broker.pin-threads=false")
+	network, err := proxy.Start(func() string { return b.address })
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(proxy.Close)
-	b := realBroker(t, "--set", "network.advertised-port="+proxy.Port(), "--set",
-		"broker.pin-threads=false")
-	proxy.Forward(b.address)
-	r := &networkRun{t: t, proxy: proxy, ending: make(chan struct{}), sent: make(chan struct{}),
+	t.Cleanup(network.Close)
+	r := &networkRun{t: t, proxy: network, ending: make(chan struct{}), sent: make(chan struct{}),
 		read:  map[string]*atomic.Int64{},
 		queue: &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}},
 		group: &groupRun{t: t, seen: map[string]int{}, moved: make(chan struct{}, 1)}}
@@ -114,12 +112,12 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 		name string
 		do   func()
 	}{
-		{"drop", proxy.Drop},
-		{"reset", proxy.Reset},
-		{"forget", proxy.Forget},
-		{"stall to the broker", func() { proxy.Stall(faultnet.ToBroker) }},
-		{"stall from the broker", func() { proxy.Stall(faultnet.FromBroker) }},
-		{"delay", func() { proxy.Delay(time.Duration(1+random.IntN(30)) * time.Millisecond) }},
+		{"drop", network.Cut},
+		{"reset", network.Reset},
+		{"blackhole", network.Blackhole},
+		{"stall to the broker", func() { network.Stall(proxy.ToBroker) }},
+		{"stall from the broker", func() { network.Stall(proxy.FromBroker) }},
+		{"delay", func() { network.Delay(time.Duration(1+random.IntN(30)) * time.Millisecond) }},
 	}
 	var order []int
 	for round := range int(networkNumber(t, "PULSEMQ_NETWORK_ROUNDS", networkRounds)) {
@@ -133,7 +131,7 @@ func TestRealBrokerBadNetwork(t *testing.T) {
 		if !r.everybodyMovesOn() {
 			t.Fatalf("round %d, %s: somebody stands still: %s", round, fault.name, r)
 		}
-		proxy.Delay(0)
+		network.Delay(0)
 		t.Logf("%s: all went on after %v", fault.name, time.Since(begun).Round(time.Millisecond))
 	}
 	close(r.ending)

@@ -29,6 +29,8 @@ type link struct {
 	client, server net.Conn
 	held           []byte // answers that wait for Mend
 	ended          bool
+	closed         chan struct{} // closed when ended is set
+	stalled        [2]bool       // by Direction
 }
 
 func (p *Proxy) serve(client net.Conn, node uint32) {
@@ -37,18 +39,21 @@ func (p *Proxy) serve(client net.Conn, node uint32) {
 	if err != nil {
 		return
 	}
-	l := &link{Proxy: p, node: node, client: client, server: server}
+	l := &link{Proxy: p, node: node, client: client, server: server, closed: make(chan struct{})}
 	p.mu.Lock()
 	p.links[l] = true
 	if p.state == "down" {
 		l.cut()
 	}
 	p.mu.Unlock()
-	go l.pump(server, client, l.answer)
-	l.pump(client, server, l.request)
+	go l.pump(FromBroker, server, client, l.answer)
+	l.pump(ToBroker, client, server, l.request)
 }
 
 func (l *link) cut() {
+	if !l.ended {
+		close(l.closed)
+	}
 	l.ended = true
 	l.client.Close()
 	l.server.Close()
@@ -56,8 +61,8 @@ func (l *link) cut() {
 }
 
 // pump forwards the frames of one direction that pass lets through, as it leaves them.
-func (l *link) pump(from, to net.Conn, pass func(*frame) bool) {
-	reader := bufio.NewReader(from)
+func (l *link) pump(direction Direction, from, to net.Conn, pass func(*frame) bool) {
+	reader := bufio.NewReaderSize(faultyReader{l, direction, from}, readBytes)
 	for {
 		f, err := readFrame(reader)
 		l.mu.Lock()
@@ -68,8 +73,11 @@ func (l *link) pump(from, to net.Conn, pass func(*frame) bool) {
 		}
 		forward := l.state != "silent" && pass(f)
 		l.mu.Unlock()
-		if forward {
-			to.Write(f.bytes())
+		if !forward {
+			continue
+		}
+		if _, err := to.Write(f.bytes()); err != nil {
+			l.writeFailed()
 		}
 	}
 }

@@ -1,5 +1,6 @@
-// Package proxy stands between one client and a broker, understands frames, and does to them what a
-// scenario orders. It answers at two addresses, so that one broker can play two.
+// Package proxy is a loopback proxy that injects faults between clients and a broker. It can drop,
+// reject or alter the frames of a command, and it can reset, stall or delay whole connections. It
+// listens on two addresses, so that one broker can act as two nodes.
 package proxy
 
 import (
@@ -7,12 +8,13 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/pulsemq/pulsemq/clients/conformance/line"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Proxy serves one client.
+// Proxy forwards connections to one broker, and advertises itself as that broker.
 type Proxy struct {
 	broker func() string   // where the broker listens now
 	nodes  [2]net.Listener // of node 1 and node 2
@@ -24,6 +26,9 @@ type Proxy struct {
 	leader leader
 	seen   map[proto.Command]traffic
 	pongs  int
+
+	delay      time.Duration
+	blackholed []*link // no longer in links, but still open on both sides
 }
 
 // traffic is what has passed of one command.
@@ -123,10 +128,15 @@ func (p *Proxy) Seen(name string) (line.Fields, error) {
 		"codec": t.codec.String(), "pongs": strconv.Itoa(p.pongs)}, err
 }
 
-// Close gives the addresses back.
+// Close closes the listeners and every connection.
 func (p *Proxy) Close() {
 	p.Enter("down")
 	for _, listener := range p.nodes {
 		listener.Close()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range p.blackholed {
+		l.cut()
 	}
 }
