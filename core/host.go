@@ -51,9 +51,6 @@ func addressesProblem(list string) string {
 	return ""
 }
 
-// HostIsWildcard reports whether a listener on host serves all addresses.
-func HostIsWildcard(host string) bool { return hostIsWildcard(host) }
-
 // hostIsWildcard reports whether a listener on host serves all addresses.
 func hostIsWildcard(host string) bool {
 	addr, err := netip.ParseAddr(host)

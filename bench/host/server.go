@@ -63,9 +63,6 @@ func StartEcho(folder string, arguments ...string) (*Server, error) {
 	return s, nil
 }
 
-// Started reports whether the process is this one's, so that it can be ended and started again.
-func (s *Server) Started() bool { return s.process != nil }
-
 // Start starts the process, again after Kill or Terminate. The ports are other ones then.
 func (s *Server) Start() error {
 	p, err := process.Start(s.program, filepath.Join(s.folder, "log"), s.arguments...)

@@ -39,8 +39,5 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 	return &Nodes{loop}, nil
 }
 
-// Address is where other nodes connect.
-func (n *Nodes) Address() string { return n.loop.Address().String() }
-
 // Stop sends the shards' staged messages and closes every connection.
 func (n *Nodes) Stop() error { return n.loop.Stop() }
