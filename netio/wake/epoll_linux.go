@@ -3,6 +3,7 @@
 package wake
 
 import (
+	"errors"
 	"reflect"
 	"time"
 	"unsafe"
@@ -13,11 +14,36 @@ import (
 	"github.com/pulsemq/pulsemq/ring/blocking"
 )
 
-// Epoll returns the loop's epoll descriptor, which gnet does not export (ADR 5).
+// epollOf returns the epoll descriptor of a gnet event loop, which gnet does not export (ADR 5). It
+// returns -1 if the loop has no such field.
+func epollOf(loop any) int {
+	v := reflect.ValueOf(loop)
+	for _, field := range []string{"poller", "fd"} {
+		if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+			return -1
+		}
+		v = v.FieldByName(field)
+	}
+	if !v.CanInt() {
+		return -1
+	}
+	return int(v.Int())
+}
+
+// checkEpoll verifies that epollOf finds the epoll instance in which the loop has registered
+// socket. Only that instance refuses to add the socket again.
+func checkEpoll(loop any, socket int) error {
+	if unix.EpollCtl(epollOf(loop), unix.EPOLL_CTL_ADD, socket, &unix.EpollEvent{}) != unix.EEXIST {
+		return errors.New("cannot find the event loop's epoll descriptor in this version of " +
+			"github.com/panjf2000/gnet; build PulseMQ with the version that its go.mod requires")
+	}
+	return nil
+}
+
+// Epoll returns the loop's epoll descriptor. Enroll has verified it.
 func (w *Wake) Epoll(loop gnet.EventLoop) int {
 	if w.epoll == 0 {
-		poller := reflect.ValueOf(loop).Elem().FieldByName("poller")
-		w.epoll = int(poller.Elem().FieldByName("fd").Int())
+		w.epoll = epollOf(loop)
 	}
 	return w.epoll
 }

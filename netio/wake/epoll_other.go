@@ -8,6 +8,9 @@ import (
 	"github.com/panjf2000/gnet/v2"
 )
 
+// checkEpoll has nothing to check, because this build does not use the epoll descriptor.
+func checkEpoll(any, int) error { return nil }
+
 // poll leaves the waiting to gnet.
 func (w *Wake) poll(gnet.EventLoop, time.Duration) bool { return true }
 

@@ -54,9 +54,13 @@ func New() (*Wake, error) {
 }
 
 // Enroll registers the other end with the client's next loop, as a connection with that context.
+// It fails if it cannot find that loop's epoll descriptor.
 func (w *Wake) Enroll(client *gnet.Client, context any) error {
-	_, err := client.EnrollContext(w.peer, context)
-	return err
+	conn, err := client.EnrollContext(w.peer, context)
+	if err != nil {
+		return err
+	}
+	return checkEpoll(conn.EventLoop(), conn.Fd())
 }
 
 var wakeByte = []byte{1}
