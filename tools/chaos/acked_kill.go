@@ -64,16 +64,13 @@ func playAckedKillLane(ctx context.Context, s *stage, kills int) error {
 		return err
 	}
 	defer b.end()
-	c, err := newCast(ctx, b.Address,
+	c, err := startCast(ctx, b.Address,
 		[]role{{name: "acked", partitions: partitions,
 			config: map[string]string{"segment.bytes": "1MiB", "max.message.bytes": "512KiB"}}})
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	// small ones go through the journal, large ones to the segment
 	sizes := []int{20, 20, 3000, 100_000}
 	for kill := range kills {

@@ -85,6 +85,19 @@ func newCast(ctx context.Context, address string, roles []role,
 		refused: map[string]int{}}, nil
 }
 
+// startCast connects to a broker and creates the topics of the roles.
+func startCast(ctx context.Context, address string, roles []role) (*cast, error) {
+	c, err := newCast(ctx, address, roles)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.create(ctx); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
 func (c *cast) close() { c.client.Close() }
 
 func (c *cast) create(ctx context.Context) error {

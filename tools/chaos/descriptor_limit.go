@@ -56,14 +56,11 @@ func descriptorsOnce(ctx context.Context, s *stage, driver string) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, wideRoles(pick[uint32](s, 60, 150)))
+	c, err := startCast(ctx, b.Address, wideRoles(pick[uint32](s, 60, 150)))
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	calm, err := b.descriptors()
 	if err != nil {
 		return err

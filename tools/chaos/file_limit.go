@@ -34,7 +34,7 @@ func playFileLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, []role{
+	c, err := startCast(ctx, b.Address, []role{
 		{name: "little", partitions: 2, config: map[string]string{"segment.bytes": "64MiB"},
 			sizes: []int{100, 20_000}, windows: 50},
 		{name: "big", partitions: 1, config: map[string]string{"segment.bytes": "64MiB"},
@@ -44,9 +44,6 @@ func playFileLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	var all sync.WaitGroup
 	defer all.Wait()
 	for range pick(s, 1, 5) {

@@ -36,14 +36,11 @@ func playFullDisk(ctx context.Context, s *stage) (err error) {
 		return err
 	}
 	defer func() { b.end() }() // before the unmount
-	c, err := newCast(ctx, b.Address, fullRoles)
+	c, err := startCast(ctx, b.Address, fullRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	f := &fullness{stage: s, disk: disk, broker: b, cast: c}
 	for round := range pick(s, 1, 12) {
 		for _, step := range []struct {

@@ -47,7 +47,7 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }() // before its group goes
-	c, err := newCast(ctx, b.Address, []role{
+	c, err := startCast(ctx, b.Address, []role{
 		{name: "little", partitions: 4, config: map[string]string{"segment.bytes": "1MiB",
 			"max.message.bytes": "512KiB"}, sizes: []int{100, 100, 2000}, windows: 500},
 		{name: "big", partitions: 4, config: map[string]string{"segment.bytes": "8MiB",
@@ -57,9 +57,6 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	d, err := c.client.Admin().DescribeTopic(ctx, "big")
 	if err != nil {
 		return err

@@ -26,14 +26,11 @@ func playPause(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, syncRoles)
+	c, err := startCast(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	hasty, err := newCast(ctx, b.Address,
 		[]role{{name: "hasty", partitions: 2, sizes: []int{300}, windows: 20}})
 	if err != nil {

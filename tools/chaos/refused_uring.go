@@ -59,14 +59,11 @@ func refusedUringOnce(ctx context.Context, s *stage, errno syscall.Errno) error 
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, syncRoles)
+	c, err := startCast(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	for life := range pick(s, 1, 10) {
 		if n, err := b.logged(fallbackLine); err != nil || n != life+1 {
 			return fmt.Errorf("the log says %d times in %d lives that worker threads take over (%v)",

@@ -70,14 +70,11 @@ func playRestartOn(ctx context.Context, s *stage, b *broker, disk *loopDisk) err
 		return err
 	}
 	partitions := pick(s, 150, 2000)
-	c, err := newCast(ctx, b.Address, restartRoles(partitions))
+	c, err := startCast(ctx, b.Address, restartRoles(partitions))
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	began := time.Now()
 	if err := fillAll(ctx, c, pick(s, 4, 12)); err != nil {
 		return err

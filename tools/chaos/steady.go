@@ -33,7 +33,7 @@ func playSteady(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, []role{
+	c, err := startCast(ctx, b.Address, []role{
 		{name: "rolled", partitions: 4, config: map[string]string{"segment.bytes": "1MiB",
 			"max.message.bytes": "1000KiB", "retention.bytes": "3MiB"}},
 	})
@@ -41,9 +41,6 @@ func playSteady(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	if err := errors.Join(roll(ctx, c, 20), createAndDelete(ctx, c, 3)); err != nil {
 		return err
 	}

@@ -38,14 +38,11 @@ func playTerminate(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := newCast(ctx, b.Address, syncRoles)
+	c, err := startCast(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	if err := c.create(ctx); err != nil {
-		return err
-	}
 	created, err := c.client.Admin().CreateTopic(ctx,
 		pulsemq.TopicSpec{Name: "bare", Partitions: 1})
 	if err != nil {
