@@ -204,7 +204,7 @@ func (relay) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 }
 
 func (o relay) Closed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
-	h := readFrameHeader(frame)
+	h := format.DecodeFrameHeader(frame)
 	h.Partition = o.follower.id.Partition
 	if err := o.bench.r.store.Follow(o.follower, &h, frame[format.FrameHeaderBytes:]); err != nil {
 		o.bench.r.t.Fatal(err)

@@ -124,23 +124,6 @@ func readFrameFields(b []byte) frameFields {
 	}
 }
 
-// readFrameHeader decodes a header that was built here or already verified.
-func readFrameHeader(b []byte) format.FrameHeader {
-	_ = b[format.FrameHeaderBytes-1]
-	return format.FrameHeader{
-		Kind:       format.FrameKind(b[5]),
-		PayloadCRC: binary.BigEndian.Uint32(b[12:]),
-		Partition:  core.PartitionID(binary.BigEndian.Uint64(b[16:])),
-		Index:      core.Index(binary.BigEndian.Uint64(b[24:])),
-		Term:       core.Term(binary.BigEndian.Uint32(b[32:])),
-		Generation: core.Generation(binary.BigEndian.Uint32(b[36:])),
-		BaseOffset: core.Offset(binary.BigEndian.Uint64(b[40:])),
-		Span:       binary.BigEndian.Uint32(b[48:]),
-		Bytes:      binary.BigEndian.Uint32(b[52:]),
-		AppendTime: int64(binary.BigEndian.Uint64(b[56:])),
-	}
-}
-
 // chunkDeque is a list of chunks, oldest first, that reuses its memory.
 //
 // Invariant: newest is the last element, or nil. Every append needs it, and with many partitions

@@ -114,7 +114,7 @@ type unappliedFrame struct {
 
 // push adds a complete frame and asks the owner for its excerpt.
 func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
-	u.keep(readFrameHeader(frame), nil)
+	u.keep(format.DecodeFrameHeader(frame), nil)
 	f, at := &u.frames[len(u.frames)-1], len(u.excerpts)
 	u.excerpts = owner.Excerpt(u.excerpts, &f.FrameHeader, frame[format.FrameHeaderBytes:])
 	f.excerptBytes = len(u.excerpts) - at

@@ -32,7 +32,7 @@ func (g *segment) indexChunk(c *chunk) {
 	g.learned = false
 	for at := c.start + format.FrameHeaderBytes; at < c.used; {
 		b := c.slab.Bytes[at:]
-		h := readFrameHeader(b)
+		h := format.DecodeFrameHeader(b)
 		t := format.TimestampNone
 		if h.Kind == format.FrameData {
 			t = format.PayloadMaxTimestamp(b[format.FrameHeaderBytes : format.FrameHeaderBytes+int(h.Bytes)])

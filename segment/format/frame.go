@@ -132,6 +132,25 @@ func FrameHeaderCRC(b []byte) uint32 {
 	return crc32.Update(crc, Castagnoli, b[12:FrameHeaderBytes])
 }
 
+// DecodeFrameHeader decodes a header without verifying it. The header must have been built by this
+// process or verified before.
+func DecodeFrameHeader(b []byte) FrameHeader {
+	_ = b[FrameHeaderBytes-1]
+	return FrameHeader{
+		Kind:       FrameKind(b[5]),
+		Flags:      binary.BigEndian.Uint16(b[6:]),
+		PayloadCRC: binary.BigEndian.Uint32(b[12:]),
+		Partition:  core.PartitionID(binary.BigEndian.Uint64(b[16:])),
+		Index:      core.Index(binary.BigEndian.Uint64(b[24:])),
+		Term:       core.Term(binary.BigEndian.Uint32(b[32:])),
+		Generation: core.Generation(binary.BigEndian.Uint32(b[36:])),
+		BaseOffset: core.Offset(binary.BigEndian.Uint64(b[40:])),
+		Span:       binary.BigEndian.Uint32(b[48:]),
+		Bytes:      binary.BigEndian.Uint32(b[52:]),
+		AppendTime: int64(binary.BigEndian.Uint64(b[56:])),
+	}
+}
+
 // ParseFrameHeader decodes and verifies a header. With ErrFrameUnknown the
 // header's fields are filled in as far as version 1 defines them.
 func ParseFrameHeader(b []byte) (FrameHeader, error) {
@@ -145,19 +164,7 @@ func ParseFrameHeader(b []byte) (FrameHeader, error) {
 	if binary.BigEndian.Uint32(b[8:]) != FrameHeaderCRC(b) {
 		return h, ErrFrameHeader
 	}
-	h = FrameHeader{
-		Kind:       FrameKind(b[5]),
-		Flags:      binary.BigEndian.Uint16(b[6:]),
-		PayloadCRC: binary.BigEndian.Uint32(b[12:]),
-		Partition:  core.PartitionID(binary.BigEndian.Uint64(b[16:])),
-		Index:      core.Index(binary.BigEndian.Uint64(b[24:])),
-		Term:       core.Term(binary.BigEndian.Uint32(b[32:])),
-		Generation: core.Generation(binary.BigEndian.Uint32(b[36:])),
-		BaseOffset: core.Offset(binary.BigEndian.Uint64(b[40:])),
-		Span:       binary.BigEndian.Uint32(b[48:]),
-		Bytes:      binary.BigEndian.Uint32(b[52:]),
-		AppendTime: int64(binary.BigEndian.Uint64(b[56:])),
-	}
+	h = DecodeFrameHeader(b)
 	if b[4] != frameVersion || h.Kind < FrameData || h.Kind > FrameCheckpoint || h.Flags != 0 {
 		return h, ErrFrameUnknown
 	}
