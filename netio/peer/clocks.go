@@ -10,29 +10,29 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// clocks compares this node's wall clock with its peers', and gives the shards' clock the time that
-// the cluster agrees on. All times are stored as of the moment when the local monotonic clock was
-// 0, so a reading stays valid while its node is down.
-type clocks struct {
-	clock *core.ClusterClock
-	log   *slog.Logger
-	empty bool // the node started with a data directory that belonged to no cluster
+// clockMonitor compares this node's wall clock with its peers', and gives the shards' clock the
+// time that the cluster agrees on. All times are stored as of the moment when the local monotonic
+// clock was 0, so a reading stays valid while its node is down.
+type clockMonitor struct {
+	clock   *core.ClusterClock
+	log     *slog.Logger
+	newNode bool // the node started with a data directory that belonged to no cluster
 
-	members   []core.Broker // nil until this node is one of them
-	readings  []reading     // at most link.NodesMax
-	confirmed int64         // the time that a majority last agreed on; 0 if none has yet
-	wrong     bool          // as last logged
-	sorted    []int64       // reused
+	members   []core.Broker  // nil until this node is one of them
+	readings  []clockReading // at most link.NodesMax
+	confirmed int64          // the time that a majority last agreed on; 0 if none has yet
+	skewed    bool           // as last logged
+	sorted    []int64        // reused
 }
 
-// reading is a peer's latest report.
-type reading struct {
+// clockReading is a peer's latest report.
+type clockReading struct {
 	node         core.NodeID
 	wall, agreed int64
 }
 
 // Time returns what this node reports to its peers.
-func (c *clocks) Time() link.Time {
+func (c *clockMonitor) Time() link.Time {
 	t := link.Time{Wall: c.clock.Machine.Now()}
 	if c.confirmed != 0 {
 		t.Agreed = c.confirmed + c.clock.Monotonic()
@@ -41,26 +41,26 @@ func (c *clocks) Time() link.Time {
 }
 
 // Reported records a peer's clock.
-func (c *clocks) Reported(peer *link.Hello, t link.Time) {
+func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 	now := c.clock.Monotonic()
-	r := reading{node: peer.Node, wall: t.Wall - now}
+	r := clockReading{node: peer.Node, wall: t.Wall - now}
 	if t.Agreed != 0 {
 		r.agreed = t.Agreed - now
 	}
-	if i := slices.IndexFunc(c.readings, func(o reading) bool { return o.node == r.node }); i >= 0 {
+	if i := slices.IndexFunc(c.readings, func(o clockReading) bool { return o.node == r.node }); i >= 0 {
 		c.readings[i] = r
 	} else if len(c.readings) < link.NodesMax {
 		c.readings = append(c.readings, r)
 	}
-	c.compare()
+	c.chooseTime()
 }
 
-// compare chooses the cluster's time: the median, if a majority of the members is close to it.
+// chooseTime chooses the cluster's time: the median, if a majority of the members is close to it.
 // Without a majority, the last agreement stays in force. A node that has seen none asks its peers
 // for theirs. If they have none either, it trusts its own clock, because a peer's may have been
 // reset. Retention is safe then: core.SteadyClock checks the clock against the data directory. An
 // empty directory has no such check, so its node takes the lower median, which expires nothing early.
-func (c *clocks) compare() {
+func (c *clockMonitor) chooseTime() {
 	own := c.clock.Machine.Now() - c.clock.Monotonic()
 	c.sorted = append(c.sorted[:0], own)
 	adopted := int64(0)
@@ -78,28 +78,28 @@ func (c *clocks) compare() {
 		c.confirmed = median
 	}
 	fallback := own
-	if c.empty {
+	if c.newNode {
 		fallback = median
 	}
 	c.clock.Agree(cmp.Or(c.confirmed, adopted, fallback))
 }
 
 // tick drops the readings of nodes that are not members, and logs when the clock's state changes.
-func (c *clocks) tick() {
-	c.readings = slices.DeleteFunc(c.readings, func(r reading) bool {
+func (c *clockMonitor) tick() {
+	c.readings = slices.DeleteFunc(c.readings, func(r clockReading) bool {
 		_, member := slices.BinarySearchFunc(c.members, r.node, func(b core.Broker, id core.NodeID) int {
 			return cmp.Compare(b.ID, id)
 		})
 		return c.members != nil && !member
 	})
-	c.compare()
+	c.chooseTime()
 	ahead := c.clock.Correction()
-	switch wrong := ahead != 0; {
-	case wrong && !c.wrong:
+	switch skewed := ahead != 0; {
+	case skewed && !c.skewed:
 		c.log.Error("this node's clock differs from the other nodes' clocks; it uses their time and gives up leadership until the clock is fixed",
 			"ahead_seconds", ahead/1e9)
-	case !wrong && c.wrong:
+	case !skewed && c.skewed:
 		c.log.Info("this node's clock agrees with the other nodes' clocks again")
 	}
-	c.wrong = ahead != 0
+	c.skewed = ahead != 0
 }

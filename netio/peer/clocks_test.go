@@ -37,7 +37,7 @@ func TestClocksFollowTheMajority(t *testing.T) {
 		"a wrong peer knows the time":    {0, []link.Time{{Wall: slow.Wall, Agreed: trueTime}}, 0},
 	} {
 		clock := &core.ClusterClock{Machine: &testClock{c.ahead}, SkewMax: time.Minute}
-		clocks := clocks{clock: clock, members: make([]core.Broker, 3)}
+		clocks := clockMonitor{clock: clock, members: make([]core.Broker, 3)}
 		for i, report := range c.peers {
 			clocks.Reported(&link.Hello{Node: core.NodeID(i + 2)}, report)
 		}
@@ -64,7 +64,7 @@ func TestClocksWithoutAMajority(t *testing.T) {
 		clock := n.mail.Clock
 		clock.Machine = &testClock{c.ahead}
 		n.mail.Members.Publish(members)
-		n.follow()
+		n.syncLinks()
 		n.clocks.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime + c.peer})
 		if clock.Now() != trueTime || clock.Correction() != c.ahead {
 			t.Errorf("%s: the time is off by %v after a correction of %v, want the true time", name,
@@ -76,7 +76,7 @@ func TestClocksWithoutAMajority(t *testing.T) {
 func TestClockStepIsCaughtAtOnce(t *testing.T) {
 	machine := &testClock{}
 	clock := &core.ClusterClock{Machine: machine, SkewMax: time.Minute}
-	c := clocks{clock: clock, log: slog.New(slog.DiscardHandler),
+	c := clockMonitor{clock: clock, log: slog.New(slog.DiscardHandler),
 		members: []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}}}
 	c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime})
 	machine.ahead = -month

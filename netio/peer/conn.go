@@ -41,8 +41,8 @@ func (c *conn) opened(socket gnet.Conn) bool {
 	return c.session != nil
 }
 
-// traffic handles incoming data.
-func (c *conn) traffic() {
+// onTraffic handles incoming data.
+func (c *conn) onTraffic() {
 	b, _ := c.socket.Next(-1) // returns all buffered bytes and cannot fail
 	if c.tls != nil {
 		c.decrypt(b)

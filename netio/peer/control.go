@@ -9,17 +9,18 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// taken tracks a message in a shard's ring. Its credit is released once the shard has consumed it.
-type taken struct {
+// delivery tracks a message in a shard's ring. Its credit is released once the shard has consumed
+// it.
+type delivery struct {
 	session *link.Session // nil for a local message
 	from    core.ShardID
 	cost    int
 }
 
-// ofGroup reports whether messages of a kind are for the metadata group. They go to its shard, and
-// are accepted even from nodes that are not in the metadata, which may be joining or have newer
-// metadata than this node.
-func ofGroup(kind mail.MessageKind) bool {
+// isMetadataMessage reports whether messages of a kind are for the metadata group. They go to its
+// shard, and are accepted even from nodes that are not in the metadata, which may be joining or
+// have newer metadata than this node.
+func isMetadataMessage(kind mail.MessageKind) bool {
 	return kind == mail.MessageConsensus || kind == mail.MessageNodeStart
 }
 
@@ -30,20 +31,20 @@ func (r *Router) sendMessages(from core.ShardID) {
 	for range out.Len() {
 		m, _ := out.Pop()
 		if m.To.Node != 0 {
-			sendMessage(r.control(m.To.Node), from, &m)
+			sendMessage(r.controlConnection(m.To.Node), from, &m)
 			continue
 		}
 		for _, c := range slices.Clone(r.open) { // broadcast to all connected nodes
-			if c == r.control(c.Peer().Node) {
+			if c == r.controlConnection(c.Peer().Node) {
 				sendMessage(c, from, &m)
 			}
 		}
 	}
 }
 
-// control returns the control connection to a node, preferring the one that this node dialed. It
-// returns nil if there is none.
-func (r *Router) control(node core.NodeID) (found *connection) {
+// controlConnection returns the control connection to a node, preferring the one that this node
+// dialed. It returns nil if there is none.
+func (r *Router) controlConnection(node core.NodeID) (found *connection) {
 	for _, c := range r.open {
 		if c.Shard() == link.Control && c.Peer().Node == node && (found == nil || c.Dialed()) {
 			found = c
@@ -57,7 +58,7 @@ func sendMessage(c *connection, from core.ShardID, m *mail.Message) {
 		return
 	}
 	to := m.To.Shard
-	if ofGroup(m.Kind) {
+	if isMetadataMessage(m.Kind) {
 		to = core.ShardOf(core.MetadataPartition, c.Peer().Shards)
 	}
 	if int(to) < c.Peer().Shards {
@@ -72,37 +73,37 @@ func (r *Router) receiveMessage(s *link.Session, m *link.Message) {
 		r.log.Warn("dropped a message from another node", "node", int(m.From.Node), "error", err)
 	}
 	if err == nil && decoded.Kind == mail.MessageToken {
-		r.witness(s.Peer(), decoded.Body)
+		r.recordToken(s.Peer(), decoded.Body)
 		s.Release(m.From.Shard, m.Cost)
 		return
 	}
-	if err != nil || !ofGroup(decoded.Kind) && !r.bound(s.Peer()) ||
-		!r.deliver(&decoded, taken{s, m.From.Shard, m.Cost}) {
+	if err != nil || !isMetadataMessage(decoded.Kind) && !r.isMember(s.Peer()) ||
+		!r.deliver(&decoded, delivery{s, m.From.Shard, m.Cost}) {
 		s.Release(m.From.Shard, m.Cost)
 	}
 }
 
-// tell sends a connection event to the metadata shard.
-func (r *Router) tell(m *mail.Message) {
-	m.To = mail.Address{Node: r.options.Node, Shard: r.home}
-	r.deliver(m, taken{})
+// notifyMetadata sends a connection event to the metadata shard.
+func (r *Router) notifyMetadata(m *mail.Message) {
+	m.To = mail.Address{Node: r.options.Node, Shard: r.metadataShard}
+	r.deliver(m, delivery{})
 }
 
-func (r *Router) deliver(m *mail.Message, t taken) bool {
-	r.release()
+func (r *Router) deliver(m *mail.Message, t delivery) bool {
+	r.releaseCredit()
 	to := &r.shards[m.To.Shard]
 	if !to.In.Push(*m) {
 		return false
 	}
-	r.intake[m.To.Shard].Push(t)
+	r.deliveries[m.To.Shard].Push(t)
 	to.Shard.Kick()
 	return true
 }
 
-// release returns the credit of the messages that shards have consumed.
-func (r *Router) release() {
-	for i := range r.intake {
-		for in := &r.intake[i]; in.Len() > r.shards[i].In.Len(); {
+// releaseCredit returns the credit of the messages that shards have consumed.
+func (r *Router) releaseCredit() {
+	for i := range r.deliveries {
+		for in := &r.deliveries[i]; in.Len() > r.shards[i].In.Len(); {
 			if t := in.Pop(); t.session != nil && t.session.Open() {
 				t.session.Release(t.from, t.cost)
 			}
@@ -114,7 +115,7 @@ func (r *Router) release() {
 func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 	if r.cluster == (link.ClusterID{}) && s.Peer().Cluster != r.cluster {
 		// A cluster keeps a connection to this empty node, so it expects a member at this address.
-		r.tell(&mail.Message{Kind: mail.MessageJoin})
+		r.notifyMetadata(&mail.Message{Kind: mail.MessageJoin})
 	}
 	if !s.Pulse() || s.Peer().Recovering { // it serves nothing, so it counts as down
 		return
@@ -123,13 +124,13 @@ func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 	for _, node := range p.Heard {
 		heard = binary.BigEndian.AppendUint32(heard, uint32(node))
 	}
-	r.tell(&mail.Message{Kind: mail.MessageHeard, From: mail.Address{Node: s.Peer().Node},
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageHeard, From: mail.Address{Node: s.Peer().Node},
 		Body: heard})
-	if slices.Contains(p.Heard, r.options.Node) && r.bound(s.Peer()) {
-		r.heard(s.Peer().Node)
+	if slices.Contains(p.Heard, r.options.Node) && r.isMember(s.Peer()) {
+		r.notifyAlive(s.Peer().Node)
 	}
 }
 
-func (r *Router) ended(node core.NodeID) {
-	r.tell(&mail.Message{Kind: mail.MessageEnded, From: mail.Address{Node: node}})
+func (r *Router) peerDisconnected(node core.NodeID) {
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageEnded, From: mail.Address{Node: node}})
 }

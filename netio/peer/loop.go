@@ -45,16 +45,16 @@ type Loop struct {
 	listener *net.TCPListener
 	tls      loopTLS
 
-	wake    *wake.Wake
-	tickDue atomic.Bool
-	tasks   atomic.Int32 // submitted to gnet and not yet run
-	recent  int          // recent events, halved on each tick; loop thread only
+	wake         *wake.Wake
+	tickDue      atomic.Bool
+	tasks        atomic.Int32 // submitted to gnet and not yet run
+	recentEvents int          // recent events, halved on each tick; loop thread only
 
 	current *conn // whose event is being handled; loop thread only
 
-	stopping context.Context
-	stop     context.CancelFunc
-	helpers  sync.WaitGroup
+	stopping   context.Context
+	stop       context.CancelFunc
+	goroutines sync.WaitGroup
 }
 
 // Start listens and begins to tick.
@@ -66,21 +66,21 @@ func Start(o Options) (*Loop, error) {
 		return nil, fmt.Errorf("cannot listen for other nodes on %s: %w", o.Listen, err)
 	}
 	l.listener = listener.(*net.TCPListener)
-	if err := l.begin(); err != nil {
+	if err := l.startEventLoop(); err != nil {
 		l.listener.Close()
 		return nil, fmt.Errorf("cannot start the cluster network thread: %w", err)
 	}
-	l.helpers.Add(2)
+	l.goroutines.Add(2)
 	go l.accept()
 	go l.tick()
 	return l, nil
 }
 
-// begin starts gnet's loop. gnet exposes a loop only through its connections, so the wake-up socket
-// is enrolled first.
-func (l *Loop) begin() error {
-	client, err := gnet.NewClient(&events{loop: l}, gnet.WithNumEventLoop(1),
-		gnet.WithReadBufferCap(readBufferBytes), gnet.WithLogger(quiet{}))
+// startEventLoop starts gnet's loop. gnet exposes a loop only through its connections, so the
+// wake-up socket is enrolled first.
+func (l *Loop) startEventLoop() error {
+	client, err := gnet.NewClient(&eventHandler{loop: l}, gnet.WithNumEventLoop(1),
+		gnet.WithReadBufferCap(readBufferBytes), gnet.WithLogger(discardLogger{}))
 	if err != nil {
 		return err
 	}
@@ -143,13 +143,13 @@ func (l *Loop) Stop() error {
 	}
 	l.stop()
 	l.listener.Close()
-	l.helpers.Wait()
+	l.goroutines.Wait()
 	defer l.wake.Close()
 	return l.client.Stop()
 }
 
 func (l *Loop) tick() {
-	defer l.helpers.Done()
+	defer l.goroutines.Done()
 	ticker := time.NewTicker(link.PingInterval)
 	defer ticker.Stop()
 	for {
@@ -167,7 +167,7 @@ func (l *Loop) tick() {
 func (l *Loop) kicked() {
 	call(l.options.Kicked)
 	if l.tickDue.Swap(false) {
-		l.recent /= 2
+		l.recentEvents /= 2
 		call(l.options.Ticked)
 		l.peers.Tick(l.options.Clock.Monotonic(), l.dial)
 	}
@@ -179,15 +179,15 @@ const idleEventsMax = 32
 
 // wait blocks until the next event. A sleep lasts at most until the next tick.
 func (l *Loop) wait() {
-	if l.recent++; l.recent <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
+	if l.recentEvents++; l.recentEvents <= idleEventsMax && l.tasks.Load() == 0 && l.stopping.Err() == nil {
 		l.wake.Sleep(l.events)
 	} else {
 		l.wake.Wait(l.events, 0)
 	}
 }
 
-// dialTimeMax limits one connection attempt. A slower node would be considered down anyway.
-const dialTimeMax = link.SilenceMax
+// dialTimeout limits one connection attempt. A slower node would be considered down anyway.
+const dialTimeout = link.SilenceMax
 
 // dial connects a link in a separate goroutine. The host name is resolved on every attempt.
 func (l *Loop) dial(k *link.Link) {
@@ -195,10 +195,10 @@ func (l *Loop) dial(k *link.Link) {
 		return
 	}
 	address := k.Address()
-	l.helpers.Add(1)
+	l.goroutines.Add(1)
 	go func() {
-		defer l.helpers.Done()
-		dialer := net.Dialer{Timeout: dialTimeMax}
+		defer l.goroutines.Done()
+		dialer := net.Dialer{Timeout: dialTimeout}
 		socket, err := dialer.DialContext(l.stopping, "tcp", address)
 		c := &conn{loop: l, link: k, remote: address}
 		if err == nil && l.options.TLS != nil {
@@ -218,7 +218,7 @@ const acceptPause = 100 * time.Millisecond
 
 // accept accepts connections until the listener is closed.
 func (l *Loop) accept() {
-	defer l.helpers.Done()
+	defer l.goroutines.Done()
 	for {
 		socket, err := l.listener.AcceptTCP()
 		if errors.Is(err, net.ErrClosed) {
@@ -257,26 +257,26 @@ func (l *Loop) enroll(socket *net.TCPConn, c *conn) error {
 	return err
 }
 
-// events implements gnet's callbacks, which always run on the loop's thread.
-type events struct {
+// eventHandler implements gnet's callbacks, which always run on the loop's thread.
+type eventHandler struct {
 	gnet.BuiltinEventEngine
 	loop *Loop
 }
 
-func (e *events) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
+func (e *eventHandler) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.events = socket.EventLoop()
 		return nil, gnet.None
 	}
-	return nil, e.during(c, func() {
+	return nil, e.dispatch(c, func() {
 		if !c.opened(socket) {
 			c.closed = true
 		}
 	})
 }
 
-func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
+func (e *eventHandler) OnTraffic(socket gnet.Conn) gnet.Action {
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.wake.Taken(socket)
@@ -284,15 +284,16 @@ func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 		e.loop.wait()
 		return gnet.None
 	}
-	action := e.during(c, c.traffic)
+	action := e.dispatch(c, c.onTraffic)
 	if action == gnet.None {
 		e.loop.wait()
 	}
 	return action
 }
 
-// during runs a connection's event, and tells gnet to close the connection if the event closed it.
-func (e *events) during(c *conn, do func()) gnet.Action {
+// dispatch runs a connection's event, and tells gnet to close the connection if the event closed
+// it.
+func (e *eventHandler) dispatch(c *conn, do func()) gnet.Action {
 	e.loop.current = c
 	do()
 	e.loop.current = nil
@@ -303,7 +304,7 @@ func (e *events) during(c *conn, do func()) gnet.Action {
 	return gnet.None
 }
 
-func (e *events) OnClose(socket gnet.Conn, _ error) gnet.Action {
+func (e *eventHandler) OnClose(socket gnet.Conn, _ error) gnet.Action {
 	if c, ok := socket.Context().(*conn); ok {
 		c.closed = true
 		if c.session != nil {
@@ -314,13 +315,14 @@ func (e *events) OnClose(socket gnet.Conn, _ error) gnet.Action {
 	return gnet.None
 }
 
-// quiet discards gnet's log messages, whose errors concern connections that were just closed.
-type quiet struct{}
+// discardLogger discards gnet's log messages, whose errors concern connections that were just
+// closed.
+type discardLogger struct{}
 
-func (quiet) Debugf(string, ...any) {}
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Warnf(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
-func (quiet) Fatalf(format string, args ...any) {
+func (discardLogger) Debugf(string, ...any) {}
+func (discardLogger) Infof(string, ...any)  {}
+func (discardLogger) Warnf(string, ...any)  {}
+func (discardLogger) Errorf(string, ...any) {}
+func (discardLogger) Fatalf(format string, args ...any) {
 	panic("fatal error in the network library: " + fmt.Sprintf(format, args...))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// follow updates the links to match the latest metadata.
-func (r *Router) follow() {
+// syncLinks updates the links to match the latest metadata.
+func (r *Router) syncLinks() {
 	view := r.options.Mail.Members.Load()
 	if view == r.view {
 		return
@@ -18,7 +18,7 @@ func (r *Router) follow() {
 	r.view = view
 	self := &r.Peers.Self
 	self.Ping.MetadataEpoch, self.Hello.Epoch = view.Epoch(), 0
-	member := r.bound(&self.Hello)
+	member := r.isMember(&self.Hello)
 	if r.clocks.members = nil; member {
 		self.Hello.Epoch, r.clocks.members = view.Epoch(), view.Brokers()
 	}
@@ -32,8 +32,8 @@ func (r *Router) follow() {
 		if joined && !c.Dialed() && c.Peer().Cluster == (link.ClusterID{}) {
 			c.Close(&link.Refusal{Reason: link.ReasonReplaced,
 				Text: "the node has joined a cluster; reconnect"})
-		} else if why := self.Check(c.Peer()); why != nil {
-			c.Close(why)
+		} else if refusal := self.Check(c.Peer()); refusal != nil {
+			c.Close(refusal)
 		}
 	}
 	r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool {
@@ -54,7 +54,7 @@ func (r *Router) follow() {
 	}
 	if len(r.links) > 0 && !r.searching() {
 		for _, s := range r.seeds { // a seed may lead to the same node as a link
-			r.hangUp(s)
+			r.disconnectSeed(s)
 		}
 	}
 }
@@ -108,17 +108,17 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 		Epoch: r.view.Epoch()}, true
 }
 
-// bound reports whether the metadata lists the node with this data directory.
-func (r *Router) bound(node *link.Hello) bool {
+// isMember reports whether the metadata lists the node with this data directory.
+func (r *Router) isMember(node *link.Hello) bool {
 	b := r.broker(node.Node)
 	return b != nil && b.Incarnation == node.Incarnation
 }
 
-// refuse allows replication only between data directories that are in this node's metadata. A
+// checkPeer allows replication only between data directories that are in this node's metadata. A
 // different directory with the same node ID is a different replica, and is not bound by the
 // previous one's promises. A node whose directory was retired while it was down finds out here,
 // because Raft no longer sends it anything.
-func (r *Router) refuse(peer *link.Hello) *link.Refusal {
+func (r *Router) checkPeer(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
 		reason := link.ReasonRetired
 		if peer.Levels.Newest < core.LevelSafeguards {
@@ -128,10 +128,10 @@ func (r *Router) refuse(peer *link.Hello) *link.Refusal {
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}
-	if r.wentBack(peer) {
+	if r.isStaleCopy(peer) {
 		return &link.Refusal{Reason: link.ReasonStart, Text: core.OldCopyText(peer.Node)}
 	}
-	if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {
+	if peer.Link == link.Control || r.isMember(peer) && r.isMember(&r.Peers.Self.Hello) {
 		return nil
 	}
 	return &link.Refusal{Reason: link.ReasonRemoved,

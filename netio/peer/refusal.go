@@ -16,18 +16,19 @@ const (
 	warnTicks = 600
 )
 
-// refused handles the refusal that ended a control connection. Only a node of the same cluster can
-// stop a member, because any other process at that address knows nothing about this node's data.
-func (r *Router) refused(why *link.Refusal) {
+// handleRefusal handles the refusal that ended a control connection. Only a node of the same
+// cluster can stop a member, because any other process at that address knows nothing about this
+// node's data.
+func (r *Router) handleRefusal(refusal *link.Refusal) {
 	var verdict mail.MessageKind
-	switch why.Reason {
+	switch refusal.Reason {
 	case link.ReasonCluster:
 	case link.ReasonNumber, link.ReasonLevels:
 		if r.cluster == (link.ClusterID{}) {
 			verdict = mail.MessageRefused
 		}
 	case link.ReasonIncarnation:
-		if why.Theirs && r.mayBeReplacement() {
+		if refusal.Theirs && r.mayBeReplacement() {
 			return
 		}
 		verdict = mail.MessageRefused
@@ -37,23 +38,23 @@ func (r *Router) refused(why *link.Refusal) {
 		return
 	}
 	switch {
-	case why.Theirs && verdict != 0:
-		r.tell(&mail.Message{Kind: verdict, Body: []byte(why.Text)})
-	case r.warned[why.Text] || len(r.warned) >= link.NodesMax:
-	case why.Theirs:
-		r.warned[why.Text] = true
-		r.log.Warn("another node refused a connection", "reason", why.Text)
+	case refusal.Theirs && verdict != 0:
+		r.notifyMetadata(&mail.Message{Kind: verdict, Body: []byte(refusal.Text)})
+	case r.warned[refusal.Text] || len(r.warned) >= link.NodesMax:
+	case refusal.Theirs:
+		r.warned[refusal.Text] = true
+		r.log.Warn("another node refused a connection", "reason", refusal.Text)
 	default:
-		r.warned[why.Text] = true
-		r.log.Warn("refused a connection with another node", "reason", why.Text)
+		r.warned[refusal.Text] = true
+		r.log.Warn("refused a connection with another node", "reason", refusal.Text)
 	}
 }
 
 // mayBeReplacement reports whether the node that refuses this data directory may not know yet that
 // the previous one was retired. That is possible if another member admits it, or still might.
 func (r *Router) mayBeReplacement() bool {
-	r.admittedBy = cmp.Or(r.admittedBy, r.ticks+admissionTicks)
-	return r.ticks < r.admittedBy || slices.ContainsFunc(r.open, func(c *connection) bool {
+	r.admissionDeadline = cmp.Or(r.admissionDeadline, r.ticks+admissionTicks)
+	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *connection) bool {
 		return (c.Dialed() || len(r.seeds) == 0) && c.Peer().Epoch > 0
 	})
 }

@@ -112,8 +112,8 @@ func (r *Router) Acked(s *link.Session, a *link.Ack) {
 	shard.Received.Put(p)
 }
 
-// heard tells every shard that a node is alive and can hear this one.
-func (r *Router) heard(node core.NodeID) {
+// notifyAlive tells every shard that a node is alive and can hear this one.
+func (r *Router) notifyAlive(node core.NodeID) {
 	for i := range r.shards {
 		if in := r.shards[i].Received; in.Backlog() == 0 {
 			in.Put(mail.Packet{Kind: mail.PacketHeard, Peer: link.Address{Node: node}})

@@ -17,10 +17,10 @@ type Router struct {
 	// Peers receives the connections and decides when to dial.
 	Peers *link.Peers
 
-	options NodesOptions
-	shards  []mail.NodesLink
-	home    core.ShardID // the metadata shard
-	log     *slog.Logger
+	options       NodesOptions
+	shards        []mail.NodesLink
+	metadataShard core.ShardID // the metadata shard
+	log           *slog.Logger
 
 	view    core.View
 	cluster link.ClusterID
@@ -28,13 +28,13 @@ type Router struct {
 	seeds   []*seed
 	links   []*link.Link // to the nodes in the metadata
 
-	clocks    clocks
-	witnessed map[core.NodeID]witnessed
+	clocks clockMonitor
+	tokens map[core.NodeID]announcedToken
 
 	connectedAt int             // the last tick at which every member was connected
 	warned      map[string]bool // refusals that were logged lately
 
-	admittedBy int // tick at which a refusal of this data directory becomes final; 0 if none
+	admissionDeadline int // tick at which a refusal of this data directory becomes final; 0 if none
 
 	open      []*connection // oldest first
 	bySession map[*link.Session]*connection
@@ -42,7 +42,7 @@ type Router struct {
 	lastID    uint64
 	acked     []*link.Session // with acks to be written
 
-	intake []core.Queue[taken] // by shard
+	deliveries []core.Queue[delivery] // by shard
 }
 
 // connection is an open session.
@@ -58,11 +58,11 @@ type connection struct {
 func NewRouter(o NodesOptions) *Router {
 	shards := len(o.Mail.Shards)
 	r := &Router{options: o, shards: o.Mail.Shards, log: o.Log,
-		home:      core.ShardOf(core.MetadataPartition, shards),
-		intake:    make([]core.Queue[taken], shards),
-		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
-		clocks: clocks{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
-	r.witnessed = make(map[core.NodeID]witnessed)
+		metadataShard: core.ShardOf(core.MetadataPartition, shards),
+		deliveries:    make([]core.Queue[delivery], shards),
+		bySession:     make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
+		clocks: clockMonitor{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
+	r.tokens = make(map[core.NodeID]announcedToken)
 	for _, address := range o.Seeds {
 		r.seeds = append(r.seeds, &seed{address: address})
 	}
@@ -71,11 +71,11 @@ func NewRouter(o NodesOptions) *Router {
 			History: o.History, Recovering: o.Mail.Recovering, Name: o.ClusterName,
 			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
 			Shards: shards, Credit: o.Mail.Credit},
-		Registered: r.registered, Refuse: r.refuse, Clocks: &r.clocks,
+		Registered: r.registered, Refuse: r.checkPeer, Clocks: &r.clocks,
 	}, r)
-	r.Peers.Ended = r.ended
-	r.follow()
-	r.clocks.empty = r.cluster == (link.ClusterID{})
+	r.Peers.Ended = r.peerDisconnected
+	r.syncLinks()
+	r.clocks.newNode = r.cluster == (link.ClusterID{})
 	return r
 }
 
@@ -97,12 +97,12 @@ func (r *Router) Tick() {
 	if r.ticks%warnTicks == 0 {
 		clear(r.warned)
 	}
-	r.release()
+	r.releaseCredit()
 }
 
 // Send sends the shards' staged messages and packets. Call it when a shard kicks.
 func (r *Router) Send() {
-	r.follow()
+	r.syncLinks()
 	for i := range r.shards {
 		r.sendMessages(core.ShardID(i))
 		r.sendPackets(core.ShardID(i))
@@ -151,15 +151,15 @@ func (r *Router) Message(s *link.Session, m *link.Message) {
 // Closed handles the end of a connection, including another node's refusal to admit this one.
 func (r *Router) Closed(s *link.Session, err error) {
 	if c := r.bySession[s]; c != nil {
-		r.forget(c, err)
+		r.removeConnection(c, err)
 	}
-	var why *link.Refusal
-	if errors.As(err, &why) && s.Shard() == link.Control {
-		r.refused(why)
+	var refusal *link.Refusal
+	if errors.As(err, &refusal) && s.Shard() == link.Control {
+		r.handleRefusal(refusal)
 	}
 }
 
-func (r *Router) forget(c *connection, err error) {
+func (r *Router) removeConnection(c *connection, err error) {
 	r.open = slices.DeleteFunc(r.open, func(other *connection) bool { return other == c })
 	delete(r.bySession, c.Session)
 	delete(r.byID, c.id)

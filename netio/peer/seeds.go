@@ -18,8 +18,9 @@ const (
 	// searchTicks is how long a member must be unreachable before this node tries the seeds.
 	searchTicks = 20
 
-	// strangerTicks is the pause before a seed that led to an empty, unknown node is dialed again.
-	strangerTicks = 100
+	// unknownNodeRetryTicks is the pause before a seed that led to an empty, unknown node is dialed
+	// again.
+	unknownNodeRetryTicks = 100
 )
 
 // seed is an address from cluster.seeds.
@@ -38,8 +39,8 @@ func (s *seed) session() *link.Session {
 	return s.link.Session()
 }
 
-// dial keeps the seed dialed, unless it turns out to be this node's own address.
-func (r *Router) dial(s *seed) {
+// dialSeed keeps the seed dialed, unless it turns out to be this node's own address.
+func (r *Router) dialSeed(s *seed) {
 	switch {
 	case s.self:
 	case s.link == nil:
@@ -47,11 +48,11 @@ func (r *Router) dial(s *seed) {
 		s.link.Address = func() string { return s.address }
 	case failedWith(s.link, link.ReasonSelf):
 		s.self = true
-		r.hangUp(s)
+		r.disconnectSeed(s)
 	}
 }
 
-func (r *Router) hangUp(s *seed) {
+func (r *Router) disconnectSeed(s *seed) {
 	if s.link != nil {
 		r.Peers.Remove(s.link)
 		s.link = nil
@@ -59,8 +60,8 @@ func (r *Router) hangUp(s *seed) {
 }
 
 func failedWith(l *link.Link, reason link.Reason) bool {
-	var why *link.Refusal
-	return errors.As(l.Err(), &why) && why.Reason == reason
+	var refusal *link.Refusal
+	return errors.As(l.Err(), &refusal) && refusal.Reason == reason
 }
 
 // findCluster decides whether a node without a cluster joins one or bootstraps one.
@@ -68,7 +69,7 @@ func (r *Router) findCluster() {
 	here, all, lowest := len(r.seeds) == 0, true, true
 	var others []byte
 	for _, s := range r.seeds {
-		r.dial(s)
+		r.dialSeed(s)
 		session := s.session()
 		switch {
 		case s.self:
@@ -76,18 +77,18 @@ func (r *Router) findCluster() {
 		case session == nil:
 			all = false
 		case session.Peer().Cluster != link.ClusterID{}:
-			r.tell(&mail.Message{Kind: mail.MessageJoin})
+			r.notifyMetadata(&mail.Message{Kind: mail.MessageJoin})
 			return
 		default:
 			lowest = lowest && r.options.Node < session.Peer().Node
 			others = binary.BigEndian.AppendUint32(others, uint32(session.Peer().Node))
 		}
 	}
-	if others == nil && (r.ticks < bootstrapAloneTicks || r.admittedBy != 0) {
+	if others == nil && (r.ticks < bootstrapAloneTicks || r.admissionDeadline != 0) {
 		return
 	}
 	if here && all && lowest {
-		r.tell(&mail.Message{Kind: mail.MessageFound, Body: others})
+		r.notifyMetadata(&mail.Message{Kind: mail.MessageFound, Body: others})
 	}
 }
 
@@ -103,20 +104,20 @@ func (r *Router) findMembers() {
 		}
 		switch session := s.session(); {
 		case !r.searching():
-			r.hangUp(s)
+			r.disconnectSeed(s)
 		case session != nil:
-			r.reached(s, session.Peer())
-		case s.node != 0 || r.ticks < s.retryAt || r.dials(s.address):
-			r.hangUp(s)
+			r.handleSeedConnected(s, session.Peer())
+		case s.node != 0 || r.ticks < s.retryAt || r.hasLinkTo(s.address):
+			r.disconnectSeed(s)
 		default:
-			r.dial(s)
+			r.dialSeed(s)
 		}
 	}
 }
 
-// dials reports whether a member's link already covers the address. Dialing it as a seed too would
-// displace that link's connection.
-func (r *Router) dials(address string) bool {
+// hasLinkTo reports whether a member's link already covers the address. Dialing it as a seed too
+// would displace that link's connection.
+func (r *Router) hasLinkTo(address string) bool {
 	return slices.ContainsFunc(r.links, func(l *link.Link) bool {
 		moved := slices.ContainsFunc(r.seeds, func(s *seed) bool { return s.node == l.Node })
 		return l.Shard == link.Control && r.address(l.Node) == address && !moved &&
@@ -124,17 +125,17 @@ func (r *Router) dials(address string) bool {
 	})
 }
 
-// reached handles a seed's open connection. It becomes the control link if the peer is a member. It
-// stays a seed's if the peer joined the cluster while this node was away.
-func (r *Router) reached(s *seed, peer *link.Hello) {
+// handleSeedConnected handles a seed's open connection. It becomes the control link if the peer is
+// a member. It stays a seed's if the peer joined the cluster while this node was away.
+func (r *Router) handleSeedConnected(s *seed, peer *link.Hello) {
 	if old := r.controlLink(peer.Node); old != nil {
 		r.Peers.Remove(old)
 		r.links = slices.DeleteFunc(r.links, func(l *link.Link) bool { return l == old })
 		s.node = peer.Node
 		r.connect(link.Control, peer.Node)
 	} else if peer.Cluster != r.cluster {
-		r.hangUp(s) // before the first ping, which the peer would take as an invitation to join
-		s.retryAt = r.ticks + strangerTicks
+		r.disconnectSeed(s) // before the first ping, which the peer would take as an invitation to join
+		s.retryAt = r.ticks + unknownNodeRetryTicks
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 const (
 	// handshakesMax limits handshakes on accepted connections. The oldest is canceled first.
 	handshakesMax    = 512
-	handshakeTimeMax = 5 * time.Second
+	handshakeTimeout = 5 * time.Second
 )
 
 // loopTLS is the TLS state shared by a loop's connections.
@@ -66,7 +66,7 @@ func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
 	if l.tls.handshakes.Push(cancel); l.tls.handshakes.Len() > handshakesMax {
 		l.tls.handshakes.Pop()()
 	}
-	l.helpers.Go(func() {
+	l.goroutines.Go(func() {
 		defer cancel()
 		if l.handshake(ctx, socket, c) == nil && l.enroll(socket, c) != nil {
 			socket.Close()
@@ -76,7 +76,7 @@ func (l *Loop) acceptTLS(socket *net.TCPConn, c *conn) {
 
 // handshake wraps a socket in TLS. On failure, it closes the socket.
 func (l *Loop) handshake(ctx context.Context, socket net.Conn, c *conn) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeMax)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	t := &connTLS{trust: l.options.TLS.Current()}
 	config, side := t.trust.Server.Clone(), secure.Accept

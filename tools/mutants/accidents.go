@@ -69,8 +69,8 @@ var accidents = []mutant{
 	{
 		Name:  "accident-peers-remember-tokens",
 		Rule:  "A peer rejects a data directory that lacks a token which its node has announced.",
-		Find:  "\tif r.wentBack(peer) {",
-		Put:   "\tif r.wentBack(peer) && false {",
+		Find:  "\tif r.isStaleCopy(peer) {",
+		Put:   "\tif r.isStaleCopy(peer) && false {",
 		Tests: []string{"TestPeersRememberAnAnnouncedToken"},
 	},
 	{

@@ -19,7 +19,7 @@ var links = []mutant{
 	{
 		Name:  "link-members-only",
 		Rule:  "A node that the metadata have removed takes no part in replication.",
-		Find:  "if peer.Link == link.Control || r.bound(peer) && r.bound(&r.Peers.Self.Hello) {",
+		Find:  "if peer.Link == link.Control || r.isMember(peer) && r.isMember(&r.Peers.Self.Hello) {",
 		Put:   "if true {",
 		Tests: []string{"TestRemovedAndReplacedNodesAreCutOff"},
 	},

@@ -1,0 +1,35 @@
+package peer
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// announcedToken is the newest token that a member has announced. A node renews its token after it
+// has written, so this is newer than the token in the metadata. It is kept in memory only.
+type announcedToken struct {
+	incarnation link.Incarnation
+	token       core.StartToken
+}
+
+// recordToken remembers the token in a member's MessageToken.
+func (r *Router) recordToken(peer *link.Hello, body []byte) {
+	if len(body) != core.StartTokenBytes || !r.isMember(peer) {
+		return
+	}
+	w, token := r.tokens[peer.Node], core.ParseStartToken(body)
+	if token.Value != w.token.Value || token.Renewals > w.token.Renewals {
+		r.tokens[peer.Node] = announcedToken{peer.Incarnation, token}
+	}
+}
+
+// isStaleCopy reports whether a peer's data directory lacks a token that the peer once announced.
+func (r *Router) isStaleCopy(peer *link.Hello) bool {
+	w := r.tokens[peer.Node]
+	// The process that announced the token may have renewed it since its HELLO.
+	return w.incarnation == peer.Incarnation && !peer.Recovering &&
+		peer.History.Newest().Value != w.token.Value && !peer.History.Includes(w.token)
+}
+
+// Witnessed returns the newest token that a node has announced to this one.
+func (r *Router) Witnessed(node core.NodeID) core.StartToken { return r.tokens[node].token }
