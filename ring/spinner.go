@@ -2,27 +2,27 @@ package ring
 
 import "time"
 
-// spinFloor is the shortest spin that is worth the cost of reading the clock.
-const spinFloor = 2 * time.Microsecond
+// spinMin is the shortest spin that is worth the cost of reading the clock.
+const spinMin = 2 * time.Microsecond
 
 // Spinner adapts how long a thread spins before it parks. The time doubles when a spin finds work,
 // or when a park was so short that a longer spin would have. It halves otherwise.
 type Spinner struct {
 	Limit   time.Duration
-	current time.Duration // 0, or between spinFloor and Limit
+	current time.Duration // 0, or between spinMin and Limit
 }
 
 // Time is how long the next spin may take.
 func (s *Spinner) Time() time.Duration { return s.current }
 
 // Paid records a spin that found work.
-func (s *Spinner) Paid() { s.current = min(s.Limit, max(spinFloor, 2*s.current)) }
+func (s *Spinner) Paid() { s.current = min(s.Limit, max(spinMin, 2*s.current)) }
 
 // Parked records the total wait after a spin that found no work.
 func (s *Spinner) Parked(waited time.Duration) {
 	if waited < s.Limit {
 		s.Paid()
-	} else if s.current /= 2; s.current < spinFloor {
+	} else if s.current /= 2; s.current < spinMin {
 		s.current = 0
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lineBytes is the padding that prevents false sharing. It is two cache lines, because common CPUs
-// prefetch lines in pairs.
-const lineBytes = 128
+// cacheLinePadBytes is the padding that prevents false sharing. It is two cache lines, because
+// common CPUs prefetch lines in pairs.
+const cacheLinePadBytes = 128
 
 // SPSC is a bounded queue for exactly one producer thread and one consumer
 // thread. The zero value is not usable; call NewSPSC.
@@ -20,20 +20,20 @@ const lineBytes = 128
 type SPSC[T any] struct {
 	slots []T
 	mask  uint64
-	_     [lineBytes]byte
+	_     [cacheLinePadBytes]byte
 
 	// The consumer's line. head <= tail always; head is the next slot to pop.
-	head     atomic.Uint64
-	headNext uint64 // the consumer's own copy of head
-	tailSeen uint64 // a past value of tail
-	_        [lineBytes]byte
+	head       atomic.Uint64
+	headNext   uint64 // the consumer's own copy of head
+	cachedTail uint64 // a past value of tail
+	_          [cacheLinePadBytes]byte
 
 	// The producer's line. tail is the next slot to publish;
 	// tail <= tailNext <= head + len(slots).
-	tail     atomic.Uint64
-	tailNext uint64 // the producer's own position, staged values included
-	headSeen uint64 // a past value of head
-	_        [lineBytes]byte
+	tail       atomic.Uint64
+	tailNext   uint64 // the producer's own position, staged values included
+	cachedHead uint64 // a past value of head
+	_          [cacheLinePadBytes]byte
 }
 
 // NewSPSC returns an empty ring that holds at least capacity values: capacity is
@@ -93,9 +93,9 @@ func (r *SPSC[T]) Stage(value T) bool {
 // wider loads than the stores that just wrote the value, so the CPU stalls until those stores
 // complete.
 func (r *SPSC[T]) Room() *T {
-	if r.tailNext-r.headSeen == uint64(len(r.slots)) {
-		r.headSeen = r.head.Load()
-		if r.tailNext-r.headSeen == uint64(len(r.slots)) {
+	if r.tailNext-r.cachedHead == uint64(len(r.slots)) {
+		r.cachedHead = r.head.Load()
+		if r.tailNext-r.cachedHead == uint64(len(r.slots)) {
 			return nil
 		}
 	}
@@ -104,7 +104,7 @@ func (r *SPSC[T]) Room() *T {
 
 // Fill stages the slot that Room returned, after the producer has filled it. Producer only.
 func (r *SPSC[T]) Fill() {
-	core.Assert(r.tailNext-r.headSeen < uint64(len(r.slots)), "a full ring must not be written to")
+	core.Assert(r.tailNext-r.cachedHead < uint64(len(r.slots)), "a full ring must not be written to")
 	r.tailNext++
 }
 
@@ -118,9 +118,9 @@ func (r *SPSC[T]) Publish() {
 // Pop takes the oldest value, or returns false when there is none. Consumer only.
 func (r *SPSC[T]) Pop() (T, bool) {
 	var zero T
-	if r.headNext == r.tailSeen {
-		r.tailSeen = r.tail.Load()
-		if r.headNext == r.tailSeen {
+	if r.headNext == r.cachedTail {
+		r.cachedTail = r.tail.Load()
+		if r.headNext == r.cachedTail {
 			return zero, false
 		}
 	}
@@ -135,9 +135,9 @@ func (r *SPSC[T]) Pop() (T, bool) {
 // Peek returns a pointer to the oldest value, or nil if the ring is empty. The pointer is valid
 // until Drop. Consumer only.
 func (r *SPSC[T]) Peek() *T {
-	if r.headNext == r.tailSeen {
-		r.tailSeen = r.tail.Load()
-		if r.headNext == r.tailSeen {
+	if r.headNext == r.cachedTail {
+		r.cachedTail = r.tail.Load()
+		if r.headNext == r.cachedTail {
 			return nil
 		}
 	}
@@ -147,7 +147,7 @@ func (r *SPSC[T]) Peek() *T {
 // Drop clears the value that Peek returned and advances to the next. The producer can reuse the
 // slot only after Free, and Len counts it until then. Consumer only.
 func (r *SPSC[T]) Drop() {
-	core.Assert(r.headNext != r.tailSeen, "an empty ring must not be consumed from")
+	core.Assert(r.headNext != r.cachedTail, "an empty ring must not be consumed from")
 	var zero T
 	r.slots[r.headNext&r.mask] = zero
 	r.headNext++
@@ -163,10 +163,10 @@ func (r *SPSC[T]) Free() {
 // PopBatch moves up to len(out) of the oldest values to out and returns how many.
 // It frees their slots with one store. Consumer only.
 func (r *SPSC[T]) PopBatch(out []T) int {
-	if r.tailSeen-r.headNext < uint64(len(out)) {
-		r.tailSeen = r.tail.Load()
+	if r.cachedTail-r.headNext < uint64(len(out)) {
+		r.cachedTail = r.tail.Load()
 	}
-	count := min(r.tailSeen-r.headNext, uint64(len(out)))
+	count := min(r.cachedTail-r.headNext, uint64(len(out)))
 	if count == 0 {
 		return 0
 	}

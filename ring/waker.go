@@ -20,17 +20,17 @@ const (
 // announced its sleep. Both sides store first and load after that; Go's atomics
 // are sequentially consistent, so at least one of them sees the other.
 type Waker struct {
-	_     [lineBytes]byte
+	_     [cacheLinePadBytes]byte
 	state atomic.Uint32
-	_     [lineBytes]byte
+	_     [cacheLinePadBytes]byte
 
 	fds [2]int // read end and write end; the same for an eventfd
 
-	// owed counts kicks whose write has not been read yet. A kicking thread may be suspended
+	// unreadKicks counts kicks whose write has not been read yet. A kicking thread may be suspended
 	// between changing the state and writing. Without this count, the late write would leave the
 	// descriptor readable forever, and every park would return immediately. Sleeper only.
-	owed  uint64
-	kicks [8]byte // read buffer, kept here to avoid allocations. Sleeper only.
+	unreadKicks uint64
+	kicks       [8]byte // read buffer, kept here to avoid allocations. Sleeper only.
 }
 
 // NewWaker opens the descriptor.
@@ -58,10 +58,10 @@ func (w *Waker) Announce() { w.state.Store(stateParked) }
 // Retract marks the thread as awake and drains pending kicks.
 func (w *Waker) Retract() {
 	if w.state.Swap(stateAwake) == stateKicked {
-		w.owed++
+		w.unreadKicks++
 	}
-	if w.owed > 0 {
-		w.owed -= min(w.owed, w.read())
+	if w.unreadKicks > 0 {
+		w.unreadKicks -= min(w.unreadKicks, w.read())
 	}
 }
 

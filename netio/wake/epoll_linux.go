@@ -58,6 +58,6 @@ func (w *Wake) poll(loop gnet.EventLoop, wait time.Duration) bool {
 // Sleep is Wait for an idle loop, for which it is cheaper than gnet's own wait. It has no timeout,
 // so a task that gnet has already noticed does not run until the next event.
 func (w *Wake) Sleep(loop gnet.EventLoop) {
-	w.polled = unix.PollFd{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}
-	_ = blocking.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.polled)), 1, 0, 0, 0, 0)
+	w.pollFD = unix.PollFd{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}
+	_ = blocking.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.pollFD)), 1, 0, 0, 0, 0)
 }

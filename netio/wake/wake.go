@@ -29,11 +29,11 @@ type Wake struct {
 	peer net.Conn // until it is given to the loop
 
 	// These fields are used only by the loop's thread.
-	epoll  int
-	polled unix.PollFd // used by Sleep
-	yield  ring.Yielder
-	waited time.Time
-	spin   ring.Spinner
+	epoll    int
+	pollFD   unix.PollFd // used by Sleep
+	yield    ring.Yielder
+	lastWait time.Time
+	spin     ring.Spinner
 }
 
 // New creates the socket pair.
@@ -87,20 +87,20 @@ func (w *Wake) Taken(c gnet.Conn) {
 // no event and call runtime.Gosched, which wakes a second thread and makes a pinned one wait for
 // it. A loop with a dedicated CPU may first spin for up to spin.
 func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
-	before := w.waited
-	if w.waited = time.Now(); w.waited.Sub(before) > waitMax || w.Pending() {
+	before := w.lastWait
+	if w.lastWait = time.Now(); w.lastWait.Sub(before) > waitMax || w.Pending() {
 		return
 	}
-	w.yield.Idle(w.waited.UnixNano())
+	w.yield.Idle(w.lastWait.UnixNano())
 	w.spin.Limit = cmp.Or(spin, w.spin.Limit)
-	for time.Since(w.waited) < min(spin, w.spin.Time()) {
+	for time.Since(w.lastWait) < min(spin, w.spin.Time()) {
 		if w.Pending() || w.poll(loop, 0) {
 			w.spin.Paid()
 			return
 		}
 	}
 	w.poll(loop, waitMax)
-	w.spin.Parked(time.Since(w.waited))
+	w.spin.Parked(time.Since(w.lastWait))
 }
 
 // Pending reports whether a kick is pending.

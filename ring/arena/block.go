@@ -49,7 +49,7 @@ func classOf(n int) int {
 // when used is 0. The zero value is a free block.
 type block struct {
 	class      int8
-	touched    bool // its memory may be resident
+	resident   bool // its memory may be resident
 	used       int32
 	next, prev int32
 	free       [slabsPerBlockMax / 64]uint64
@@ -70,7 +70,7 @@ func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
 			classBytes[class], home)
 	}
 	b.class, b.slabs = int8(class), b.carved[class]
-	b.touched = true
+	b.resident = true
 	b.used = 0
 	count := len(b.slabs)
 	for i := range b.free {
@@ -85,8 +85,8 @@ func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
 	}
 }
 
-// take allocates the first free slab, which must exist.
-func (b *block) take() *core.Slab {
+// allocSlab allocates the first free slab, which must exist.
+func (b *block) allocSlab() *core.Slab {
 	for i, word := range b.free {
 		if word != 0 {
 			bit := bits.TrailingZeros64(word)
@@ -98,8 +98,8 @@ func (b *block) take() *core.Slab {
 	panic("assertion failed: a block in the partial list has a free slab")
 }
 
-// give marks a slab as free.
-func (b *block) give(index int) {
+// freeSlab marks a slab as free.
+func (b *block) freeSlab(index int) {
 	mask := uint64(1) << (index % 64)
 	core.Assert(b.free[index/64]&mask == 0, "a slab must be freed only once")
 	b.free[index/64] |= mask

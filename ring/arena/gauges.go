@@ -11,6 +11,6 @@ func (s *space) gauges() Gauges {
 	return Gauges{
 		ReservedBytes: int64(len(s.bytes)),
 		InUseBytes:    s.inUse.Load(),
-		TouchedBytes:  s.touched.Load(),
+		TouchedBytes:  s.resident.Load(),
 	}
 }

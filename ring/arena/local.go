@@ -27,11 +27,11 @@ func (l *Local) Get(n int) *core.Slab { return l.space.get(n) }
 
 // Put returns a slab to the arena. core.Slab calls it.
 func (l *Local) Put(slab *core.Slab) {
-	l.space.released(slab)
-	l.arrive(l.space.pageOf(slab))
+	l.space.accountRelease(slab)
+	l.releasePage(l.space.pageOf(slab))
 }
 
-func (l *Local) arrive(page uint32) { l.space.put(page) }
+func (l *Local) releasePage(page uint32) { l.space.put(page) }
 
 // Trim gives up to bytesMax of free memory back to the kernel, and returns the amount.
 func (l *Local) Trim(bytesMax int64) int64 { return l.space.trim(bytesMax) }
@@ -47,11 +47,11 @@ func (l *Local) Close() error { return l.space.close() }
 
 // Spoil makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.
-func (l *Local) Spoil() { l.space.spoils = true }
+func (l *Local) Spoil() { l.space.poison = true }
 
 // Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
 // process.
-func (l *Local) Abandon() error { return l.space.end(keepAbandoned) }
+func (l *Local) Abandon() error { return l.space.teardown(keepAbandoned) }
 
 // Scarce reports whether less than a quarter of the budget is left.
 func (l *Local) Scarce() bool { return l.space.scarce() }

@@ -25,7 +25,7 @@ func residentBytes(t *testing.T) int64 {
 // Reserving costs no memory, use does, and Trim gives it back.
 func TestSystemTrimFreesResidentMemory(t *testing.T) {
 	const blocks = 32
-	l := newLocal(t, (roomyBlocks-1)*blockBytes) // without a thread that touches more meanwhile
+	l := newLocal(t, (largeArenaBlocks-1)*blockBytes) // without a thread that touches more meanwhile
 	atRest := residentBytes(t)
 	if atRest > 256*blockBytes {
 		t.Skipf("%d bytes are resident before anything was touched", atRest)

@@ -22,13 +22,13 @@ const (
 type prefaulter struct {
 	blocks  chan []byte
 	waiting atomic.Int32 // blocks that are queued or in progress
-	ended   chan struct{}
+	done    chan struct{}
 }
 
 func newPrefaulter() *prefaulter {
-	p := &prefaulter{blocks: make(chan []byte, 2*prefaultBlocks), ended: make(chan struct{})}
+	p := &prefaulter{blocks: make(chan []byte, 2*prefaultBlocks), done: make(chan struct{})}
 	go func() {
-		defer close(p.ended)
+		defer close(p.done)
 		for block := range p.blocks {
 			populate(block)
 			p.waiting.Add(-1)
@@ -39,13 +39,13 @@ func newPrefaulter() *prefaulter {
 
 func (p *prefaulter) stop() {
 	close(p.blocks)
-	<-p.ended
+	<-p.done
 }
 
-// prefaulting reports whether all blocks in freeTouched are still waiting to be prefaulted. Using
+// prefaulting reports whether all blocks in freeResident are still waiting to be prefaulted. Using
 // one of them would make two threads each zero a page for the same address.
 func (s *space) prefaulting() bool {
-	return s.prefaulter != nil && int(s.prefaulter.waiting.Load()) >= len(s.freeTouched)
+	return s.prefaulter != nil && int(s.prefaulter.waiting.Load()) >= len(s.freeResident)
 }
 
 // prefault queues more blocks for prefaulting after a free block was taken.
@@ -53,18 +53,18 @@ func (s *space) prefault() {
 	if s.prefaulter == nil {
 		return
 	}
-	ahead := min(prefaultBlocks, int(s.touched.Load()/prefaultFromBytes))
-	for len(s.freeTouched) < ahead && len(s.freeUntouched) > 0 {
-		number := s.freeUntouched[len(s.freeUntouched)-1]
+	ahead := min(prefaultBlocks, int(s.resident.Load()/prefaultFromBytes))
+	for len(s.freeResident) < ahead && len(s.freeNonresident) > 0 {
+		number := s.freeNonresident[len(s.freeNonresident)-1]
 		select {
 		case s.prefaulter.blocks <- s.blockBytes(number):
 			s.prefaulter.waiting.Add(1)
 		default:
 			return
 		}
-		s.freeUntouched = s.freeUntouched[:len(s.freeUntouched)-1]
-		s.freeTouched = slices.Insert(s.freeTouched, 0, number) // the last to be used
-		s.blocks[number].touched = true
-		s.touched.Add(blockBytes)
+		s.freeNonresident = s.freeNonresident[:len(s.freeNonresident)-1]
+		s.freeResident = slices.Insert(s.freeResident, 0, number) // the last to be used
+		s.blocks[number].resident = true
+		s.resident.Add(blockBytes)
 	}
 }

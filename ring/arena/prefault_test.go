@@ -8,7 +8,7 @@ import (
 
 // A large arena wastes little of any size, loses no block to prefaulting, and gives all back.
 func TestRoomyArena(t *testing.T) {
-	a, err := New(roomyBlocks * blockBytes)
+	a, err := New(largeArenaBlocks * blockBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func TestRoomyArena(t *testing.T) {
 		slab.Bytes[0], slab.Bytes[len(slab.Bytes)-1] = byte(len(slabs)), byte(len(slabs))
 		slabs = append(slabs, slab)
 	}
-	if ahead := len(a.space.freeTouched); ahead < 3 || ahead > 5 {
+	if ahead := len(a.space.freeResident); ahead < 3 || ahead > 5 {
 		t.Errorf("%d blocks are prefaulted, want about an eighth: %+v", ahead, a.Gauges())
 	}
 	for i, slab := range slabs {
@@ -34,7 +34,7 @@ func TestRoomyArena(t *testing.T) {
 	for slab := a.Get(blockBytes); slab != nil; slab = a.Get(blockBytes) {
 		slabs = append(slabs, slab)
 	}
-	if len(slabs) != roomyBlocks || !a.Scarce() {
+	if len(slabs) != largeArenaBlocks || !a.Scarce() {
 		t.Errorf("%d blocks were given out, scarce %v", len(slabs), a.Scarce())
 	}
 	for _, slab := range slabs {

@@ -23,9 +23,9 @@ func (s *space) shrink(now int64) {
 		return
 	}
 	u.shrunkAt = now
-	unused := s.touched.Load() - u.peak - shrinkSpareBytes
-	if now >= u.ends {
-		u.surplus, u.peak, u.ends = unused, s.inUse.Load(), now+shrinkPeriodNanos
+	unused := s.resident.Load() - u.peak - shrinkSpareBytes
+	if now >= u.periodEnd {
+		u.surplus, u.peak, u.periodEnd = unused, s.inUse.Load(), now+shrinkPeriodNanos
 	}
 	if bytes := min(u.surplus, unused, steps*shrinkStepBytes); bytes > 0 {
 		u.surplus -= bytes

@@ -9,43 +9,44 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// roomyBlocks is the number of blocks from which an arena can afford one block per size class, plus
-// prefaulted blocks. Smaller arenas use only power-of-two classes.
-const roomyBlocks = 128
+// largeArenaBlocks is the number of blocks from which an arena can afford one block per size class,
+// plus prefaulted blocks. Smaller arenas use only power-of-two classes.
+const largeArenaBlocks = 128
 
 // space manages an arena's mapping, blocks and block lists. Only one thread uses it.
 type space struct {
-	mapping []byte // as returned by mmap
-	bytes   []byte // the aligned part, divided into blocks
-	base    uintptr
-	home    home // where released slabs are returned
-	spoils  bool // whether to overwrite released slabs
+	mapping  []byte // as returned by mmap
+	bytes    []byte // the aligned part, divided into blocks
+	base     uintptr
+	releaser releaser // where released slabs are returned
+	poison   bool     // whether to overwrite released slabs
 
 	blocks  []block
 	partial [classCount]int32 // each class's first partly used block
 	// Free blocks, as stacks. Those with resident memory are used first.
-	freeTouched, freeUntouched []int32
-	larges                     []*large // nil marks a free slot
+	freeResident, freeNonresident []int32
+	largeSlabs                    []*largeSlab // nil marks a free slot
 
 	prefaulter *prefaulter // nil in a small arena
 	usage      usage
 
-	// out counts the bytes of slabs in use. Unlike inUse, it is decreased by the releasing thread.
-	out atomic.Int64
+	// outstanding counts the bytes of slabs in use. Unlike inUse, it is decreased by the releasing
+	// thread.
+	outstanding atomic.Int64
 
 	// Gauges. The owner writes them, metrics read them.
-	inUse, touched atomic.Int64
+	inUse, resident atomic.Int64
 }
 
-// home receives released slabs, on the thread that releases them.
-type home interface {
+// releaser receives released slabs, on the thread that releases them.
+type releaser interface {
 	core.SlabHome
-	// arrive accepts a released slab, identified by the number of its first page.
-	arrive(page uint32)
+	// releasePage accepts a released slab, identified by the number of its first page.
+	releasePage(page uint32)
 }
 
 // newSpace reserves budget bytes, rounded down to whole blocks.
-func newSpace(budgetBytes int64, home home) (*space, error) {
+func newSpace(budgetBytes int64, owner releaser) (*space, error) {
 	count := budgetBytes / blockBytes
 	if count < 1 || count > 1<<30 {
 		return nil, fmt.Errorf("a memory arena of %d bytes is too small: the minimum is %d (one huge page)",
@@ -61,33 +62,33 @@ func newSpace(budgetBytes int64, home home) (*space, error) {
 		uintptr(unsafe.Pointer(unsafe.SliceData(mapping)))%blockBytes) % blockBytes
 	end := skip + uintptr(count*blockBytes)
 	s := &space{
-		mapping:       mapping,
-		bytes:         mapping[skip:end:end],
-		home:          home,
-		blocks:        make([]block, count),
-		freeTouched:   make([]int32, 0, count),
-		freeUntouched: make([]int32, 0, count),
+		mapping:         mapping,
+		bytes:           mapping[skip:end:end],
+		releaser:        owner,
+		blocks:          make([]block, count),
+		freeResident:    make([]int32, 0, count),
+		freeNonresident: make([]int32, 0, count),
 	}
 	s.base = uintptr(unsafe.Pointer(unsafe.SliceData(s.bytes)))
 	preferHuge(s.bytes)
-	if count >= roomyBlocks {
+	if count >= largeArenaBlocks {
 		s.prefaulter = newPrefaulter()
 	}
 	for class := range s.partial {
 		s.partial[class] = blockNone
 	}
 	for i := count - 1; i >= 0; i-- { // low addresses are used first
-		s.freeUntouched = append(s.freeUntouched, int32(i))
+		s.freeNonresident = append(s.freeNonresident, int32(i))
 	}
 	return s, nil
 }
 
 // usage tracks an arena's recent memory use.
 type usage struct {
-	peak     int64 // the highest inUse in this period
-	ends     int64 // monotonic time at which this period ends
-	surplus  int64 // bytes unused in the previous period and not yet given back
-	shrunkAt int64 // monotonic
+	peak      int64 // the highest inUse in this period
+	periodEnd int64 // monotonic time at which this period ends
+	surplus   int64 // bytes unused in the previous period and not yet given back
+	shrunkAt  int64 // monotonic
 }
 
 // get allocates a slab of at least n bytes, or returns nil.
@@ -98,7 +99,7 @@ func (s *space) get(n int) *core.Slab {
 		}
 		return s.getLarge(n)
 	}
-	if len(s.blocks) < roomyBlocks {
+	if len(s.blocks) < largeArenaBlocks {
 		n = core.SlabClassBytes(n)
 	}
 	class := classOf(n)
@@ -110,20 +111,20 @@ func (s *space) get(n int) *core.Slab {
 			}
 			number = s.popFree()
 		}
-		if !s.blocks[number].touched {
-			s.touched.Add(blockBytes)
+		if !s.blocks[number].resident {
+			s.resident.Add(blockBytes)
 		}
-		s.blocks[number].carve(class, s.blockBytes(number), s.home)
+		s.blocks[number].carve(class, s.blockBytes(number), s.releaser)
 		s.link(number)
 		s.prefault()
 	}
 	b := &s.blocks[number]
-	slab := b.take()
+	slab := b.allocSlab()
 	if b.full() {
 		s.unlink(number)
 	}
 	s.usage.peak = max(s.usage.peak, s.inUse.Add(int64(classBytes[class])))
-	s.out.Add(int64(len(slab.Bytes)))
+	s.outstanding.Add(int64(len(slab.Bytes)))
 	return slab.Issue()
 }
 
@@ -137,14 +138,14 @@ func (s *space) put(page uint32) {
 	b := &s.blocks[number]
 	core.Assert(b.used > 0, "a freed slab must belong to a block that is in use")
 	wasFull := b.full()
-	b.give(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
+	b.freeSlab(int(page%slabsPerBlockMax) * core.SlabBytesMin / classBytes[b.class])
 	s.inUse.Add(-int64(classBytes[b.class]))
 	switch {
 	case b.used == 0:
 		if !wasFull {
 			s.unlink(number)
 		}
-		s.freeTouched = append(s.freeTouched, number)
+		s.freeResident = append(s.freeResident, number)
 	case wasFull:
 		s.link(number)
 	}
@@ -159,34 +160,34 @@ func (s *space) pageOf(slab *core.Slab) uint32 {
 
 // trim returns free memory to the kernel, at most bytesMax of it.
 func (s *space) trim(bytesMax int64) int64 {
-	before := s.touched.Load()
-	for i, l := range s.larges {
-		if l != nil && before-s.touched.Load()+int64(len(l.blocks))*blockBytes <= bytesMax {
+	before := s.resident.Load()
+	for i, l := range s.largeSlabs {
+		if l != nil && before-s.resident.Load()+int64(len(l.blocks))*blockBytes <= bytesMax {
 			s.dropLarge(i)
 		}
 	}
-	for len(s.freeTouched) > 0 && before-s.touched.Load()+blockBytes <= bytesMax {
-		last := len(s.freeTouched) - 1
-		number := s.freeTouched[last]
+	for len(s.freeResident) > 0 && before-s.resident.Load()+blockBytes <= bytesMax {
+		last := len(s.freeResident) - 1
+		number := s.freeResident[last]
 		if !release(s.blockBytes(number)) {
-			break // the kernel refuses; the block stays counted as touched
+			break // the kernel refuses; the block stays counted as resident
 		}
-		s.freeTouched = s.freeTouched[:last]
-		s.blocks[number].touched = false
-		s.freeUntouched = append(s.freeUntouched, number)
-		s.touched.Add(-blockBytes)
+		s.freeResident = s.freeResident[:last]
+		s.blocks[number].resident = false
+		s.freeNonresident = append(s.freeNonresident, number)
+		s.resident.Add(-blockBytes)
 	}
-	return before - s.touched.Load()
+	return before - s.resident.Load()
 }
 
 func (s *space) close() error {
 	core.Assert(s.inUse.Load() == 0, "every slab must be freed before the arena is closed")
-	return s.end(unreserve)
+	return s.teardown(unreserve)
 }
 
-// end passes the mapping to giveUp and unmaps large slabs, even if slabs are in use. Later calls do
-// nothing.
-func (s *space) end(giveUp func(mapping []byte) error) error {
+// teardown passes the mapping to dispose and unmaps large slabs, even if slabs are in use. Later
+// calls do nothing.
+func (s *space) teardown(dispose func(mapping []byte) error) error {
 	if s.mapping == nil {
 		return nil
 	}
@@ -194,9 +195,9 @@ func (s *space) end(giveUp func(mapping []byte) error) error {
 		s.prefaulter.stop()
 		s.prefaulter = nil
 	}
-	err := giveUp(s.mapping)
+	err := dispose(s.mapping)
 	s.mapping = nil
-	for _, l := range s.larges {
+	for _, l := range s.largeSlabs {
 		if l != nil {
 			err = errors.Join(err, unreserve(l.mapping))
 		}
@@ -204,19 +205,19 @@ func (s *space) end(giveUp func(mapping []byte) error) error {
 	return err
 }
 
-// spoilByte is the byte that released slabs are filled with after Spoil.
-const spoilByte = 0xdb
+// poisonByte is the byte that released slabs are filled with after Spoil.
+const poisonByte = 0xdb
 
 // scarce reports whether less than a quarter of the budget is left. Any thread may call it.
-func (s *space) scarce() bool { return s.out.Load() > int64(len(s.bytes))/4*3 }
+func (s *space) scarce() bool { return s.outstanding.Load() > int64(len(s.bytes))/4*3 }
 
-// released accounts for a released slab, and overwrites it if spoils is set.
-func (s *space) released(slab *core.Slab) {
-	s.out.Add(-int64(len(slab.Bytes)))
-	if !s.spoils {
+// accountRelease accounts for a released slab, and overwrites it if poison is set.
+func (s *space) accountRelease(slab *core.Slab) {
+	s.outstanding.Add(-int64(len(slab.Bytes)))
+	if !s.poison {
 		return
 	}
-	slab.Bytes[0] = spoilByte
+	slab.Bytes[0] = poisonByte
 	for filled := 1; filled < len(slab.Bytes); filled *= 2 {
 		copy(slab.Bytes[filled:], slab.Bytes[:filled])
 	}
@@ -227,7 +228,7 @@ func (s *space) blockBytes(number int32) []byte {
 }
 
 func (s *space) popFree() int32 {
-	stacks := [...]*[]int32{&s.freeTouched, &s.freeUntouched}
+	stacks := [...]*[]int32{&s.freeResident, &s.freeNonresident}
 	if s.prefaulting() {
 		stacks[0], stacks[1] = stacks[1], stacks[0]
 	}
