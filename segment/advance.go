@@ -41,12 +41,12 @@ func (s *logLists) advance(l *Log) {
 	}
 	if moved && l.replica != nil {
 		if l.replica.trustAt != 0 {
-			s.settleTrust(l)
+			s.persistTrust(l)
 		}
 		s.apply(l)
 	}
 	if moved && len(l.trims) > 0 {
-		s.trimmed(l)
+		s.applyTrims(l)
 	}
 	if moved && l.state != logDropped {
 		l.owner.Advanced(l)

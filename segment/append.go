@@ -10,7 +10,7 @@ import (
 // slab. After ErrStoreBusy, core.ErrDiskFull or ErrLogFailed nothing has changed, and the call may
 // be retried.
 func (s *Store) Append(l *Log, e *Entry) error {
-	if err := s.appendable(l); err != nil && !(e.Reserve && err == core.ErrDiskFull) {
+	if err := s.checkAppend(l); err != nil && !(e.Reserve && err == core.ErrDiskFull) {
 		return err
 	}
 	core.Assert(e.BaseOffset == l.end, "a batch is appended at the end")
@@ -21,7 +21,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 		}
 	}
 	var err error
-	if s.scarce(l, e) {
+	if s.lowOnMemory(l, e) {
 		err = ErrStoreBusy
 	} else if int(e.Bytes) >= core.DirectWriteBytesMin {
 		err = s.appendDirect(l, e)
@@ -34,7 +34,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 	}
 	s.stats.Appends++
 	s.stats.AppendBytes += uint64(e.Bytes)
-	s.appended(l, e.Level, int64(e.Bytes))
+	s.accountAppend(l, e.Level, int64(e.Bytes))
 	return nil
 }
 
@@ -42,7 +42,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 // reserve is set, the frame may use the journal's reserve and is accepted on a full disk.
 func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	reserve bool) error {
-	if err := s.appendable(l); err != nil && !(reserve && err == core.ErrDiskFull) {
+	if err := s.checkAppend(l); err != nil && !(reserve && err == core.ErrDiskFull) {
 		return err
 	}
 	if l.openNeeded {
@@ -57,29 +57,29 @@ func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, lev
 	if reserve {
 		l.reserveIndex = l.index
 	}
-	s.appended(l, level, int64(len(payload)))
+	s.accountAppend(l, level, int64(len(payload)))
 	return nil
 }
 
-// appendable returns an error if the log cannot accept a local append right now.
-func (s *Store) appendable(l *Log) error {
-	if err := s.takesFrames(l); err != nil {
+// checkAppend returns an error if the log cannot accept a local append right now.
+func (s *Store) checkAppend(l *Log) error {
+	if err := s.checkWritable(l); err != nil {
 		return err
 	}
 	switch {
-	case l.follows:
+	case l.following:
 		return ErrLogFollows
-	case l.replica != nil && s.logs.tooFarAhead(l):
+	case l.replica != nil && s.logs.overApplyLimit(l):
 		s.stats.Busy++
 		return ErrStoreBusy
 	case s.full:
 		return core.ErrDiskFull
 	}
-	return s.hasRoom(l)
+	return s.checkCapacity(l)
 }
 
-// takesFrames returns an error if the log accepts no frames of any kind right now.
-func (s *Store) takesFrames(l *Log) error {
+// checkWritable returns an error if the log accepts no frames of any kind right now.
+func (s *Store) checkWritable(l *Log) error {
 	switch {
 	case l.state == logDropped:
 		return ErrLogDropped
@@ -93,15 +93,15 @@ func (s *Store) takesFrames(l *Log) error {
 	return nil
 }
 
-// hasRoom returns ErrStoreBusy if the log may not buffer more data right now.
-func (s *Store) hasRoom(l *Log) error {
+// checkCapacity returns ErrStoreBusy if the log may not buffer more data right now.
+func (s *Store) checkCapacity(l *Log) error {
 	switch {
 	case s.unsyncedFrames(l) >= pendingFramesMax:
 		s.logs.requestSync(l) // only an fsync frees room
 		s.stats.Busy++
 		return ErrStoreBusy
-	case s.needsBurst(l) && !s.tails.cache.burst.takes(s.environment, l) ||
-		s.tails.cache.overfull(s.options.CacheBytes) ||
+	case s.needsBurst(l) && !s.tails.cache.burst.admits(s.environment, l) ||
+		s.tails.cache.overLimit(s.options.CacheBytes) ||
 		s.journal.err != nil:
 		s.stats.Busy++
 		return ErrStoreBusy
@@ -114,12 +114,12 @@ func (s *Store) hasRoom(l *Log) error {
 func (s *Store) needsBurst(l *Log) bool {
 	k := &s.tails.cache
 	return l.dirtyBytes >= logDirtyBytesMax ||
-		k.burst.held() > 0 && s.behind(l) && k.budgeted() > s.options.CacheBytes/4*5
+		k.burst.total() > 0 && s.diskLagging(l) && k.budgeted() > s.options.CacheBytes/4*5
 }
 
-// scarce reports whether an entry must wait for the log's writes because the memory that would hold
-// it is running low. The remaining memory is kept for incoming batches.
-func (s *Store) scarce(l *Log, e *Entry) bool {
+// lowOnMemory reports whether an entry must wait for the log's writes because the memory that would
+// hold it is running low. The remaining memory is kept for incoming batches.
+func (s *Store) lowOnMemory(l *Log, e *Entry) bool {
 	slab := l.tail.slab
 	if int(e.Bytes) >= core.DirectWriteBytesMin {
 		slab = e.Slab
@@ -127,8 +127,8 @@ func (s *Store) scarce(l *Log, e *Entry) bool {
 	return l.dirtyBytes > s.options.FlushBytes && slab != nil && slab.Scarce()
 }
 
-// appended updates the accounting after a frame was added to a log.
-func (s *Store) appended(l *Log, level core.Durability, bytes int64) {
+// accountAppend updates the accounting after a frame was added to a log.
+func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	if l.unsyncedSince == 0 {
 		l.unsyncedSince = s.mono
 	}
@@ -178,7 +178,7 @@ func (s *Store) openTerm(l *Log) error {
 	l.openNeeded = false
 	l.recordNeeded = true
 	l.opening = l.index
-	s.appended(l, core.DurabilitySync, 0)
+	s.accountAppend(l, core.DurabilitySync, 0)
 	return nil
 }
 
@@ -209,11 +209,11 @@ func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level
 func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durability, next core.Offset,
 	flags uint8) {
 	l.index++
-	l.noteFrame(l.end)
+	l.updateEpochs(l.end)
 	if c.lastIndex < c.firstIndex || c.empty() {
 		c.firstIndex, c.base = l.index, l.end
 	}
-	c.notePoint(l.end, at)
+	c.addPoint(l.end, at)
 	c.used = at + bytes
 	c.lastIndex, c.next = l.index, next
 	c.level = max(c.level, level)
@@ -227,8 +227,8 @@ func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durabilit
 	}
 }
 
-// noteFrame updates the epoch table: a term starts at the first frame that carries it.
-func (l *Log) noteFrame(base core.Offset) {
+// updateEpochs updates the epoch table: a term starts at the first frame that carries it.
+func (l *Log) updateEpochs(base core.Offset) {
 	if last, ok := l.epochs.Last(); !ok || last.Term < l.term {
 		l.epochs.Add(l.term, l.index, base)
 	}
@@ -250,11 +250,11 @@ func (s *Store) appendTail(l *Log, e *Entry) error {
 		c.frameOpen, c.frameUsed, c.frameCRC = true, c.used+format.FrameHeaderBytes, 0
 		c.frameTime, c.frameBase = e.AppendTime, l.end
 		l.index++
-		l.noteFrame(l.end)
+		l.updateEpochs(l.end)
 		if c.lastIndex < c.firstIndex || c.empty() {
 			c.firstIndex, c.base = l.index, l.end
 		}
-		c.notePoint(l.end, c.used)
+		c.addPoint(l.end, c.used)
 		c.lastIndex = l.index
 		l.pending.push(l.index, pendingFrame{at: s.mono, bytes: format.FrameHeaderBytes})
 		l.unsynced += format.FrameHeaderBytes

@@ -14,34 +14,34 @@ const (
 // arrived faster than the disk writes. A clean shutdown must write it all, so it is bounded by disk
 // speed and free space as well as by memory.
 type burst struct {
-	bytes    int64 // not yet submitted to the disk
-	issued   int64 // submitted to the disk, not yet fsynced
-	credit   int64 // bytes that may still be accepted; producers wait while it is negative
-	earnedAt int64 // monotonic
+	bytes      int64 // not yet submitted to the disk
+	issued     int64 // submitted to the disk, not yet fsynced
+	credit     int64 // bytes that may still be accepted; producers wait while it is negative
+	refilledAt int64 // monotonic
 
-	// The higher of two measurements is used as the disk's speed. own excludes idle time before the
-	// burst. recent keeps the earlier speed in case a disk stall caused the burst.
-	own, recent segmentMeter
+	// The higher of two measurements is used as the disk's speed. current excludes idle time before
+	// the burst. recent keeps the earlier speed in case a disk stall caused the burst.
+	current, recent throughputMeter
 }
 
-// burstPart is how a chunk is counted in the burst.
-type burstPart uint8
+// burstState is how a chunk is counted in the burst.
+type burstState uint8
 
 const (
-	burstNone burstPart = iota
+	burstNone burstState = iota
 	burstWaiting
 	burstIssued
 )
 
-// segmentMeter measures segment write throughput since a point in time.
-type segmentMeter struct {
+// throughputMeter measures segment write throughput since a point in time.
+type throughputMeter struct {
 	since   int64  // monotonic
 	written uint64 // Stats.SegmentBytes at that time
 }
 
-// forget drops the older half of the window once it exceeds twice Options.BurstNanos. It must also
+// decay drops the older half of the window once it exceeds twice Options.BurstNanos. It must also
 // be called between bursts, or the next burst would use an average over hours.
-func (m *segmentMeter) forget(s *environment) {
+func (m *throughputMeter) decay(s *environment) {
 	if nanos := s.mono - m.since; nanos > 2*s.options.BurstNanos {
 		m.since += nanos / 2
 		m.written += (s.stats.SegmentBytes - m.written) / 2
@@ -49,43 +49,43 @@ func (m *segmentMeter) forget(s *environment) {
 }
 
 // speed returns the throughput in bytes per nanosecond.
-func (m *segmentMeter) speed(s *environment) float64 {
-	m.forget(s)
+func (m *throughputMeter) speed(s *environment) float64 {
+	m.decay(s)
 	return float64(s.stats.SegmentBytes-m.written) / float64(max(s.mono-m.since, 1))
 }
 
-// behind reports whether the disk lags behind a log whose producers do not wait for writes.
-func (s *environment) behind(l *Log) bool {
+// diskLagging reports whether the disk lags behind a log whose producers do not wait for writes.
+func (s *environment) diskLagging(l *Log) bool {
 	return l.options.Durability == core.DurabilityNone && l.replica == nil &&
 		l.dirtyBytes > s.options.FlushBytes && s.options.BurstNanos > 0
 }
 
-// held returns the burst's memory. That includes submitted chunks: the cache cannot evict them
+// total returns the burst's memory. That includes submitted chunks: the cache cannot evict them
 // before their fsync, and a few chains of writes would fill a small cache.
-func (b *burst) held() int64 { return b.bytes + b.issued }
+func (b *burst) total() int64 { return b.bytes + b.issued }
 
-// takes reports whether a log's next chunk is admitted to the burst.
-func (b *burst) takes(s *environment, l *Log) bool {
-	most := min(s.options.BurstBytes, (s.room-int64(s.stats.SegmentBytes))/burstFreeShare)
-	if !s.behind(l) || b.held() >= most {
+// admits reports whether a log's next chunk is admitted to the burst.
+func (b *burst) admits(s *environment, l *Log) bool {
+	limit := min(s.options.BurstBytes, (s.segmentBytesLimit-int64(s.stats.SegmentBytes))/burstFreeShare)
+	if !s.diskLagging(l) || b.total() >= limit {
 		return false
 	}
 	if b.bytes == 0 {
-		b.own = segmentMeter{since: s.mono, written: s.stats.SegmentBytes}
+		b.current = throughputMeter{since: s.mono, written: s.stats.SegmentBytes}
 	}
-	b.earn(s, most)
+	b.refill(s, limit)
 	return b.credit >= 0
 }
 
-// earn adds credit. The first half of the burst's limit fills freely, and then producers are
-// throttled progressively. At three quarters they get half of the disk's speed from earn and half
+// refill adds credit. The first half of the burst's limit fills freely, and then producers are
+// throttled progressively. At three quarters they get half of the disk's speed from refill and half
 // from issue. The last quarter absorbs disk stalls.
-func (b *burst) earn(s *environment, most int64) {
-	nanos := s.mono - b.earnedAt
-	b.earnedAt = s.mono
-	speed := max(b.own.speed(s), b.recent.speed(s))
-	held, bound := float64(b.bytes), min(float64(most), speed*float64(s.options.BurstNanos))
-	if held <= bound/2 || b.own.since == s.mono { // the disk's speed is unknown in the first turn
+func (b *burst) refill(s *environment, limit int64) {
+	nanos := s.mono - b.refilledAt
+	b.refilledAt = s.mono
+	speed := max(b.current.speed(s), b.recent.speed(s))
+	held, bound := float64(b.bytes), min(float64(limit), speed*float64(s.options.BurstNanos))
+	if held <= bound/2 || b.current.since == s.mono { // the disk's speed is unknown in the first turn
 		b.credit = 0
 		return
 	}
@@ -123,7 +123,7 @@ func (b *burst) remove(c *chunk) {
 // unsyncedFrames returns the number of a log's frames that await an fsync. During a burst it
 // excludes those that still wait to be written.
 func (s *environment) unsyncedFrames(l *Log) int {
-	if s.behind(l) {
+	if s.diskLagging(l) {
 		return l.pending.count - (l.chunks.len() - l.issued)
 	}
 	return l.pending.count
@@ -131,7 +131,7 @@ func (s *environment) unsyncedFrames(l *Log) int {
 
 // unsyncedBytes is like unsyncedFrames, but counts bytes.
 func (s *environment) unsyncedBytes(l *Log) int64 {
-	if s.behind(l) {
+	if s.diskLagging(l) {
 		return l.unsynced - l.dirtyBytes
 	}
 	return l.unsynced

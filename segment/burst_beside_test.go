@@ -70,7 +70,7 @@ func TestShardsShareRoomForBursts(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.folder = smallFolder(4) })
 	r.serve()
 	r.tick(1)
-	if room, free := r.store.room, r.store.space.free; room == 0 || room > free/4 {
+	if room, free := r.store.segmentBytesLimit, r.store.space.free; room == 0 || room > free/4 {
 		t.Errorf("one of four shards counts on %d of %d free bytes", room, free)
 	}
 }

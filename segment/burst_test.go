@@ -27,7 +27,7 @@ func TestBurstIsBounded(t *testing.T) {
 		"by the disk's speed": {func(*rig, *rigOwner) {}, 1e6, cache, 3 * cache},
 		"by the disk's room": {func(r *rig,
 			_ *rigOwner) {
-			r.store.room = burstFreeShare * 8 << 20
+			r.store.segmentBytesLimit = burstFreeShare * 8 << 20
 		}, 0,
 			8 << 20, 8<<20 + 3*cache},
 		"by its arena": {func(r *rig, _ *rigOwner) { r.options.slabs = scarceSlabs{} }, 0, batch,
@@ -58,7 +58,7 @@ func TestBurstIsBounded(t *testing.T) {
 			end := o.log.EndOffset()
 			store := r.store
 			r.stop()
-			if left := store.tails.cache.burst.held(); left != 0 {
+			if left := store.tails.cache.burst.total(); left != 0 {
 				t.Errorf("%d bytes count as a burst when all is written", left)
 			}
 			r.start()
@@ -111,7 +111,7 @@ func TestBurstSlowsProducersEvenly(t *testing.T) {
 		for range 60 {
 			r.tick(burstMillis * 1e6)
 		}
-		r.store.room = 1 << 50
+		r.store.segmentBytesLimit = 1 << 50
 		return b
 	}
 	t.Run("a disk that slows down", func(t *testing.T) {
@@ -144,7 +144,7 @@ func TestBurstSavesLittleCredit(t *testing.T) {
 	s := &environment{mono: 1e9, options: Options{BurstNanos: 5e9}}
 	s.stats.SegmentBytes = 1 << 30
 	b := burst{bytes: 3 << 30}
-	if b.earn(s, 1<<40); b.credit != burstCreditMax {
+	if b.refill(s, 1<<40); b.credit != burstCreditMax {
 		t.Errorf("a second has earned %d bytes, want %d", b.credit, burstCreditMax)
 	}
 }
@@ -227,7 +227,7 @@ func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 		o.append(1, 100)
 	}
 	r.settle()
-	r.store.room = 1 << 50
+	r.store.segmentBytesLimit = 1 << 50
 	refused := 0
 	for turn := range turns {
 		r.clock.advance(1e6)
@@ -242,7 +242,7 @@ func TestBurstLeavesASmallCacheToOthers(t *testing.T) {
 			r.turn()
 		}
 	}
-	if held := r.store.tails.cache.burst.held(); refused > turns/20 || held < 16<<20 {
+	if held := r.store.tails.cache.burst.total(); refused > turns/20 || held < 16<<20 {
 		t.Errorf("the other log waited in %d of %d turns, beside a burst of %d bytes", refused,
 			turns, held)
 	}

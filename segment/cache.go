@@ -6,38 +6,40 @@ package segment
 type cache struct {
 	oldest, newest *chunk
 	bytes          int64 // in closed chunks and open tails
-	tails          int64 // the part of bytes that is in open tails
+	tailBytes      int64 // the part of bytes that is in open tails
 	burst          burst // the part of bytes that is exempt from the budget
-	tailNext       int   // where evictOpen resumes in the active logs
+	tailCursor     int   // where evictOpen resumes in the active logs
 	evicting       bool
-	shedAt         *chunk // where shed resumes; nil means the oldest chunk
+	evictCursor    *chunk // where evictSealed resumes; nil means the oldest chunk
 	readUntil      int64  // monotonic; readers are assumed to exist until then
 }
 
 const (
-	// evictLookMax limits the chunks that one eviction examines.
-	evictLookMax = 64
+	// evictScanMax limits the chunks that one eviction examines.
+	evictScanMax = 64
 
 	// evictTailsMax limits the open tails that one eviction flushes to their segments.
 	evictTailsMax = 8
 
-	// tailsLeast is the memory that open tails may always use, however small the budget is.
-	tailsLeast = 8 << 20
+	// openTailBytesMin is the memory that open tails may always use, however small the budget is.
+	openTailBytesMin = 8 << 20
 
-	// unreadBytes is the cache size while there are no readers: enough for a consumer that starts
-	// at the newest records. Using more would touch memory for nothing, and where the kernel or a
-	// hypervisor must allocate and zero each page, that is the largest cost of producing.
-	unreadBytes = 64 << 20
+	// idleCacheBytes is the cache size while there are no readers: enough for a consumer that
+	// starts at the newest records. Using more would touch memory for nothing, and where the kernel
+	// or a hypervisor must allocate and zero each page, that is the largest cost of producing.
+	idleCacheBytes = 64 << 20
 
-	// unreadNanos is how long after the last read the cache assumes that there are no readers.
-	unreadNanos = 60e9
+	// idleCacheNanos is how long after the last read the cache assumes that there are no readers.
+	idleCacheNanos = 60e9
 
-	// unreadLookMax limits the chunks examined per attempt to shrink the cache to unreadBytes.
-	unreadLookMax = 8
+	// idleCacheScanMax limits the chunks examined per attempt to shrink the cache to
+	// idleCacheBytes.
+	idleCacheScanMax = 8
 
-	// relieveBytes is how much one Relieve call evicts. It spans several blocks of memory, because
-	// a block can be reused for another size class only after all of its slabs are returned.
-	relieveBytes = 16 << 20
+	// evictBatchBytes is how much one Relieve call evicts. It spans several blocks of memory,
+	// because a block can be reused for another size class only after all of its slabs are
+	// returned.
+	evictBatchBytes = 16 << 20
 )
 
 // add inserts a closed chunk. Open chunks are not listed: those of rarely written partitions would
@@ -54,16 +56,16 @@ func (k *cache) add(c *chunk, bytes int64) {
 	k.newest = c
 }
 
-// read records that the cache has a reader.
-func (k *cache) read(now int64) { k.readUntil = now + unreadNanos }
+// recordRead records that the cache has a reader.
+func (k *cache) recordRead(now int64) { k.readUntil = now + idleCacheNanos }
 
 // remove unlinks a chunk. It also accepts an open chunk, which was never added.
 func (k *cache) remove(c *chunk) {
 	k.burst.remove(c)
 	k.bytes -= c.charged
 	c.charged = 0
-	if k.shedAt == c {
-		k.shedAt = c.newer
+	if k.evictCursor == c {
+		k.evictCursor = c.newer
 	}
 	if c.older != nil {
 		c.older.newer = c.newer
@@ -79,19 +81,19 @@ func (k *cache) remove(c *chunk) {
 }
 
 // budgeted returns the bytes that count against the budget.
-func (k *cache) budgeted() int64 { return k.bytes - k.burst.held() }
+func (k *cache) budgeted() int64 { return k.bytes - k.burst.total() }
 
-// overfull reports whether chunks that cannot be evicted yet, or open tails, exceed twice the
+// overLimit reports whether chunks that cannot be evicted yet, or open tails, exceed twice the
 // budget. A few open tails are always allowed, because every append needs one.
-func (k *cache) overfull(budget int64) bool {
-	most := 2 * budget
-	return k.budgeted()-k.tails > most || k.tails > max(most, tailsLeast)
+func (k *cache) overLimit(budget int64) bool {
+	limit := 2 * budget
+	return k.budgeted()-k.tailBytes > limit || k.tailBytes > max(limit, openTailBytesMin)
 }
 
 // chargeTail accounts for the memory of a log's open tail, which dominates when there are thousands
 // of quiet partitions.
 func (k *cache) chargeTail(l *Log, bytes int64) {
 	l.tail.charged += bytes
-	k.tails += bytes
+	k.tailBytes += bytes
 	k.bytes += bytes
 }

@@ -10,7 +10,7 @@ import (
 // Open tails of quiet partitions cannot be given up and are older than what a busy
 // partition writes. However many there are, the cache keeps to its budget.
 func TestCacheSeesPastQuietPartitions(t *testing.T) {
-	const quiet, budget = 3 * evictLookMax, 16 << 20
+	const quiet, budget = 3 * evictScanMax, 16 << 20
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
 	ids := make([]core.PartitionID, quiet+1)
 	for i := range ids {
@@ -37,11 +37,11 @@ func TestCacheSeesPastQuietPartitions(t *testing.T) {
 // While nobody reads, little of the budget is used; with the first read all of it is.
 func TestCacheGrowsForReaders(t *testing.T) {
 	long(t)
-	const budget, batch = 4 * unreadBytes, 250 << 10
+	const budget, batch = 4 * idleCacheBytes, 250 << 10
 	r := newRig(t, func(o *rigOptions) { o.store.CacheBytes = budget })
 	o := r.serve(1)[0]
 	fill := func() int64 {
-		for range 2 * unreadBytes / batch {
+		for range 2 * idleCacheBytes / batch {
 			if err := o.tryAppend(1, batch, core.DurabilitySync); err != nil {
 				t.Fatal(err)
 			}
@@ -49,8 +49,8 @@ func TestCacheGrowsForReaders(t *testing.T) {
 		}
 		return r.store.Stats().CacheBytes
 	}
-	if bytes := fill(); bytes > unreadBytes+unreadBytes/4 {
-		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, unreadBytes)
+	if bytes := fill(); bytes > idleCacheBytes+idleCacheBytes/4 {
+		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, idleCacheBytes)
 	}
 	newest := Read{Log: o.log, Offset: o.log.EndOffset() - 1, Limit: o.log.EndOffset(), BytesMax: 1}
 	if !r.store.Read(&newest) || newest.Err != nil || r.store.Stats().ReadsCached != 1 {
@@ -59,7 +59,7 @@ func TestCacheGrowsForReaders(t *testing.T) {
 	for _, slab := range newest.Slabs {
 		slab.Release()
 	}
-	if bytes := fill(); bytes < 2*unreadBytes {
+	if bytes := fill(); bytes < 2*idleCacheBytes {
 		t.Errorf("%d bytes are kept for a reader, of %d", bytes, budget)
 	}
 }
@@ -77,13 +77,13 @@ func TestCacheIsShedBehindWhatWaits(t *testing.T) {
 	r.fs.Inject(&mem.Fault{Kind: core.DiskCreate, Path: segmentPath(1, 0, 1),
 		Action: mem.FaultDelay, Delay: 20_000, Count: -1})
 	waits := owners[0]
-	for range 2 * unreadLookMax {
+	for range 2 * idleCacheScanMax {
 		waits.append(1, 70<<10)
 		r.until("the journal", func() bool {
 			return waits.log.DurableOffset() == waits.log.EndOffset()
 		})
 	}
-	for range 2 * unreadBytes / batch {
+	for range 2 * idleCacheBytes / batch {
 		owners[1].append(1, batch)
 		r.until("the ack", func() bool {
 			return owners[1].log.DurableOffset() == owners[1].log.EndOffset()
@@ -92,8 +92,8 @@ func TestCacheIsShedBehindWhatWaits(t *testing.T) {
 	if len(waits.log.segments) > 0 {
 		t.Fatal("the segment has been made")
 	}
-	if bytes := r.store.Stats().CacheBytes; bytes > unreadBytes+unreadBytes/2 {
-		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, unreadBytes)
+	if bytes := r.store.Stats().CacheBytes; bytes > idleCacheBytes+idleCacheBytes/2 {
+		t.Errorf("%d bytes are kept for nobody, allowed are about %d", bytes, idleCacheBytes)
 	}
 	r.settle()
 	for _, o := range owners {
@@ -158,7 +158,7 @@ func (h *heldSlabs) Get(n int) *core.Slab {
 func (h *heldSlabs) Put(s *core.Slab) { h.bytes -= int64(len(s.Bytes)) }
 
 func (h *heldSlabs) journal(r *rig) (bytes int64) {
-	for _, g := range r.store.journal.groups {
+	for _, g := range r.store.journal.spareGroups {
 		if g.slab != nil {
 			bytes += int64(len(g.slab.Bytes))
 		}

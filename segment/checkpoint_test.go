@@ -80,7 +80,7 @@ func TestCheckpointRepeatsTheGeneration(t *testing.T) {
 }
 
 // The checkpoint repeats what is known durable: when the last frames of a segment
-// are hurt after its journal files were recycled, that is damage and no torn tail.
+// are corrupted after its journal files were recycled, that is corruption and not a torn tail.
 func TestCheckpointRepeatsTheDurablePoint(t *testing.T) {
 	r := newRig(t, nil)
 	owners := r.serve(16, 17)
@@ -126,7 +126,7 @@ func TestRecyclingWaitsForItsCheckpoint(t *testing.T) {
 		}
 		driver.append(2, 3000)
 		r.turn()
-		if r.store.journal.recycle.file != nil || r.store.journal.prepare.busy {
+		if r.store.journal.recycler.file != nil || r.store.journal.preparer.busy {
 			wait = 3 // and a little longer: what was in flight has happened then
 		}
 		if wait == 0 {

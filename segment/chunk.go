@@ -53,7 +53,7 @@ type chunk struct {
 	base, next            core.Offset
 	maxTimestamp          int64 // greatest record timestamp, or TimestampNone
 	direct                bool  // the slab arrived with its batch
-	burst                 burstPart
+	burst                 burstState
 	level                 core.Durability
 	bypass                bool // at least one frame bypasses the journal
 
@@ -72,16 +72,16 @@ func (c *chunk) bytes() int { return int(format.AlignUp(int64(c.used))) - c.star
 
 func (c *chunk) empty() bool { return c.used == c.start+format.FrameHeaderBytes }
 
-// notePoint adds a frame to the chunk's sparse index if an entry is due.
-func (c *chunk) notePoint(base core.Offset, at int) {
+// addPoint adds a frame to the chunk's sparse index if an entry is due.
+func (c *chunk) addPoint(base core.Offset, at int) {
 	if at >= c.pointAt {
 		c.points = append(c.points, chunkPoint{base: base, at: int32(at)})
 		c.pointAt = at + chunkPointBytes
 	}
 }
 
-// cutPoints removes the points at or after a slab position.
-func (c *chunk) cutPoints(at int) {
+// truncatePoints removes the points at or after a slab position.
+func (c *chunk) truncatePoints(at int) {
 	n := len(c.points)
 	for n > 0 && int(c.points[n-1].at) >= at {
 		n--

@@ -43,8 +43,8 @@ func (l *Log) framesFrom(index core.Index) iter.Seq2[frameFields, []byte] {
 	}
 }
 
-// cut truncates the chunk to the frames before an index.
-func (c *chunk) cut(next core.Index) {
+// truncate truncates the chunk to the frames before an index.
+func (c *chunk) truncate(next core.Index) {
 	at := c.start + format.FrameHeaderBytes
 	c.lastIndex, c.next = c.firstIndex-1, c.base
 	for at < c.used {
@@ -56,7 +56,7 @@ func (c *chunk) cut(next core.Index) {
 		at += format.FrameHeaderBytes + f.bytes
 	}
 	c.used, c.frameOpen, c.placedAt = at, false, 0
-	c.cutPoints(at)
+	c.truncatePoints(at)
 }
 
 // relocate moves the chunk to its own slab. This is rare and must not fail, so it uses the heap.

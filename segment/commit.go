@@ -68,7 +68,7 @@ func (s *logLists) apply(l *Log) bool {
 		f, excerpt := u.pop()
 		r.applied, r.appliedOffset = f.Index, f.Next()
 		l.owner.Replay(&f.FrameHeader, excerpt)
-		if r.state != nil && r.state.State.Index == r.applied {
+		if r.pendingSnapshot != nil && r.pendingSnapshot.State.Index == r.applied {
 			s.states.applied(l)
 		}
 	}
@@ -77,14 +77,15 @@ func (s *logLists) apply(l *Log) bool {
 		return false
 	}
 	u.compact()
-	s.trimmed(l)
+	s.applyTrims(l)
 	s.activate(l)
 	return true
 }
 
-// tooFarAhead reports whether a leader must wait until more of its log is applied. At half of the
-// excerpt limit it requests an fsync, which a low-durability topic might not get for a long time.
-func (s *logLists) tooFarAhead(l *Log) bool {
+// overApplyLimit reports whether a leader must wait until more of its log is applied. At half of
+// the excerpt limit it requests an fsync, which a low-durability topic might not get for a long
+// time.
+func (s *logLists) overApplyLimit(l *Log) bool {
 	u := &l.replica.unapplied
 	excerpts := len(u.excerpts) - u.excerptAt
 	if excerpts >= unappliedExcerptBytesMax/2 {
@@ -114,14 +115,14 @@ type unappliedFrame struct {
 
 // push adds a complete frame and asks the owner for its excerpt.
 func (u *unappliedFrames) push(owner LogOwner, frame []byte) {
-	u.keep(format.DecodeFrameHeader(frame), nil)
+	u.pushExcerpt(format.DecodeFrameHeader(frame), nil)
 	f, at := &u.frames[len(u.frames)-1], len(u.excerpts)
 	u.excerpts = owner.Excerpt(u.excerpts, &f.FrameHeader, frame[format.FrameHeaderBytes:])
 	f.excerptBytes = len(u.excerpts) - at
 }
 
-// keep adds a frame whose excerpt is already known.
-func (u *unappliedFrames) keep(h format.FrameHeader, excerpt []byte) {
+// pushExcerpt adds a frame whose excerpt is already known.
+func (u *unappliedFrames) pushExcerpt(h format.FrameHeader, excerpt []byte) {
 	u.frames = append(u.frames, unappliedFrame{h, len(excerpt)})
 	u.excerpts = append(u.excerpts, excerpt...)
 	u.uncommittedBytes += int64(h.Bytes)
@@ -158,8 +159,8 @@ func (r *logReplica) lastBefore(next core.Index) (core.Index, core.Offset) {
 	return r.applied, r.appliedOffset
 }
 
-// cut discards the frames at and after an index.
-func (r *logReplica) cut(next core.Index) {
+// truncate discards the frames at and after an index.
+func (r *logReplica) truncate(next core.Index) {
 	u := &r.unapplied
 	for n := len(u.frames) - 1; n >= u.head && u.frames[n].Index >= next; n-- {
 		if n >= u.committed {
@@ -178,17 +179,17 @@ func (r *logReplica) cut(next core.Index) {
 func (s *logLists) frameClosed(c *chunk, at int) {
 	l, frame := c.log, c.slab.Bytes[at:c.used]
 	l.replica.unapplied.push(l.owner, frame)
-	if !l.follows {
+	if !l.following {
 		c.slab.Retain()
 		s.closed = append(s.closed, closedFrame{l, frame, c.slab})
 	}
 }
 
-// tellClosed passes this turn's frames to the owners that still lead the frames' epochs.
-func (s *logLists) tellClosed() {
+// notifyClosed passes this turn's frames to the owners that still lead the frames' epochs.
+func (s *logLists) notifyClosed() {
 	for i := 0; i < len(s.closed); i++ { // the callback may append
 		c := s.closed[i]
-		if l, f := c.log, readFrameFields(c.frame); !l.follows && l.term == f.term {
+		if l, f := c.log, readFrameFields(c.frame); !l.following && l.term == f.term {
 			l.replica.owner.Closed(f.term, f.index, c.frame, c.slab)
 		}
 		c.slab.Release()

@@ -29,17 +29,17 @@ type compactor struct {
 	tails    *tails
 	removals *removals
 
-	next      int // where the round-robin over the active logs resumes
-	running   bool
-	compacted *Log
-	job       *compact.Pass
-	waiting   bool // the workers were too busy to accept the job
-	stop      atomic.Bool
-	swaps     []*compact.Output // outputs of the finished pass that remain to be swapped in
+	next    int // where the round-robin over the active logs resumes
+	running bool
+	target  *Log
+	job     *compact.Pass
+	waiting bool // the workers were too busy to accept the job
+	stop    atomic.Bool
+	swaps   []*compact.Output // outputs of the finished pass that remain to be swapped in
 }
 
 // tick starts a pass if none is running and a log needs one.
-func (c *compactor) tick(looks int) {
+func (c *compactor) tick(visits int) {
 	c.stop.Store(c.stopping)
 	if c.waiting {
 		c.waiting = !c.ports.Workers.Submit(c.job)
@@ -48,7 +48,7 @@ func (c *compactor) tick(looks int) {
 	if c.running || c.stopping {
 		return
 	}
-	for n := min(len(c.logs.active), looks); n > 0; n-- {
+	for n := min(len(c.logs.active), visits); n > 0; n-- {
 		if c.next++; c.next >= len(c.logs.active) {
 			c.next = 0
 		}
@@ -56,7 +56,7 @@ func (c *compactor) tick(looks int) {
 		if l.state != logServing || c.mono < l.compaction.at {
 			continue
 		}
-		if c.full && c.reclaim(l) || !c.full && l.options.Compact && c.start(l) {
+		if c.full && c.reclaim(l) || !c.full && l.options.Compact && c.maybeCompact(l) {
 			return
 		}
 	}
@@ -74,13 +74,13 @@ func (c *compactor) reclaim(l *Log) bool {
 		l.start >= g.next {
 		return false
 	}
-	gone := int64(float64(g.bytes()) * float64(l.start-g.header.BaseOffset) /
+	trimmed := int64(float64(g.bytes()) * float64(l.start-g.header.BaseOffset) /
 		float64(g.next-g.header.BaseOffset))
-	if stays := g.bytes() - gone; gone < endTrimmedBytesMin || stays > gone ||
-		2*stays > c.space.free {
+	if live := g.bytes() - trimmed; trimmed < rollTrimmedBytesMin || live > trimmed ||
+		2*live > c.space.free {
 		return false
 	}
-	c.begin(l, &compact.Pass{Segments: []compact.Segment{{Header: g.header, End: g.end()}},
+	c.submitPass(l, &compact.Pass{Segments: []compact.Segment{{Header: g.header, End: g.end()}},
 		TrimOnly: true})
 	return true
 }
@@ -107,9 +107,9 @@ func (l *Log) compactable() []compact.Segment {
 	return segments
 }
 
-// start begins a pass over a log when it is worth it.
-func (c *compactor) start(l *Log) bool {
-	segments := c.withoutYoung(l, l.compactable())
+// maybeCompact begins a pass over a log when it is worth it.
+func (c *compactor) maybeCompact(l *Log) bool {
+	segments := c.withoutRecent(l, l.compactable())
 	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
 	dirty, all := compact.DirtyBytes(segments, keepState)
 	points := compact.CleanPoints(segments)
@@ -126,13 +126,13 @@ func (c *compactor) start(l *Log) bool {
 		clock, mono := c.steady.Clone(), c.mono
 		job.Young = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }
 	}
-	c.begin(l, job)
+	c.submitPass(l, job)
 	return true
 }
 
-// withoutYoung cuts off the segments that are known to be within the minimum compaction lag, so
+// withoutRecent cuts off the segments that are known to be within the minimum compaction lag, so
 // that they do not cause passes with nothing to do. The pass itself checks every frame.
-func (c *compactor) withoutYoung(l *Log, segments []compact.Segment) []compact.Segment {
+func (c *compactor) withoutRecent(l *Log, segments []compact.Segment) []compact.Segment {
 	lag := l.options.CompactLagMinNanos
 	for i, g := range l.segments[:len(segments)] {
 		if lag > 0 && g.header.ReplacesNext == 0 && g.appendLast != 0 && c.age(g.appendLast) < lag {
@@ -152,21 +152,21 @@ func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool
 	})
 }
 
-// begin submits a pass over a log to a worker.
-func (c *compactor) begin(l *Log, job *compact.Pass) {
+// submitPass submits a pass over a log to a worker.
+func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	l.compaction.at = c.mono + c.options.CompactNanos
 	job.Files, job.Clock, job.Dir, job.Salt = c.ports.FS, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.folder.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
-	job.Stopped, job.Ended = c.stop.Load, c.ended
+	job.Stopped, job.Ended = c.stop.Load, c.passDone
 	l.nextSegment += core.SegmentNumber(len(job.Segments))
-	c.running, c.compacted, c.job = true, l, job
+	c.running, c.target, c.job = true, l, job
 	c.waiting = !c.ports.Workers.Submit(job)
 }
 
-// ended handles a finished pass and starts swapping in its outputs.
-func (c *compactor) ended(job *compact.Pass) {
-	l := c.compacted
+// passDone handles a finished pass and starts swapping in its outputs.
+func (c *compactor) passDone(job *compact.Pass) {
+	l := c.target
 	c.stats.Compactions++
 	c.stats.CompactRead += uint64(job.Stats.BytesRead)
 	c.stats.CompactWritten += uint64(job.Stats.BytesWritten)
@@ -194,19 +194,19 @@ func (c *compactor) ended(job *compact.Pass) {
 
 // swapNext begins the swap of the next output, or ends the pass.
 func (c *compactor) swapNext() {
-	l := c.compacted
-	if len(c.swaps) > 0 && l.state != logDropped && !c.stopping && l.replaced(c.swaps[0]) != nil {
-		c.jobs.submit(&compactSwap{compactor: c, output: c.swaps[0]})
+	l := c.target
+	if len(c.swaps) > 0 && l.state != logDropped && !c.stopping && l.replacedBy(c.swaps[0]) != nil {
+		c.jobs.submit(&swapJob{compactor: c, output: c.swaps[0]})
 		return
 	}
 	// Remaining outputs are discarded: the log is gone, or retention removed the inputs first.
 	c.discard(c.swaps)
-	c.swaps, c.job, c.compacted, c.running = nil, nil, nil, false
+	c.swaps, c.job, c.target, c.running = nil, nil, nil, false
 }
 
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
-		c.jobs.submit(&fileRemove{environment: c.environment,
+		c.jobs.submit(&removeFilesJob{environment: c.environment,
 			names: []string{o.Path() + format.NewSuffix, indexPath(o)}})
 	}
 }
@@ -215,8 +215,8 @@ func indexPath(o *compact.Output) string {
 	return strings.TrimSuffix(o.Path(), format.LogExtension) + format.IndexExtension
 }
 
-// replaced returns the segments that an output replaces, or nil if any of them is gone.
-func (l *Log) replaced(o *compact.Output) []*segment {
+// replacedBy returns the segments that an output replaces, or nil if any of them is gone.
+func (l *Log) replacedBy(o *compact.Output) []*segment {
 	first := slices.IndexFunc(l.segments, func(g *segment) bool {
 		return g.header.Segment == o.Replaces[0].Header.Segment
 	})
@@ -232,24 +232,24 @@ func (l *Log) replaced(o *compact.Output) []*segment {
 	return run
 }
 
-// compactSwap is the job that durably renames an output to its final name.
-type compactSwap struct {
+// swapJob is the job that durably renames an output to its final name.
+type swapJob struct {
 	compactor *compactor
 	output    *compact.Output
 	err       error
 }
 
 // Run renames the file and fsyncs its directory.
-func (j *compactSwap) Run() {
+func (j *swapJob) Run() {
 	j.err = j.output.Swap(j.compactor.ports.FS)
 }
 
 // Done replaces the input segments with the output.
-func (j *compactSwap) Done() {
+func (j *swapJob) Done() {
 	s, o := j.compactor, j.output
 	c := s
-	l := c.compacted
-	run := l.replaced(o)
+	l := c.target
+	run := l.replacedBy(o)
 	if j.err != nil || l.state == logDropped || run == nil {
 		// If the directory fsync failed, the rename may or may not survive. Recovery resolves that
 		// from the headers, and this process continues with the segments it knows.
@@ -258,7 +258,7 @@ func (j *compactSwap) Done() {
 				j.err)
 		}
 		if j.err == nil && l.state != logDropped {
-			s.jobs.submit(&fileRemove{environment: s.environment,
+			s.jobs.submit(&removeFilesJob{environment: s.environment,
 				names: []string{o.Path(), indexPath(o)},
 				dir:   o.Dir})
 		}
@@ -280,7 +280,7 @@ func (j *compactSwap) Done() {
 	at := slices.Index(l.segments, old[0])
 	l.segments = slices.Replace(l.segments, at, at+len(old), g)
 	for _, r := range old {
-		s.removals.segment(r)
+		s.removals.removeSegment(r)
 	}
 	c.swaps = c.swaps[1:]
 	s.swapNext()

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/transfer"
 )
 
-// ownPieceBytes is how much a copy reads at a time from the local log that it replaces.
-const ownPieceBytes = 1 << 20
+// localPieceBytes is how much a copy reads at a time from the local log that it replaces.
+const localPieceBytes = 1 << 20
 
 // Copy is an incoming copy of another replica that will replace a log. It is built in its own
 // directory, and the log is unchanged until the last piece is durable.
@@ -33,10 +33,10 @@ type Copy struct {
 // BeginCopy starts a copy into a follower's replicated log. ErrStoreBusy is temporary.
 func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	r := l.replica
-	switch err := s.takesFrames(l); {
+	switch err := s.checkWritable(l); {
 	case err != nil:
 		return nil, err
-	case r.copy != nil || r.unsynced > 0:
+	case r.copy != nil || r.unsyncedCheckpoints > 0:
 		// The journal may still mark the previous copy as finished.
 		return nil, ErrStoreBusy
 	case s.full:
@@ -44,7 +44,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	}
 	r.copy = &Copy{store: s, log: l, folder: transfer.Folder{Files: s.ports.FS,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
-		Header: s.newSegment(l, l.nextSegment, 0, 0, s.random()).header}}
+		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil
 }
 
@@ -73,7 +73,7 @@ func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	p.State = nil
 	r := c.log.replica
 	early := r.applied < min(r.commit, at.Index+p.Gap(at)-1)
-	c.store.ReadPiece(c.log, at.Index, ownPieceBytes, func(own *transfer.Piece, err error) {
+	c.store.ReadPiece(c.log, at.Index, localPieceBytes, func(own *transfer.Piece, err error) {
 		if c.err = err; early {
 			p.Frames = nil // requested again after the fsync that ReadPiece asked for
 		} else if err == nil && len(own.Frames) > 0 && own.Gap(at) < p.Gap(at) {
@@ -88,7 +88,7 @@ func (c *Copy) write() {
 	if c.store.full {
 		c.err = core.ErrDiskFull
 	}
-	if r.paused || !c.log.follows {
+	if r.paused || !c.log.following {
 		c.piece.State = nil // the next piece carries it again
 	}
 	r.paused = r.paused || c.piece.State != nil
@@ -111,18 +111,18 @@ func (c *Copy) written(err error) {
 	switch {
 	case err != nil:
 		c.store.log.Warn("cannot write data copied from another replica; will retry",
-			append(c.log.attributes(), "error", err)...)
+			append(c.log.logAttrs(), "error", err)...)
 		c.fail(err)
 	case c.cancelled:
 		c.fail(ErrCopyCancelled)
 	case c.piece.State != nil:
 		c.store.installing = append(c.store.installing, c)
 	default:
-		c.tell(false, nil)
+		c.notify(false, nil)
 	}
 }
 
-func (c *Copy) tell(installed bool, err error) {
+func (c *Copy) notify(installed bool, err error) {
 	done := c.done
 	c.piece, c.done = nil, nil
 	done(installed, err)
@@ -134,7 +134,7 @@ func (c *Copy) fail(err error) {
 		c.log.replica.paused = false
 	}
 	c.discard()
-	c.tell(false, fmt.Errorf("copy of %s: %w", c.log.id, err))
+	c.notify(false, fmt.Errorf("copy of %s: %w", c.log.id, err))
 }
 
 // Cancel abandons the copy. A Write in progress still calls done, and may install the copy.
@@ -149,7 +149,7 @@ func (c *Copy) Cancel() {
 func (c *Copy) discard() {
 	c.cancelled = true
 	c.store.jobs.submit(&copyJob{
-		run: func() error { return removeFolder(c.folder.Files, c.folder.Dir) },
+		run: func() error { return removeDir(c.folder.Files, c.folder.Dir) },
 		done: func(err error) {
 			if c.log.replica.copy = nil; err != nil {
 				c.store.log.Warn("cannot remove an unfinished replica copy", "folder", c.folder.Dir,

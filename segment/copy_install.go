@@ -45,8 +45,8 @@ func (s *Store) stepInstalls() {
 // closeFiles closes a log's files once nothing uses them or is about to.
 func (s *Store) closeFiles(l *Log) bool {
 	s.states.cancel(l)
-	return l.state == logServing && s.settled(l, 0) && !l.states.busy &&
-		s.compactor.compacted != l && !slices.ContainsFunc(l.segments, func(g *segment) bool {
+	return l.state == logServing && s.quiesce(l, 0) && !l.states.busy &&
+		s.compactor.target != l && !slices.ContainsFunc(l.segments, func(g *segment) bool {
 		return g.file != 0 && !s.files.close(g)
 	})
 }
@@ -59,7 +59,7 @@ func (c *Copy) swap() {
 	core.Assert(l.owner.Restore(before) == nil, "a log's owner must be able to restore its own state")
 	if err != nil {
 		s.log.Error("cannot read the state copied from another replica",
-			append(l.attributes(), "error", err)...)
+			append(l.logAttrs(), "error", err)...)
 		c.fail(err)
 		return
 	}
@@ -67,13 +67,13 @@ func (c *Copy) swap() {
 		s.tails.freeChunk(l.chunks.popFirst())
 	}
 	for _, g := range l.segments {
-		s.trails.forget(g)
+		s.positions.invalidate(g)
 	}
-	s.tails.forget(l)
-	s.journal.cut(l, 0)
+	s.tails.reset(l)
+	s.journal.truncate(l, 0)
 	c.swapping, l.segments, l.issued, l.dirtyBytes = true, nil, 0, 0
 	dir := l.id.dir()
-	job := &copyJob{run: func() error { return swapFolders(s.ports.FS, c.folder.Dir, dir) }}
+	job := &copyJob{run: func() error { return swapDirs(s.ports.FS, c.folder.Dir, dir) }}
 	job.done = func(err error) {
 		switch {
 		case l.state == logDropped:
@@ -89,11 +89,11 @@ func (c *Copy) swap() {
 	s.logs.checkpoint(checkpointWrite{log: l, done: func() { s.jobs.submit(job) }})
 }
 
-// swapFolders replaces a log's directory with a copy, unless that has already happened.
-func swapFolders(files core.FS, copied, dir string) error {
+// swapDirs replaces a log's directory with a copy, unless that has already happened.
+func swapDirs(files core.FS, copied, dir string) error {
 	if _, err := files.List(copied); err == nil {
-		if err := inTurn(
-			func() error { return removeFolder(files, dir) },
+		if err := runSteps(
+			func() error { return removeDir(files, dir) },
 			func() error { return files.MakeDir(path.Dir(dir)) },
 			func() error { return files.SyncDir(format.TopicsDir) },
 			func() error { return files.Rename(copied, dir) },
@@ -113,7 +113,7 @@ func swapFolders(files core.FS, copied, dir string) error {
 func (c *Copy) install() {
 	s, l, r, state := c.store, c.log, c.log.replica, c.piece.State
 	*l = Log{
-		id: l.id, options: l.options, owner: l.owner, replica: r, follows: true, tail: l.tail,
+		id: l.id, options: l.options, owner: l.owner, replica: r, following: true, tail: l.tail,
 		journal: l.journal, listed: l.listed, scrub: l.scrub, usedAt: s.mono,
 		start: state.LogStart, end: state.NextOffset, written: state.NextOffset,
 		durable: state.NextOffset, index: state.Index, writtenIndex: state.Index,
@@ -136,21 +136,21 @@ func (c *Copy) install() {
 	l.sealed, l.term = g.end(), l.lastTerm()
 	for _, gap := range c.folder.Gaps {
 		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
-			s.noteDamage(l, DamageRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
+			s.recordCorruption(l, DamageRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
-				Cause: errCopyGap}, damageOfGap)
+				Cause: errCopyGap}, msgMissingRecords)
 		}
 	}
-	r.copy, r.paused, r.first, r.unapplied = nil, false, 0, unappliedFrames{}
-	l.appliedAt(l.index, l.end)
+	r.copy, r.paused, r.epochStart, r.unapplied = nil, false, 0, unappliedFrames{}
+	l.setApplied(l.index, l.end)
 	core.Assert(l.owner.Restore(state.Owner) == nil, "a log's owner must be able to restore a state that it accepted before")
 	s.logs.checkpointFirst(l, nil)
 	s.logs.activate(l)
 	s.stats.Copies++
 	s.log.Info("a replica was filled by a copy",
-		append(l.attributes(), "start", l.start, "end", l.end,
+		append(l.logAttrs(), "start", l.start, "end", l.end,
 			"bytes", l.SizeBytes())...)
-	c.tell(true, nil)
+	c.notify(true, nil)
 	l.owner.Advanced(l)
 }
 
@@ -164,7 +164,7 @@ func (s *Store) removeCopies() {
 			core.ShardOf(id, s.folder.Shards()) != s.shard {
 			continue
 		}
-		if err := removeFolder(s.ports.FS, format.CopyDir(id)); err != nil {
+		if err := removeDir(s.ports.FS, format.CopyDir(id)); err != nil {
 			s.log.Warn("cannot remove an unfinished replica copy", "folder", format.CopyDir(id),
 				"error", err)
 		}

@@ -37,8 +37,8 @@ func (s *Store) ReadPiece(l *Log, from core.Index, bytesMax int,
 	r.step()
 }
 
-// firstNeeded returns where a copy starts: at the segment that contains the log start.
-func (l *Log) firstNeeded() transfer.Point {
+// copyStart returns where a copy starts: at the segment that contains the log start.
+func (l *Log) copyStart() transfer.Point {
 	first := transfer.Point{Index: 1}
 	for i, g := range l.segments {
 		if i > 0 && (g.header.BaseOffset > l.start || g.header.BaseIndex > l.replica.applied) {
@@ -55,7 +55,7 @@ func (r *pieceRead) step() {
 		r.done(nil, ErrStoreBusy)
 		return
 	}
-	if first := l.firstNeeded(); r.next < first.Index {
+	if first := l.copyStart(); r.next < first.Index {
 		r.next, r.piece.First = first.Index, first
 	}
 	g := l.segmentFrom(r.next)
@@ -66,7 +66,7 @@ func (r *pieceRead) step() {
 	}
 	r.segment = g
 	g.readers++
-	if r.next <= g.header.BaseIndex || g.indexWhole() {
+	if r.next <= g.header.BaseIndex || g.indexComplete() {
 		r.indexLoaded(nil)
 	} else {
 		r.store.indexes.await(g, r)
@@ -82,7 +82,7 @@ func (r *pieceRead) fromMemory() {
 		}
 		p.Frames, r.next = append(p.Frames, frame...), f.index+1
 	}
-	r.end()
+	r.finish()
 }
 
 // indexLoaded submits the read to a worker. Without an index it starts at the first frame.
@@ -105,23 +105,23 @@ func (r *pieceRead) Run() { r.job.Run() }
 func (r *pieceRead) Done() {
 	s, l, g, j := r.store, r.log, r.segment, &r.job
 	g.readers--
-	s.removals.unused(g)
+	s.removals.removeIfUnused(g)
 	s.stats.ReadBytes += uint64(len(j.Frames))
-	lasting := errors.Is(j.Err, fs.ErrNotExist)
+	permanent := errors.Is(j.Err, fs.ErrNotExist)
 	if errors.Is(j.Err, format.ErrUnreadable) {
-		l.replica.unreadable++
-		lasting = l.replica.unreadable >= pieceTriesMax
+		l.replica.readFailures++
+		permanent = l.replica.readFailures >= pieceTriesMax
 	}
-	if j.Err != nil && !lasting {
+	if j.Err != nil && !permanent {
 		r.done(nil, j.Err)
 		return
 	}
-	l.replica.unreadable = 0
-	s.noteHoles(l, g.path, j.Holes, damageOfSegment)
+	l.replica.readFailures = 0
+	s.recordHoles(l, g.path, j.Holes, msgCorruptSegment)
 	switch {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
-		r.end()
+		r.finish()
 	case j.Past > l.replica.applied: // a state must follow an intact entry
 		r.done(&r.piece, nil)
 	default:
@@ -130,8 +130,8 @@ func (r *pieceRead) Done() {
 	}
 }
 
-// end attaches the state to a piece that reaches the applied index, if both fit in one message.
-func (r *pieceRead) end() {
+// finish attaches the state to a piece that reaches the applied index, if both fit in one message.
+func (r *pieceRead) finish() {
 	l, p := r.log, &r.piece
 	if at := l.replica; at.applied > 0 && r.next == at.applied+1 && l.state != logDropped {
 		state := &format.State{Index: at.applied, NextOffset: at.appliedOffset, LogStart: l.start,

@@ -174,11 +174,11 @@ func TestFollowerRemovesWhatItsLeaderHasTrimmed(t *testing.T) {
 	}
 }
 
-// hurt changes a byte of the record at an offset, which is in a segment and not in memory.
-func (r *rigReplica) hurt(offset core.Offset) {
+// corrupt changes a byte of the record at an offset, which is in a segment and not in memory.
+func (r *rigReplica) corrupt(offset core.Offset) {
 	r.t.Helper()
 	g := r.log.segmentAt(offset)
-	r.store.indexes.load(g, indexLearner{})
+	r.store.indexes.load(g, noopIndexWaiter{})
 	r.settle()
 	entry, _ := g.index.Find(offset)
 	f, err := r.fs.Open(g.path)
@@ -200,10 +200,10 @@ func TestCopyRepairsDamage(t *testing.T) {
 		n.commitAll()
 		n.tick(1e9)
 		n.restart()
-		n.hurt(8)
+		n.corrupt(8)
 	}
-	leader.hurt(2)
-	r.hurt(4)
+	leader.corrupt(2)
+	r.corrupt(4)
 	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesGone) {
 		t.Fatalf("a read of a damaged entry: %v", err)
 	}

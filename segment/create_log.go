@@ -11,13 +11,13 @@ func (s *Store) CreateLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	if o.Replicated && (s.unopened[id.Partition] ||
 		s.replay != nil && s.replay.Partitions[id.Partition] != nil) {
 		delete(s.unopened, id.Partition)
-		s.DropLog(&Log{id: id, replica: &logReplica{before: s.leaving[id.Partition]}}, nil)
+		s.DropLog(&Log{id: id, replica: &logReplica{predecessor: s.removing[id.Partition]}}, nil)
 	}
 	l := s.newLog(id, o, owner)
 	l.generation, l.generationStart = 1, 1
 	l.nextSegment = 1
 	if l.replica != nil {
-		l.replica.before = s.leaving[id.Partition]
+		l.replica.predecessor = s.removing[id.Partition]
 	}
 	s.reopened(l)
 	return l
@@ -29,7 +29,7 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 	if o.Replicated {
 		replicaOwner, ok := owner.(ReplicaOwner)
 		core.Assert(ok, "the owner of a replicated log is a ReplicaOwner")
-		l.replica, l.follows = &logReplica{owner: replicaOwner}, true
+		l.replica, l.following = &logReplica{owner: replicaOwner}, true
 	}
 	s.logs.byID[id.Partition] = l
 	s.scrubber.add(id.Partition)
@@ -42,7 +42,7 @@ func (s *Store) SetOptions(l *Log, o LogOptions) {
 	raised := o.Durability > l.options.Durability
 	o.Replicated = l.options.Replicated
 	l.options = o.withDefaults()
-	l.retention.aged, l.retention.at = agePoint{}, 0
+	l.retention.expiry, l.retention.at = expiryPoint{}, 0
 	if g := l.active(); g != nil {
 		g.rollAt = 0
 		s.logs.activate(l) // the new settings may require removing data from an idle log

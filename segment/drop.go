@@ -17,16 +17,16 @@ import (
 func (s *Store) DropLog(l *Log, done func()) {
 	core.Assert(l.state != logDropped, "a log is dropped once")
 	l.state = logDropped
-	l.dropped = done
+	l.onDropped = done
 	l.largeBytes, l.placeSync = 0, false // none of its frames will be written
 	delete(s.logs.byID, l.id.Partition)
 	if l.replica != nil {
-		l.follows = true
+		l.following = true
 		s.states.cancel(l)
 		if c := l.replica.copy; c != nil {
 			c.Cancel()
 		}
-		s.leaving[l.id.Partition] = l
+		s.removing[l.id.Partition] = l
 		s.logs.checkpoint(checkpointWrite{log: l, flags: format.CheckpointDropped})
 	}
 	s.dropping = append(s.dropping, l)
@@ -47,7 +47,7 @@ func (s *Store) stepDrops() {
 
 func (s *Store) dropStep(l *Log) bool {
 	if r := l.replica; r != nil &&
-		(r.unsynced > 0 || r.paused || r.copy != nil || s.compactor.compacted == l) {
+		(r.unsyncedCheckpoints > 0 || r.paused || r.copy != nil || s.compactor.target == l) {
 		return false
 	}
 	if l.writing.writer != nil || l.journal.groups > 0 ||
@@ -68,21 +68,21 @@ func (s *Store) dropStep(l *Log) bool {
 	}
 	s.tails.release(l)
 	l.chunks, l.pending, l.segments = chunkDeque{}, pendingRing{}, nil
-	s.jobs.submit(&folderRemove{store: s, log: l})
+	s.jobs.submit(&removeDirJob{store: s, log: l})
 	return true
 }
 
-// folderRemove is the job that removes a partition's directory.
-type folderRemove struct {
+// removeDirJob is the job that removes a partition's directory.
+type removeDirJob struct {
 	store *Store
 	log   *Log
 	err   error
 }
 
 // Run durably removes the directory, and the topic's directory if this was its last partition.
-func (j *folderRemove) Run() {
+func (j *removeDirJob) Run() {
 	files, dir := j.store.ports.FS, j.log.id.dir()
-	if j.err = removeFolder(files, dir); j.err != nil {
+	if j.err = removeDir(files, dir); j.err != nil {
 		return
 	}
 	topic := path.Dir(dir)
@@ -93,8 +93,8 @@ func (j *folderRemove) Run() {
 	}
 }
 
-// removeFolder durably removes a directory. A missing directory is not an error.
-func removeFolder(files core.FS, dir string) error {
+// removeDir durably removes a directory. A missing directory is not an error.
+func removeDir(files core.FS, dir string) error {
 	if err := files.RemoveAll(dir); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func removeFolder(files core.FS, dir string) error {
 }
 
 // Done reports that the files are gone, or retries a failed removal of a replica.
-func (j *folderRemove) Done() {
+func (j *removeDirJob) Done() {
 	s, l := j.store, j.log
 	switch {
 	case j.err != nil && l.replica != nil:
@@ -117,21 +117,22 @@ func (j *folderRemove) Done() {
 		s.log.Warn("cannot remove a deleted partition's directory; will retry at the next startup",
 			"folder", l.id.dir(), "error", j.err)
 	case l.replica != nil:
-		s.left(l)
+		s.finishRemoval(l)
 	}
-	if l.dropped != nil {
-		l.dropped()
+	if l.onDropped != nil {
+		l.onDropped()
 	}
 }
 
-// left allows a partition's next log to write, now that the previous log's directory is gone.
-func (s *Store) left(l *Log) {
-	if s.leaving[l.id.Partition] == l {
-		delete(s.leaving, l.id.Partition)
+// finishRemoval allows a partition's next log to write, now that the previous log's directory is
+// gone.
+func (s *Store) finishRemoval(l *Log) {
+	if s.removing[l.id.Partition] == l {
+		delete(s.removing, l.id.Partition)
 	}
 	for _, w := range s.logs.checkpoints {
-		if r := w.log.replica; r.before == l {
-			r.before = nil
+		if r := w.log.replica; r.predecessor == l {
+			r.predecessor = nil
 		}
 	}
 }

@@ -23,14 +23,14 @@ type environment struct {
 	mono   int64            // as passed to the last Flush or Tick
 	steady core.SteadyClock // used to compute ages
 
-	started  bool
-	stopping bool
-	full     bool  // the disk is full, so appends are refused
-	room     int64 // value of Stats.SegmentBytes at which the shard's share of the disk is full
-	salts    uint64
-	stats    Stats
+	started           bool
+	stopping          bool
+	full              bool  // the disk is full, so appends are refused
+	segmentBytesLimit int64 // value of Stats.SegmentBytes at which the shard's share of the disk is full
+	saltState         uint64
+	stats             Stats
 
-	sawDamage bool
+	sawCorruption bool
 }
 
 // age returns the age of something stamped with a wall clock time.
@@ -41,10 +41,10 @@ func (s *environment) stamp(wall, mono int64) int64 {
 	return s.steady.Stamp(wall, mono, s.folder.ClockAhead())
 }
 
-// random returns the next number in a stream of salts that clients do not know.
-func (s *environment) random() uint64 {
-	s.salts += 0x9e3779b97f4a7c15
-	x := s.salts
+// nextSalt returns the next number in a stream of salts that clients do not know.
+func (s *environment) nextSalt() uint64 {
+	s.saltState += 0x9e3779b97f4a7c15
+	x := s.saltState
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
 	x = (x ^ (x >> 27)) * 0x94d049bb133111eb
 	return x ^ x>>31

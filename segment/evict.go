@@ -4,32 +4,32 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// bound evicts chunks that exceed the budget. It runs every turn, because more chunks may have
-// become durable.
-func (s *tails) bound() {
+// enforceBudget evicts chunks that exceed the budget. It runs every turn, because more chunks may
+// have become durable.
+func (s *tails) enforceBudget() {
 	k := &s.cache
 	if over := k.budgeted() - s.options.CacheBytes; over > 0 {
 		s.evict(over)
-		if k.burst.held() > 0 { // a burst can pin the oldest chunks for seconds
-			s.shed(k.budgeted() - s.options.CacheBytes)
+		if k.burst.total() > 0 { // a burst can pin the oldest chunks for seconds
+			s.evictSealed(k.budgeted() - s.options.CacheBytes)
 		}
 		return
 	}
-	if over := k.budgeted() - unreadBytes; over > 0 && s.mono >= k.readUntil {
-		s.shed(over)
+	if over := k.budgeted() - idleCacheBytes; over > 0 && s.mono >= k.readUntil {
+		s.evictSealed(over)
 	}
 }
 
-// shed evicts about n bytes of sealed chunks, without forcing any flush. Each call examines a few
-// chunks and resumes where the last one stopped, so that chunks that must wait (for example, for
-// their partition's first segment) do not block the eviction of newer ones.
-func (s *tails) shed(n int64) {
+// evictSealed evicts about n bytes of sealed chunks, without forcing any flush. Each call examines
+// a few chunks and resumes where the last one stopped, so that chunks that must wait (for example,
+// for their partition's first segment) do not block the eviction of newer ones.
+func (s *tails) evictSealed(n int64) {
 	k := &s.cache
-	c := k.shedAt
+	c := k.evictCursor
 	if c == nil {
 		c = k.oldest
 	}
-	for looked := 0; c != nil && n > 0 && looked < unreadLookMax; looked++ {
+	for scanned := 0; c != nil && n > 0 && scanned < idleCacheScanMax; scanned++ {
 		newer := c.newer
 		if c.state == chunkSealed {
 			// The log's earlier chunks are sealed too, but may not have been when last examined.
@@ -41,7 +41,7 @@ func (s *tails) shed(n int64) {
 		}
 		c = newer
 	}
-	k.shedAt = c
+	k.evictCursor = c
 }
 
 // evict frees about n bytes of sealed chunks, oldest first, and requests a flush of those that are
@@ -54,7 +54,7 @@ func (s *tails) evict(n int64) {
 	k.evicting = true
 	defer func() { k.evicting = false }()
 	c := k.oldest
-	for looked := 0; c != nil && n > 0 && looked < evictLookMax; looked++ {
+	for scanned := 0; c != nil && n > 0 && scanned < evictScanMax; scanned++ {
 		newer := c.newer
 		n -= c.charged
 		if c.state == chunkSealed {
@@ -75,12 +75,12 @@ func (s *tails) evict(n int64) {
 func (s *tails) evictOpen(n int64) {
 	k := &s.cache
 	evicted := 0
-	for looked := 0; looked < min(len(s.logs.active), evictLookMax) && n > 0 &&
-		evicted < evictTailsMax; looked++ {
-		if k.tailNext++; k.tailNext >= len(s.logs.active) {
-			k.tailNext = 0
+	for scanned := 0; scanned < min(len(s.logs.active), evictScanMax) && n > 0 &&
+		evicted < evictTailsMax; scanned++ {
+		if k.tailCursor++; k.tailCursor >= len(s.logs.active) {
+			k.tailCursor = 0
 		}
-		l := s.logs.active[k.tailNext]
+		l := s.logs.active[k.tailCursor]
 		c := l.chunks.last()
 		if l.tail.slab == nil || l.state != logServing || l.opening != 0 || l.pending.count > 0 ||
 			c != nil && c.state == chunkOpen && c.frameOpen {

@@ -7,9 +7,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// settleFailed rolls failed logs back to their durable point once they have no I/O in flight.
+// rollBackFailed rolls failed logs back to their durable point once they have no I/O in flight.
 // Frames in the journal are fsynced first, so they are kept.
-func (s *Store) settleFailed() {
+func (s *Store) rollBackFailed() {
 	kept := s.logs.failed[:0]
 	for _, l := range s.logs.failed {
 		if l.state != logFailing {
@@ -40,13 +40,13 @@ func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
 	s.states.cancel(l)
 	lost := l.index >= next
-	tell := lost || !errors.Is(err, core.ErrDiskFull)
+	notify := lost || !errors.Is(err, core.ErrDiskFull)
 	if r := l.replica; r != nil {
-		l.follows = l.follows || tell
+		l.following = l.following || notify
 		acked := l.writtenIndex >= next && l.options.Durability != core.DurabilitySync
 		r.suspect, r.trustAt = r.suspect || r.trustAt != 0 || acked, 0
 	}
-	s.cutToDurable(l)
+	s.truncateToDurable(l)
 	// The segment's contents after its durable point are unknown: nothing after a failed write, or
 	// frames that will be rewritten after a failed fsync or open. Continuing in this segment would
 	// leave a hole or duplicate frames.
@@ -58,24 +58,24 @@ func (s *Store) rollBack(l *Log) {
 		s.reopened(l)
 	}
 	if ended {
-		s.endFailed(l)
+		s.endFailedSegment(l)
 	}
 	l.failure = nil
 	l.writing.retryAt = s.mono + writerRetryNanos
 	l.state = logServing
-	if tell {
+	if notify {
 		l.owner.RolledBack(l, l.end, err)
 	}
 	s.logs.kick(l)
 }
 
-// cutToDurable discards the frames after the durable point.
-func (s *Store) cutToDurable(l *Log) {
+// truncateToDurable discards the frames after the durable point.
+func (s *Store) truncateToDurable(l *Log) {
 	next := l.durableIndex + 1
-	l.pending.cut(next)
-	l.cutTrims(next)
-	l.retention.aged = agePoint{}
-	s.tails.cut(l, next)
+	l.pending.truncate(next)
+	l.truncateTrims(next)
+	l.retention.expiry = expiryPoint{}
+	s.tails.truncate(l, next)
 	l.index, l.end = l.durableIndex, l.durable
 	l.writtenIndex, l.written = l.durableIndex, l.durable
 	l.placed, l.largeBytes, l.placeSync = min(l.placed, l.index), 0, false
@@ -85,15 +85,15 @@ func (s *Store) cutToDurable(l *Log) {
 	l.unsynced, l.unsyncedSince = 0, 0
 	l.epochs.Truncate(next)
 	if l.replica != nil {
-		l.replica.cut(next)
-		l.replica.first = min(l.replica.first, l.index)
+		l.replica.truncate(next)
+		l.replica.epochStart = min(l.replica.epochStart, l.index)
 		l.term = l.lastTerm()
-		s.journal.cut(l, l.index)
+		s.journal.truncate(l, l.index)
 	}
 }
 
-// endFailed ends the active segment at its last durable frame.
-func (s *Store) endFailed(l *Log) {
+// endFailedSegment ends the active segment at its last durable frame.
+func (s *Store) endFailedSegment(l *Log) {
 	g := l.active()
 	if g == nil {
 		return
@@ -105,11 +105,11 @@ func (s *Store) endFailed(l *Log) {
 			g.header.BaseOffset
 	}
 	// The index may refer to discarded frames. It is rebuilt on demand.
-	g.index, g.indexFrom, g.learned = nil, 0, false
-	s.trails.forget(g)
+	g.index, g.indexFrom, g.statsKnown = nil, 0, false
+	s.positions.invalidate(g)
 	if g.empty() {
 		l.segments = l.segments[:len(l.segments)-1]
-		s.removals.segment(g)
+		s.removals.removeSegment(g)
 		return
 	}
 	l.writing.rollWanted = true

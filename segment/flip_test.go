@@ -153,7 +153,7 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 				t.Errorf("%s at %d: wrong bytes at offset %d", name, at, b.base)
 			}
 		}
-		// One place hurts one write at most; in the journal one group.
+		// One flipped byte corrupts at most one write, or one journal group.
 		if damaged > 2 {
 			t.Errorf("%s at %d: %d batches of partition %d are damaged", name, at, damaged, id)
 		}

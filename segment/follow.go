@@ -13,26 +13,26 @@ import (
 // log then accepts appends until the next Promise, Resign or rollback.
 func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, error) {
 	core.Assert(term > l.term && term <= core.TermMax, "a new epoch must be higher than all earlier epochs")
-	if err := s.takesFrames(l); err != nil {
+	if err := s.checkWritable(l); err != nil {
 		return 0, err
 	}
 	s.Resign(l)
-	s.separate(l)
+	s.startChunkForCheckpoint(l)
 	before := l.term
-	l.term, l.follows = term, false
+	l.term, l.following = term, false
 	if err := s.appendFrame(l, format.FrameMembership, payload, core.DurabilitySync,
 		frameOpening); err != nil {
-		l.term, l.follows = before, true
+		l.term, l.following = before, true
 		return 0, err
 	}
-	l.replica.first, l.reserveIndex = l.index, l.index
-	s.appended(l, core.DurabilitySync, int64(len(payload)))
+	l.replica.epochStart, l.reserveIndex = l.index, l.index
+	s.accountAppend(l, core.DurabilitySync, int64(len(payload)))
 	return l.index, nil
 }
 
 // Resign stops a replicated log from accepting local appends. Existing entries are kept.
 func (s *Store) Resign(l *Log) {
-	l.follows = true
+	l.following = true
 	if c := l.chunks.last(); c != nil && c.frameOpen {
 		s.tails.closeFrame(c)
 	}
@@ -41,10 +41,10 @@ func (s *Store) Resign(l *Log) {
 // Follow appends a copy of a frame from another replica. The caller must have verified its
 // checksums. On error nothing changes. On a full disk only data frames are refused.
 func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
-	if err := s.followable(l, h, payload); err != nil {
+	if err := s.checkFollow(l, h, payload); err != nil {
 		return err
 	}
-	s.separate(l)
+	s.startChunkForCheckpoint(l)
 	c := s.followChunk(l, h)
 	if c == nil {
 		s.stats.Busy++
@@ -76,17 +76,17 @@ func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
 		l.largeBytes += len(payload)
 	}
 	s.stats.AppendBytes += uint64(len(payload))
-	s.appended(l, level, int64(len(payload)))
+	s.accountAppend(l, level, int64(len(payload)))
 	l.replica.commitTo(impliedCommit(h.Kind, h.Index))
 	return nil
 }
 
-// followable returns an error if a frame from another replica cannot be appended.
-func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error {
-	if err := s.takesFrames(l); err != nil {
+// checkFollow returns an error if a frame from another replica cannot be appended.
+func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error {
+	if err := s.checkWritable(l); err != nil {
 		return err
 	}
-	core.Assert(l.follows, "only a follower's log may append replicated frames")
+	core.Assert(l.following, "only a follower's log may append replicated frames")
 	if h.Partition != l.id.Partition || h.Index != l.index+1 || h.BaseOffset != l.end ||
 		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
 		!format.FrameIndexed(h.Kind) {
@@ -97,7 +97,7 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 	if s.full && h.Kind == format.FrameData {
 		return core.ErrDiskFull
 	}
-	return s.hasRoom(l)
+	return s.checkCapacity(l)
 }
 
 // followChunk returns the chunk for a replicated frame, or nil if memory has run out. A large frame
@@ -111,7 +111,7 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	end := int(format.AlignUp(int64(core.BatchRoomBytes + n)))
 	slab := s.ports.Slabs.Get(end)
 	if slab == nil {
-		s.tails.evict(max(int64(end), relieveBytes))
+		s.tails.evict(max(int64(end), evictBatchBytes))
 		if slab = s.ports.Slabs.Get(end); slab == nil {
 			return nil
 		}
@@ -124,9 +124,10 @@ func (s *Store) followChunk(l *Log, h *format.FrameHeader) *chunk {
 	return c
 }
 
-// separate starts a new chunk for frames that must wait for a checkpoint. Older frames must not
-// wait with them: the journal may need those flushed to make room for that checkpoint.
-func (s *Store) separate(l *Log) {
+// startChunkForCheckpoint starts a new chunk for frames that must wait for a checkpoint. Older
+// frames must not wait with them: the journal may need those flushed to make room for that
+// checkpoint.
+func (s *Store) startChunkForCheckpoint(l *Log) {
 	if c := l.chunks.last(); l.opening == l.index+1 && c != nil && c.state == chunkOpen {
 		s.tails.closeChunk(c)
 	}
@@ -138,13 +139,13 @@ func (s *Store) separate(l *Log) {
 // whether there is anything to move.
 func (s *Store) FollowStart(l *Log, start core.Offset) bool {
 	r := l.replica
-	if start = min(start, r.appliedOffset); start <= l.start || s.takesFrames(l) != nil {
+	if start = min(start, r.appliedOffset); start <= l.start || s.checkWritable(l) != nil {
 		return false
 	}
-	if r.startAhead == 0 {
-		r.startAhead = start
+	if r.pendingStart == 0 {
+		r.pendingStart = start
 		s.logs.checkpoint(checkpointWrite{log: l, done: func() {
-			if r.startAhead = 0; l.state != logDropped {
+			if r.pendingStart = 0; l.state != logDropped {
 				l.start, l.retention.swept = max(l.start, start), false
 				s.logs.activate(l)
 			}

@@ -77,9 +77,9 @@ func (s *Store) listHeld() error {
 	return nil
 }
 
-// takeHeld prepends the data that earlier startups set aside for a partition to its journal data.
+// loadHeld prepends the data that earlier startups set aside for a partition to its journal data.
 // It may be retried after a failure.
-func (s *Store) takeHeld(identity *LogIdentity, p *replay.Partition) error {
+func (s *Store) loadHeld(identity *LogIdentity, p *replay.Partition) error {
 	for _, f := range slices.Backward(s.replay.held[identity.Partition]) {
 		// Newest first, because each file is prepended.
 		if f.read = f.read || p.Dropped; f.read {
@@ -189,7 +189,7 @@ func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
 // fails, the store must not start, because the journal would recycle data that was not saved.
 func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "frames must be set aside before the store starts")
-	for _, id := range s.refused {
+	for _, id := range s.failedToOpen {
 		if err := s.hold(id); err != nil {
 			return fmt.Errorf("%s could not be opened, and its journal data cannot be saved for a later startup: %w",
 				id, err)
@@ -215,7 +215,7 @@ func (s *Store) RefuseUnopened() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
 		if p := s.replay.Partitions[id]; id != format.CheckpointJournal && !p.Opened && !p.Refused {
 			p.Refused = true
-			s.refused = append(s.refused, &LogIdentity{Partition: id})
+			s.failedToOpen = append(s.failedToOpen, &LogIdentity{Partition: id})
 		}
 	}
 }
@@ -251,27 +251,27 @@ func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) err
 	if err := files.SyncDir("."); err != nil {
 		return err
 	}
-	fresh := name + format.NewSuffix
-	if err := format.RemoveIfThere(files, fresh); err != nil {
+	temp := name + format.NewSuffix
+	if err := format.RemoveIfThere(files, temp); err != nil {
 		return err
 	}
-	f, err := files.Create(fresh)
+	f, err := files.Create(temp)
 	if err != nil {
 		return err
 	}
 	w := heldWriter{file: f}
-	if err := errors.Join(s.fillHeld(&w, id, p), f.Close()); err != nil {
-		return errors.Join(err, format.RemoveIfThere(files, fresh))
+	if err := errors.Join(s.encodeHeld(&w, id, p), f.Close()); err != nil {
+		return errors.Join(err, format.RemoveIfThere(files, temp))
 	}
-	if err := files.Rename(fresh, name); err != nil {
+	if err := files.Rename(temp, name); err != nil {
 		return err
 	}
 	return files.SyncDir(format.HeldDir)
 }
 
-// fillHeld writes the content of a file. The frames are taken from the journal and from
+// encodeHeld writes the content of a file. The frames are taken from the journal and from
 // the files that this one replaces.
-func (s *Store) fillHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) error {
+func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) error {
 	header := s.heldHeader(id)
 	b := make([]byte, format.FileHeaderBytes)
 	header.Put(b)
@@ -303,12 +303,12 @@ func (s *Store) fillHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) er
 		}
 		w.add(raw)
 	}
-	return w.end()
+	return w.finish()
 }
 
-// placeHeld flushes the log's set-aside frames to its segment, because no journal protects them. On
+// flushHeld flushes the log's set-aside frames to its segment, because no journal protects them. On
 // a full disk the files stay, and the next startup reads them again.
-func (r *recovery) placeHeld() error {
+func (r *recovery) flushHeld() error {
 	if len(r.store.replay.held[r.log.id.Partition]) == 0 {
 		return nil
 	}
@@ -318,8 +318,8 @@ func (r *recovery) placeHeld() error {
 	return nil
 }
 
-// settleHeld removes an open log's held files if its segment has all of their frames.
-func (s *Store) settleHeld(l *Log) {
+// removeRestoredHeld removes an open log's held files if its segment has all of their frames.
+func (s *Store) removeRestoredHeld(l *Log) {
 	list := s.replay.held[l.id.Partition]
 	if len(list) == 0 {
 		return
@@ -382,8 +382,8 @@ func (w *heldWriter) write() {
 	w.b = w.b[:0]
 }
 
-// end writes the remaining data and the trailer, and fsyncs.
-func (w *heldWriter) end() error {
+// finish writes the remaining data and the trailer, and fsyncs.
+func (w *heldWriter) finish() error {
 	sum := w.sum
 	var b [format.HeldEndBytes]byte
 	binary.BigEndian.PutUint64(b[:], uint64(w.at)+uint64(len(w.b)))

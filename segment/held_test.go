@@ -42,13 +42,13 @@ func heldRig(t *testing.T) (r *rig, want []rigBatch) {
 }
 
 // verifyHeld has the offline tools find in the folder everything that belongs there.
-func (r *rig) verifyHeld(how string) {
+func (r *rig) verifyHeld(message string) {
 	r.t.Helper()
 	r.fs.ClearFaults()
 	var out bytes.Buffer
 	sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false))
 	if err != nil || !strings.Contains(out.String(), format.HeldDir) ||
-		!strings.Contains(how, "foreign") && !sum.Sound() {
+		!strings.Contains(message, "foreign") && !sum.Sound() {
 		r.t.Fatalf("verify: %v, %+v\n%s", err, sum, out.String())
 	}
 	out.Reset()
@@ -99,7 +99,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 	long(t)
 	own := rigIdentity(17).dir()
 	for name, c := range map[string]struct {
-		spoil func(r *rig) (mend func())
+		spoil func(r *rig) (restore func())
 	}{
 		"its segment cannot be opened": {func(r *rig) func() {
 			r.fs.Inject(&mem.Fault{Kind: core.DiskOpen, Path: own + "/*.log", Count: -1})
@@ -112,7 +112,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 		"a foreign file lies in its folder": {func(r *rig) func() {
 			from := path.Join(rigIdentity(16).dir(), format.SegmentName(0, 1)+format.LogExtension)
 			to := path.Join(own, format.SegmentName(0, 9)+format.LogExtension)
-			mend := func() {
+			restore := func() {
 				for _, err := range []error{r.fs.Remove(to), r.fs.SyncDir(own)} {
 					if err != nil {
 						r.t.Fatal(err)
@@ -121,7 +121,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 			}
 			if f, err := r.fs.OpenRead(to); err == nil { // it is there
 				f.Close()
-				return mend
+				return restore
 			}
 			for _, err := range []error{r.fs.Rename(from, to), r.fs.SyncDir(own),
 				r.fs.SyncDir(path.Dir(from))} {
@@ -129,16 +129,16 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 					r.t.Fatal(err)
 				}
 			}
-			return mend
+			return restore
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, want := heldRig(t)
 			r.fs = r.fs.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			mend := func() {}
+			restore := func() {}
 			for start := range 3 { // it stays so for some starts
-				mend = c.spoil(r)
+				restore = c.spoil(r)
 				r.start()
 				if _, err := r.tryOpen(17); err == nil {
 					t.Fatal("it could be opened")
@@ -159,7 +159,7 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 				r.stop()
 				r.verifyHeld(name)
 			}
-			mend()
+			restore()
 			r.start()
 			if r.store.Clean() {
 				t.Error("the stop is called clean, though it knew nothing of a log")
@@ -223,7 +223,7 @@ func TestSettingAsideFailsAtEveryStep(t *testing.T) {
 	}
 }
 
-// What was set aside and is hurt later is no reason to start without it: the partition
+// What was set aside and is corrupted later is no reason to start without it: the partition
 // is refused by the file's name, the others are served, and the file stays.
 func TestHurtHeldFileIsRefusedByName(t *testing.T) {
 	long(t)
@@ -242,9 +242,9 @@ func TestHurtHeldFileIsRefusedByName(t *testing.T) {
 	r.fs.ClearFaults()
 	for at := 0; at < len(whole); at += 1 + len(whole)/50 {
 		c := r.branch(r.fs.Kill(0))
-		hurt := append([]byte(nil), whole...)
-		hurt[at] ^= 4
-		c.patch(name, 0, hurt)
+		corrupted := append([]byte(nil), whole...)
+		corrupted[at] ^= 4
+		c.patch(name, 0, corrupted)
 		c.start()
 		if _, err := c.tryOpen(17); !errors.Is(err, format.ErrHeld) ||
 			!strings.Contains(err.Error(), name) {

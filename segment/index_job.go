@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// indexes loads the indexes of segments.
-type indexes struct {
+// indexLoader loads the indexes of segments.
+type indexLoader struct {
 	*environment
 	jobs *jobQueue
 	logs *logLists
@@ -20,7 +20,7 @@ type indexWaiter interface {
 
 // indexJob loads or rebuilds the index of one segment on a worker.
 type indexJob struct {
-	indexes *indexes
+	indexes *indexLoader
 	segment *segment
 	header  format.FileHeader
 	stem    string
@@ -31,13 +31,13 @@ type indexJob struct {
 	index   *format.Index
 	holes   []format.Hole
 	rebuilt bool
-	unsaved error // the index is valid, but its file could not be written
+	saveErr error // the index is valid, but its file could not be written
 	err     error
 	waiters []indexWaiter
 }
 
 // load starts loading a segment's index. It returns false if the workers are busy.
-func (s *indexes) load(g *segment, w indexWaiter) bool {
+func (s *indexLoader) load(g *segment, w indexWaiter) bool {
 	if g.indexJob != nil {
 		g.indexJob.waiters = append(g.indexJob.waiters, w)
 		return true
@@ -53,7 +53,7 @@ func (s *indexes) load(g *segment, w indexWaiter) bool {
 // await loads a segment's index for a reader, queueing the job if the workers are busy. Under heavy
 // produce load, segment and state jobs take every free worker slot and a retrying reader would
 // starve, so this job goes ahead of them. The limit on reads bounds the number of such jobs.
-func (s *indexes) await(g *segment, w indexWaiter) {
+func (s *indexLoader) await(g *segment, w indexWaiter) {
 	if s.load(g, w) {
 		return
 	}
@@ -61,7 +61,7 @@ func (s *indexes) await(g *segment, w indexWaiter) {
 	s.jobs.submitFirst(g.indexJob)
 }
 
-func (s *indexes) newJob(g *segment, w indexWaiter) *indexJob {
+func (s *indexLoader) newJob(g *segment, w indexWaiter) *indexJob {
 	j := &indexJob{indexes: s, segment: g, header: g.header, stem: g.stem(), sealed: g.end(),
 		waiters: []indexWaiter{w}}
 	if g == g.log.active() {
@@ -82,7 +82,7 @@ func (j *indexJob) Run() {
 			&sc)
 		j.holes = sc.Holes
 		if j.index != nil {
-			j.unsaved, j.err = j.err, nil // only costs a rebuild at the next startup
+			j.saveErr, j.err = j.err, nil // only costs a rebuild at the next startup
 		}
 		return
 	}
@@ -105,7 +105,7 @@ func (j *indexJob) Run() {
 func (j *indexJob) Done() {
 	g, s := j.segment, j.indexes
 	g.indexJob = nil
-	if err := errors.Join(j.err, j.unsaved); err != nil {
+	if err := errors.Join(j.err, j.saveErr); err != nil {
 		s.log.Warn("an index could not be loaded or written", "segment", j.stem, "error", err)
 	}
 	if j.err == nil {
@@ -114,18 +114,18 @@ func (j *indexJob) Done() {
 		}
 		if j.active && g.index != nil {
 			g.index.Prepend(j.index)
-			g.indexPieced = true
+			g.indexMerged = true
 		} else { // also replaces a partial index of a segment that has ended
 			g.index = j.index
 		}
 		g.indexFrom = format.FileHeaderBytes
 		g.indexUsed = s.mono
-		g.learnIndex()
+		g.cacheIndexStats()
 		if g.log.state != logDropped {
 			// Tick drops the index again once it has been unused for a while.
 			s.logs.activate(g.log)
 		}
-		s.noteHoles(g.log, g.path, j.holes, damageOfSegment)
+		s.recordHoles(g.log, g.path, j.holes, msgCorruptSegment)
 	}
 	for _, w := range j.waiters {
 		w.indexLoaded(j.err)
@@ -133,11 +133,11 @@ func (j *indexJob) Done() {
 }
 
 // drop discards a segment's index. It is loaded or rebuilt on demand.
-func (s *indexes) drop(g *segment) {
-	if g.indexWhole() && g != g.log.active() {
-		g.learnIndex()
+func (s *indexLoader) drop(g *segment) {
+	if g.indexComplete() && g != g.log.active() {
+		g.cacheIndexStats()
 	} else {
-		g.learned = false
+		g.statsKnown = false
 	}
 	g.index = nil
 	g.indexFrom = g.position

@@ -32,12 +32,12 @@ type journalFile struct {
 	salt       uint64
 	zeroed     int64 // how far the file has been initialized since its creation
 
-	first   uint64 // sequence of its first group, while live
-	touches []journalTouch
+	first  uint64 // sequence of its first group, while live
+	usages []logUsage
 }
 
-// journalTouch summarizes one log's data in a journal file.
-type journalTouch struct {
+// logUsage summarizes one log's data in a journal file.
+type logUsage struct {
 	log *Log
 	// last is the log's highest frame index in the file, or 0 if it has only local records.
 	last  core.Index
@@ -61,7 +61,7 @@ type journalGroup struct {
 	parts       []groupPart
 	sequence    uint64
 	sync        bool
-	closes      bool // the last group of a shutdown
+	final       bool // the last group of a shutdown
 	flags       format.GroupFlags
 	write       core.DiskOp
 	syncOp      core.DiskOp
@@ -90,27 +90,27 @@ type journal struct {
 	issuedAt    int64  // monotonic time when the last group was issued
 	issuedBytes uint64 // Stats.AppendBytes at that time
 
-	groups   []*journalGroup // idle groups, for reuse
-	inFlight int
-	flight   []*journalGroup // groups in flight, in sequence order
-	syncing  bool            // an fsync is in flight, with or without a group
+	spareGroups    []*journalGroup // idle groups, for reuse
+	inFlight       int
+	inFlightGroups []*journalGroup // groups in flight, in sequence order
+	syncing        bool            // an fsync is in flight, with or without a group
 
-	bare       bareSync
+	standalone standaloneSync
 	rollWanted bool
 	rollDone   bool
-	held       *journalGroup       // issued, but the disk queue was full
-	closing    func(*journalGroup) // fills the last group of a clean shutdown
+	stalled    *journalGroup       // issued, but the disk queue was full
+	fillFinal  func(*journalGroup) // fills the last group of a clean shutdown
 	closed     bool                // that group is durable
 
 	unsyncedLogs []*Log // logs with journal writes that are not fsynced yet
 
-	opening int            // number of files being opened at startup
-	retry   []*core.DiskOp // operations that did not fit in the disk queue
-	recycle recycler
+	opening  int            // number of files being opened at startup
+	retry    []*core.DiskOp // operations that did not fit in the disk queue
+	recycler recycler
 
-	entries []byte // reusable buffer for checkpoint entries
-	boot    uint64 // the boot number recorded in the journal
-	prepare preparer
+	entries  []byte // reusable buffer for checkpoint entries
+	boot     uint64 // the boot number recorded in the journal
+	preparer filePreparer
 
 	err error
 }
@@ -147,12 +147,12 @@ func (j *journal) issueDue() {
 	if j.opening > 0 {
 		return
 	}
-	if g := j.held; g != nil && !j.submit(g) {
+	if g := j.stalled; g != nil && !j.submit(g) {
 		return
 	}
-	for j.err == nil && !j.syncing && !j.lingers() && j.inFlight < journalGroupsMax &&
-		(j.inFlight == 0 || !j.wantsSync()) {
-		g := j.gather()
+	for j.err == nil && !j.syncing && !j.shouldLinger() && j.inFlight < journalGroupsMax &&
+		(j.inFlight == 0 || !j.needsSync()) {
+		g := j.buildGroup()
 		if g == nil {
 			break
 		}
@@ -161,19 +161,19 @@ func (j *journal) issueDue() {
 			return
 		}
 	}
-	if j.err == nil && j.logs.journalSync && !j.syncing && j.inFlight == 0 && j.held == nil {
+	if j.err == nil && j.logs.journalSync && !j.syncing && j.inFlight == 0 && j.stalled == nil {
 		if j.written == j.synced {
 			j.logs.journalSync = false
 			return
 		}
-		j.syncBare()
+		j.syncStandalone()
 	}
 }
 
-// lingers reports whether the next group should wait for more frames, because no ack or reader
+// shouldLinger reports whether the next group should wait for more frames, because no ack or reader
 // depends on it. With durability none, one write per message would cost more CPU than the message.
-func (j *journal) lingers() bool {
-	if j.mono-j.issuedAt >= j.options.LingerNanos || j.closing != nil ||
+func (j *journal) shouldLinger() bool {
+	if j.mono-j.issuedAt >= j.options.LingerNanos || j.fillFinal != nil ||
 		j.mono < j.tails.cache.readUntil ||
 		j.stats.AppendBytes-j.issuedBytes >= lingerBytesMax {
 		return false
@@ -183,13 +183,13 @@ func (j *journal) lingers() bool {
 			return false
 		}
 	}
-	return !j.wantsSync()
+	return !j.needsSync()
 }
 
-// wantsSync reports whether the next group needs an fsync. The fsync must cover earlier groups, so
+// needsSync reports whether the next group needs an fsync. The fsync must cover earlier groups, so
 // the group has to wait for them.
-func (j *journal) wantsSync() bool {
-	if j.logs.journalSync || j.recycle.ready || len(j.logs.checkpoints) > 0 {
+func (j *journal) needsSync() bool {
+	if j.logs.journalSync || j.recycler.ready || len(j.logs.checkpoints) > 0 {
 		return true
 	}
 	for _, l := range j.logs.placing {
@@ -200,10 +200,10 @@ func (j *journal) wantsSync() bool {
 	return false
 }
 
-// gather fills a group with recycled data and the logs' unplaced frames. It returns nil if there is
-// nothing to write or no room for it.
-func (j *journal) gather() *journalGroup {
-	if len(j.logs.placing) == 0 && !j.recycle.ready && j.closing == nil &&
+// buildGroup fills a group with recycled data and the logs' unplaced frames. It returns nil if
+// there is nothing to write or no room for it.
+func (j *journal) buildGroup() *journalGroup {
+	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
 		len(j.logs.checkpoints) == 0 {
 		return nil
 	}
@@ -221,22 +221,22 @@ func (j *journal) gather() *journalGroup {
 	}
 	if j.rollDone {
 		j.rollDone = false
-		return j.gather()
+		return j.buildGroup()
 	}
 	if rest < core.DiskAlignment {
 		return nil
 	}
-	g := j.takeGroup()
+	g := j.allocGroup()
 	if g == nil {
 		return nil
 	}
-	if j.closing != nil {
-		j.closing(g)
-		j.closing = nil
+	if j.fillFinal != nil {
+		j.fillFinal(g)
+		j.fillFinal = nil
 		return g
 	}
 	g.limit = int(min(whole, rest))
-	j.recycleGather(g)
+	j.addRecycled(g)
 	ordinary, reserve := int(min(whole, room)), int(min(whole, rest))
 	if len(j.free) == 0 {
 		reserve = int(min(whole, rest-j.reserveBytes()/2)) // the other half is for checkpoints
@@ -244,49 +244,49 @@ func (j *journal) gather() *journalGroup {
 	if len(j.free) == 0 { // the last quarter is kept for recycling
 		g.limit = int(min(whole, rest-j.reserveBytes()/4))
 	}
-	j.gatherCheckpoints(g)
-	left := j.gatherLogs(g, ordinary, reserve)
+	j.addCheckpoints(g)
+	left := j.addLogs(g, ordinary, reserve)
 	g.limit = ordinary
 	if g.used == format.GroupHeaderBytes {
-		j.groups = append(j.groups, g)
-		if (left > 0 || j.recycle.ready) && len(j.free) > 0 && g.limit < int(whole) {
+		j.spareGroups = append(j.spareGroups, g)
+		if (left > 0 || j.recycler.ready) && len(j.free) > 0 && g.limit < int(whole) {
 			// The next frame does not fit the rest of the file.
 			j.rollWanted = true
-			return j.gather()
+			return j.buildGroup()
 		}
 		return nil
 	}
 	return g
 }
 
-// takeGroup returns an empty group with a slab, or nil if memory has run out.
-func (j *journal) takeGroup() *journalGroup {
-	if len(j.groups) == 0 {
-		j.groups = append(j.groups, j.newGroup())
+// allocGroup returns an empty group with a slab, or nil if memory has run out.
+func (j *journal) allocGroup() *journalGroup {
+	if len(j.spareGroups) == 0 {
+		j.spareGroups = append(j.spareGroups, j.newGroup())
 	}
-	g := j.groups[len(j.groups)-1]
+	g := j.spareGroups[len(j.spareGroups)-1]
 	if g.slab == nil {
 		if g.slab = j.ports.Slabs.Get(int(j.groupBytesMax())); g.slab == nil {
 			j.tails.evict(j.groupBytesMax())
 			return nil
 		}
 	}
-	j.groups = j.groups[:len(j.groups)-1]
-	g.used, g.crc, g.sync, g.closes, g.flags, g.recycles = format.GroupHeaderBytes, 0, false, false,
+	j.spareGroups = j.spareGroups[:len(j.spareGroups)-1]
+	g.used, g.crc, g.sync, g.final, g.flags, g.recycles = format.GroupHeaderBytes, 0, false, false,
 		0, nil
 	g.parts = g.parts[:0]
 	return g
 }
 
-// gatherLogs copies each log's frames into the group while there is room. Ordinary frames may fill
+// addLogs copies each log's frames into the group while there is room. Ordinary frames may fill
 // it up to ordinary, and frames that may use the reserve up to reserve. It returns the number of
 // logs with frames left.
-func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
+func (j *journal) addLogs(g *journalGroup, ordinary, reserve int) int {
 	if j.tails.cache.burst.bytes > 0 { // a burst would fill every group, so the others go first
 		g.limit = ordinary
 		for _, l := range j.logs.placing {
-			if l.state == logServing && !j.behind(l) {
-				j.gatherLog(g, l)
+			if l.state == logServing && !j.diskLagging(l) {
+				j.addLog(g, l)
 			}
 		}
 	}
@@ -299,7 +299,7 @@ func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
 		if g.limit = ordinary; l.placed < l.reserveIndex {
 			g.limit = reserve
 		}
-		if !j.gatherLog(g, l) {
+		if !j.addLog(g, l) {
 			kept = append(kept, j.logs.placing[i])
 			continue
 		}
@@ -310,12 +310,12 @@ func (j *journal) gatherLogs(g *journalGroup, ordinary, reserve int) int {
 	return len(kept)
 }
 
-// gatherLog copies a log's unplaced frames into the group and reports whether all of them fit.
-func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
+// addLog copies a log's unplaced frames into the group and reports whether all of them fit.
+func (j *journal) addLog(g *journalGroup, l *Log) bool {
 	if l.placed >= l.index {
 		return true
 	}
-	if l.replica != nil && l.replica.queued > 0 {
+	if l.replica != nil && l.replica.queuedCheckpoints > 0 {
 		return false
 	}
 	if l.recordNeeded {
@@ -335,7 +335,7 @@ func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 			n := format.FrameHeaderBytes + f.bytes
 			if g.used+n > g.limit {
 				c.placedAt = at
-				j.noteFrames(g, l, first)
+				j.recordFrames(g, l, first)
 				return false
 			}
 			g.add(c.slab.Bytes[at : at+n])
@@ -347,7 +347,7 @@ func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 		}
 		c.placedAt = at
 	}
-	j.noteFrames(g, l, first)
+	j.recordFrames(g, l, first)
 	g.sync = g.sync || l.placeSync
 	if l.placed < l.index {
 		return false
@@ -356,8 +356,8 @@ func (j *journal) gatherLog(g *journalGroup, l *Log) bool {
 	return true
 }
 
-// noteFrames records that a group contains a log's frames [first, placed].
-func (j *journal) noteFrames(g *journalGroup, l *Log, first core.Index) {
+// recordFrames records that a group contains a log's frames [first, placed].
+func (j *journal) recordFrames(g *journalGroup, l *Log, first core.Index) {
 	if l.placed < first {
 		return
 	}
@@ -367,20 +367,20 @@ func (j *journal) noteFrames(g *journalGroup, l *Log, first core.Index) {
 			bytes += int64(l.pending.at(i).bytes)
 		}
 	}
-	j.touch(l, l.placed, bytes)
+	j.recordUsage(l, l.placed, bytes)
 	l.journal.groups++
 	g.parts = append(g.parts, groupPart{log: l, first: first, last: l.placed})
 	g.sync = g.sync || l.placeSync
 }
 
-// touch records that the current file contains frames of a log.
-func (j *journal) touch(l *Log, last core.Index, bytes int64) {
+// recordUsage records that the current file contains frames of a log.
+func (j *journal) recordUsage(l *Log, last core.Index, bytes int64) {
 	f := j.current
 	if l.journal.file != f {
-		l.journal.file, l.journal.touch = f, len(f.touches)
-		f.touches = append(f.touches, journalTouch{log: l})
+		l.journal.file, l.journal.usageIndex = f, len(f.usages)
+		f.usages = append(f.usages, logUsage{log: l})
 	}
-	t := &f.touches[l.journal.touch]
+	t := &f.usages[l.journal.usageIndex]
 	t.last = max(t.last, last)
 	t.bytes += bytes
 }
@@ -395,24 +395,24 @@ func (j *journal) addRecord(g *journalGroup, l *Log, kind format.FrameKind, inde
 	if l != nil {
 		h.Partition, h.Term, h.Generation, h.BaseOffset = l.id.Partition, l.term, l.generation,
 			l.durable
-		j.touch(l, 0, 0)
+		j.recordUsage(l, 0, 0)
 	}
 	b := g.slab.Bytes[g.used:]
 	h.Put(b)
 	copy(b[format.FrameHeaderBytes:], payload)
-	g.added(b[:format.FrameHeaderBytes+len(payload)], h.PayloadCRC)
+	g.updateCRC(b[:format.FrameHeaderBytes+len(payload)], h.PayloadCRC)
 }
 
 // add copies a whole frame into the group.
 func (g *journalGroup) add(frame []byte) {
 	b := g.slab.Bytes[g.used : g.used+len(frame)]
 	copy(b, frame)
-	g.added(b, framePayloadCRC(b))
+	g.updateCRC(b, framePayloadCRC(b))
 }
 
-// added extends the body checksum over the frame at g.used. For a large frame it reuses the
+// updateCRC extends the body checksum over the frame at g.used. For a large frame it reuses the
 // payload's checksum.
-func (g *journalGroup) added(b []byte, payload uint32) {
+func (g *journalGroup) updateCRC(b []byte, payload uint32) {
 	if len(b) < core.CombineBytesMin {
 		g.crc = proto.CRCUpdate(g.crc, b)
 	} else {
@@ -459,12 +459,12 @@ func (j *journal) issue(g *journalGroup) {
 // submit passes an issued group to the disk, or holds it if the disk queue is full.
 func (j *journal) submit(g *journalGroup) bool {
 	if !j.ports.Disk.Submit(&g.write) {
-		j.held = g
+		j.stalled = g
 		return false
 	}
-	j.held = nil
+	j.stalled = nil
 	j.inFlight++
-	j.flight = append(j.flight, g)
+	j.inFlightGroups = append(j.inFlightGroups, g)
 	if g.sync {
 		j.syncing = true
 		j.logs.journalSync = false
@@ -484,17 +484,17 @@ func (g *journalGroup) Complete(op *core.DiskOp) {
 	}
 	// A group counts as written only after all earlier groups are. Replay stops at the first gap,
 	// so a group that overtook the others would be lost with them.
-	for len(j.flight) > 0 && j.flight[0].waiting == 0 {
-		first := j.flight[0]
-		n := copy(j.flight, j.flight[1:])
-		j.flight[n] = nil
-		j.flight = j.flight[:n]
-		first.ended()
+	for len(j.inFlightGroups) > 0 && j.inFlightGroups[0].waiting == 0 {
+		first := j.inFlightGroups[0]
+		n := copy(j.inFlightGroups, j.inFlightGroups[1:])
+		j.inFlightGroups[n] = nil
+		j.inFlightGroups = j.inFlightGroups[:n]
+		first.finish()
 	}
 }
 
-// ended records that the group and all earlier groups have completed.
-func (g *journalGroup) ended() {
+// finish records that the group and all earlier groups have completed.
+func (g *journalGroup) finish() {
 	j := g.journal
 	j.inFlight--
 	if g.sync {
@@ -532,11 +532,11 @@ func (g *journalGroup) ended() {
 	if g.recycles != nil {
 		j.recycled(g.recycles)
 	}
-	g.tellCheckpoints()
-	if g.closes {
+	g.notifyCheckpoints()
+	if g.final {
 		j.closed = true
 	}
-	j.groups = append(j.groups, g)
+	j.spareGroups = append(j.spareGroups, g)
 }
 
 // syncedTo records that every group up to a sequence is durable.
@@ -551,15 +551,15 @@ func (j *journal) syncedTo(sequence uint64) {
 	j.unsyncedLogs = j.unsyncedLogs[:0]
 }
 
-// bareSync is an fsync of the current file without a group.
-type bareSync struct {
+// standaloneSync is an fsync of the current file without a group.
+type standaloneSync struct {
 	journal *journal
 	op      core.DiskOp
 	upTo    uint64
 }
 
-func (j *journal) syncBare() {
-	b := &j.bare
+func (j *journal) syncStandalone() {
+	b := &j.standalone
 	b.journal, b.upTo = j, j.written
 	b.op = core.DiskOp{Kind: core.DiskSync, File: j.current.file, Owner: b}
 	if !j.ports.Disk.Submit(&b.op) {
@@ -570,7 +570,7 @@ func (j *journal) syncBare() {
 }
 
 // Complete handles the finished fsync.
-func (b *bareSync) Complete(op *core.DiskOp) {
+func (b *standaloneSync) Complete(op *core.DiskOp) {
 	j := b.journal
 	j.syncing = false
 	if op.Err != nil {

@@ -17,8 +17,8 @@ type checkpointWrite struct {
 
 // checkpoint queues a checkpoint. No later frame of its log reaches the journal before it.
 func (s *logLists) checkpoint(w checkpointWrite) {
-	w.log.replica.queued++
-	w.log.replica.unsynced++
+	w.log.replica.queuedCheckpoints++
+	w.log.replica.unsyncedCheckpoints++
 	s.checkpoints = append(s.checkpoints, w)
 }
 
@@ -39,7 +39,7 @@ func (l *Log) checkpoint() format.Checkpoint {
 		Durable: l.durableIndex,
 	}
 	if r := l.replica; r != nil {
-		c.LogStart = max(c.LogStart, r.startAhead)
+		c.LogStart = max(c.LogStart, r.pendingStart)
 		if c.Commit = r.applied; l.swapping() {
 			c = format.Checkpoint{Partition: c.Partition,
 				Flags: format.CheckpointDropped | format.CheckpointCopied}
@@ -56,8 +56,8 @@ func (l *Log) checkpoint() format.Checkpoint {
 	return c
 }
 
-// gatherCheckpoints adds as many queued checkpoints to a group as fit.
-func (j *journal) gatherCheckpoints(g *journalGroup) {
+// addCheckpoints adds as many queued checkpoints to a group as fit.
+func (j *journal) addCheckpoints(g *journalGroup) {
 	waiting := j.logs.checkpoints
 	if len(waiting) == 0 {
 		return
@@ -67,7 +67,7 @@ func (j *journal) gatherCheckpoints(g *journalGroup) {
 	kept, entries := waiting[:0], j.entries[:0]
 	for _, w := range waiting {
 		l := w.log
-		if l.replica.before != nil || len(entries)+format.CheckpointEntryBytes > room {
+		if l.replica.predecessor != nil || len(entries)+format.CheckpointEntryBytes > room {
 			kept = append(kept, w)
 			continue
 		}
@@ -76,8 +76,8 @@ func (j *journal) gatherCheckpoints(g *journalGroup) {
 			c = format.Checkpoint{Partition: c.Partition, Flags: w.flags}
 		}
 		entries = format.AppendCheckpoint(entries, &c)
-		l.replica.queued--
-		j.touch(l, 0, 0)
+		l.replica.queuedCheckpoints--
+		j.recordUsage(l, 0, 0)
 		g.checkpoints = append(g.checkpoints, w)
 	}
 	clear(waiting[len(kept):])
@@ -94,11 +94,11 @@ func (j *journal) gatherCheckpoints(g *journalGroup) {
 	g.sync = true
 }
 
-// tellCheckpoints resumes the work that waited for a group's checkpoints to become durable.
-func (g *journalGroup) tellCheckpoints() {
+// notifyCheckpoints resumes the work that waited for a group's checkpoints to become durable.
+func (g *journalGroup) notifyCheckpoints() {
 	for _, w := range g.checkpoints {
 		l := w.log
-		if l.replica.unsynced--; l.replica.unsynced == 0 {
+		if l.replica.unsyncedCheckpoints--; l.replica.unsyncedCheckpoints == 0 {
 			l.opening = 0
 			g.journal.logs.kick(l)
 		}
@@ -110,20 +110,20 @@ func (g *journalGroup) tellCheckpoints() {
 	g.checkpoints = g.checkpoints[:0]
 }
 
-// cut records that a log's frames in the journal are valid only up to an index, so that recycling
-// does not wait for later ones to reach the segment.
-func (j *journal) cut(l *Log, last core.Index) {
-	lower := func(touches []journalTouch) {
-		for i := range touches {
-			if t := &touches[i]; t.log == l {
+// truncate records that a log's frames in the journal are valid only up to an index, so that
+// recycling does not wait for later ones to reach the segment.
+func (j *journal) truncate(l *Log, last core.Index) {
+	lower := func(usages []logUsage) {
+		for i := range usages {
+			if t := &usages[i]; t.log == l {
 				t.last = min(t.last, last)
 			}
 		}
 	}
 	for _, f := range j.live {
-		lower(f.touches)
+		lower(f.usages)
 	}
-	lower(j.recycle.waiting)
+	lower(j.recycler.waiting)
 }
 
 // bootNumber hashes Options.BootID for the journal. 0 means unknown.

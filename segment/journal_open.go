@@ -18,7 +18,7 @@ const restartSequences = 16
 // That group names the last accepted one, so that groups discarded now are never replayed later.
 func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	j := &journal{environment: s.environment, logs: &s.logs, tails: &s.tails, boot: r.Boot}
-	j.recycle.journal, j.prepare.journal = j, j
+	j.recycler.journal, j.preparer.journal = j, j
 	for _, f := range r.Files {
 		file := &journalFile{
 			number: f.Listed.Number, path: f.Path, bytes: f.Listed.Bytes,
@@ -27,7 +27,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 				format.FileHeaderBytes), first: f.First,
 		}
 		if f.Bad != nil && f.First == 0 {
-			file.salt = s.random()
+			file.salt = s.nextSalt()
 		}
 		file.generation = max(file.generation, f.MaxGen)
 		switch {
@@ -88,7 +88,7 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 	}
 	for i := range f.Groups {
 		if g := &f.Groups[i]; g.Whole && g.Sequence > r.Synced && g.Sequence <= r.Last {
-			if err := writeAgain(open, g.Position, g.End()); err != nil {
+			if err := rewriteRange(open, g.Position, g.End()); err != nil {
 				return err
 			}
 		}
@@ -128,7 +128,7 @@ func (j *journal) startFile() error {
 	f := j.free[0]
 	j.free = append(j.free[:0], j.free[1:]...)
 	f.generation++
-	f.salt = j.random()
+	f.salt = j.nextSalt()
 	open, err := j.ports.FS.Open(f.path)
 	if err != nil {
 		return err
@@ -233,13 +233,13 @@ func (o *journalOpen) Complete(op *core.DiskOp) {
 	}
 	o.file.file = op.File
 	if o.free {
-		j.prepare.add(o.file)
+		j.preparer.add(o.file)
 	}
 }
 
-// preparer gets files ready for use. It writes a header with a new generation, and zero-fills any
-// part that was never written, so that later fsyncs have no metadata to write.
-type preparer struct {
+// filePreparer gets files ready for use. It writes a header with a new generation, and zero-fills
+// any part that was never written, so that later fsyncs have no metadata to write.
+type filePreparer struct {
 	journal *journal
 	queue   []*journalFile
 	busy    bool
@@ -252,13 +252,13 @@ type preparer struct {
 	retryAt int64
 }
 
-func (p *preparer) add(f *journalFile) {
+func (p *filePreparer) add(f *journalFile) {
 	p.queue = append(p.queue, f)
 	p.step()
 }
 
 // step begins the next piece of work.
-func (p *preparer) step() {
+func (p *filePreparer) step() {
 	j := p.journal
 	if p.busy || len(p.queue) == 0 || p.retryAt > j.mono || j.err != nil {
 		return
@@ -286,7 +286,7 @@ func (p *preparer) step() {
 			p.header = core.HeapSlabs{}.Get(format.FileHeaderBytes)
 		}
 		f.generation++
-		f.salt = j.random()
+		f.salt = j.nextSalt()
 		h := j.header(f)
 		h.Put(p.header.Bytes)
 		p.to = 0
@@ -300,7 +300,7 @@ func (p *preparer) step() {
 }
 
 // Complete handles a finished operation.
-func (p *preparer) Complete(op *core.DiskOp) {
+func (p *filePreparer) Complete(op *core.DiskOp) {
 	p.waiting--
 	if op.Err != nil && p.failed == nil {
 		p.failed = op.Err
@@ -328,10 +328,10 @@ func (p *preparer) Complete(op *core.DiskOp) {
 	p.step()
 }
 
-// touchReplayed records which journal files contain data of a replayed log.
-func (j *journal) touchReplayed(l *Log, p *replay.Partition) {
+// restoreUsage records which journal files contain data of a replayed log.
+func (j *journal) restoreUsage(l *Log, p *replay.Partition) {
 	for _, file := range j.live {
-		t := journalTouch{log: l}
+		t := logUsage{log: l}
 		held := false
 		for i := range p.Frames {
 			if f := &p.Frames[i]; f.File == file.number {
@@ -345,8 +345,8 @@ func (j *journal) touchReplayed(l *Log, p *replay.Partition) {
 		}
 		t.last = min(t.last, l.index)
 		if held {
-			l.journal.file, l.journal.touch = file, len(file.touches)
-			file.touches = append(file.touches, t)
+			l.journal.file, l.journal.usageIndex = file, len(file.usages)
+			file.usages = append(file.usages, t)
 		}
 	}
 }

@@ -18,37 +18,37 @@ const (
 // ones are copied to the journal's head, and each partition gets a new checkpoint. Once that is
 // durable, the file is free.
 type recycler struct {
-	journal *journal
-	file    *journalFile // the file being emptied, or nil
-	next    int          // next touch to examine
-	copied  int64        // bytes that will be copied
-	waiting []journalTouch
-	ready   bool // the remainder can now be added to groups
-	given   bool // everything is in groups, and the last one is in flight
-	emitted int  // touches whose copies and entries are in groups
-	scratch []byte
+	journal   *journal
+	file      *journalFile // the file being emptied, or nil
+	next      int          // next entry of file.usages to examine
+	copied    int64        // bytes that will be copied
+	waiting   []logUsage
+	ready     bool // the remainder can now be added to groups
+	submitted bool // everything is in groups, and the last one is in flight
+	emitted   int  // usages whose copies and entries are in groups
+	scratch   []byte
 }
 
 // recycleDue reports whether the oldest file should be emptied, because few files are free or too
 // many are live. The latter happens after a change of the shard count. Each change copies the live
 // data, so the excess would otherwise keep growing.
 func (j *journal) recycleDue() bool {
-	live, free := len(j.live), len(j.free)+len(j.prepare.queue)
+	live, free := len(j.live), len(j.free)+len(j.preparer.queue)
 	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.folder.JournalFiles)
 }
 
 // recycleStep advances recycling. It is called once per turn.
 func (j *journal) recycleStep() {
 	j.resubmit()
-	j.prepare.step()
-	k := &j.recycle
+	j.preparer.step()
+	k := &j.recycler
 	if k.file == nil {
 		if !j.recycleDue() {
 			return
 		}
 		k.file, k.next, k.copied, k.emitted = j.live[0], 0, 0, 0
 	}
-	if k.ready || k.given {
+	if k.ready || k.submitted {
 		return
 	}
 	waiting := k.waiting[:0]
@@ -59,8 +59,8 @@ func (j *journal) recycleStep() {
 	}
 	clear(k.waiting[len(waiting):])
 	k.waiting = waiting
-	for k.next < len(k.file.touches) && len(k.waiting) < recycleFlushesMax {
-		t := k.file.touches[k.next]
+	for k.next < len(k.file.usages) && len(k.waiting) < recycleFlushesMax {
+		t := k.file.usages[k.next]
 		k.next++
 		if t.log.state == logDropped || t.last <= t.log.sealed.Index {
 			continue
@@ -73,7 +73,7 @@ func (j *journal) recycleStep() {
 		j.logs.requestFlush(t.log, t.last)
 		k.waiting = append(k.waiting, t)
 	}
-	k.ready = k.next == len(k.file.touches) && len(k.waiting) == 0
+	k.ready = k.next == len(k.file.usages) && len(k.waiting) == 0
 }
 
 // unsealedBytes returns the size of the frames up to an index that are not durable in the segment.
@@ -92,9 +92,9 @@ func (l *Log) unsealedBytes(last core.Index) (bytes int64, whole bool) {
 	return bytes, true
 }
 
-// recycleGather puts copies and checkpoint entries into a group.
-func (j *journal) recycleGather(g *journalGroup) {
-	k := &j.recycle
+// addRecycled puts copies and checkpoint entries into a group.
+func (j *journal) addRecycled(g *journalGroup) {
+	k := &j.recycler
 	if !k.ready {
 		return
 	}
@@ -108,8 +108,8 @@ func (j *journal) recycleGather(g *journalGroup) {
 	// Size of a checkpoint entry, including a frame header in case it needs its own frame.
 	entry := format.FrameHeaderBytes + format.CheckpointEntryBytes
 	g.sync = true
-	for k.emitted < len(k.file.touches) {
-		t := k.file.touches[k.emitted]
+	for k.emitted < len(k.file.usages) {
+		t := k.file.usages[k.emitted]
 		if t.log.state == logDropped {
 			k.emitted++
 			continue
@@ -137,7 +137,7 @@ func (j *journal) recycleGather(g *journalGroup) {
 		}
 		c := t.log.checkpoint()
 		k.scratch = format.AppendCheckpoint(k.scratch, &c)
-		j.touch(t.log, 0, 0)
+		j.recordUsage(t.log, 0, 0)
 		k.emitted++
 		if len(k.scratch) == checkpointEntriesMax*format.CheckpointEntryBytes {
 			flush()
@@ -150,8 +150,8 @@ func (j *journal) recycleGather(g *journalGroup) {
 	k.scratch = format.AppendCheckpoint(k.scratch, format.JournalCheckpoint(floor, j.boot))
 	flush()
 	g.recycles = k.file
-	k.ready, k.given = false, true
-	k.next = len(k.file.touches)
+	k.ready, k.submitted = false, true
+	k.next = len(k.file.usages)
 }
 
 // copyForward copies the unsealed frames of a log up to an index. They keep their
@@ -177,24 +177,24 @@ func (j *journal) copyForward(g *journalGroup, l *Log, last core.Index) {
 		}
 	}
 	if copied > 0 {
-		j.touch(l, copied, bytes)
+		j.recordUsage(l, copied, bytes)
 		j.stats.JournalCopied += uint64(bytes)
 	}
 }
 
 // recycled frees a file once the checkpoint that replaces it is durable.
 func (j *journal) recycled(f *journalFile) {
-	core.Assert(j.live[0] == f && j.recycle.file == f, "journal files are freed in order")
+	core.Assert(j.live[0] == f && j.recycler.file == f, "journal files are freed in order")
 	j.live = append(j.live[:0], j.live[1:]...)
-	for i := range f.touches {
-		if l := f.touches[i].log; l.journal.file == f {
+	for i := range f.usages {
+		if l := f.usages[i].log; l.journal.file == f {
 			l.journal.file = nil
 		}
-		f.touches[i].log = nil
+		f.usages[i].log = nil
 	}
-	f.touches = f.touches[:0]
+	f.usages = f.usages[:0]
 	f.first = 0
-	j.recycle.file, j.recycle.given = nil, false
+	j.recycler.file, j.recycler.submitted = nil, false
 	j.stats.JournalRecycles++
-	j.prepare.add(f)
+	j.preparer.add(f)
 }

@@ -37,7 +37,7 @@ func TestRecyclingWaitsForWhatTheWriterTook(t *testing.T) {
 	r.store.logs.requestFlush(o.log, o.log.LastIndex())
 	r.settle() // its segment is there, so that large batches go to it alone
 	o.append(1, 100)
-	k := &r.store.journal.recycle
+	k := &r.store.journal.recycler
 	for i := 0; !k.ready || k.file.number != 1; i++ {
 		if i > 20_000 {
 			t.Fatal("the first file is not recycled")

@@ -43,7 +43,7 @@ func TestJournalComesBackToItsSize(t *testing.T) {
 	r.store.Start()
 	r.settle()
 	j := r.store.journal
-	if files := len(j.live) + len(j.free) + len(j.prepare.queue); files > size+1 {
+	if files := len(j.live) + len(j.free) + len(j.preparer.queue); files > size+1 {
 		t.Fatalf("%d journal files, %d live; there should be %d (there were up to %d)", files,
 			len(j.live), size, most)
 	}

@@ -78,14 +78,14 @@ type Log struct {
 	writtenIndex core.Index
 	durableIndex core.Index
 
-	replica         *logReplica // nil unless the log is replicated
-	follows         bool        // replicated and not the leader
-	term            core.Term
-	generation      core.Generation
-	generationStart core.Index
-	epochs          format.EpochTable
-	damaged         []DamageRange
-	minorDamages    []minorDamage // file corruption that lost no records
+	replica             *logReplica // nil unless the log is replicated
+	following           bool        // replicated and not the leader
+	term                core.Term
+	generation          core.Generation
+	generationStart     core.Index
+	epochs              format.EpochTable
+	corruptRanges       []DamageRange
+	harmlessCorruptions []harmlessCorruption // file corruption that lost no records
 
 	// If openNeeded is set, the next append first opens the term with a generation record and a
 	// no-op. recordNeeded is set until that record is in a group. opening is the no-op's index
@@ -126,9 +126,9 @@ type Log struct {
 	journal    logJournal
 	listed     logListed
 
-	failure error // why the log is failing
-	dropped func()
-	trims   []trim
+	failure   error // why the log is failing
+	onDropped func()
+	trims     []trim
 }
 
 // StartOffset returns the first offset that may be read.
@@ -152,7 +152,7 @@ func (l *Log) ReachedOffset(level core.Durability) core.Offset {
 		return l.durable
 	case level == core.DurabilityBatch || l.opening != 0 || l.openNeeded:
 		return l.written
-	case l.replica != nil && l.durableIndex < l.replica.first:
+	case l.replica != nil && l.durableIndex < l.replica.epochStart:
 		return l.written
 	}
 	return l.end
@@ -195,8 +195,9 @@ func (l *Log) RiskBytes() int64 { return l.unsynced }
 // RiskSince returns the monotonic time at which the oldest non-durable byte was appended, or 0.
 func (l *Log) RiskSince() int64 { return l.unsyncedSince }
 
-// lastIssued returns the index of the last frame handed to the writer, or 0 if none is in memory.
-func (l *Log) lastIssued() core.Index {
+// lastIssuedIndex returns the index of the last frame handed to the writer, or 0 if none is in
+// memory.
+func (l *Log) lastIssuedIndex() core.Index {
 	if l.issued == 0 {
 		return 0
 	}

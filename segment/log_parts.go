@@ -21,8 +21,8 @@ type logWriting struct {
 	syncIndex     core.Index // fsync the segment up to this index
 	bypassIndex   core.Index // last frame that bypasses the journal
 	queued, paced bool       // waiting for a pacer slot; holding one
-	makeFailed    bool       // the last attempt to create a segment file failed
-	extentLeast   bool       // preallocation would exceed the file size limit
+	createFailed  bool       // the last attempt to create a segment file failed
+	minimalExtent bool       // preallocation would exceed the file size limit
 	rollWanted    bool
 	retryAt       int64 // monotonic; the writer waits until then after a failure
 }
@@ -41,16 +41,16 @@ type logStates struct {
 type logRetention struct {
 	at int64 // monotonic time of the next check by age and size
 	// swept means that nothing has changed since the last sweep of data before the log start.
-	swept bool
-	aged  agePoint
+	swept  bool
+	expiry expiryPoint
 	// forcedRolls counts the rolls for the compaction deadline since the log ended at forcedEnd.
 	forcedRolls int
 	forcedEnd   core.Offset
 }
 
-// agePoint is where the last search for expired frames ended. Everything before it may be removed.
-// It is valid until the log's settings change or the log is truncated.
-type agePoint struct {
+// expiryPoint is where the last search for expired frames ended. Everything before it may be
+// removed. It is valid until the log's settings change or the log is truncated.
+type expiryPoint struct {
 	offset   core.Offset
 	time     int64              // append time of the frame at offset; 0 if there was none yet
 	segment  core.SegmentNumber // the segment that contains it, or 0
@@ -62,8 +62,8 @@ type agePoint struct {
 
 // logScrub tracks scrubbing of a log. It belongs to the scrubber.
 type logScrub struct {
-	at    int64 // wall clock; data sealed by then has been scrubbed since; 0 if unknown
-	asked bool  // Verify requested a scrub ahead of the other logs
+	at        int64 // wall clock; data sealed by then has been scrubbed since; 0 if unknown
+	requested bool  // Verify requested a scrub ahead of the other logs
 }
 
 // logCompaction is how far a log has been compacted. It belongs to the compactor.
@@ -74,10 +74,10 @@ type logCompaction struct {
 
 // logJournal tracks a log's data in the journal. It belongs to the journal.
 type logJournal struct {
-	file     *journalFile // the file with the log's newest record
-	touch    int          // the log's position in file.touches
-	groups   int          // number of the log's parts in groups in flight
-	unsynced bool         // listed in journal.unsyncedLogs
+	file       *journalFile // the file with the log's newest record
+	usageIndex int          // the log's position in file.usages
+	groups     int          // number of the log's parts in groups in flight
+	unsynced   bool         // listed in journal.unsyncedLogs
 }
 
 // logListed records which of the store's lists contain a log. It belongs to logLists.

@@ -20,8 +20,9 @@ func (l *Log) segmentAt(offset core.Offset) *segment {
 	return l.segments[i-1]
 }
 
-// behindGap returns the base offset of the first segment after an offset that is in no segment.
-func (l *Log) behindGap(offset core.Offset) core.Offset {
+// offsetAfterGap returns the base offset of the first segment after an offset that is in no
+// segment.
+func (l *Log) offsetAfterGap(offset core.Offset) core.Offset {
 	for _, g := range l.segments {
 		if g.header.BaseOffset > offset {
 			return g.header.BaseOffset
@@ -30,8 +31,8 @@ func (l *Log) behindGap(offset core.Offset) core.Offset {
 	return l.end
 }
 
-// segmentNumbered returns the segment with a number, or nil.
-func (l *Log) segmentNumbered(n core.SegmentNumber) *segment {
+// segmentByNumber returns the segment with a number, or nil.
+func (l *Log) segmentByNumber(n core.SegmentNumber) *segment {
 	for _, g := range l.segments {
 		if g.header.Segment == n {
 			return g
@@ -88,13 +89,14 @@ func (l *Log) active() *segment {
 // which all partitions share.
 func (l *Log) segmentReady() bool {
 	g := l.active()
-	return l.writing.makeFailed || g != nil && !g.ended && !l.writing.rollWanted &&
+	return l.writing.createFailed || g != nil && !g.ended && !l.writing.rollWanted &&
 		(g.empty() || g.position+l.dirtyBytes <= l.options.SegmentBytes)
 }
 
-// past returns the first index that is not valid in the segment. A partly rolled back write leaves
-// intact but stale frames in the last block, and a block with durable bytes is never rewritten.
-func (g *segment) past() core.Index {
+// indexLimit returns the first index that is not valid in the segment. A partly rolled back write
+// leaves intact but stale frames in the last block, and a block with durable bytes is never
+// rewritten.
+func (g *segment) indexLimit() core.Index {
 	for _, after := range g.log.segments {
 		if after.header.BaseIndex > g.header.BaseIndex {
 			return after.header.BaseIndex

@@ -11,8 +11,9 @@ type trim struct {
 // trimsMax bounds the moves of the log start in flight.
 const trimsMax = 16
 
-// trimmed applies the trims that are now durable and committed, and reports whether there were any.
-func (s *logLists) trimmed(l *Log) bool {
+// applyTrims applies the trims that are now durable and committed, and reports whether there were
+// any.
+func (s *logLists) applyTrims(l *Log) bool {
 	n, reached := 0, l.durableIndex
 	if l.replica != nil {
 		reached = l.replica.applied
@@ -44,9 +45,9 @@ func (l *Log) startAt(index core.Index) core.Offset {
 	return start
 }
 
-// cutTrims discards the trims whose frames were rolled back. Other frames will reuse their indexes,
-// and must not trigger them.
-func (l *Log) cutTrims(next core.Index) {
+// truncateTrims discards the trims whose frames were rolled back. Other frames will reuse their
+// indexes, and must not trigger them.
+func (l *Log) truncateTrims(next core.Index) {
 	for n := len(l.trims); n > 0 && l.trims[n-1].index >= next; n-- {
 		l.trims = l.trims[:n-1]
 	}

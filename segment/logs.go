@@ -44,7 +44,7 @@ func (s *logLists) requestSync(l *Log) {
 		return
 	}
 	s.journalSync = true
-	if last := l.lastIssued(); last > l.sealed.Index {
+	if last := l.lastIssuedIndex(); last > l.sealed.Index {
 		l.writing.syncIndex = max(l.writing.syncIndex, last)
 		s.kick(l)
 	}
@@ -82,7 +82,7 @@ func (s *logLists) kick(l *Log) {
 // fail starts rolling a log back to its durable point after an error in writing its segment.
 func (s *logLists) fail(l *Log, err error) {
 	if errors.Is(err, core.ErrDiskFull) {
-		s.space.exhausted(err)
+		s.space.markFull(err)
 	} else {
 		s.log.Error("a segment write failed; the partition returns to its durable point", "log",
 			l.id.String(), "error", err)

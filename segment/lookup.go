@@ -23,25 +23,25 @@ type lookups struct {
 	*environment
 	jobs     *jobQueue
 	removals *removals
-	indexes  *indexes
+	indexes  *indexLoader
 	waiting  []*timeLookup // to be continued in the next turn
 }
 
 // timeLookup is one lookup in progress. For each segment, the index gives the starting position and
 // a worker decodes the batches. Chunks that are only in memory are searched last.
 type timeLookup struct {
-	lookups *lookups
-	log     *Log
-	query   lookup.Query
-	owner   LookupOwner
-	through core.Index         // segments up to this index have been searched
-	last    core.SegmentNumber // the last segment searched, which may have grown since
-	chunk   core.Index         // chunks up to this index have been searched
-	held    *segment
-	whole   bool // for Max: the indexed record is gone, so scan everything
+	lookups  *lookups
+	log      *Log
+	query    lookup.Query
+	owner    LookupOwner
+	through  core.Index         // segments up to this index have been searched
+	last     core.SegmentNumber // the last segment searched, which may have grown since
+	chunk    core.Index         // chunks up to this index have been searched
+	pinned   *segment
+	fullScan bool // for Max: the indexed record is gone, so scan everything
 }
 
-func (s *lookups) ask(l *Log, q lookup.Query, owner LookupOwner) {
+func (s *lookups) enqueue(l *Log, q lookup.Query, owner LookupOwner) {
 	q.First, q.Limit = l.start, l.ReachedOffset(l.options.Durability)
 	if l.replica != nil {
 		q.Limit = l.replica.commitOffset
@@ -64,17 +64,17 @@ func (s *lookups) step() {
 func (u *timeLookup) step() {
 	l := u.log
 	if l.state == logDropped {
-		u.end(Lookup{Offset: -1, Timestamp: -1}, ErrLogDropped)
+		u.finish(Lookup{Offset: -1, Timestamp: -1}, ErrLogDropped)
 		return
 	}
 	for _, g := range l.segments {
-		if !g.learned && !g.empty() {
-			if g == l.active() && g.indexWhole() {
+		if !g.statsKnown && !g.empty() {
+			if g == l.active() && g.indexComplete() {
 				continue // its index is loaded
 			}
-			u.hold(g)
+			u.pin(g)
 			if !u.lookups.indexes.load(g, u) {
-				u.again()
+				u.requeue()
 			}
 			return
 		}
@@ -90,10 +90,10 @@ func (u *timeLookup) step() {
 		if seen || g.empty() || g.next <= u.query.First || g.maxTime() < u.query.Timestamp {
 			continue
 		}
-		if !g.indexWhole() {
-			u.hold(g)
+		if !g.indexComplete() {
+			u.pin(g)
 			if !u.lookups.indexes.load(g, u) {
-				u.again()
+				u.requeue()
 			}
 			return
 		}
@@ -102,7 +102,7 @@ func (u *timeLookup) step() {
 		if !ok || entry.Position >= l.writtenEnd(g) {
 			continue
 		}
-		u.run(g, []lookup.Source{l.timeSource(g, entry)})
+		u.run(g, []lookup.Source{l.lookupSource(g, entry)})
 		return
 	}
 	for i := range l.chunks.len() {
@@ -114,57 +114,57 @@ func (u *timeLookup) step() {
 		u.run(nil, []lookup.Source{{Batches: c.batches()}})
 		return
 	}
-	u.end(Lookup{Offset: -1, Timestamp: -1}, nil)
+	u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
 }
 
 // stepMax searches where the indexes place the greatest timestamp. If that record is outside the
 // readable range, it scans everything.
 func (u *timeLookup) stepMax() {
 	l := u.log
-	most := format.TimestampNone
+	newest := format.TimestampNone
 	for _, g := range l.segments {
 		if !g.empty() && g.next > u.query.First {
-			most = max(most, g.maxTime())
+			newest = max(newest, g.maxTime())
 		}
 	}
 	for i := range l.chunks.len() {
 		if c := l.chunks.at(i); c.state < chunkWritten {
-			most = max(most, c.maxTimestamp)
+			newest = max(newest, c.maxTimestamp)
 		}
 	}
-	if most == format.TimestampNone {
-		u.end(Lookup{Offset: -1, Timestamp: -1}, nil)
+	if newest == format.TimestampNone {
+		u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
 		return
 	}
 	var sources []lookup.Source
 	var first *segment
 	for _, g := range l.segments {
-		if g.empty() || g.next <= u.query.First || !u.whole && g.maxTime() < most {
+		if g.empty() || g.next <= u.query.First || !u.fullScan && g.maxTime() < newest {
 			continue
 		}
-		if !g.indexWhole() {
-			if !u.whole {
-				u.hold(g)
+		if !g.indexComplete() {
+			if !u.fullScan {
+				u.pin(g)
 				if !u.lookups.indexes.load(g, u) {
-					u.again()
+					u.requeue()
 				}
 				return
 			}
-			sources = append(sources, l.timeSource(g, format.IndexEntry{}))
+			sources = append(sources, l.lookupSource(g, format.IndexEntry{}))
 			continue
 		}
 		entry := format.IndexEntry{}
-		if !u.whole {
+		if !u.fullScan {
 			entry, _ = g.index.Find(g.index.MaxTimestampOffset)
 		}
-		sources = append(sources, l.timeSource(g, entry))
-		if first = g; !u.whole {
+		sources = append(sources, l.lookupSource(g, entry))
+		if first = g; !u.fullScan {
 			break
 		}
 	}
-	if first == nil || u.whole {
+	if first == nil || u.fullScan {
 		for i := range l.chunks.len() {
-			if c := l.chunks.at(i); c.state < chunkWritten && (u.whole || c.maxTimestamp == most) {
+			if c := l.chunks.at(i); c.state < chunkWritten && (u.fullScan || c.maxTimestamp == newest) {
 				sources = append(sources, lookup.Source{Batches: c.batches()})
 			}
 		}
@@ -172,8 +172,8 @@ func (u *timeLookup) stepMax() {
 	u.run(first, sources)
 }
 
-func (l *Log) timeSource(g *segment, e format.IndexEntry) lookup.Source {
-	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), Past: g.past()}
+func (l *Log) lookupSource(g *segment, e format.IndexEntry) lookup.Source {
+	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), Past: g.indexLimit()}
 	if e.Position > 0 {
 		x.From = format.SealedPoint{Segment: g.header.Segment, Position: e.Position,
 			Index: e.Index - 1, NextOffset: e.Offset}
@@ -184,56 +184,56 @@ func (l *Log) timeSource(g *segment, e format.IndexEntry) lookup.Source {
 // run submits a search of the sources to a worker.
 func (u *timeLookup) run(g *segment, sources []lookup.Source) {
 	if g != nil {
-		u.hold(g)
+		u.pin(g)
 	}
 	u.lookups.jobs.submit(&lookup.Job{Files: u.lookups.ports.FS, Query: u.query, Sources: sources,
-		Ended: u.looked})
+		Ended: u.searchDone})
 }
 
-func (u *timeLookup) looked(j *lookup.Job) {
-	u.release()
+func (u *timeLookup) searchDone(j *lookup.Job) {
+	u.unpin()
 	switch {
 	case j.Err != nil:
-		u.end(Lookup{Offset: -1, Timestamp: -1}, j.Err)
+		u.finish(Lookup{Offset: -1, Timestamp: -1}, j.Err)
 	case j.Found:
-		u.end(Lookup{Offset: j.Hit.Offset, Timestamp: j.Hit.Timestamp, Epoch: j.Hit.Epoch}, nil)
-	case u.query.Max && u.whole:
-		u.end(Lookup{Offset: -1, Timestamp: -1}, nil)
+		u.finish(Lookup{Offset: j.Hit.Offset, Timestamp: j.Hit.Timestamp, Epoch: j.Hit.Epoch}, nil)
+	case u.query.Max && u.fullScan:
+		u.finish(Lookup{Offset: -1, Timestamp: -1}, nil)
 	default:
-		u.whole = u.query.Max
-		u.again()
+		u.fullScan = u.query.Max
+		u.requeue()
 	}
 }
 
 func (u *timeLookup) indexLoaded(err error) {
-	u.release()
+	u.unpin()
 	if err != nil {
-		u.end(Lookup{Offset: -1, Timestamp: -1}, err)
+		u.finish(Lookup{Offset: -1, Timestamp: -1}, err)
 		return
 	}
-	u.again()
+	u.requeue()
 }
 
-// again continues the lookup in the next turn.
-func (u *timeLookup) again() {
-	u.release()
+// requeue continues the lookup in the next turn.
+func (u *timeLookup) requeue() {
+	u.unpin()
 	u.lookups.waiting = append(u.lookups.waiting, u)
 }
 
-func (u *timeLookup) hold(g *segment) {
-	u.held = g
+func (u *timeLookup) pin(g *segment) {
+	u.pinned = g
 	g.readers++
 }
 
-func (u *timeLookup) release() {
-	if g := u.held; g != nil {
-		u.held = nil
+func (u *timeLookup) unpin() {
+	if g := u.pinned; g != nil {
+		u.pinned = nil
 		g.readers--
-		u.lookups.removals.unused(g)
+		u.lookups.removals.removeIfUnused(g)
 	}
 }
 
-func (u *timeLookup) end(found Lookup, err error) {
-	u.release()
+func (u *timeLookup) finish(found Lookup, err error) {
+	u.unpin()
 	u.owner.LookupDone(found, err)
 }

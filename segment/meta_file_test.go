@@ -45,12 +45,12 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 		int(r.options.folder.JournalBytes/r.options.folder.JournalFileBytes)+1; got != want {
 		t.Errorf("%d journal files are listed from the copy, want %d", got, want)
 	}
-	hurt := r.branch(fs)
-	if !bytes.Equal(hurt.readAll(format.LayoutPath),
-		hurt.readAll(format.LayoutPath+format.CopySuffix)) {
+	corrupted := r.branch(fs)
+	if !bytes.Equal(corrupted.readAll(format.LayoutPath),
+		corrupted.readAll(format.LayoutPath+format.CopySuffix)) {
 		t.Error("the damaged file was not written again")
 	}
-	if o := hurt.open(16); o.log.EndOffset() != 1 {
+	if o := corrupted.open(16); o.log.EndOffset() != 1 {
 		t.Errorf("the log ends at %d", o.log.EndOffset())
 	}
 }

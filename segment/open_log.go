@@ -50,11 +50,11 @@ func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, err
 func (s *Store) OpenLogs(list []LogRequest) {
 	core.Assert(!s.started, "logs are opened before the store starts")
 	for i := range list {
-		s.openBegin(&list[i])
+		s.beginOpen(&list[i])
 	}
-	s.options.Together.Do(len(list), func(i int) { list[i].recovery.look() })
+	s.options.Together.Do(len(list), func(i int) { list[i].recovery.scan() })
 	for i := range list {
-		s.openRead(&list[i])
+		s.reconcileOpen(&list[i])
 	}
 	errs := s.syncFiles(list)
 	for i := range list {
@@ -66,12 +66,12 @@ func (s *Store) OpenLogs(list []LogRequest) {
 		for name := range q.recovery.unsynced {
 			err = errors.Join(err, errs[name])
 		}
-		s.openRest(q, err)
+		s.finishOpen(q, err)
 	}
 }
 
-// openBegin creates the log and its recovery, without reading any files.
-func (s *Store) openBegin(q *LogRequest) {
+// beginOpen creates the log and its recovery, without reading any files.
+func (s *Store) beginOpen(q *LogRequest) {
 	id := q.Identity.Partition
 	core.Assert(s.logs.byID[id] == nil, "a log is opened once")
 	found := s.replay.Partitions[id]
@@ -80,42 +80,42 @@ func (s *Store) openBegin(q *LogRequest) {
 		s.replay.Partitions[id] = found
 	}
 	q.tries++
-	q.recovery = &recovery{store: s, log: s.newLog(q.Identity, q.Options, q.Owner), found: found,
-		tail: make(map[*segment]bool), scanned: make(map[*segment]int64),
+	q.recovery = &recovery{store: s, log: s.newLog(q.Identity, q.Options, q.Owner), journal: found,
+		hasTornTail: make(map[*segment]bool), scanned: make(map[*segment]int64),
 		unsynced: make(map[string]bool)}
 }
 
-// openRead recovers a scanned log up to the point where the accepted frames must be fsynced.
-func (s *Store) openRead(q *LogRequest) {
+// reconcileOpen recovers a scanned log up to the point where the accepted frames must be fsynced.
+func (s *Store) reconcileOpen(q *LogRequest) {
 	for {
-		err := q.recovery.judge()
-		if err == nil || !s.openAgain(q, err) {
+		err := q.recovery.reconcile()
+		if err == nil || !s.retryOpen(q, err) {
 			return
 		}
-		s.openBegin(q)
-		q.recovery.look()
+		s.beginOpen(q)
+		q.recovery.scan()
 	}
 }
 
-// openRest continues recovery after the fsync, whose result is err.
-func (s *Store) openRest(q *LogRequest, err error) {
+// finishOpen continues recovery after the fsync, whose result is err.
+func (s *Store) finishOpen(q *LogRequest, err error) {
 	for {
 		if err == nil {
-			err = q.recovery.rest()
+			err = q.recovery.complete()
 		}
 		if err == nil {
 			q.Log = q.recovery.log
-			q.recovery.found.Opened, q.recovery.found.Frames = true, nil
+			q.recovery.journal.Opened, q.recovery.journal.Frames = true, nil
 			q.recovery = nil
-			s.settleHeld(q.Log)
+			s.removeRestoredHeld(q.Log)
 			return
 		}
-		if !s.openAgain(q, err) {
+		if !s.retryOpen(q, err) {
 			return
 		}
-		s.openBegin(q)
-		q.recovery.look()
-		if s.openRead(q); q.recovery == nil {
+		s.beginOpen(q)
+		q.recovery.scan()
+		if s.reconcileOpen(q); q.recovery == nil {
 			return
 		}
 		err = nil
@@ -125,15 +125,15 @@ func (s *Store) openRest(q *LogRequest, err error) {
 	}
 }
 
-// openAgain releases the resources of a log that failed to open and reports whether to retry. If
-// not, the log is refused.
-func (s *Store) openAgain(q *LogRequest, err error) bool {
-	s.forgetLog(q.recovery.log)
-	found := q.recovery.found
+// retryOpen releases the resources of a log that failed to open and reports whether to retry. If
+// not, the log stays closed.
+func (s *Store) retryOpen(q *LogRequest, err error) bool {
+	s.abandonLog(q.recovery.log)
+	found := q.recovery.journal
 	q.recovery = nil
 	if q.tries == openTriesMax || !errors.Is(err, syscall.EIO) {
 		found.Refused = true
-		s.refused = append(s.refused, &q.Identity)
+		s.failedToOpen = append(s.failedToOpen, &q.Identity)
 		q.Err = fmt.Errorf("%s: %w", q.Identity, err)
 		return false
 	}
@@ -146,8 +146,8 @@ func (s *Store) openAgain(q *LogRequest, err error) bool {
 // transient error, and a permanent one fails again immediately.
 const openTriesMax = 3
 
-// forgetLog releases the resources of a log that could not be opened.
-func (s *Store) forgetLog(l *Log) {
+// abandonLog releases the resources of a log that could not be opened.
+func (s *Store) abandonLog(l *Log) {
 	delete(s.logs.byID, l.id.Partition)
 	s.scrubber.ids = slices.DeleteFunc(s.scrubber.ids, func(id core.PartitionID) bool {
 		return id == l.id.Partition
@@ -158,33 +158,33 @@ func (s *Store) forgetLog(l *Log) {
 	s.tails.release(l)
 }
 
-// look scans the log's files. It runs off the shard's thread, concurrently with other logs, and
+// scan scans the log's files. It runs off the shard's thread, concurrently with other logs, and
 // must not modify the store.
-func (r *recovery) look() {
+func (r *recovery) scan() {
 	r.err = func() error {
-		if err := r.store.takeHeld(&r.log.id, r.found); err != nil {
+		if err := r.store.loadHeld(&r.log.id, r.journal); err != nil {
 			return err
 		}
-		if r.found.Unknown != nil {
-			return r.found.Unknown
+		if r.journal.Unknown != nil {
+			return r.journal.Unknown
 		}
-		return inTurn(r.settleFolder, r.listSegments, r.findState, r.scanSegments)
+		return runSteps(r.finishDirChange, r.listSegments, r.findState, r.scanSegments)
 	}()
 }
 
-// judge decides which of the scanned frames make up the log.
-func (r *recovery) judge() error {
+// reconcile decides which of the scanned frames make up the log.
+func (r *recovery) reconcile() error {
 	if r.err != nil {
 		return r.err
 	}
-	return inTurn(r.restore, r.merge, r.handOn, r.removeLostStates, r.endSegments)
+	return runSteps(r.restore, r.merge, r.replayAccepted, r.removeLostStates, r.endSegments)
 }
 
-// rest finishes recovery. The accepted frames must be fsynced first, because it may write after
+// complete finishes recovery. The accepted frames must be fsynced first, because it may write after
 // them and counts them as durable.
-func (r *recovery) rest() error { return inTurn(r.loadTail, r.placeHeld, r.finish) }
+func (r *recovery) complete() error { return runSteps(r.loadTail, r.flushHeld, r.finish) }
 
-func inTurn(steps ...func() error) error {
+func runSteps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err

@@ -103,8 +103,8 @@ func TestFailedSyncOfALogOpenedTogether(t *testing.T) {
 			if count > 0 && r.owners[17].log.EndOffset() != end {
 				t.Errorf("the log ends at %d, want %d", r.owners[17].log.EndOffset(), end)
 			}
-			if count < 0 && len(r.store.refused) != 1 {
-				t.Errorf("%d logs are refused", len(r.store.refused))
+			if count < 0 && len(r.store.failedToOpen) != 1 {
+				t.Errorf("%d logs are refused", len(r.store.failedToOpen))
 			}
 		}
 	}

@@ -22,7 +22,7 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 		mono: ports.Clock.Monotonic(),
 	})
 	s.clock.start()
-	s.salts = folder.Salt()
+	s.saltState = folder.Salt()
 	folder.OwnJournal(shard)
 	place := folder.Journal(shard)
 	place.Together = s.options.Together
@@ -47,26 +47,26 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 
 // newStore wires up a store's components. Each gets pointers to the components that it uses.
 func newStore(e *environment) *Store {
-	s := &Store{environment: e, leaving: make(map[core.PartitionID]*Log),
+	s := &Store{environment: e, removing: make(map[core.PartitionID]*Log),
 		unopened: make(map[core.PartitionID]bool)}
 	s.jobs = jobQueue{environment: e}
 	s.space = freeSpace{environment: e}
-	s.clock = clockWatch{environment: e}
+	s.clock = clockMonitor{environment: e}
 	s.logs = logLists{environment: e, space: &s.space, states: &s.states,
 		byID: make(map[core.PartitionID]*Log)}
 	s.states = stateJobs{environment: e, jobs: &s.jobs}
 	s.tails = tails{environment: e, logs: &s.logs, states: &s.states}
-	s.files = files{environment: e, most: e.options.OpenFiles}
-	s.removals = removals{environment: e, jobs: &s.jobs, files: &s.files, trails: &s.trails}
-	s.indexes = indexes{environment: e, jobs: &s.jobs, logs: &s.logs}
-	s.extents = extentReturn{environment: e, jobs: &s.jobs, logs: &s.logs}
-	s.saves = segmentSaves{environment: e, jobs: &s.jobs}
+	s.files = fileCache{environment: e, limit: e.options.OpenFiles}
+	s.removals = removals{environment: e, jobs: &s.jobs, files: &s.files, positions: &s.positions}
+	s.indexes = indexLoader{environment: e, jobs: &s.jobs, logs: &s.logs}
+	s.preallocator = preallocator{environment: e, jobs: &s.jobs, logs: &s.logs}
+	s.finalizer = finalizer{environment: e, jobs: &s.jobs}
 	s.snapshots = snapshots{environment: e, jobs: &s.jobs, logs: &s.logs, states: &s.states,
 		tails: &s.tails}
 	s.writers = writers{environment: e, logs: &s.logs, tails: &s.tails, files: &s.files,
-		trails: &s.trails, removals: &s.removals, extents: &s.extents, saves: &s.saves,
+		positions: &s.positions, removals: &s.removals, preallocator: &s.preallocator, finalizer: &s.finalizer,
 		snapshots: &s.snapshots}
-	s.reads = reads{environment: e, tails: &s.tails, files: &s.files, trails: &s.trails,
+	s.reads = reads{environment: e, tails: &s.tails, files: &s.files, positions: &s.positions,
 		removals: &s.removals, indexes: &s.indexes}
 	s.lookups = lookups{environment: e, jobs: &s.jobs, removals: &s.removals, indexes: &s.indexes}
 	s.retention = retention{environment: e, logs: &s.logs, tails: &s.tails,

@@ -18,20 +18,20 @@ const (
 type pacer struct {
 	running int
 	waiting core.Queue[*Log]
-	hurry   bool // the journal or memory is running low, or the store is stopping
+	urgent  bool // the journal or memory is running low, or the store is stopping
 }
 
-// mayWait reports whether the log's pending writes are background writes that can be delayed.
-func (l *Log) mayWait(flushBytes int64) bool {
+// canDelayWrite reports whether the log's pending writes are background writes that can be delayed.
+func (l *Log) canDelayWrite(flushBytes int64) bool {
 	return l.writing.bypassIndex <= l.sealed.Index && !l.chunks.last().direct &&
 		l.dirtyBytes < min(pacedFlushes*flushBytes, logDirtyBytesMax/2)
 }
 
-func (p *pacer) open() bool { return p.hurry || p.running < pacedMax }
+func (p *pacer) hasSlot() bool { return p.urgent || p.running < pacedMax }
 
 // admit reports whether a log may write now, and queues it otherwise.
 func (p *pacer) admit(l *Log) bool {
-	if p.open() {
+	if p.hasSlot() {
 		p.running++
 		l.writing.paced = true
 		return true
@@ -53,7 +53,7 @@ func (p *pacer) done(l *Log) {
 
 // next returns the log that has waited longest, if it may write now.
 func (p *pacer) next() *Log {
-	if p.waiting.Len() == 0 || !p.open() {
+	if p.waiting.Len() == 0 || !p.hasSlot() {
 		return nil
 	}
 	l := p.waiting.Pop()

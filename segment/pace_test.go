@@ -50,7 +50,7 @@ func TestBusyWriterSyncs(t *testing.T) {
 	}{
 		"flush.bytes": {LogOptions{FlushBytes: 256 << 10, FlushNanos: 3600e9}, 1 << 20},
 		"flush.ms":    {LogOptions{FlushBytes: 1 << 30, FlushNanos: 2e6}, 1 << 20},
-		"spread":      {LogOptions{FlushBytes: 1 << 30, FlushNanos: 3600e9}, spreadBytes + 1<<20},
+		"spread":      {LogOptions{FlushBytes: 1 << 30, FlushNanos: 3600e9}, earlySyncBytes + 1<<20},
 	} {
 		c.options.Durability = core.DurabilityBatch
 		r := newRig(t, func(o *rigOptions) { o.log = c.options })

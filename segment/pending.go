@@ -93,8 +93,8 @@ func (r *pendingRing) pop() {
 	}
 }
 
-// cut discards the frames at and after an index.
-func (r *pendingRing) cut(index core.Index) {
+// truncate discards the frames at and after an index.
+func (r *pendingRing) truncate(index core.Index) {
 	if r.count == 0 || index >= r.first+core.Index(r.count) {
 		return
 	}

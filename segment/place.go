@@ -28,7 +28,7 @@ func (s *Store) placeDirect() {
 	kept := s.logs.placing[:0]
 	for _, l := range s.logs.placing {
 		tooLarge := l.largeBytes > s.journal.frameBytesMax()
-		ready := l.largeBytes == 0 || l.segmentReady() || s.behind(l)
+		ready := l.largeBytes == 0 || l.segmentReady() || s.diskLagging(l)
 		if !ready { // start creating the segment, and use the journal until it exists
 			l.writing.flushIndex = max(l.writing.flushIndex, l.index)
 			s.logs.kick(l)

@@ -42,10 +42,10 @@ func (s *Store) Trust(l *Log) {
 	}
 	r.suspect, r.trustAt = false, l.index
 	s.logs.requestSyncAll(l)
-	s.logs.settleTrust(l)
+	s.logs.persistTrust(l)
 }
 
-func (s *logLists) settleTrust(l *Log) {
+func (s *logLists) persistTrust(l *Log) {
 	if r := l.replica; r.trustAt <= l.durableIndex && l.state != logDropped {
 		r.trustAt = 0
 		s.checkpoint(checkpointWrite{log: l})

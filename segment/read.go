@@ -28,7 +28,7 @@ func (s *Store) Read(r *Read) bool {
 		return true
 	}
 	l.usedAt = s.mono
-	limit, bad := l.readable(r.Offset, min(r.Limit, l.end))
+	limit, bad := l.readableLimit(r.Offset, min(r.Limit, l.end))
 	if bad != nil {
 		r.Err = &CorruptError{Start: bad.Start, Next: bad.Next, Cause: bad.Cause}
 		return true
@@ -38,7 +38,7 @@ func (s *Store) Read(r *Read) bool {
 	}
 	i, cached := l.cached(r.Offset)
 	if !r.Unseen {
-		s.tails.cache.read(s.mono)
+		s.tails.cache.recordRead(s.mono)
 		if cached {
 			s.stats.ReadsCached++
 		} else {
@@ -70,11 +70,11 @@ func (l *Log) Cost(offset core.Offset) int64 {
 	return readBytesMin + core.IndexIntervalBytes
 }
 
-// readable lowers a read's limit to the first corrupt range in its way. If the read starts in a
-// corrupt range, it returns that range.
-func (l *Log) readable(offset, limit core.Offset) (core.Offset, *DamageRange) {
-	for i := range l.damaged {
-		d := &l.damaged[i]
+// readableLimit lowers a read's limit to the first corrupt range in its way. If the read starts in
+// a corrupt range, it returns that range.
+func (l *Log) readableLimit(offset, limit core.Offset) (core.Offset, *DamageRange) {
+	for i := range l.corruptRanges {
+		d := &l.corruptRanges[i]
 		if errors.Is(d.Cause, format.ErrUnreadable) {
 			continue // the disk may be able to read it now
 		}
@@ -106,13 +106,13 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 			}
 			if f.base > r.Next {
 				if r.Next == r.Offset {
-					r.Err = s.missing(l, r.Next, f.base, errNoFrame)
+					r.Err = s.recordMissing(l, r.Next, f.base, errNoFrame)
 				}
 				return
 			}
-			run, more := r.take(&f, payload, limit)
+			run, more := r.collect(&f, payload, limit)
 			if len(run) > 0 {
-				s.noteTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
+				s.recordAppendTime(r, int64(binary.BigEndian.Uint64(c.slab.Bytes[stored:])))
 			}
 			if len(run) > 0 && !s.copySmall(r, run) {
 				r.Slices = append(r.Slices, run)
@@ -132,11 +132,11 @@ func (s *Store) readChunks(r *Read, i int, limit core.Offset) {
 // LookupTime finds the first visible record, in offset order, with a timestamp at or after t
 // (milliseconds). The owner is called asynchronously.
 func (s *Store) LookupTime(l *Log, t int64, owner LookupOwner) {
-	s.lookups.ask(l, lookup.Query{Timestamp: t}, owner)
+	s.lookups.enqueue(l, lookup.Query{Timestamp: t}, owner)
 }
 
 // LookupMaxTimestamp finds the first record with the greatest timestamp. The owner is called
 // asynchronously.
 func (s *Store) LookupMaxTimestamp(l *Log, owner LookupOwner) {
-	s.lookups.ask(l, lookup.Query{Max: true}, owner)
+	s.lookups.enqueue(l, lookup.Query{Max: true}, owner)
 }

@@ -14,44 +14,45 @@ const (
 	// readDepth is how many reads of one request are in flight at a time.
 	readDepth    = 4
 	readBytesMin = 64 << 10
-	// readOnBytes is the size of a follow-up read when the first did not reveal the frame's size.
-	readOnBytes = 2 << 20
-	readsMax    = 1024
+	// followUpReadBytes is the size of a follow-up read when the first did not reveal the frame's
+	// size.
+	followUpReadBytes = 2 << 20
+	readsMax          = 1024
 )
 
 // reads tracks the reads that cannot be served from memory.
 type reads struct {
 	*environment
-	tails    *tails
-	files    *files
-	trails   *trails
-	removals *removals
-	indexes  *indexes
-	count    int // in progress
-	pool     []*diskRead
-	ended    []*frameRead // finished; the next Flush calls their callbacks
+	tails     *tails
+	files     *fileCache
+	positions *positionCache
+	removals  *removals
+	indexes   *indexLoader
+	count     int // in progress
+	pool      []*diskRead
+	finished  []*frameRead // finished; the next Flush calls their callbacks
 }
 
 // diskRead serves a Read from a segment file. The index gives the starting position, up to
 // readDepth aligned reads fill one slab, and every frame's checksum is verified.
 type diskRead struct {
-	reads    *reads
-	read     *Read
-	limit    core.Offset
-	segment  *segment
-	slab     *core.Slab
-	start    int64      // file position of the slab's first byte, aligned
-	frame    int64      // file position of the frame to begin with
-	past     core.Index // the first index that is not valid in the segment
-	trailed  bool       // started from a trail or the segment's beginning, not the index
-	trail    int64      // file position after the last fully consumed frame, or 0
-	length   int
-	ops      [readDepth]core.DiskOp
-	waiting  int
-	err      error
-	acquired bool
-	inline   bool // still inside Store.Read
-	done     bool
+	reads              *reads
+	read               *Read
+	limit              core.Offset
+	segment            *segment
+	slab               *core.Slab
+	start              int64      // file position of the slab's first byte, aligned
+	frame              int64      // file position of the frame to begin with
+	indexLimit         core.Index // the first index that is not valid in the segment
+	fromCachedPosition bool       // or from the segment's start, not from the index
+	nextPosition       int64      // file position after the last fully consumed frame, or 0
+	length             int
+	ops                [readDepth]core.DiskOp
+	waiting            int
+	err                error
+	acquired           bool
+	inline             bool // still inside Store.Read
+	done               bool
 }
 
 // begin starts a disk read and reports whether it finished immediately.
@@ -62,7 +63,7 @@ func (s *reads) begin(r *Read, limit core.Offset) bool {
 	}
 	g := r.Log.segmentAt(r.Offset)
 	if g == nil {
-		r.Err = s.missing(r.Log, r.Offset, r.Log.behindGap(r.Offset), errNoSegment)
+		r.Err = s.recordMissing(r.Log, r.Offset, r.Log.offsetAfterGap(r.Offset), errNoSegment)
 		return true
 	}
 	var d *diskRead
@@ -73,7 +74,7 @@ func (s *reads) begin(r *Read, limit core.Offset) bool {
 		d = new(diskRead)
 	}
 	s.count++
-	*d = diskRead{reads: s, read: r, limit: limit, segment: g, past: g.past(), inline: true}
+	*d = diskRead{reads: s, read: r, limit: limit, segment: g, indexLimit: g.indexLimit(), inline: true}
 	g.readers++ // the segment stays until the read has ended
 	d.locate()
 	d.inline = false
@@ -92,37 +93,37 @@ var (
 // locate finds the starting position, from where an earlier read ended or from the index.
 func (d *diskRead) locate() {
 	g := d.segment
-	if position, ok := d.reads.trails.find(g, d.read.Offset); ok {
-		d.frame, d.trailed = position, true
-		d.fetch(d.want())
+	if position, ok := d.reads.positions.get(g, d.read.Offset); ok {
+		d.frame, d.fromCachedPosition = position, true
+		d.fetch(d.initialBytes())
 		return
 	}
-	d.consult()
+	d.seekByIndex()
 }
 
-// want returns how many bytes to read when starting at the first requested batch.
-func (d *diskRead) want() int {
+// initialBytes returns how many bytes to read when starting at the first requested batch.
+func (d *diskRead) initialBytes() int {
 	return max(readBytesMin, min(d.read.BytesMax, core.AnswerChunkBytesMax)+2*core.DiskAlignment)
 }
 
-// retrace restarts the read from the index. A read that started from a trail must do this before it
-// reports a problem, because only the index knows how far a gap extends. It returns false if the
-// read already started from the index.
-func (d *diskRead) retrace() bool {
-	if !d.trailed {
+// restartFromIndex restarts the read from the index. A read that started from a cached position
+// must do this before it reports a problem, because only the index knows how far a gap extends. It
+// returns false if the read already started from the index.
+func (d *diskRead) restartFromIndex() bool {
+	if !d.fromCachedPosition {
 		return false
 	}
-	d.trailed = false
+	d.fromCachedPosition = false
 	if d.slab != nil {
 		d.slab.Release()
 		d.slab = nil
 	}
-	d.consult()
+	d.seekByIndex()
 	return true
 }
 
-// consult looks up the starting position in the index.
-func (d *diskRead) consult() {
+// seekByIndex looks up the starting position in the index.
+func (d *diskRead) seekByIndex() {
 	g := d.segment
 	if !g.indexed(d.read.Offset) {
 		d.reads.indexes.await(g, d)
@@ -134,7 +135,7 @@ func (d *diskRead) consult() {
 		entry.Position = format.FileHeaderBytes
 	}
 	d.frame = entry.Position
-	d.fetch(d.want() + core.IndexIntervalBytes) // the entry may be one interval before the frame
+	d.fetch(d.initialBytes() + core.IndexIntervalBytes) // the entry may be one interval before the frame
 }
 
 // indexLoaded resumes the read once the segment's index is loaded.
@@ -143,14 +144,14 @@ func (d *diskRead) indexLoaded(err error) {
 		// Retrying would not help, so report corruption to let the reader skip ahead.
 		d.reads.log.Error("a segment's index could not be built", "file", d.segment.path, "error",
 			err)
-		d.end(&CorruptError{Start: d.read.Offset, Next: d.offsetBehind(0), Cause: err})
+		d.finish(&CorruptError{Start: d.read.Offset, Next: d.offsetAfter(0), Cause: err})
 		return
 	}
 	if err != nil {
-		d.end(fmt.Errorf("index of %s: %w", d.segment.path, err))
+		d.finish(fmt.Errorf("index of %s: %w", d.segment.path, err))
 		return
 	}
-	d.consult()
+	d.seekByIndex()
 }
 
 // fetch reads n bytes starting at d.frame.
@@ -158,13 +159,13 @@ func (d *diskRead) fetch(n int) {
 	d.start = d.frame &^ (core.DiskAlignment - 1)
 	n = int(min(format.AlignUp(int64(n)), d.segment.position-d.start, core.SlabBytesMax))
 	if n <= 0 { // the file ends before the expected frames
-		if !d.retrace() {
-			d.end(d.behind())
+		if !d.restartFromIndex() {
+			d.finish(d.missingTailError())
 		}
 		return
 	}
 	if d.slab = d.reads.slab(n); d.slab == nil {
-		d.end(ErrStoreBusy)
+		d.finish(ErrStoreBusy)
 		return
 	}
 	d.length = n
@@ -191,7 +192,7 @@ func (s *reads) slab(n int) *core.Slab {
 
 func (d *diskRead) fileReady(_ *segment, err error) {
 	if err != nil {
-		d.end(err)
+		d.finish(err)
 		return
 	}
 	d.acquired = true
@@ -239,47 +240,47 @@ func (d *diskRead) Complete(op *core.DiskOp) {
 
 // frameWalk tracks the progress of parsing a read buffer.
 type frameWalk struct {
-	b        []byte
-	at       int
-	wanted   int  // size of the next read, if this one is too short
-	took     bool // batches were taken, so the next read reports any corruption after them
-	retained bool // the result holds a reference to the slab
+	b         []byte
+	at        int
+	wanted    int  // size of the next read, if this one is too short
+	collected bool // batches were taken, so the next read reports any corruption after them
+	retained  bool // the result holds a reference to the slab
 }
 
 // parse extracts the batches from the buffer, or reads more if it has none.
 func (d *diskRead) parse() {
 	if d.err != nil {
-		d.failed()
+		d.fail()
 		return
 	}
-	w := frameWalk{b: d.slab.Bytes[:d.length], at: int(d.frame - d.start), wanted: readOnBytes}
-	if d.takeFrames(&w) {
+	w := frameWalk{b: d.slab.Bytes[:d.length], at: int(d.frame - d.start), wanted: followUpReadBytes}
+	if d.collectFrames(&w) {
 		return
 	}
 	if d.read.Bytes > 0 {
-		d.end(nil)
+		d.finish(nil)
 		return
 	}
-	d.readOn(d.start+int64(w.at), w.wanted)
+	d.continueAt(d.start+int64(w.at), w.wanted)
 }
 
-// failed ends a read after a disk error.
-func (d *diskRead) failed() {
+// fail ends a read after a disk error.
+func (d *diskRead) fail() {
 	if errors.Is(d.err, ErrStoreBusy) {
-		d.end(d.err)
+		d.finish(d.err)
 		return
 	}
-	if !d.segment.indexed(d.read.Offset) && d.retrace() {
+	if !d.segment.indexed(d.read.Offset) && d.restartFromIndex() {
 		return
 	}
 	d.reads.log.Error("a read failed", "file", d.segment.path, "position", d.start, "error", d.err)
-	d.end(&CorruptError{Start: d.read.Next, Next: d.offsetBehind(d.start + int64(d.length)),
+	d.finish(&CorruptError{Start: d.read.Next, Next: d.offsetAfter(d.start + int64(d.length)),
 		Cause: d.err})
 }
 
-// takeFrames collects the requested batches from the buffer's frames. It returns true if the read
-// has ended or restarted.
-func (d *diskRead) takeFrames(w *frameWalk) bool {
+// collectFrames collects the requested batches from the buffer's frames. It returns true if the
+// read has ended or restarted.
+func (d *diskRead) collectFrames(w *frameWalk) bool {
 	for w.at < len(w.b) {
 		if w.skipPadding() {
 			continue
@@ -289,23 +290,23 @@ func (d *diskRead) takeFrames(w *frameWalk) bool {
 		}
 		h, err := format.ParseFrameHeader(w.b[w.at:])
 		if err != nil {
-			if to := d.resume(w.b, w.at); to > w.at {
+			if to := d.skipCorruptHeader(w.b, w.at); to > w.at {
 				w.at = to
 				continue
 			}
-			return d.met(w, nil, err)
+			return d.handleCorruptFrame(w, nil, err)
 		}
 		n := format.FrameHeaderBytes + int(h.Bytes)
 		switch {
-		case format.FrameIndexed(h.Kind) && h.Index >= d.past:
+		case format.FrameIndexed(h.Kind) && h.Index >= d.indexLimit:
 			// This frame was discarded, and the frame that reused its index is in the next segment.
-			d.endBefore(d.segment.next)
+			d.finishAtGap(d.segment.next)
 			return true
 		case h.Kind != format.FrameData || h.Next() <= d.read.Next:
 			w.at += n
 			continue
 		case h.BaseOffset > d.read.Next:
-			d.endBefore(h.BaseOffset)
+			d.finishAtGap(h.BaseOffset)
 			return true
 		case w.at+n > len(w.b): // incomplete
 			w.wanted = w.at%core.DiskAlignment + n
@@ -313,10 +314,10 @@ func (d *diskRead) takeFrames(w *frameWalk) bool {
 		}
 		payload := w.b[w.at+format.FrameHeaderBytes : w.at+n]
 		if proto.CRC(payload) != h.PayloadCRC {
-			return d.met(w, &h, format.ErrFramePayload)
+			return d.handleCorruptFrame(w, &h, format.ErrFramePayload)
 		}
-		if !d.takeFrame(w, &h, payload) {
-			d.end(nil)
+		if !d.collectFrame(w, &h, payload) {
+			d.finish(nil)
 			return true
 		}
 	}
@@ -333,35 +334,35 @@ func (w *frameWalk) skipPadding() bool {
 	return true
 }
 
-// met handles a corrupt frame. If batches were already taken, it leaves the frame for the next
-// read, which starts there.
-func (d *diskRead) met(w *frameWalk, h *format.FrameHeader, cause error) (ended bool) {
-	if w.took {
+// handleCorruptFrame handles a corrupt frame. If batches were already taken, it leaves the frame
+// for the next read, which starts there.
+func (d *diskRead) handleCorruptFrame(w *frameWalk, h *format.FrameHeader, cause error) (ended bool) {
+	if w.collected {
 		return false
 	}
-	d.damage(d.start+int64(w.at), h, cause)
+	d.failCorrupt(d.start+int64(w.at), h, cause)
 	return true
 }
 
-// endBefore ends a read at a gap that extends to next. Records before the gap are returned, and the
-// next read hits the gap. A read that starts in the gap gets an error with the missing range, after
-// checking the index.
-func (d *diskRead) endBefore(next core.Offset) {
+// finishAtGap ends a read at a gap that extends to next. Records before the gap are returned, and
+// the next read hits the gap. A read that starts in the gap gets an error with the missing range,
+// after checking the index.
+func (d *diskRead) finishAtGap(next core.Offset) {
 	if d.read.Next > d.read.Offset {
-		d.end(nil)
-	} else if !d.retrace() {
-		d.end(d.reads.missing(d.read.Log, d.read.Next, next, errNoFrame))
+		d.finish(nil)
+	} else if !d.restartFromIndex() {
+		d.finish(d.reads.recordMissing(d.read.Log, d.read.Next, next, errNoFrame))
 	}
 }
 
-// takeFrame collects the requested batches from a frame and reports whether the read wants more.
-func (d *diskRead) takeFrame(w *frameWalk, h *format.FrameHeader, payload []byte) (more bool) {
+// collectFrame collects the requested batches from a frame and reports whether the read wants more.
+func (d *diskRead) collectFrame(w *frameWalk, h *format.FrameHeader, payload []byte) (more bool) {
 	r := d.read
 	f := frameFields{kind: h.Kind, index: h.Index, term: h.Term, base: h.BaseOffset, span: h.Span,
 		bytes: int(h.Bytes)}
-	run, more := r.take(&f, payload, d.limit)
+	run, more := r.collect(&f, payload, d.limit)
 	if len(run) > 0 {
-		d.reads.noteTime(r, h.AppendTime)
+		d.reads.recordAppendTime(r, h.AppendTime)
 	}
 	if len(run) > 0 && !d.reads.copySmall(r, run) {
 		r.Slices = append(r.Slices, run)
@@ -371,30 +372,30 @@ func (d *diskRead) takeFrame(w *frameWalk, h *format.FrameHeader, payload []byte
 			w.retained = true
 		}
 	}
-	w.took = w.took || len(run) > 0
+	w.collected = w.collected || len(run) > 0
 	n := format.FrameHeaderBytes + len(payload)
-	if d.trail = d.start + int64(w.at); r.Next >= h.Next() {
-		d.trail += int64(n)
+	if d.nextPosition = d.start + int64(w.at); r.Next >= h.Next() {
+		d.nextPosition += int64(n)
 	}
 	w.at += n
 	return more
 }
 
-// readOn continues at a frame that is larger than the buffer or starts after it.
-func (d *diskRead) readOn(frame int64, wanted int) {
+// continueAt continues at a frame that is larger than the buffer or starts after it.
+func (d *diskRead) continueAt(frame int64, wanted int) {
 	g, r := d.segment, d.read
 	if frame >= g.position {
 		if r.Next > r.Offset && r.Next >= g.next {
-			d.end(nil) // compaction emptied the rest of the segment; the reader continues after it
-		} else if !d.retrace() {
-			d.end(d.behind())
+			d.finish(nil) // compaction emptied the rest of the segment; the reader continues after it
+		} else if !d.restartFromIndex() {
+			d.finish(d.missingTailError())
 		}
 		return
 	}
 	if frame == d.frame && d.length >= int(min(int64(wanted), core.SlabBytesMax,
 		g.position-d.start)) {
 		// Another read would return no more data.
-		d.damage(frame, nil, format.ErrFrameShort)
+		d.failCorrupt(frame, nil, format.ErrFrameShort)
 		return
 	}
 	d.slab.Release()
@@ -403,16 +404,16 @@ func (d *diskRead) readOn(frame int64, wanted int) {
 	d.fetch(wanted)
 }
 
-// resume returns where to continue after a corrupt header, provided that no requested record is
-// lost: either only the write mark is corrupt, or the lost records precede the requested offset.
-// Otherwise it returns 0.
-func (d *diskRead) resume(b []byte, at int) int {
+// skipCorruptHeader returns where to continue after a corrupt header, provided that no requested
+// record is lost: either only the write mark is corrupt, or the lost records precede the requested
+// offset. Otherwise it returns 0.
+func (d *diskRead) skipCorruptHeader(b []byte, at int) int {
 	if (d.start+int64(at))%core.DiskAlignment == 0 {
 		if base, ok := d.frameBase(b, at+format.FrameHeaderBytes); ok && base <= d.read.Next {
 			return at + format.FrameHeaderBytes
 		}
 	}
-	if i, base := d.markBehind(b, at+1); i > 0 && base <= d.read.Next {
+	if i, base := d.nextMark(b, at+1); i > 0 && base <= d.read.Next {
 		return i
 	}
 	return 0
@@ -428,8 +429,8 @@ func (d *diskRead) frameBase(b []byte, at int) (core.Offset, bool) {
 		h.Partition == d.read.Log.id.Partition
 }
 
-// markBehind finds the next write mark and the base offset of the frame after it.
-func (d *diskRead) markBehind(b []byte, from int) (at int, base core.Offset) {
+// nextMark finds the next write mark and the base offset of the frame after it.
+func (d *diskRead) nextMark(b []byte, from int) (at int, base core.Offset) {
 	for from < len(b) {
 		i := bytes.Index(b[from:], format.FrameMagicBytes)
 		if i < 0 {
@@ -449,15 +450,15 @@ func (d *diskRead) markBehind(b []byte, from int) (at int, base core.Offset) {
 	return 0, 0
 }
 
-// behind returns the error for a read that reached the end of its segment without a batch: the
-// offsets up to the next segment are missing.
-func (d *diskRead) behind() error {
-	return d.reads.missing(d.read.Log, d.read.Next, d.segment.next, errNoFrame)
+// missingTailError returns the error for a read that reached the end of its segment without a
+// batch: the offsets up to the next segment are missing.
+func (d *diskRead) missingTailError() error {
+	return d.reads.recordMissing(d.read.Log, d.read.Next, d.segment.next, errNoFrame)
 }
 
-// damage records a corrupt frame and ends the read with the affected offset range.
-func (d *diskRead) damage(position int64, h *format.FrameHeader, cause error) {
-	if d.retrace() {
+// failCorrupt records a corrupt frame and ends the read with the affected offset range.
+func (d *diskRead) failCorrupt(position int64, h *format.FrameHeader, cause error) {
+	if d.restartFromIndex() {
 		return
 	}
 	r, l := d.read, d.read.Log
@@ -465,25 +466,25 @@ func (d *diskRead) damage(position int64, h *format.FrameHeader, cause error) {
 	if h != nil {
 		start, next = h.BaseOffset, h.Next()
 	} else {
-		next = d.offsetBehind(position + 1)
-		if i, base := d.markBehind(d.slab.Bytes[:d.length], int(position+1-d.start)); i > 0 {
+		next = d.offsetAfter(position + 1)
+		if i, base := d.nextMark(d.slab.Bytes[:d.length], int(position+1-d.start)); i > 0 {
 			next = min(next, base)
 		}
 	}
 	next = max(next, start+1)
-	d.reads.noteDamage(l, DamageRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
-		damageOfRead)
+	d.reads.recordCorruption(l, DamageRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
+		msgCorruptRead)
 	if start > r.Offset {
 		// The earlier records are intact. The next read hits the corrupt range.
 		d.limit = start
-		d.end(nil)
+		d.finish(nil)
 		return
 	}
-	d.end(&CorruptError{Start: start, Next: next, Cause: cause})
+	d.finish(&CorruptError{Start: start, Next: next, Cause: cause})
 }
 
-// offsetBehind returns the base offset of the first indexed frame at or after a file position.
-func (d *diskRead) offsetBehind(position int64) core.Offset {
+// offsetAfter returns the base offset of the first indexed frame at or after a file position.
+func (d *diskRead) offsetAfter(position int64) core.Offset {
 	if d.segment.index == nil {
 		return max(d.segment.next, d.read.Next+1)
 	}
@@ -495,11 +496,11 @@ func (d *diskRead) offsetBehind(position int64) core.Offset {
 	return d.segment.next
 }
 
-func (d *diskRead) end(err error) {
+func (d *diskRead) finish(err error) {
 	r := d.read
 	r.Err = err
-	if err == nil && d.trail > 0 {
-		d.reads.trails.note(d.segment, r.Next, d.trail)
+	if err == nil && d.nextPosition > 0 {
+		d.reads.positions.put(d.segment, r.Next, d.nextPosition)
 	}
 	if d.slab != nil {
 		d.slab.Release()
@@ -511,7 +512,7 @@ func (d *diskRead) end(err error) {
 	d.acquired, d.done = false, true
 	d.segment.readers--
 	d.reads.count--
-	d.reads.removals.unused(d.segment)
+	d.reads.removals.removeIfUnused(d.segment)
 	if d.inline {
 		return
 	}

@@ -45,15 +45,15 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	l.usedAt = s.mono
 	switch i := l.chunks.findIndex(from); {
 	case l.state == logDropped:
-		r.end(ErrLogDropped)
+		r.finish(ErrLogDropped)
 	case from > l.index || l.replica.paused || s.reads.count > readsMax:
-		r.end(ErrStoreBusy)
+		r.finish(ErrStoreBusy)
 	case !l.knowsTermBefore(from):
-		r.end(ErrFramesGone)
+		r.finish(ErrFramesGone)
 	case i < l.chunks.len() && l.chunks.at(i).firstIndex <= from:
-		r.end(r.fromMemory())
+		r.finish(r.fromMemory())
 	default:
-		s.tails.cache.read(s.mono)
+		s.tails.cache.recordRead(s.mono)
 		s.logs.activate(l)
 		// Compaction would remove the entries that this replica is about to request.
 		l.postponeCompaction(s.mono + catchUpNanos)
@@ -116,7 +116,7 @@ func (r *frameRead) fromDisk() {
 	g := r.log.segmentFrom(r.next)
 	// A compacted frame would give the follower a different state than the original did.
 	if g == nil || g.header.BaseIndex > r.next || g.header.ReplacesNext != 0 {
-		r.end(ErrFramesGone)
+		r.finish(ErrFramesGone)
 		return
 	}
 	r.segment = g
@@ -131,7 +131,7 @@ func (r *frameRead) indexLoaded(err error) {
 		err = fmt.Errorf("%w: %w", ErrFramesGone, err)
 	}
 	if err != nil {
-		r.end(err)
+		r.finish(err)
 		return
 	}
 	entry, found := format.IndexEntry{}, false
@@ -144,8 +144,8 @@ func (r *frameRead) indexLoaded(err error) {
 		if r.reads.files.acquire(g, r) {
 			r.fileReady(g, nil)
 		}
-	case g.indexWhole():
-		r.end(ErrFramesGone)
+	case g.indexComplete():
+		r.finish(ErrFramesGone)
 	default:
 		r.reads.indexes.await(g, r)
 	}
@@ -153,7 +153,7 @@ func (r *frameRead) indexLoaded(err error) {
 
 func (r *frameRead) fileReady(_ *segment, err error) {
 	if r.acquired = err == nil; err != nil {
-		r.end(err)
+		r.finish(err)
 		return
 	}
 	r.fetch(max(r.bytesMax, 2*core.IndexIntervalBytes))
@@ -165,7 +165,7 @@ func (r *frameRead) fetch(n int) {
 	n = int(min(format.AlignUp(int64(n)), r.segment.position-start, core.SlabBytesMax))
 	r.release()
 	if n <= 0 {
-		r.end(ErrFramesGone)
+		r.finish(ErrFramesGone)
 		return
 	}
 	if r.slab = r.reads.slab(n); r.slab != nil {
@@ -175,33 +175,33 @@ func (r *frameRead) fetch(n int) {
 			return
 		}
 	}
-	r.end(ErrStoreBusy)
+	r.finish(ErrStoreBusy)
 }
 
 // Complete handles the finished disk read.
 func (r *frameRead) Complete(op *core.DiskOp) {
 	r.reads.stats.ReadBytes += uint64(op.N)
 	if op.Err != nil {
-		r.end(fmt.Errorf("read %s: %w", r.segment.path, op.Err))
+		r.finish(fmt.Errorf("read %s: %w", r.segment.path, op.Err))
 		return
 	}
 	w := frameWalk{b: op.Buf[:op.N], at: int(r.position - op.Offset), wanted: readBytesMin}
-	err := r.takeFrames(&w)
+	err := r.collectFrames(&w)
 	switch {
 	case r.used > 0:
-		r.end(nil)
+		r.finish(nil)
 	case err != nil:
-		r.end(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, err))
+		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, err))
 	case op.N < len(op.Buf) || op.Offset+int64(op.N) >= r.segment.position:
-		r.end(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, format.ErrFrameShort))
+		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, format.ErrFrameShort))
 	default:
 		r.position = op.Offset + int64(w.at)
 		r.fetch(w.wanted)
 	}
 }
 
-// takeFrames moves the requested entries to the start of the buffer.
-func (r *frameRead) takeFrames(w *frameWalk) error {
+// collectFrames moves the requested entries to the start of the buffer.
+func (r *frameRead) collectFrames(w *frameWalk) error {
 	last := min(r.segment.lastIndex, r.log.sealed.Index)
 	for w.at < len(w.b) && r.next <= last {
 		if w.skipPadding() {
@@ -243,31 +243,31 @@ func (r *frameRead) release() {
 	}
 }
 
-// end releases the segment and queues the result for the next Flush.
-func (r *frameRead) end(err error) {
+// finish releases the segment and queues the result for the next Flush.
+func (r *frameRead) finish(err error) {
 	if g := r.segment; g != nil {
 		if r.acquired {
 			r.reads.files.release(g)
 		}
 		if err != nil && !errors.Is(err, ErrStoreBusy) &&
-			slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool {
+			slices.ContainsFunc(r.log.corruptRanges, func(d DamageRange) bool {
 				return d.File == g.path
 			}) {
 			// The segment is known to be corrupt. A replica copy can skip the bad range.
 			err = errors.Join(ErrFramesGone, err)
 		}
 		g.readers--
-		r.reads.removals.unused(g)
+		r.reads.removals.removeIfUnused(g)
 	}
 	r.err = err
-	r.reads.ended = append(r.reads.ended, r)
+	r.reads.finished = append(r.reads.finished, r)
 }
 
-// tellFrames calls the callbacks of finished reads. Reads that those callbacks start wait for the
-// next call.
-func (s *reads) tellFrames() {
-	ended := s.ended
-	s.ended = nil
+// notifyFrameReads calls the callbacks of finished reads. Reads that those callbacks start wait for
+// the next call.
+func (s *reads) notifyFrameReads() {
+	ended := s.finished
+	s.finished = nil
 	for _, r := range ended {
 		s.count--
 		if r.log.state == logDropped {

@@ -90,8 +90,8 @@ func (r *Read) releaseSlabs() {
 	clear(r.Slices)
 }
 
-// noteTime records the append time of the frame whose batches a read has just taken.
-func (s *environment) noteTime(r *Read, appended int64) {
+// recordAppendTime records the append time of the frame whose batches a read has just taken.
+func (s *environment) recordAppendTime(r *Read, appended int64) {
 	if r.Stored == 0 {
 		r.Stored = appended
 	}
@@ -100,9 +100,9 @@ func (s *environment) noteTime(r *Read, appended int64) {
 	}
 }
 
-// take returns the requested run of batches from a frame's payload, and whether the read wants
+// collect returns the requested run of batches from a frame's payload, and whether the read wants
 // more.
-func (r *Read) take(f *frameFields, payload []byte, limit core.Offset) (run []byte, more bool) {
+func (r *Read) collect(f *frameFields, payload []byte, limit core.Offset) (run []byte, more bool) {
 	end := f.base + core.Offset(f.span)
 	if f.base >= r.Next && end <= limit && r.Bytes+len(payload) <= r.BytesMax &&
 		(r.RecordsMax <= 0 || r.Records+int(f.span) <= r.RecordsMax) {

@@ -68,7 +68,7 @@ func TestFileThatCannotBeMadePinsNoJournal(t *testing.T) {
 	o := r.serve(16)[0]
 	r.fs.Inject(&mem.Fault{Kind: core.DiskCreate, Path: "topics/*.log", Count: -1})
 	o.append(1, 100<<10)
-	r.until("the failure", func() bool { return o.log.writing.makeFailed })
+	r.until("the failure", func() bool { return o.log.writing.createFailed })
 	r.settle()
 	o.append(1, 10) // the term is open again
 	r.settle()
@@ -82,8 +82,8 @@ func TestFileThatCannotBeMadePinsNoJournal(t *testing.T) {
 	for range 3 {
 		r.tick(2e9)
 	}
-	if o.log.writing.makeFailed || o.log.DurableOffset() != o.log.EndOffset() {
-		t.Fatalf("failed %v, durable %d of %d once files can be made", o.log.writing.makeFailed,
+	if o.log.writing.createFailed || o.log.DurableOffset() != o.log.EndOffset() {
+		t.Fatalf("failed %v, durable %d of %d once files can be made", o.log.writing.createFailed,
 			o.log.DurableOffset(), o.log.EndOffset())
 	}
 	o.check(0)

@@ -14,22 +14,22 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// located is a frame that recovery found, with its location.
-type located struct {
+// recoveredFrame is a frame that recovery found, with its location.
+type recoveredFrame struct {
 	replay.Frame
-	segment *segment // nil: in the journal file
-	copied  bool     // also in the journal, so the segment's copy may never have been fsynced
+	segment       *segment // nil: in the journal file
+	alsoInJournal bool     // also in the journal, so the segment's copy may never have been fsynced
 
-	// known is set if the scan kept the fields below, so the frame need not be read again.
-	known      bool
-	most       int64       // greatest record timestamp
-	appendTime int64       // wall clock
-	logStart   core.Offset // the log start that the frame sets, or 0
-	excerpt    []byte      // the part that the owner needs
+	// parsed is set if the scan kept the fields below, so the frame need not be read again.
+	parsed       bool
+	maxTimestamp int64       // greatest record timestamp
+	appendTime   int64       // wall clock
+	logStart     core.Offset // the log start that the frame sets, or 0
+	excerpt      []byte      // the part that the owner needs
 }
 
 // path returns the file of the segment that holds the frame; "" when the journal does.
-func (f *located) path() string {
+func (f *recoveredFrame) path() string {
 	if f.segment == nil {
 		return ""
 	}
@@ -37,7 +37,7 @@ func (f *located) path() string {
 }
 
 // end returns the file position of the next write after the frame.
-func (f *located) end() int64 {
+func (f *recoveredFrame) end() int64 {
 	return format.AlignUp(f.Position + format.FrameHeaderBytes + int64(f.Bytes))
 }
 
@@ -50,33 +50,33 @@ const (
 // recovery restores one log from the data that is durable on disk.
 //
 // The durable point D is the highest index that write marks, checkpoints or the state file record
-// as durable. A frame is damage if it is missing at or below D, or was in an fsynced journal group.
-// Above D the log ends at the first gap: a later frame in an fsynced group proves nothing about an
-// earlier one, whose direct write to the segment may have been in flight.
+// as durable. A frame counts as corrupt if it is missing at or below D, or was in an fsynced
+// journal group. Above D the log ends at the first gap: a later frame in an fsynced group proves
+// nothing about an earlier one, whose direct write to the segment may have been in flight.
 type recovery struct {
-	store *Store
-	log   *Log
-	found *replay.Partition // the log's journal data; never nil
-	state *format.State     // nil to replay from the first frame
+	store   *Store
+	log     *Log
+	journal *replay.Partition // the log's journal data; never nil
+	state   *format.State     // nil to replay from the first frame
 
-	durable     core.Index
-	durableNext core.Offset     // the offset after the frame at index known
-	known       core.Index      // the index that durableNext refers to
-	generation  core.Generation // the highest generation in any mark
-	unusable    []*format.State // states that point past the log's data
+	durable          core.Index
+	durableNext      core.Offset     // the offset after the frame at durableNextIndex
+	durableNextIndex core.Index      // the index that durableNext refers to
+	generation       core.Generation // the highest generation in any mark
+	unusable         []*format.State // states that point past the log's data
 
-	frames  []located
-	causes  []format.Hole
-	tail    map[*segment]bool  // segments with bytes after their last frame
-	scanned map[*segment]int64 // end of each segment's last frame; zeros or a tail follow
-	unread  error              // the error for unreadable blocks in a segment
-	// Frames below unreadTo may be in unreadable blocks after a segment's last frame.
-	unreadTo core.Index
-	excerpts []byte // backing storage for the frames' excerpts
-	accepted []located
-	unsynced map[string]bool // files whose contents may be only in the page cache
+	frames        []recoveredFrame
+	holes         []format.Hole
+	hasTornTail   map[*segment]bool  // segments with bytes after their last frame
+	scanned       map[*segment]int64 // end of each segment's last frame; zeros or a tail follow
+	unreadableErr error              // the error for unreadable blocks in a segment
+	// Frames below unreadableTo may be in unreadable blocks after a segment's last frame.
+	unreadableTo core.Index
+	excerpts     []byte // backing storage for the frames' excerpts
+	accepted     []recoveredFrame
+	unsynced     map[string]bool // files whose contents may be only in the page cache
 
-	err            error // result of look
+	err            error // result of scan
 	headersWritten int   // corrupt segment headers that were rewritten
 }
 
@@ -94,7 +94,7 @@ func (r *recovery) listSegments() error {
 	} else if err != nil {
 		return err
 	}
-	l.nextSegment = r.found.Checkpoint.Sealed.Segment + 1
+	l.nextSegment = r.journal.Checkpoint.Sealed.Segment + 1
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
 		if format.IsUnfinished(e.Name) {
@@ -164,7 +164,7 @@ func (r *recovery) dropSuperseded() error {
 			kept = append(kept, l.segments[i])
 			continue
 		}
-		if err := r.store.removals.segmentNow(l.segments[i]); err != nil {
+		if err := r.store.removals.removeSegmentNow(l.segments[i]); err != nil {
 			return err
 		}
 	}
@@ -212,7 +212,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 	}
 	if len(b) < format.FileHeaderBytes+2*format.FrameHeaderBytes ||
 		format.AllZero(b[format.FileHeaderBytes:format.FileHeaderBytes+2*format.FrameHeaderBytes]) {
-		if !zerosBehind(f, size) {
+		if !zerosAfterHeader(f, size) {
 			return false, fmt.Errorf("cannot recover segment %s: its header and first write are both corrupt, so the offsets of the remaining data are unknown: %w",
 				g.path, err)
 		}
@@ -234,7 +234,7 @@ func (r *recovery) readHeader(g *segment, size int64) (keep bool, err error) {
 		g.header.Salt = uint64(mark.AppendTime) ^ uint64(format.MarkSeal(0, format.FileHeaderBytes))
 		g.header.BaseIndex = first.Index
 	}
-	s.log.Error(damageOfHeader, "file", g.path, "error", err)
+	s.log.Error(msgCorruptHeader, "file", g.path, "error", err)
 	r.headersWritten++
 	g.header.Put(b)
 	if _, err := f.WriteAt(b[:format.FileHeaderBytes], 0); err != nil {
@@ -263,9 +263,9 @@ func (r *recovery) copiedHeader(g *segment) (format.FileHeader, bool) {
 	return format.FileHeader{}, false
 }
 
-// zerosBehind reports whether a segment file has only zeros after its header. An unreadable block
-// counts as data.
-func zerosBehind(f core.File, size int64) bool {
+// zerosAfterHeader reports whether a segment file has only zeros after its header. An unreadable
+// block counts as data.
+func zerosAfterHeader(f core.File, size int64) bool {
 	var w format.ScanWindow
 	w.Reset(f, size)
 	for at := int64(format.FileHeaderBytes); at < size; at += format.ScanWindowBytes {
@@ -279,7 +279,7 @@ func zerosBehind(f core.File, size int64) bool {
 // findState chooses the newest valid state that the log still reaches.
 func (r *recovery) findState() error {
 	s, l := r.store, r.log
-	l.start = r.found.Checkpoint.LogStart
+	l.start = r.journal.Checkpoint.LogStart
 	want := s.newSegment(l, 0, 0, 0, 0).header
 	state, bad, err := format.LatestValidState(s.ports.FS, l.id.dir(), &want, r.usable)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -310,11 +310,11 @@ func (r *recovery) findState() error {
 	l.start = max(l.start, state.LogStart)
 	l.epochs = state.Epochs.Clone()
 	l.states.index = state.Index
-	l.appliedAt(state.Index, state.NextOffset)
-	if g := l.segmentNumbered(state.Segment); g != nil {
+	l.setApplied(state.Index, state.NextOffset)
+	if g := l.segmentByNumber(state.Segment); g != nil {
 		g.statePoint, g.stateVerified = state.Index, true
 	}
-	r.noteDurable(state.Index, state.NextOffset, state.Generation)
+	r.recordDurable(state.Index, state.NextOffset, state.Generation)
 	return nil
 }
 
@@ -330,11 +330,11 @@ func (r *recovery) restore() error {
 // usable reports whether recovery can start from a state. A state whose segment is missing or too
 // short still proves that everything up to it was durable.
 func (r *recovery) usable(st *format.State) bool {
-	if r.found.Dead(st.Index, st.Generation) {
+	if r.journal.Dead(st.Index, st.Generation) {
 		return false
 	}
-	r.noteDurable(st.Index, st.NextOffset, st.Generation)
-	g := r.log.segmentNumbered(st.Segment)
+	r.recordDurable(st.Index, st.NextOffset, st.Generation)
+	g := r.log.segmentByNumber(st.Segment)
 	if g == nil || st.Position > g.position {
 		r.unusable = append(r.unusable, st)
 		return false
@@ -342,22 +342,22 @@ func (r *recovery) usable(st *format.State) bool {
 	return true
 }
 
-// noteDurable records evidence that, in the given generation, everything up to an index was
+// recordDurable records evidence that, in the given generation, everything up to an index was
 // durable. next is the offset after that index.
-func (r *recovery) noteDurable(index core.Index, next core.Offset, generation core.Generation) {
+func (r *recovery) recordDurable(index core.Index, next core.Offset, generation core.Generation) {
 	r.generation = max(r.generation, generation)
-	stands := r.found.Stands(index, generation)
+	stands := r.journal.Stands(index, generation)
 	r.durable = max(r.durable, stands)
-	if stands == index && index >= r.known {
-		r.known, r.durableNext = index, next
+	if stands == index && index >= r.durableNextIndex {
+		r.durableNextIndex, r.durableNext = index, next
 	}
 }
 
 // scanSegments reads the frames after the state's point.
 func (r *recovery) scanSegments() error {
 	l := r.log
-	p := r.found
-	r.noteDurable(p.Checkpoint.Sealed.Index, p.Checkpoint.Sealed.NextOffset,
+	p := r.journal
+	r.recordDurable(p.Checkpoint.Sealed.Index, p.Checkpoint.Sealed.NextOffset,
 		p.Checkpoint.Generation)
 	r.durable = max(r.durable, p.Stands(p.Checkpoint.Durable, p.Checkpoint.Generation))
 	from := 0
@@ -366,8 +366,8 @@ func (r *recovery) scanSegments() error {
 			from++
 		}
 	}
-	scanner := r.store.replay.scanners.take()
-	defer r.store.replay.scanners.give(scanner)
+	scanner := r.store.replay.scanners.get()
+	defer r.store.replay.scanners.put(scanner)
 	for i := from; i < len(l.segments); i++ {
 		if err := r.scanSegment(scanner, i); err != nil {
 			return err
@@ -404,7 +404,7 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 	for sc.Next() {
 		h := &sc.Frame
 		if h.Kind == format.FrameWriteMark {
-			r.noteDurable(h.Index, h.BaseOffset, h.Generation)
+			r.recordDurable(h.Index, h.BaseOffset, h.Generation)
 			continue
 		}
 		if !format.FrameIndexed(h.Kind) || h.Index >= end {
@@ -414,56 +414,56 @@ func (r *recovery) scanSegment(sc *format.Scanner, i int) error {
 			return fmt.Errorf("%s at byte %d: %w (ID %d)", g.path, sc.Position,
 				format.ErrFrameForeign, h.Partition)
 		}
-		f := located{segment: g, Frame: replay.Frame{
+		f := recoveredFrame{segment: g, Frame: replay.Frame{
 			Index: h.Index, Generation: h.Generation, Term: h.Term, Base: h.BaseOffset,
 			Span: h.Span, Bytes: h.Bytes,
 			Kind: h.Kind, Position: sc.Position,
 		}}
-		r.takeAlong(&f, h, sc.Payload)
+		r.keepExcerpt(&f, h, sc.Payload)
 		r.frames = append(r.frames, f)
 	}
 	if err := sc.Err(); err != nil {
 		return fmt.Errorf("%s: %w", g.path, err)
 	}
 	if w := &sc.Window; w.Unreadable > 0 {
-		r.unread = fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, w.Err)
+		r.unreadableErr = fmt.Errorf("%s: %w: %w", g.path, format.ErrUnreadable, w.Err)
 		if w.BadLast >= sc.End {
-			r.unreadTo = end
+			r.unreadableTo = end
 		}
 	}
-	r.causes = append(r.causes, sc.Holes...)
+	r.holes = append(r.holes, sc.Holes...)
 	r.scanned[g] = sc.End
 	if sc.Torn {
-		r.causes = append(r.causes, sc.Tail)
-		r.tail[g] = true
+		r.holes = append(r.holes, sc.Tail)
+		r.hasTornTail[g] = true
 	}
 	return nil
 }
 
-// takeAlong keeps the needed parts of a scanned frame, up to excerptBytesMax per log. A malformed
+// keepExcerpt keeps the needed parts of a scanned frame, up to excerptBytesMax per log. A malformed
 // frame is read again if it turns out to belong to the log.
-func (r *recovery) takeAlong(f *located, h *format.FrameHeader, payload []byte) {
+func (r *recovery) keepExcerpt(f *recoveredFrame, h *format.FrameHeader, payload []byte) {
 	if len(r.excerpts) >= excerptBytesMax {
 		return
 	}
-	if f.learn(h, payload) != nil {
+	if f.parse(h, payload) != nil {
 		return
 	}
 	start := len(r.excerpts)
 	r.excerpts = r.log.owner.Excerpt(r.excerpts, h, payload)
 	f.excerpt = r.excerpts[start:len(r.excerpts):len(r.excerpts)]
-	f.known = true
+	f.parsed = true
 }
 
-// learn extracts the fields that recovery needs from a frame. A valid checksum does not guarantee
+// parse extracts the fields that recovery needs from a frame. A valid checksum does not guarantee
 // that the payload is well formed.
-func (f *located) learn(h *format.FrameHeader, payload []byte) error {
-	f.most, f.appendTime, f.logStart = format.TimestampNone, h.AppendTime, 0
+func (f *recoveredFrame) parse(h *format.FrameHeader, payload []byte) error {
+	f.maxTimestamp, f.appendTime, f.logStart = format.TimestampNone, h.AppendTime, 0
 	switch h.Kind {
 	case format.FrameData:
 		return format.EachBatch(payload, func(_ int, b proto.Batch) error {
 			if b.Count() > 0 {
-				f.most = max(f.most, b.MaxTimestamp())
+				f.maxTimestamp = max(f.maxTimestamp, b.MaxTimestamp())
 			}
 			return nil
 		})

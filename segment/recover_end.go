@@ -20,14 +20,14 @@ type segmentEnds struct {
 }
 
 // endSegments sets the end of each segment. Nothing that a later recovery could mistake for a frame
-// may remain after the last segment's end. Corruption at or below the durable point is damage,
-// however, and is never truncated.
+// may remain after the last segment's end. Corruption at or below the durable point is reported,
+// however, and never truncated.
 func (r *recovery) endSegments() error {
 	e := r.findEnds()
 	if e.hole >= 0 {
 		r.endBeforeHole(e)
 	}
-	if err := r.removeBehindEnd(); err != nil {
+	if err := r.removePastEnd(); err != nil {
 		return err
 	}
 	if r.log.active() == nil {
@@ -44,7 +44,7 @@ func (r *recovery) findEnds() *segmentEnds {
 	l := r.log
 	e := &segmentEnds{position: make(map[*segment]int64), newest: make(map[*segment]core.Index)}
 	if r.state != nil {
-		g := l.segmentNumbered(r.state.Segment)
+		g := l.segmentByNumber(r.state.Segment)
 		e.position[g], e.newest[g] = r.state.Position, r.state.Index
 		if g == l.active() && g.lastIndex < r.state.Index {
 			g.lastIndex, g.next = r.state.Index, r.state.NextOffset
@@ -78,14 +78,14 @@ func (r *recovery) endBeforeHole(e *segmentEnds) {
 	}
 }
 
-// removeBehindEnd removes segments that start after the end of the log. They were created for
+// removePastEnd removes segments that start after the end of the log. They were created for
 // frames that were lost.
-func (r *recovery) removeBehindEnd() error {
+func (r *recovery) removePastEnd() error {
 	l := r.log
 	for n := len(l.segments); n > 0 && l.segments[n-1].header.BaseIndex > l.index+1; n-- {
 		g := l.segments[n-1]
 		r.store.log.Info("removing a segment that is past the end of its log", "file", g.path)
-		if err := r.store.removals.segmentNow(g); err != nil {
+		if err := r.store.removals.removeSegmentNow(g); err != nil {
 			return err
 		}
 		l.segments = l.segments[:n-1]
@@ -115,13 +115,13 @@ func (r *recovery) endActive(e *segmentEnds) error {
 	case e.hole >= 0:
 		g.position = end
 		r.store.indexes.drop(g)
-	case r.damagedBehind(max(g.lastIndex, e.last)):
+	case r.corruptAfter(max(g.lastIndex, e.last)):
 		l.writing.rollWanted = true
 		if g.empty() {
 			g.position = format.FileHeaderBytes + core.DiskAlignment
 		}
 	default:
-		if err := r.cutActive(g, end); err != nil {
+		if err := r.truncateActive(g, end); err != nil {
 			return err
 		}
 		g.position = end
@@ -129,27 +129,27 @@ func (r *recovery) endActive(e *segmentEnds) error {
 	return nil
 }
 
-// damagedBehind reports whether a corrupt range starts after an index.
-func (r *recovery) damagedBehind(last core.Index) bool {
-	return slices.ContainsFunc(r.log.damaged, func(d DamageRange) bool {
+// corruptAfter reports whether a corrupt range starts after an index.
+func (r *recovery) corruptAfter(last core.Index) bool {
+	return slices.ContainsFunc(r.log.corruptRanges, func(d DamageRange) bool {
 		return d.IndexFirst > last
 	})
 }
 
-// cutActive truncates the active segment after its last frame.
-func (r *recovery) cutActive(g *segment, end int64) error {
-	if !r.tail[g] && r.store.replay.Clean {
+// truncateActive truncates the active segment after its last frame.
+func (r *recovery) truncateActive(g *segment, end int64) error {
+	if !r.hasTornTail[g] && r.store.replay.Clean {
 		return nil
 	}
 	// Zeros after the end are preallocated space, and truncating them would cost an fsync.
-	if r.tail[g] || r.scanned[g] > end {
+	if r.hasTornTail[g] || r.scanned[g] > end {
 		if err := r.truncate(g, end); err != nil {
 			return err
 		}
 	}
 	// Readers must not run into the remains of a discarded frame in the last block. That block has
 	// durable bytes and cannot be rewritten, so the segment ends here.
-	torn, err := r.remnant(g)
+	torn, err := r.hasTrailingGarbage(g)
 	r.log.writing.rollWanted = torn
 	return err
 }
@@ -158,7 +158,7 @@ func (r *recovery) cutActive(g *segment, end int64) error {
 // may still be only in a cache, and count as sealed and durable only after that fsync.
 func (r *recovery) sealSegments(e *segmentEnds) error {
 	l := r.log
-	known := r.found.Checkpoint.Sealed.Index
+	known := r.journal.Checkpoint.Sealed.Index
 	if r.state != nil {
 		known = max(known, r.state.Index)
 	}
@@ -201,8 +201,8 @@ func (r *recovery) findHole() int {
 	return -1
 }
 
-// remnant reports whether nonzero bytes follow the segment's last frame in its block.
-func (r *recovery) remnant(g *segment) (bool, error) {
+// hasTrailingGarbage reports whether nonzero bytes follow the segment's last frame in its block.
+func (r *recovery) hasTrailingGarbage(g *segment) (bool, error) {
 	end := int64(0)
 	for i := range r.accepted {
 		if f := &r.accepted[i]; f.segment == g {
@@ -255,11 +255,11 @@ func (r *recovery) syncAccepted(g *segment) error {
 	from, to := int64(0), int64(0)
 	for i := range r.accepted {
 		a := &r.accepted[i]
-		if r.store.replay.Clean || a.segment != g || !a.copied && a.Index <= r.durable {
+		if r.store.replay.Clean || a.segment != g || !a.alsoInJournal && a.Index <= r.durable {
 			continue
 		}
 		if a.Position > format.AlignUp(to) {
-			if err := writeAgain(f, from, to); err != nil {
+			if err := rewriteRange(f, from, to); err != nil {
 				return err
 			}
 			from = a.Position
@@ -267,7 +267,7 @@ func (r *recovery) syncAccepted(g *segment) error {
 		to = a.Position + format.FrameHeaderBytes + int64(a.Bytes)
 	}
 	r.unsynced[g.path] = true
-	return writeAgain(f, from, to)
+	return rewriteRange(f, from, to)
 }
 
 // syncHeader rewrites the header of a segment with no accepted frames and schedules an fsync. The
@@ -280,5 +280,5 @@ func (r *recovery) syncHeader(g *segment) error {
 	}
 	defer f.Close()
 	r.unsynced[g.path] = true
-	return writeAgain(f, 0, format.FileHeaderBytes)
+	return rewriteRange(f, 0, format.FileHeaderBytes)
 }

@@ -39,7 +39,7 @@ func (s *Store) flushNow(l *Log) error {
 		err = s.writeChunkNow(l, f, g, c)
 		f.Close()
 		if err != nil {
-			s.endFailedNow(l, g, err)
+			s.endFailedSegmentNow(l, g, err)
 			// A new file would not help if the disk is full or the write to an empty segment
 			// failed.
 			if first || errors.Is(err, core.ErrDiskFull) {
@@ -53,15 +53,15 @@ func (s *Store) flushNow(l *Log) error {
 	return nil
 }
 
-// endFailedNow is the startup version of endFailed. It ends a segment before the chunk whose write
-// failed, because an unknown part of that chunk may be on disk.
-func (s *Store) endFailedNow(l *Log, g *segment, err error) {
+// endFailedSegmentNow is the startup version of endFailedSegment. It ends a segment before the
+// chunk whose write failed, because an unknown part of that chunk may be on disk.
+func (s *Store) endFailedSegmentNow(l *Log, g *segment, err error) {
 	s.log.Warn("cannot write journal data to a segment; closing the segment", "log", l.id.String(),
 		"file", g.path, "bytes", g.position, "error", err)
 	s.stats.Failures++
 	if g.empty() {
 		l.segments = l.segments[:len(l.segments)-1]
-		err = s.removals.segmentNow(g)
+		err = s.removals.removeSegmentNow(g)
 	} else {
 		l.writing.rollWanted = true
 		err = s.truncateNow(g)
@@ -89,7 +89,7 @@ func (s *Store) truncateNow(g *segment) error {
 
 func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 	files, dir := s.ports.FS, l.id.dir()
-	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.random())
+	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.nextSalt())
 	l.nextSegment++
 	if err := files.MakeDir(dir); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 			return nil, err
 		}
 	}
-	if err := s.headSegmentNow(g); err != nil {
+	if err := s.createSegmentFileNow(g); err != nil {
 		if e := format.RemoveIfThere(files, g.path); e != nil {
 			s.log.Warn("cannot remove a partly created segment", "file", g.path,
 				"error", e)
@@ -112,8 +112,8 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 	return g, nil
 }
 
-// headSegmentNow creates a segment file with its header, and fsyncs it and its directory.
-func (s *Store) headSegmentNow(g *segment) error {
+// createSegmentFileNow creates a segment file with its header, and fsyncs it and its directory.
+func (s *Store) createSegmentFileNow(g *segment) error {
 	f, err := s.ports.FS.Create(g.path)
 	if err != nil {
 		return err
@@ -170,13 +170,13 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	first := &r.accepted[hole]
 	s.log.Warn("a segment lost frames that the journal still holds; they are written to a new one",
 		"log", l.id.String(), "file", old.path, "index", first.Index)
-	g := s.newSegment(l, l.nextSegment, first.Base, first.Index, s.random())
+	g := s.newSegment(l, l.nextSegment, first.Base, first.Index, s.nextSalt())
 	l.nextSegment++
-	fresh := g.path + format.NewSuffix
-	if err := s.ports.FS.RemoveAll(fresh); err != nil {
+	temp := g.path + format.NewSuffix
+	if err := s.ports.FS.RemoveAll(temp); err != nil {
 		return err
 	}
-	f, err := s.ports.FS.Create(fresh)
+	f, err := s.ports.FS.Create(temp)
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	b := make([]byte, format.FileHeaderBytes, 2*recoverWriteBytes)
 	g.header.Put(b)
 	at := int64(0)
-	mark := func(f *located) {
+	mark := func(f *recoveredFrame) {
 		m := format.WriteMark{
 			Partition: l.id.Partition, Durable: f.Index - 1, Next: f.Base, Term: f.Term,
 			Generation: f.Generation,
@@ -233,7 +233,7 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	if err := s.ports.FS.Rename(fresh, g.path); err != nil {
+	if err := s.ports.FS.Rename(temp, g.path); err != nil {
 		return err
 	}
 	if err := s.ports.FS.SyncDir(l.id.dir()); err != nil {
@@ -241,7 +241,7 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 	}
 	g.position, g.allocated = at, at
 	if old.empty() {
-		if err := s.removals.segmentNow(old); err != nil {
+		if err := s.removals.removeSegmentNow(old); err != nil {
 			return err
 		}
 		l.segments = l.segments[:len(l.segments)-1]

@@ -38,16 +38,16 @@ func tailRig(t *testing.T) (r *rig, want []rigBatch) {
 func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) {
 	o := &rigOwner{rig: r, id: id}
 	q := []LogRequest{{Identity: rigIdentity(id), Options: r.options.log, Owner: o}}
-	r.store.openBegin(&q[0])
-	q[0].recovery.look()
-	r.store.openRead(&q[0])
+	r.store.beginOpen(&q[0])
+	q[0].recovery.scan()
+	r.store.reconcileOpen(&q[0])
 	for name, err := range r.store.syncFiles(q) {
 		if err != nil {
 			r.t.Fatalf("%s: %v", name, err)
 		}
 	}
 	spoil()
-	r.store.openRest(&q[0], nil)
+	r.store.finishOpen(&q[0], nil)
 	o.log, r.owners[id] = q[0].Log, o
 	return o, q[0].Err
 }
@@ -56,11 +56,11 @@ func (r *rig) openSpoiled(id core.PartitionID, spoil func()) (*rigOwner, error) 
 // cut.
 func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	r.t.Helper()
-	whole := func(how string) {
+	whole := func(message string) {
 		r.t.Helper()
 		if n := len(o.history); n == 0 || o.history[n-1].next != want[len(want)-1].next ||
 			len(o.log.Damaged()) > 0 {
-			r.t.Fatalf("%s: %d batches, the log ends at %d of %d, damage %v", how, n,
+			r.t.Fatalf("%s: %d batches, the log ends at %d of %d, damage %v", message, n,
 				o.log.EndOffset(), want[len(want)-1].next, o.log.Damaged())
 		}
 	}

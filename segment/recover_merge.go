@@ -13,25 +13,25 @@ import (
 // tail.
 
 // merge selects the log's frames in order, starting at the state's point. It accepts contiguous
-// frames, reports missing durable ones as damage, and discards the rest.
+// frames, reports missing durable ones as corrupt, and discards the rest.
 func (r *recovery) merge() error {
 	r.orderFrames()
-	if err := r.plausible(); err != nil {
+	if err := r.checkRanges(); err != nil {
 		return err
 	}
 	expected, next, err := r.acceptFrames()
 	if err != nil {
 		return err
 	}
-	if err := r.refuseUnread(expected); err != nil {
+	if err := r.checkEndReadable(expected); err != nil {
 		return err
 	}
 	if r.log.replica != nil && !r.keepsLostEnd() {
-		expected, next = r.cutLostEnd(expected)
+		expected, next = r.truncateLostEnd(expected)
 	} else {
-		expected, next = r.damageEnd(expected, next)
+		expected, next = r.recordLostEnd(expected, next)
 	}
-	r.noteCut(expected)
+	r.logTruncation(expected)
 	r.log.index, r.log.end = expected-1, next
 	return nil
 }
@@ -40,21 +40,21 @@ func (r *recovery) merge() error {
 // state covers or that a later generation discarded.
 func (r *recovery) orderFrames() {
 	base := r.log.index
-	r.frames = slices.Grow(r.frames, len(r.found.Frames))
-	for _, f := range r.found.Frames {
-		r.frames = append(r.frames, located{Frame: f})
+	r.frames = slices.Grow(r.frames, len(r.journal.Frames))
+	for _, f := range r.journal.Frames {
+		r.frames = append(r.frames, recoveredFrame{Frame: f})
 	}
 	live := r.frames[:0]
 	for _, f := range r.frames {
-		if f.Index > base && !r.found.Dead(f.Index, f.Generation) {
+		if f.Index > base && !r.journal.Dead(f.Index, f.Generation) {
 			live = append(live, f)
 		} else if f.Index > base && f.segment != nil {
-			r.tail[f.segment] = true
+			r.hasTornTail[f.segment] = true
 		}
 	}
 	r.frames = live
-	if !slices.IsSortedFunc(r.frames, compareLocated) {
-		slices.SortStableFunc(r.frames, compareLocated)
+	if !slices.IsSortedFunc(r.frames, compareRecovered) {
+		slices.SortStableFunc(r.frames, compareRecovered)
 	}
 }
 
@@ -72,7 +72,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		f := &r.frames[i]
 		if f.Index == last {
 			if f.segment != nil && f.Generation < r.frames[i-1].Generation && l.replica != nil {
-				r.tail[f.segment] = true // the journal no longer has the generation that cut it
+				r.hasTornTail[f.segment] = true // the journal no longer has the generation that cut it
 			}
 			continue // a duplicate or older generation of an index that is already decided
 		}
@@ -85,14 +85,14 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {
 				break
 			}
-			r.damage(expected, f.Index, next, f.Base)
+			r.recordLost(expected, f.Index, next, f.Base)
 			expected, next = f.Index, max(next, f.Base)
 		}
 		if f.Bad {
 			if f.Index > r.durable && !f.Synced {
 				break
 			}
-			r.damage(expected, f.Index+1, next, f.Next())
+			r.recordLost(expected, f.Index+1, next, f.Next())
 			expected, next = f.Index+1, max(next, f.Next())
 			continue
 		}
@@ -100,7 +100,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			return 0, 0, fmt.Errorf("%w: the frame at index %d begins at offset %d, but the previous frame ends at offset %d",
 				ErrFrameNonsense, f.Index, f.Base, next)
 		}
-		f.copied = f.segment != nil && r.journaled(i)
+		f.alsoInJournal = f.segment != nil && r.journaled(i)
 		r.accepted = append(r.accepted, *f)
 		expected, next = f.Index+1, f.Next()
 	}
@@ -117,69 +117,69 @@ func (r *recovery) journaled(i int) bool {
 	return false
 }
 
-// refuseUnread refuses a log whose end could not be read. Unreadable data looks like data that was
-// never written, and would otherwise be truncated.
-func (r *recovery) refuseUnread(expected core.Index) error {
-	if n := len(r.frames); r.unread != nil && (expected < r.unreadTo ||
+// checkEndReadable refuses a log whose end could not be read. Unreadable data looks like data that
+// was never written, and would otherwise be truncated.
+func (r *recovery) checkEndReadable(expected core.Index) error {
+	if n := len(r.frames); r.unreadableErr != nil && (expected < r.unreadableTo ||
 		n > 0 && r.frames[n-1].Index >= expected && expected > r.durable) {
 		return fmt.Errorf("the end of the log may hold acknowledged messages and cannot be read; restart the broker, and if that does not help, copy the data directory to a healthy disk: %w",
-			r.unread)
+			r.unreadableErr)
 	}
 	return nil
 }
 
-// damageEnd reports durable frames that are missing from the end of the log as damage.
-func (r *recovery) damageEnd(expected core.Index, next core.Offset) (core.Index, core.Offset) {
+// recordLostEnd reports durable frames that are missing from the end of the log as corrupt.
+func (r *recovery) recordLostEnd(expected core.Index, next core.Offset) (core.Index, core.Offset) {
 	if expected <= r.durable {
 		offset := next
-		if r.known >= r.durable {
+		if r.durableNextIndex >= r.durable {
 			offset = max(next, r.durableNext)
 		}
-		r.damage(expected, r.durable+1, next, offset)
+		r.recordLost(expected, r.durable+1, next, offset)
 		expected, next = r.durable+1, offset
 	}
 	return expected, next
 }
 
-// noteCut counts and logs the truncation of a tail that was never durable.
-func (r *recovery) noteCut(expected core.Index) {
+// logTruncation counts and logs the truncation of a tail that was never durable.
+func (r *recovery) logTruncation(expected core.Index) {
 	n := len(r.frames)
-	if n > 0 && r.frames[n-1].Index >= expected || len(r.tail) > 0 && !r.store.replay.Clean {
+	if n > 0 && r.frames[n-1].Index >= expected || len(r.hasTornTail) > 0 && !r.store.replay.Clean {
 		r.store.stats.TailsCut++
 		r.store.log.Info("the torn tail of a log was cut", "log", r.log.id.String(), "index",
 			expected)
 	}
 }
 
-// compareLocated orders frames by index, with the preferred copy first.
-func compareLocated(a, b located) int {
+// compareRecovered orders frames by index, with the preferred copy first.
+func compareRecovered(a, b recoveredFrame) int {
 	switch {
 	case a.Index != b.Index:
 		return cmp.Compare(a.Index, b.Index)
 	case a.Generation != b.Generation:
 		return cmp.Compare(b.Generation, a.Generation)
 	case a.Bad != b.Bad:
-		return first(!a.Bad)
+		return firstIf(!a.Bad)
 	case a.segment != nil && b.segment != nil:
 		// Prefer the later segment. It was created because the earlier one failed, and the earlier
 		// one's data after its durable point may be only in a cache.
 		return cmp.Compare(b.segment.header.Segment, a.segment.header.Segment)
 	case (a.segment != nil) != (b.segment != nil):
-		return first(a.segment != nil)
+		return firstIf(a.segment != nil)
 	}
 	return 0
 }
 
-func first(a bool) int {
+func firstIf(a bool) int {
 	if a {
 		return -1
 	}
 	return 1
 }
 
-// plausible rejects indexes and offsets that no log can reach. Their checksums are valid, so some
+// checkRanges rejects indexes and offsets that no log can reach. Their checksums are valid, so some
 // program wrote them, but arithmetic on them would overflow.
-func (r *recovery) plausible() error {
+func (r *recovery) checkRanges() error {
 	for i := range r.frames {
 		if f := &r.frames[i]; f.Index > indexMax || f.Base < 0 || f.Base > offsetMax {
 			return fmt.Errorf("%w: index %d at offset %d is out of range", ErrFrameNonsense, f.Index, f.Base)
@@ -194,33 +194,33 @@ func (r *recovery) plausible() error {
 	return nil
 }
 
-// damage records durable frames that are missing.
-func (r *recovery) damage(first, next core.Index, start, end core.Offset) {
+// recordLost records durable frames that are missing.
+func (r *recovery) recordLost(first, next core.Index, start, end core.Offset) {
 	l := r.log
 	d := DamageRange{Start: start, Next: end, IndexFirst: first, IndexNext: next,
 		Cause: format.ErrFramePayload}
-	for i := range r.causes {
-		if h := &r.causes[i]; h.IndexFirst < next && h.IndexNext >= first {
+	for i := range r.holes {
+		if h := &r.holes[i]; h.IndexFirst < next && h.IndexNext >= first {
 			d.Cause = h.Cause
 		}
 	}
-	r.store.noteDamage(l, d, damageOfLog)
+	r.store.recordCorruption(l, d, msgCorruptLog)
 }
 
-// handOn replays the frames to the owner and builds the indexes on the way.
-func (r *recovery) handOn() error {
+// replayAccepted replays the frames to the owner and builds the indexes on the way.
+func (r *recovery) replayAccepted() error {
 	s, l := r.store, r.log
 	source := &s.replay.source
 	defer source.Segments.Close() // the segment is about to be truncated or written
 	commit := r.knownCommit()
 	for i := range r.accepted {
 		f := &r.accepted[i]
-		if !f.known {
+		if !f.parsed {
 			h, raw, err := source.Frame(&f.Frame, f.path())
 			if err != nil {
 				return err
 			}
-			if err := f.learn(&h, raw[format.FrameHeaderBytes:]); err != nil {
+			if err := f.parse(&h, raw[format.FrameHeaderBytes:]); err != nil {
 				return fmt.Errorf("index %d: %w", h.Index, err)
 			}
 			s.replay.excerpt = l.owner.Excerpt(s.replay.excerpt[:0], &h,
@@ -243,7 +243,7 @@ func (r *recovery) handOn() error {
 					g.indexFrom = r.state.Position
 				}
 			}
-			g.index.Add(&h, f.Position, f.most)
+			g.index.Add(&h, f.Position, f.maxTimestamp)
 			if h.Index == g.header.BaseIndex {
 				g.appendFirst = h.AppendTime
 			}
@@ -255,7 +255,7 @@ func (r *recovery) handOn() error {
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
 	}
 	if l.options.Sole {
-		l.appliedAt(l.index, l.end) // a corrupt end has no frame that would advance it
+		l.setApplied(l.index, l.end) // a corrupt end has no frame that would advance it
 	}
 	r.excerpts = nil
 	s.stats.RecoveredFrames += uint64(len(r.accepted))

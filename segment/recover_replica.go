@@ -11,28 +11,29 @@ import (
 
 // This file has the additional recovery steps for replicated logs.
 
-// settleFolder completes a directory swap or removal that the journal has recorded.
-func (r *recovery) settleFolder() error {
+// finishDirChange completes a directory swap or removal that the journal has recorded.
+func (r *recovery) finishDirChange() error {
 	files, id := r.store.ports.FS, r.log.id
-	switch flags := r.found.Checkpoint.Flags; {
+	switch flags := r.journal.Checkpoint.Flags; {
 	case flags&format.CheckpointCopied != 0:
-		return swapFolders(files, format.CopyDir(id.Partition), id.dir())
+		return swapDirs(files, format.CopyDir(id.Partition), id.dir())
 	case flags&format.CheckpointDropped != 0:
-		return removeFolder(files, id.dir())
+		return removeDir(files, id.dir())
 	}
 	return nil
 }
 
-// keepsLostEnd reports whether a lost end stays as damage, so that its offsets are not reused. That
-// applies if no other replica can restore it and an intact entry precedes it to supply the term.
+// keepsLostEnd reports whether a lost end stays a corrupt range, so that its offsets are not
+// reused. That applies if no other replica can restore it and an intact entry precedes it to supply
+// the term.
 func (r *recovery) keepsLostEnd() bool {
 	return r.log.options.Sole && (r.log.index > 0 || len(r.accepted) > 0)
 }
 
-// cutLostEnd ends a replicated log after its last intact frame. Lost durable entries are not kept
-// as damage, because the replica would then claim entries that it cannot serve and never refetch
-// them.
-func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
+// truncateLostEnd ends a replicated log after its last intact frame. Lost durable entries are not
+// kept as a corrupt range, because the replica would then claim entries that it cannot serve and
+// never refetch them.
+func (r *recovery) truncateLostEnd(expected core.Index) (core.Index, core.Offset) {
 	l := r.log
 	last, end := l.index, l.end
 	if n := len(r.accepted); n > 0 {
@@ -40,12 +41,12 @@ func (r *recovery) cutLostEnd(expected core.Index) (core.Index, core.Offset) {
 	}
 	if durable := max(r.durable, expected-1); durable > last {
 		l.replica.suspect = true
-		l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool {
+		l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
 			return d.IndexFirst > last
 		})
 		r.store.stats.Damages++
 		r.store.log.Error("a log has lost durable data at its end; it will be restored from another replica if there is one",
-			append(l.attributes(), "offset", end, "entries", durable-last)...)
+			append(l.logAttrs(), "offset", end, "entries", durable-last)...)
 	}
 	return last + 1, end
 }
@@ -58,7 +59,7 @@ func (r *recovery) removeLostStates() error {
 		return nil
 	}
 	for _, st := range r.unusable {
-		if g := l.segmentNumbered(st.Segment); g != nil && st.Index > l.index {
+		if g := l.segmentByNumber(st.Segment); g != nil && st.Index > l.index {
 			if err := format.RemoveIfThere(files, g.statePath()); err != nil {
 				return err
 			}
@@ -76,7 +77,7 @@ func (r *recovery) knownCommit() core.Index {
 	if r.log.replica == nil || r.log.options.Sole {
 		return indexMax
 	}
-	c := &r.found.Checkpoint
+	c := &r.journal.Checkpoint
 	commit, replicated := c.Commit, c.Flags&format.CheckpointReplicated != 0
 	for i := range r.accepted {
 		f := &r.accepted[i]
@@ -90,22 +91,22 @@ func (r *recovery) knownCommit() core.Index {
 }
 
 // replay hands a frame to the owner, or keeps it until it is known to be committed.
-func (r *recovery) replay(h *format.FrameHeader, f *located, committed bool) {
+func (r *recovery) replay(h *format.FrameHeader, f *recoveredFrame, committed bool) {
 	l := r.log
 	if !committed {
-		l.replica.unapplied.keep(*h, f.excerpt)
+		l.replica.unapplied.pushExcerpt(*h, f.excerpt)
 		if f.logStart > l.start {
 			l.trims = append(l.trims, trim{index: h.Index, start: f.logStart})
 		}
 		return
 	}
 	l.start = max(l.start, f.logStart)
-	l.appliedAt(h.Index, h.Next())
+	l.setApplied(h.Index, h.Next())
 	l.owner.Replay(h, f.excerpt)
 }
 
-// appliedAt sets the applied and commit points. No frames may be waiting to be applied.
-func (l *Log) appliedAt(index core.Index, next core.Offset) {
+// setApplied sets the applied and commit points. No frames may be waiting to be applied.
+func (l *Log) setApplied(index core.Index, next core.Offset) {
 	if r := l.replica; r != nil {
 		r.applied, r.appliedOffset, r.commit, r.commitOffset = index, next, index, next
 	}
@@ -114,7 +115,7 @@ func (l *Log) appliedAt(index core.Index, next core.Offset) {
 // finishReplica starts a new generation, as every startup does, and decides whether the log is
 // suspect.
 func (r *recovery) finishReplica() error {
-	s, l, c := r.store, r.log, &r.found.Checkpoint
+	s, l, c := r.store, r.log, &r.journal.Checkpoint
 	// A write mark may name a generation whose checkpoint never became durable.
 	if l.generation = max(l.generation, r.generation); l.generation == ^core.Generation(0) {
 		return fmt.Errorf("%w: generation %d", ErrTermsSpent, l.generation)
@@ -127,7 +128,7 @@ func (r *recovery) finishReplica() error {
 	held := s.replay.held[l.id.Partition]
 	boot := bootNumber(s.options.BootID)
 	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
-	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 || len(l.damaged) > 0 ||
+	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 || len(l.corruptRanges) > 0 ||
 		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
 		l.replica.suspect = true
 	}
@@ -138,7 +139,7 @@ func (r *recovery) finishReplica() error {
 		return nil
 	}
 	// Keep the held files until the journal has the promise again.
-	remove := &fileRemove{environment: s.environment, dir: format.HeldDir}
+	remove := &removeFilesJob{environment: s.environment, dir: format.HeldDir}
 	for _, f := range held {
 		remove.names = append(remove.names, f.path)
 	}

@@ -26,7 +26,7 @@ func (r *recovery) loadTail() error {
 		}
 		if f.Index <= l.sealed.Index {
 			// The segment lost this frame, but already has later ones.
-			r.damage(f.Index, f.Index+1, f.Base, f.Next())
+			r.recordLost(f.Index, f.Index+1, f.Base, f.Next())
 			continue
 		}
 		_, raw, err := source.Frame(&f.Frame, f.path())
@@ -49,8 +49,8 @@ func (r *recovery) loadTail() error {
 		if c.empty() {
 			c.firstIndex, c.base = f.Index, f.Base
 		}
-		c.notePoint(f.Base, at)
-		c.maxTimestamp = max(c.maxTimestamp, f.most)
+		c.addPoint(f.Base, at)
+		c.maxTimestamp = max(c.maxTimestamp, f.maxTimestamp)
 		c.used, c.lastIndex, c.next = at+len(raw), f.Index, f.Next()
 		l.index, l.end = f.Index, f.Next()
 		if l.dirtyBytes+int64(c.used-c.start) >= s.options.FlushBytes {
@@ -71,10 +71,10 @@ func (r *recovery) finish() error {
 	l.written, l.durable = l.end, l.end
 	l.writtenIndex, l.durableIndex = l.index, l.index
 	l.start = min(l.start, l.end)
-	l.term = max(l.term, r.found.Checkpoint.Term, 1)
+	l.term = max(l.term, r.journal.Checkpoint.Term, 1)
 	l.generation = max(l.generation, 1)
 	l.generationStart = 1
-	for _, g := range r.found.Generations {
+	for _, g := range r.journal.Generations {
 		l.term = max(l.term, g.Term)
 		if g.Generation >= l.generation {
 			l.generation, l.generationStart = g.Generation, g.Start
@@ -84,7 +84,7 @@ func (r *recovery) finish() error {
 		if err := r.finishReplica(); err != nil {
 			return err
 		}
-	} else if !s.replay.Clean && (l.index > 0 || len(r.found.Generations) > 0) {
+	} else if !s.replay.Clean && (l.index > 0 || len(r.journal.Generations) > 0) {
 		if l.term >= core.TermMax || l.generation == ^core.Generation(0) {
 			return fmt.Errorf("%w: the log is at term %d (the limit is %d) and generation %d", ErrTermsSpent, l.term,
 				core.TermMax, l.generation)
@@ -95,7 +95,7 @@ func (r *recovery) finish() error {
 	} else if l.index == 0 {
 		s.Lead(l, l.term)
 	}
-	s.journal.touchReplayed(l, r.found)
+	s.journal.restoreUsage(l, r.journal)
 	if l.chunks.len() > 0 || len(l.segments) > 0 {
 		s.logs.activate(l)
 	}

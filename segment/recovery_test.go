@@ -231,7 +231,7 @@ func TestDurablePointJournalDamage(t *testing.T) {
 		c.ops = nil
 		c.fs = r.fs.Kill(0)
 		raw := c.readAll(name)
-		// one byte of a header would be mended
+		// one byte of a header would be repaired
 		c.patch(name, at+in, []byte{raw[at+in] ^ 1, raw[at+in+1] ^ 1})
 		c.start()
 		if c.store.stats.JournalDamages == 0 {

@@ -10,47 +10,47 @@ import (
 // removals deletes files that are no longer used.
 type removals struct {
 	*environment
-	jobs   *jobQueue
-	files  *files
-	trails *trails
-	again  []*segment // segments whose file could not be closed yet
+	jobs      *jobQueue
+	files     *fileCache
+	positions *positionCache
+	retries   []*segment // segments whose file could not be closed yet
 }
 
-// file unlinks a file that nothing uses any more.
-func (s *removals) file(name string) {
-	s.jobs.submit(&fileRemove{environment: s.environment, names: []string{name}})
+// removeFile unlinks a file that nothing uses any more.
+func (s *removals) removeFile(name string) {
+	s.jobs.submit(&removeFilesJob{environment: s.environment, names: []string{name}})
 }
 
-// segment removes a segment's files once no read uses them.
-func (s *removals) segment(g *segment) {
+// removeSegment removes a segment's files once no read uses them.
+func (s *removals) removeSegment(g *segment) {
 	g.removing = true
-	s.unused(g)
+	s.removeIfUnused(g)
 }
 
-// unused removes a segment that waited for its last reader.
-func (s *removals) unused(g *segment) {
+// removeIfUnused removes a segment that waited for its last reader.
+func (s *removals) removeIfUnused(g *segment) {
 	if !g.removing || g.readers > 0 || g.users > 0 || g.indexJob != nil || g.removed {
 		return
 	}
 	if g.file != 0 && !s.files.close(g) {
-		s.again = append(s.again, g)
+		s.retries = append(s.retries, g)
 		return
 	}
 	g.removed = true
 	g.index = nil
-	s.trails.forget(g)
+	s.positions.invalidate(g)
 	s.jobs.submit(s.newJob(g))
 }
 
-// segmentNow synchronously removes a segment at startup.
-func (s *removals) segmentNow(g *segment) error {
+// removeSegmentNow synchronously removes a segment at startup.
+func (s *removals) removeSegmentNow(g *segment) error {
 	r := s.newJob(g)
 	r.Run()
 	return r.err
 }
 
-// fileRemove is the job that unlinks files and fsyncs their directory.
-type fileRemove struct {
+// removeFilesJob is the job that unlinks files and fsyncs their directory.
+type removeFilesJob struct {
 	environment *environment
 	names       []string
 	files       [3]string // backing array for names when removing a segment
@@ -59,15 +59,15 @@ type fileRemove struct {
 }
 
 // newJob makes the job that removes a segment's files.
-func (s *removals) newJob(g *segment) *fileRemove {
-	j := &fileRemove{environment: s.environment, dir: g.dir(),
+func (s *removals) newJob(g *segment) *removeFilesJob {
+	j := &removeFilesJob{environment: s.environment, dir: g.dir(),
 		files: [3]string{g.statePath(), g.stem() + format.IndexExtension, g.path}}
 	j.names = j.files[:]
 	return j
 }
 
 // Run unlinks the files. A missing file is not an error.
-func (j *fileRemove) Run() {
+func (j *removeFilesJob) Run() {
 	for _, name := range j.names {
 		if err := j.environment.ports.FS.Remove(name); err != nil &&
 			!errors.Is(err, fs.ErrNotExist) {
@@ -83,7 +83,7 @@ func (j *fileRemove) Run() {
 }
 
 // Done logs any error.
-func (j *fileRemove) Done() {
+func (j *removeFilesJob) Done() {
 	if j.err != nil {
 		j.environment.log.Warn("files could not be removed", "files", j.names, "error", j.err)
 	}

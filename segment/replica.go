@@ -19,29 +19,30 @@ type ReplicaOwner interface {
 //
 // Invariants: applied <= commit <= Log.index, and applied <= Log.durableIndex.
 type logReplica struct {
-	owner ReplicaOwner
-	first core.Index // the entry that opened the epoch that this replica leads
+	owner      ReplicaOwner
+	epochStart core.Index // the entry that opened the epoch that this replica leads
 
 	commit, applied             core.Index
 	commitOffset, appliedOffset core.Offset // the offsets after those entries
 	unapplied                   unappliedFrames
 	applying                    bool
-	state                       *stateJob // a snapshot waiting for its index to be applied
+	pendingSnapshot             *stateJob // a snapshot waiting for its index to be applied
 
 	promise Promise // the latest one requested or recovered
 	suspect bool
 	trustAt core.Index // stays suspect on disk until this index is durable; 0 if none
 
-	setAside   bool
-	startAhead core.Offset // the log start that FollowStart is making durable; 0 if none
+	setAside     bool
+	pendingStart core.Offset // the log start that FollowStart is making durable; 0 if none
 
-	// queued counts the checkpoints that wait for a group, and unsynced those not yet durable.
-	queued, unsynced int
-	before           *Log // a dropped log of this partition whose directory still exists
-	paused           bool // accepts no frames while its files are being changed
+	// queuedCheckpoints counts the checkpoints that wait for a group, and unsyncedCheckpoints those
+	// that are not durable yet.
+	queuedCheckpoints, unsyncedCheckpoints int
+	predecessor                            *Log // a dropped log of this partition whose directory still exists
+	paused                                 bool // accepts no frames while its files are being changed
 
-	copy       *Copy // the incoming copy, until its directory is gone
-	unreadable int   // consecutive piece reads that failed with a disk error
+	copy         *Copy // the incoming copy, until its directory is gone
+	readFailures int   // consecutive piece reads that failed with a disk error
 }
 
 // closedFrame is a frame that has not been passed to ReplicaOwner.Closed yet.

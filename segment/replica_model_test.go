@@ -102,7 +102,7 @@ func common(a, b []modelEntry) (n int) {
 	return n
 }
 
-func (m *replicaModel) leads() bool { return m.leader != nil && !m.leader.log.follows }
+func (m *replicaModel) leads() bool { return m.leader != nil && !m.leader.log.following }
 
 func (m *replicaModel) step(n *rigReplica) {
 	switch action := m.dice.IntN(100); {
@@ -263,7 +263,7 @@ func (m *replicaModel) restart(n *rigReplica) {
 	if n.log.replica.copy != nil && n.log.replica.paused { // it may take the place of a stale tail
 		durable = durable[:common(durable, m.committed)]
 	}
-	promise, kept := n.log.Promise(), n.log.replica.unsynced == 0
+	promise, kept := n.log.Promise(), n.log.replica.unsyncedCheckpoints == 0
 	switch m.dice.IntN(4) {
 	case 0:
 		n.store.Stop()

@@ -270,7 +270,7 @@ func TestReplicaWithoutItsFolderIsEmptyAndSuspect(t *testing.T) {
 	leader.write(2, 10)
 	r.catchUp(leader)
 	r.stop()
-	if err := removeFolder(r.fs, r.log.id.dir()); err != nil {
+	if err := removeDir(r.fs, r.log.id.dir()); err != nil {
 		t.Fatal(err)
 	}
 	if r.powerCut(); r.log.index != 0 || !r.log.Suspect() || r.log.Promise().Epoch != 1 {
@@ -290,7 +290,7 @@ func TestFramesOfAMissingSegmentAreGone(t *testing.T) {
 	if err := r.fs.Remove(r.log.segments[0].path); err != nil {
 		t.Fatal(err)
 	}
-	r.until("the scrubber's finding", func() bool { r.pass(1e9); return len(r.log.damaged) > 0 })
+	r.until("the scrubber's finding", func() bool { r.pass(1e9); return len(r.log.corruptRanges) > 0 })
 	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
 		t.Fatal(err)
 	}

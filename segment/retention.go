@@ -12,8 +12,8 @@ type retention struct {
 	logs     *logLists
 	tails    *tails
 	removals *removals
-	indexes  *indexes
-	looks    int // ageLook jobs in progress
+	indexes  *indexLoader
+	scans    int // expiryScan jobs in progress
 }
 
 // Retention first moves the log start durably, then frees the space. Segments before the log start
@@ -24,11 +24,11 @@ type retention struct {
 // never past the owner's hold. Retention by size moves it by whole segments, or into a segment that
 // exceeds the limit on its own.
 
-// upTo returns the offset at which the log should start. The size limit counts only records, so
-// that groups that commit often do not push out their own data. Once the log reaches twice the
+// targetStart returns the offset at which the log should start. The size limit counts only records,
+// so that groups that commit often do not push out their own data. Once the log reaches twice the
 // limit, cursors count too, to keep disk usage bounded.
-func (s *retention) upTo(l *Log) core.Offset {
-	start, most, hold := l.start, l.options.RetentionBytes, l.retentionHold()
+func (s *retention) targetStart(l *Log) core.Offset {
+	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
 	size := int64(0) // total size of the segments from g on; cursors is their cursor frames' part
 	for _, g := range l.segments {
 		size += g.bytes()
@@ -42,12 +42,12 @@ func (s *retention) upTo(l *Log) core.Offset {
 			continue
 		}
 		tooLarge := false
-		if left := size - g.bytes(); most >= 0 && left >= most {
+		if left := size - g.bytes(); limit >= 0 && left >= limit {
 			if !counted {
 				cursors, known = s.cursorBytes(l.segments[i:])
 				counted = true
 			}
-			tooLarge = left-most >= most || known && left-(cursors-g.cursors()) >= most
+			tooLarge = left-limit >= limit || known && left-(cursors-g.cursorSize()) >= limit
 		}
 		tooOld := l.options.RetentionNanos >= 0 && g.appendLast != 0 && next <= hold &&
 			s.age(g.appendLast) > l.options.RetentionNanos
@@ -55,16 +55,16 @@ func (s *retention) upTo(l *Log) core.Offset {
 			break
 		}
 		start, first = next, i+1
-		size, cursors = size-g.bytes(), cursors-g.cursors()
+		size, cursors = size-g.bytes(), cursors-g.cursorSize()
 	}
-	if most >= 0 && size-2*most > l.options.SegmentBytes && l.segments[first].bytes() > most {
+	if limit >= 0 && size-2*limit > l.options.SegmentBytes && l.segments[first].bytes() > limit {
 		// The segment was written before the log had this limit.
-		return s.within(l, start, first, format.FileHeaderBytes+size-most)
+		return s.startWithinSegment(l, start, first, format.FileHeaderBytes+size-limit)
 	}
-	if hold = max(hold, start); max(start, l.retention.aged.offset) >= hold {
+	if hold = max(hold, start); max(start, l.retention.expiry.offset) >= hold {
 		return hold // all earlier records have expired, so no search is needed
 	}
-	return min(s.within(l, start, first, 0), hold)
+	return min(s.startWithinSegment(l, start, first, 0), hold)
 }
 
 // cursorBytes sums the size of the cursor frames in segments. If an index is missing, it starts
@@ -72,20 +72,20 @@ func (s *retention) upTo(l *Log) core.Offset {
 func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 	known = true
 	for _, g := range segments {
-		if !g.learned && !g.indexWhole() {
+		if !g.statsKnown && !g.indexComplete() {
 			known = false
-			s.indexes.load(g, indexLearner{})
+			s.indexes.load(g, noopIndexWaiter{})
 			continue
 		}
-		bytes += g.cursors()
+		bytes += g.cursorSize()
 	}
 	return bytes, known
 }
 
-// indexLearner is a no-op waiter for loading an index only to get the segment's statistics.
-type indexLearner struct{}
+// noopIndexWaiter is a no-op waiter for loading an index only to get the segment's statistics.
+type noopIndexWaiter struct{}
 
-func (indexLearner) indexLoaded(error) {}
+func (noopIndexWaiter) indexLoaded(error) {}
 
 // removeTrimmed removes the segments that lie before the log start.
 func (s *retention) removeTrimmed(l *Log) {
@@ -108,10 +108,10 @@ func (s *retention) removeTrimmed(l *Log) {
 	for _, g := range l.segments[:n] {
 		s.stats.Retained++
 		s.dropChunksOf(l, g)
-		s.removals.segment(g)
+		s.removals.removeSegment(g)
 	}
 	l.segments = append(l.segments[:0], l.segments[n:]...)
-	l.forgetDamage()
+	l.pruneCorruptRanges()
 	if l.replica != nil { // sending the first entry to a follower needs the term before it
 		l.epochs.TrimIndex(l.segments[0].header.BaseIndex - 1)
 	} else {
@@ -119,13 +119,14 @@ func (s *retention) removeTrimmed(l *Log) {
 	}
 }
 
-// fewEntries is how many entries without records may stay before the start of a replicated log.
-const fewEntries = 64
+// emptyPrefixEntriesMax is how many entries without records may stay before the start of a
+// replicated log.
+const emptyPrefixEntriesMax = 64
 
 // worthRemoving reports whether the first n segments have records or many entries. Removing them
 // forces a new replica to take a full copy, which is not worthwhile for a few epoch entries.
 func (l *Log) worthRemoving(n int) bool {
-	return l.start > 0 || l.segments[n].header.BaseIndex > fewEntries
+	return l.start > 0 || l.segments[n].header.BaseIndex > emptyPrefixEntriesMax
 }
 
 // dropChunksOf takes a removed segment's chunks out of memory.
@@ -139,5 +140,5 @@ func (s *retention) dropChunksOf(l *Log, g *segment) {
 	}
 }
 
-// endTrimmedBytesMin is the minimum size for rolling a segment that is only partly trimmed.
-const endTrimmedBytesMin = 1 << 20
+// rollTrimmedBytesMin is the minimum size for rolling a segment that is only partly trimmed.
+const rollTrimmedBytesMin = 1 << 20

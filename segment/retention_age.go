@@ -9,15 +9,15 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// ageLooksMax limits concurrent ageLook jobs, since each may block on the disk.
-const ageLooksMax = 4
+// expiryScansMax limits concurrent expiryScan jobs, since each may block on the disk.
+const expiryScansMax = 4
 
-// within refines the log start inside a segment. It returns the offset of the first unexpired frame
-// that, if before is nonzero, is also at or after that file position in segment first. Frames on
-// disk are searched by a worker, and a later call uses the result.
-func (s *retention) within(l *Log, start core.Offset, first int, before int64) core.Offset {
-	most, a := l.options.RetentionNanos, &l.retention.aged
-	if most < 0 && before == 0 || start >= l.end {
+// startWithinSegment refines the log start inside a segment. It returns the offset of the first
+// unexpired frame that, if before is nonzero, is also at or after that file position in segment
+// first. Frames on disk are searched by a worker, and a later call uses the result.
+func (s *retention) startWithinSegment(l *Log, start core.Offset, first int, before int64) core.Offset {
+	ageMax, a := l.options.RetentionNanos, &l.retention.expiry
+	if ageMax < 0 && before == 0 || start >= l.end {
 		return start
 	}
 	var g *segment
@@ -25,7 +25,7 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 		g = l.segments[first]
 	}
 	if before > 0 && a.ignoresHold {
-		*a = agePoint{} // the caller does not cap this result at the hold
+		*a = expiryPoint{} // the caller does not cap this result at the hold
 	}
 	if a.offset >= start {
 		start = a.offset
@@ -33,7 +33,7 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 			a.fresh = false
 			return start // frames expire continuously, so leave the next ones for the next interval
 		}
-		young := most < 0 || a.time != 0 && s.age(a.time) <= most
+		young := ageMax < 0 || a.time != 0 && s.age(a.time) <= ageMax
 		small := before == 0 || a.segment == g.header.Segment &&
 			before-a.position <= l.options.SegmentBytes
 		if young && small {
@@ -41,56 +41,56 @@ func (s *retention) within(l *Log, start core.Offset, first int, before int64) c
 		}
 	}
 	if i, cached := l.cached(start); cached && before == 0 {
-		*a = s.agedInMemory(l, i)
+		*a = s.findExpiryInMemory(l, i)
 		a.offset, a.ignoresHold = max(a.offset, start), true
 		return a.offset
 	}
 	if g = l.segmentAt(start); g != nil {
-		s.lookForAge(g, start, before)
+		s.startExpiryScan(g, start, before)
 	}
 	return start
 }
 
-// agedInMemory finds the first unexpired frame, starting at chunk i.
-func (s *retention) agedInMemory(l *Log, i int) agePoint {
-	stays := func(c *chunk, at int) bool {
+// findExpiryInMemory finds the first unexpired frame, starting at chunk i.
+func (s *retention) findExpiryInMemory(l *Log, i int) expiryPoint {
+	unexpired := func(c *chunk, at int) bool {
 		return s.age(c.appendTime(at)) <= l.options.RetentionNanos
 	}
 	n := l.chunks.len()
 	j := i + sort.Search(n-i, func(k int) bool {
 		c := l.chunks.at(i + k)
-		return c.empty() || stays(c, c.start+format.FrameHeaderBytes)
+		return c.empty() || unexpired(c, c.start+format.FrameHeaderBytes)
 	})
 	if j > i { // the previous chunk may end with unexpired frames
 		c := l.chunks.at(j - 1)
-		k := sort.Search(len(c.points), func(k int) bool { return stays(c, int(c.points[k].at)) })
+		k := sort.Search(len(c.points), func(k int) bool { return unexpired(c, int(c.points[k].at)) })
 		at := c.start + format.FrameHeaderBytes
 		if k > 0 {
 			at = int(c.points[k-1].at)
 		}
 		for at < c.used {
 			f := readFrameFields(c.slab.Bytes[at:])
-			if stays(c, at) {
-				return agePoint{offset: f.base, time: c.appendTime(at)}
+			if unexpired(c, at) {
+				return expiryPoint{offset: f.base, time: c.appendTime(at)}
 			}
 			at += format.FrameHeaderBytes + f.bytes
 		}
 	}
 	if j == n || l.chunks.at(j).empty() {
-		return agePoint{offset: l.chunks.at(j - 1).next}
+		return expiryPoint{offset: l.chunks.at(j - 1).next}
 	}
 	c := l.chunks.at(j)
-	return agePoint{offset: c.base, time: c.appendTime(c.start + format.FrameHeaderBytes)}
+	return expiryPoint{offset: c.base, time: c.appendTime(c.start + format.FrameHeaderBytes)}
 }
 
-// ageSegment schedules the active segment's roll by age, and flushes old frames from the journal to
+// rollByAge schedules the active segment's roll by age, and flushes old frames from the journal to
 // it. A quiet log might never write enough to trigger either.
-func (s *retention) ageSegment(l *Log) {
+func (s *retention) rollByAge(l *Log) {
 	if g := l.active(); g != nil && !g.empty() && g.rollAt == 0 {
 		if g.appendFirst != 0 {
 			g.rollAt = max(1, s.mono+l.options.SegmentNanos-s.age(g.appendFirst))
 		} else {
-			s.lookForAge(g, -1, 0)
+			s.startExpiryScan(g, -1, 0)
 		}
 	}
 	if l.issued < l.chunks.len() {
@@ -101,10 +101,10 @@ func (s *retention) ageSegment(l *Log) {
 	}
 }
 
-// ageLook is a worker job that finds how many of a segment's frames may be removed: those that have
-// expired or start before a file position. It needs no index, because frames are ordered by age and
-// every write starts with a mark that can be found from any position.
-type ageLook struct {
+// expiryScan is a worker job that finds how many of a segment's frames may be removed: those that
+// have expired or start before a file position. It needs no index, because frames are ordered by
+// age and every write starts with a mark that can be found from any position.
+type expiryScan struct {
 	retention *retention
 	segment   *segment
 	options   LogOptions // as of the job's start
@@ -120,46 +120,46 @@ type ageLook struct {
 	mono  int64
 
 	first int64 // append time of the segment's first frame
-	found agePoint
+	found expiryPoint
 	err   error
 }
 
-// lookForAge starts an ageLook unless too many are running.
-func (s *retention) lookForAge(g *segment, start core.Offset, before int64) {
+// startExpiryScan starts an expiryScan unless too many are running.
+func (s *retention) startExpiryScan(g *segment, start core.Offset, before int64) {
 	end := g.end()
 	if g == g.log.active() {
 		end = g.log.sealed // later frames are still in memory
 	}
-	if s.looks >= ageLooksMax || g.looking || g.removing || end.Segment != g.header.Segment {
+	if s.scans >= expiryScansMax || g.scanningExpiry || g.removing || end.Segment != g.header.Segment {
 		return
 	}
-	j := &ageLook{retention: s, segment: g, options: g.log.options, path: g.path, header: g.header,
+	j := &expiryScan{retention: s, segment: g, options: g.log.options, path: g.path, header: g.header,
 		end: end, from: format.FileHeaderBytes,
 		before: before, hold: NoHold, start: start, clock: s.steady.Clone(), mono: s.mono}
 	if before > 0 { // the caller cannot tell afterward which frames were selected by age
 		j.hold = g.log.retentionHold()
 	}
-	if a := &g.log.retention.aged; a.segment == g.header.Segment {
+	if a := &g.log.retention.expiry; a.segment == g.header.Segment {
 		j.from = a.position
 	}
 	if s.ports.Workers.Submit(j) {
-		s.looks++
-		g.looking = true
+		s.scans++
+		g.scanningExpiry = true
 		g.readers++ // keeps the file from being removed
 	}
 }
 
-// goes reports whether a frame may be removed.
-func (j *ageLook) goes(h *format.FrameHeader, position int64) bool {
+// removable reports whether a frame may be removed.
+func (j *expiryScan) removable(h *format.FrameHeader, position int64) bool {
 	return position < j.before || j.options.RetentionNanos >= 0 && h.Next() <= j.hold &&
 		j.clock.Age(h.AppendTime, j.mono) > j.options.RetentionNanos
 }
 
-// ageStepBytes is the range at which the binary search switches to a linear scan.
-const ageStepBytes = 64 << 10
+// linearScanBytes is the range at which the binary search switches to a linear scan.
+const linearScanBytes = 64 << 10
 
 // Run searches the segment.
-func (j *ageLook) Run() {
+func (j *expiryScan) Run() {
 	f, err := j.retention.ports.FS.OpenRead(j.path)
 	if err != nil {
 		j.err = err
@@ -178,11 +178,11 @@ func (j *ageLook) Run() {
 		return
 	}
 	low, high := j.from, j.end.Position
-	for high-low > ageStepBytes {
+	for high-low > linearScanBytes {
 		middle := format.AlignUp(low + (high-low)/2)
 		sc.SeekMark(middle)
 		if at := sc.At; !sc.Done && sc.NextIndexed() && at < high &&
-			j.goes(&sc.Frame, sc.Position) {
+			j.removable(&sc.Frame, sc.Position) {
 			low = at
 		} else {
 			high = middle
@@ -190,13 +190,13 @@ func (j *ageLook) Run() {
 	}
 	// Advance only to the end of a removable frame. Corrupt frames after it may be unexpired, and
 	// intact on other replicas.
-	j.found = agePoint{offset: j.header.BaseOffset, segment: j.header.Segment, position: low}
+	j.found = expiryPoint{offset: j.header.BaseOffset, segment: j.header.Segment, position: low}
 	for sc.SeekMark(low); !j.found.fresh && sc.Next(); {
 		switch h := &sc.Frame; {
 		case h.Kind == format.FrameWriteMark:
 			low = sc.Position
 		case !format.FrameIndexed(h.Kind):
-		case j.goes(h, sc.Position):
+		case j.removable(h, sc.Position):
 			j.found.offset, j.found.position = h.Next(), low
 		default:
 			j.found.time, j.found.fresh = h.AppendTime, true
@@ -208,13 +208,13 @@ func (j *ageLook) Run() {
 }
 
 // Done stores the result and makes the log's next retention check due immediately.
-func (j *ageLook) Done() {
+func (j *expiryScan) Done() {
 	s, g := j.retention, j.segment
 	l := g.log
-	s.looks--
-	g.looking = false
+	s.scans--
+	g.scanningExpiry = false
 	if g.readers--; g.removing {
-		s.removals.unused(g)
+		s.removals.removeIfUnused(g)
 		return
 	}
 	if j.err != nil || l.state == logDropped || j.start < 0 && j.first == 0 {
@@ -224,11 +224,11 @@ func (j *ageLook) Done() {
 		g.appendFirst = j.first
 	}
 	if j.start >= 0 && l.options == j.options && l.state == logServing {
-		a := &l.retention.aged
+		a := &l.retention.expiry
 		*a = j.found
 		a.ignoresHold = j.before == 0
 		if a.offset = max(a.offset, j.start); !a.fresh && a.offset < j.end.NextOffset {
-			if !s.endsOld(g) {
+			if !s.corruptEndExpired(g) {
 				return // until the next interval
 			}
 			a.offset = j.end.NextOffset
@@ -238,16 +238,16 @@ func (j *ageLook) Done() {
 	s.logs.activate(l)
 }
 
-// endsOld reports whether the corrupt frames at the end of a segment have expired, judging by the
-// earliest known later append time.
-func (s *retention) endsOld(g *segment) bool {
+// corruptEndExpired reports whether the corrupt frames at the end of a segment have expired,
+// judging by the earliest known later append time.
+func (s *retention) corruptEndExpired(g *segment) bool {
 	l, at := g.log, g.appendLast
 	for _, later := range l.segments[slices.Index(l.segments, g)+1:] {
 		if at = cmp.Or(at, later.appendFirst); at == 0 && !later.empty() {
-			s.lookForAge(later, -1, 0)
+			s.startExpiryScan(later, -1, 0)
 		}
 	}
 	return at != 0 && l.options.RetentionNanos >= 0 && s.age(at) > l.options.RetentionNanos
 }
 
-var _ core.Job = (*ageLook)(nil)
+var _ core.Job = (*expiryScan)(nil)

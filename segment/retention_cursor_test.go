@@ -55,7 +55,7 @@ func TestCursorsTakeNoRoomOfRecords(t *testing.T) {
 	}
 	r.kill(1)
 	o = r.reopen(16)[0]
-	if g := o.log.segments[0]; g.learned || g.index != nil {
+	if g := o.log.segments[0]; g.statsKnown || g.index != nil {
 		t.Fatal("the first segment's cursors are known after a start; this test is about one whose are not")
 	}
 	r.workers.full = true // nobody has time to read an index

@@ -41,7 +41,7 @@ func TestSizeLimitKeepsHeldRecordsThatFit(t *testing.T) {
 			for range 20 {
 				r.tick(second)
 			}
-			if start, aged := o.log.StartOffset(), o.log.retention.aged.offset; start != hold ||
+			if start, aged := o.log.StartOffset(), o.log.retention.expiry.offset; start != hold ||
 				aged < records*9/10 {
 				t.Fatalf("the log starts at %d and is too old up to %d, want %d and about %d",
 					start, aged, hold, records)

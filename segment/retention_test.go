@@ -355,7 +355,7 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 		r.turn()
 	}
 	for _, g := range o.log.segments[1 : len(o.log.segments)-1] {
-		if err := r.store.removals.segmentNow(g); err != nil {
+		if err := r.store.removals.removeSegmentNow(g); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -381,7 +381,7 @@ func TestRecycling(t *testing.T) {
 			o.append(2, 1500)
 		}
 		r.turn()
-		busy := r.store.journal.recycle.file != nil || r.store.journal.prepare.busy
+		busy := r.store.journal.recycler.file != nil || r.store.journal.preparer.busy
 		if busy || i%97 == 0 {
 			crashes++
 			c := *r

@@ -113,7 +113,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 		t.Fatalf("%+v\n%s", st, lines)
 	}
 	text := lines.String()
-	for part, times := range map[string]int{damageOfSegment: 2, damageOfIndex: 1, damageOfState: 1,
+	for part, times := range map[string]int{msgCorruptSegment: 2, msgCorruptIndex: 1, msgCorruptState: 1,
 		"topic=orders partition=2": 4, "file=" + g.path: 1} {
 		if count(text, part) != times {
 			t.Errorf("%q stands %d times in the log, want %d:\n%s", part, count(text, part), times,
@@ -160,7 +160,7 @@ func TestScrubMendsAHeader(t *testing.T) {
 			t.Fatalf("%+v, %v", h, err)
 		}
 	}
-	if count(lines.String(), damageOfHeader) != 2 {
+	if count(lines.String(), msgCorruptHeader) != 2 {
 		t.Fatal(lines)
 	}
 }
@@ -274,16 +274,16 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 	})
 	c := &r.store.scrubber
 	for c.pass.id != 17 {
-		c.budget.Spend(-2 * scrubStretchBytes)
+		c.budget.Spend(-2 * scrubRangeBytes)
 		r.tick(1e6)
 		if r.store.stats.ScrubPasses > 0 {
 			t.Fatal("the pass is over")
 		}
 	}
 	r.tick(2 * scrubSaveNanos)
-	c.budget.Spend(-2 * scrubStretchBytes)
+	c.budget.Spend(-2 * scrubRangeBytes)
 	r.tick(1e6)
-	id, began := c.pass.id, c.passBegan
+	id, began := c.pass.id, c.passStart
 	restart := func() *scrubber {
 		r.stop()
 		r.start()
@@ -293,7 +293,7 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 		return &r.store.scrubber
 	}
 	c = restart()
-	if c.pass.id != id || c.passBegan != began || c.pass.index == 0 || c.passLeft == 0 {
+	if c.pass.id != id || c.passStart != began || c.pass.index == 0 || c.passBytesLeft == 0 {
 		t.Fatalf("%+v, it was at log %d of the pass of %d", c, id, began)
 	}
 	r.store.options.ScrubBytesPerSecond = 1 << 40
@@ -307,12 +307,12 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 	for range 10 {
 		r.tick(1e9)
 	}
-	if c.endedBegan != began || r.store.stats.ScrubBytes != 0 {
+	if c.lastPassStart != began || r.store.stats.ScrubBytes != 0 {
 		t.Fatalf("%+v", c)
 	}
 	// A place that is damaged, or lies ahead of the clock, is as good as none.
 	r.flip(format.ScrubPlacePath(0), format.FileHeaderBytes+20)
-	if c = restart(); c.endedBegan != 0 || c.passBegan != 0 {
+	if c = restart(); c.lastPassStart != 0 || c.passStart != 0 {
 		t.Fatalf("%+v", c)
 	}
 }
@@ -324,7 +324,7 @@ func TestScrubLetsGoOfADroppedLog(t *testing.T) {
 	r.store.Verify(l)
 	c := &r.store.scrubber
 	r.until("a segment is being read", func() bool {
-		c.budget.Spend(-2 * scrubStretchBytes)
+		c.budget.Spend(-2 * scrubRangeBytes)
 		r.clock.advance(1)
 		r.store.Tick(r.clock.mono)
 		return c.current != nil

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// scrubStretchBytes is about how much one job reads.
-	scrubStretchBytes = 1 << 20
+	// scrubRangeBytes is about how much one job reads.
+	scrubRangeBytes = 1 << 20
 	// scrubLogsMax bounds how many logs one Tick looks at for the next segment.
 	scrubLogsMax = 64
 )
@@ -20,35 +20,35 @@ const (
 // scrubber rereads the sealed data of a store's logs to find corruption, at a limited rate. A pass
 // visits the logs in ID order, and passes start at least ScrubNanos apart. Logs requested with
 // Verify go first. The scrubber costs nothing between passes, and its position survives a restart
-// (scrub_place.go).
+// (scrub_position.go).
 //
-// Invariants: passBegan != 0 during a pass; the scrubber counts as a reader of current; asked lists
-// the logs to verify in request order.
+// Invariants: passStart != 0 during a pass; the scrubber counts as a reader of current; requested
+// lists the logs to verify in request order.
 type scrubber struct {
 	*environment
 	jobs     *jobQueue
 	logs     *logLists
 	removals *removals
-	indexes  *indexes
+	indexes  *indexLoader
 
-	ids   []core.PartitionID // all logs, in order; dropped ones are removed lazily
-	asked []core.PartitionID
+	ids       []core.PartitionID // all logs, in order; dropped ones are removed lazily
+	requested []core.PartitionID
 
-	pass       scrubCursor
-	passBegan  int64 // wall clock
-	passLeft   int64 // estimated bytes left of those sealed when the pass began
-	endedBegan int64 // wall clock at the start of the last completed pass, or 0
+	pass          scrubCursor
+	passStart     int64 // wall clock
+	passBytesLeft int64 // estimated bytes left of those sealed when the pass began
+	lastPassStart int64 // wall clock at the start of the last completed pass, or 0
 
-	ask scrubCursor
+	request scrubCursor
 
-	current *segment
-	end     format.SealedPoint // where scrubbing of current stops
-	from    format.SealedPoint // start of the next stretch; zero for the first frame
-	forAsk  bool               // current belongs to ask, else to pass
-	running bool
-	leaving bool // release current after the running stretch
-	budget  scrub.Budget
-	job     scrub.Job // the running stretch; its buffers are reused for the whole pass
+	current    *segment
+	end        format.SealedPoint // where scrubbing of current stops
+	from       format.SealedPoint // start of the next range; zero for the first frame
+	forRequest bool               // current belongs to request, else to pass
+	running    bool
+	detaching  bool // release current after the running range
+	budget     scrub.Budget
+	job        scrub.Job // the running range; its buffers are reused for the whole pass
 
 	savedAt  int64 // monotonic
 	saveBusy bool
@@ -84,15 +84,15 @@ func (l *Log) scrubEnd(g *segment) (format.SealedPoint, bool) {
 	return end, !g.removing && !g.empty() && end.Position > format.FileHeaderBytes
 }
 
-// left estimates the bytes that the current pass has yet to read.
-func (c *scrubber) left() int64 {
-	if c.passBegan == 0 {
+// bytesLeft estimates the bytes that the current pass has yet to read.
+func (c *scrubber) bytesLeft() int64 {
+	if c.passStart == 0 {
 		return 0
 	}
-	return max(c.passLeft, 0)
+	return max(c.passBytesLeft, 0)
 }
 
-// tick begins the next stretch when there is one and the budget has room for it.
+// tick begins the next range when there is one and the budget has room for it.
 func (c *scrubber) tick() {
 	if c.running || c.stopping {
 		return
@@ -100,65 +100,65 @@ func (c *scrubber) tick() {
 	if c.current != nil && (c.current.removing || c.current.log.state == logDropped) {
 		c.release() // its removal waits for this reader
 	}
-	if c.current == nil && len(c.asked) == 0 && c.passBegan == 0 && !c.begin() {
+	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && !c.maybeStartPass() {
 		if c.job.Ended != nil {
 			c.job = scrub.Job{}
 		}
 		return
 	}
 	c.budget.BytesPerSecond, c.budget.StretchBytes = c.options.ScrubBytesPerSecond,
-		scrubStretchBytes
+		scrubRangeBytes
 	if c.budget.Take(c.mono) == 0 {
 		return
 	}
 	for range scrubLogsMax {
-		if c.current != nil || c.choose() {
-			c.stretch()
+		if c.current != nil || c.selectNext() {
+			c.scrubNextRange()
 			return
 		}
-		if len(c.asked) == 0 && c.passBegan == 0 {
+		if len(c.requested) == 0 && c.passStart == 0 {
 			return
 		}
 	}
 }
 
-// begin starts a pass if one is due, or if the clock has gone backward.
-func (c *scrubber) begin() bool {
+// maybeStartPass starts a pass if one is due, or if the clock has gone backward.
+func (c *scrubber) maybeStartPass() bool {
 	wait := c.options.ScrubNanos
 	if wait < 0 || len(c.ids) == 0 ||
-		c.endedBegan != 0 && c.wall >= c.endedBegan && c.wall-c.endedBegan < wait {
+		c.lastPassStart != 0 && c.wall >= c.lastPassStart && c.wall-c.lastPassStart < wait {
 		return false
 	}
-	c.pass, c.passBegan, c.passLeft = scrubCursor{}, c.wall, 0
+	c.pass, c.passStart, c.passBytesLeft = scrubCursor{}, c.wall, 0
 	for _, l := range c.logs.byID {
-		c.passLeft += l.sealedBytes()
+		c.passBytesLeft += l.sealedBytes()
 	}
 	return true
 }
 
-// choose selects the next segment to read. It returns false when a log or the pass has ended, and
-// may then be called again.
-func (c *scrubber) choose() bool {
-	if len(c.asked) > 0 {
-		l := c.logs.byID[c.asked[0]]
-		if l != nil && c.segment(l, &c.ask) {
-			c.forAsk = true
+// selectNext selects the next segment to read. It returns false when a log or the pass has ended,
+// and may then be called again.
+func (c *scrubber) selectNext() bool {
+	if len(c.requested) > 0 {
+		l := c.logs.byID[c.requested[0]]
+		if l != nil && c.selectSegment(l, &c.request) {
+			c.forRequest = true
 			return true
 		}
 		if l != nil {
-			l.scrub.asked = false
-			c.logRead(l, &c.ask)
+			l.scrub.requested = false
+			c.finishLog(l, &c.request)
 		}
-		c.asked = c.asked[1:]
-		c.ask = scrubCursor{}
+		c.requested = c.requested[1:]
+		c.request = scrubCursor{}
 		return false
 	}
-	if c.passBegan == 0 {
+	if c.passStart == 0 {
 		return false
 	}
 	i, _ := slices.BinarySearch(c.ids, c.pass.id)
 	if i == len(c.ids) {
-		c.endedBegan, c.passBegan, c.pass = c.passBegan, 0, scrubCursor{}
+		c.lastPassStart, c.passStart, c.pass = c.passStart, 0, scrubCursor{}
 		c.stats.ScrubPasses++
 		c.save(true)
 		return false
@@ -171,18 +171,18 @@ func (c *scrubber) choose() bool {
 	if c.pass.id != l.id.Partition {
 		c.pass = scrubCursor{id: l.id.Partition}
 	}
-	if c.segment(l, &c.pass) {
-		c.forAsk = false
+	if c.selectSegment(l, &c.pass) {
+		c.forRequest = false
 		return true
 	}
-	c.logRead(l, &c.pass)
+	c.finishLog(l, &c.pass)
 	c.pass = scrubCursor{id: l.id.Partition + 1}
 	return false
 }
 
-// segment selects a log's next segment after a cursor. A segment that compaction swaps in meanwhile
-// has the base index of the first segment that it replaces.
-func (c *scrubber) segment(l *Log, at *scrubCursor) bool {
+// selectSegment selects a log's next segment after a cursor. A segment that compaction swaps in
+// meanwhile has the base index of the first segment that it replaces.
+func (c *scrubber) selectSegment(l *Log, at *scrubCursor) bool {
 	if at.began == 0 {
 		at.began = c.wall
 	}
@@ -200,22 +200,22 @@ func (c *scrubber) segment(l *Log, at *scrubCursor) bool {
 	return false
 }
 
-// logRead records that a log's last segment has been read.
-func (c *scrubber) logRead(l *Log, at *scrubCursor) {
+// finishLog records that a log's last segment has been read.
+func (c *scrubber) finishLog(l *Log, at *scrubCursor) {
 	if !at.failed {
 		l.scrub.at = max(l.scrub.at, at.began)
 	}
 }
 
-// stretch submits the next part of the current segment to a worker.
-func (c *scrubber) stretch() {
+// scrubNextRange submits the next part of the current segment to a worker.
+func (c *scrubber) scrubNextRange() {
 	g := c.current
 	j := &c.job
 	j.Reset()
 	j.Files, j.Path, j.Header, j.From, j.End = c.ports.FS, g.path, g.header, c.from, c.end
-	j.Indexed, j.BytesMax = g != g.log.active(), scrubStretchBytes
+	j.Indexed, j.BytesMax = g != g.log.active(), scrubRangeBytes
 	if j.Ended == nil {
-		j.Ended = c.ended
+		j.Ended = c.rangeDone
 	}
 	if g == g.log.active() && g.index != nil {
 		j.Anchors = slices.Grow(j.Anchors, len(g.index.Entries))
@@ -233,13 +233,13 @@ func (c *scrubber) add(id core.PartitionID) {
 	}
 }
 
-// leave releases a segment that is about to be truncated or replaced. The scrubber could otherwise
+// detach releases a segment that is about to be truncated or replaced. The scrubber could otherwise
 // hold it for minutes.
-func (c *scrubber) leave(g *segment) {
+func (c *scrubber) detach(g *segment) {
 	if c.current != g {
 		return
 	}
-	if c.leaving = true; !c.running {
+	if c.detaching = true; !c.running {
 		c.release()
 	}
 }
@@ -247,79 +247,79 @@ func (c *scrubber) leave(g *segment) {
 // release lets go of the current segment.
 func (c *scrubber) release() {
 	g := c.current
-	c.current, c.leaving = nil, false
+	c.current, c.detaching = nil, false
 	g.readers--
-	c.removals.unused(g)
+	c.removals.removeIfUnused(g)
 }
 
-// ended handles the result of a stretch.
-func (c *scrubber) ended(j *scrub.Job) {
+// rangeDone handles the result of a range.
+func (c *scrubber) rangeDone(j *scrub.Job) {
 	g := c.current
 	c.running = false
 	c.budget.Spend(j.BytesRead)
 	c.stats.ScrubBytes += uint64(max(j.BytesRead, 0))
-	if !c.forAsk {
-		c.passLeft -= j.BytesRead
+	if !c.forRequest {
+		c.passBytesLeft -= j.BytesRead
 	}
 	if !g.removing && g.log.state != logDropped {
-		c.found(g, j)
+		c.reportFindings(g, j)
 	}
 	c.from = j.Next
-	if j.Finished || c.leaving || g.removing || c.stopping || g.log.state == logDropped {
+	if j.Finished || c.detaching || g.removing || c.stopping || g.log.state == logDropped {
 		c.release()
 	}
 	c.save(false)
 }
 
-// found reports corruption and schedules a rebuild of corrupt index and state files.
-func (c *scrubber) found(g *segment, j *scrub.Job) {
+// reportFindings reports corruption and schedules a rebuild of corrupt index and state files.
+func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 	l := g.log
 	if len(j.Holes) == 0 && j.Err == nil {
-		l.forgetUnreadable(j.Path, j.From.Index+1, j.Next.Index+1)
+		l.clearUnreadable(j.Path, j.From.Index+1, j.Next.Index+1)
 	}
-	news, records := c.noteHoles(l, j.Path, j.Holes, damageOfSegment)
+	added, records := c.recordHoles(l, j.Path, j.Holes, msgCorruptSegment)
 	c.stats.ScrubRecords += uint64(records)
-	c.stats.ScrubFiles += uint64(news - records)
+	c.stats.ScrubFiles += uint64(added - records)
 	if j.HeaderErr != nil {
-		if c.noteMinorDamage(l, j.Path, 0, j.HeaderErr, damageOfHeader) {
+		if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
 			c.stats.ScrubFiles++
 		}
 		if j.HeaderMended {
-			l.forgetMinorDamage(j.Path)
+			l.clearHarmlessCorruption(j.Path)
 		}
 	}
 	switch {
 	case j.Err == nil:
 	case errors.Is(j.Err, fs.ErrNotExist):
-		if c.noteDamage(l, DamageRange{Start: g.header.BaseOffset, Next: c.end.NextOffset,
+		if c.recordCorruption(l, DamageRange{Start: g.header.BaseOffset, Next: c.end.NextOffset,
 			IndexFirst: g.header.BaseIndex,
-			IndexNext:  c.end.Index + 1, File: j.Path, Cause: j.Err}, damageOfSegment) {
+			IndexNext:  c.end.Index + 1, File: j.Path, Cause: j.Err}, msgCorruptSegment) {
 			c.stats.ScrubRecords++
 		}
 	case errors.Is(j.Err, format.ErrFileForeign) || errors.Is(j.Err, format.ErrFrameUnknown):
-		if c.noteMinorDamage(l, j.Path, 0, j.Err, damageOfSegment) {
+		if c.recordHarmlessCorruption(l, j.Path, 0, j.Err, msgCorruptSegment) {
 			c.stats.ScrubFiles++
 		}
 	default: // an error such as running out of descriptors does not indicate corruption
 		at := &c.pass
-		if c.forAsk {
-			at = &c.ask
+		if c.forRequest {
+			at = &c.request
 		}
 		at.failed = true
 		c.log.Warn("a sealed segment could not be read again", "file", j.Path, "error", j.Err)
 	}
 	if j.IndexErr != nil {
-		if c.noteMinorDamage(l, g.stem()+format.IndexExtension, 0, j.IndexErr, damageOfIndex) {
+		if c.recordHarmlessCorruption(l, g.stem()+format.IndexExtension, 0, j.IndexErr, msgCorruptIndex) {
 			c.stats.ScrubIndexes++
 		}
 		if g.readers == 1 && g.indexJob == nil && g != l.active() {
 			// The only reader is the scrubber.
 			c.indexes.drop(g)
-			c.indexes.load(g, indexRemade{g})
+			c.indexes.load(g, indexRebuildWaiter{g})
 		}
 	}
 	if j.StateErr != nil {
-		if c.noteMinorDamage(l, g.stem()+format.StateExtension, 0, j.StateErr, damageOfState) {
+		if c.recordHarmlessCorruption(l, g.stem()+format.StateExtension, 0, j.StateErr, msgCorruptState) {
 			c.stats.ScrubStates++
 		}
 		// Retention must not rely on this state file, and a new one is needed.
@@ -329,11 +329,11 @@ func (c *scrubber) found(g *segment, j *scrub.Job) {
 	}
 }
 
-// indexRemade clears an index's recorded corruption once its file has been rebuilt.
-type indexRemade struct{ segment *segment }
+// indexRebuildWaiter clears an index's recorded corruption once its file has been rebuilt.
+type indexRebuildWaiter struct{ segment *segment }
 
-func (w indexRemade) indexLoaded(err error) {
+func (w indexRebuildWaiter) indexLoaded(err error) {
 	if err == nil {
-		w.segment.log.forgetMinorDamage(w.segment.stem() + format.IndexExtension)
+		w.segment.log.clearHarmlessCorruption(w.segment.stem() + format.IndexExtension)
 	}
 }

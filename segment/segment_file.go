@@ -32,29 +32,29 @@ type segment struct {
 	index *format.Index // nil while it is not loaded
 	// indexFrom is the position in the active segment below which the index has not been built.
 	indexFrom int64
-	// indexPieced marks an index joined from parts. It is correct, but its entries differ from
+	// indexMerged marks an index joined from parts. It is correct, but its entries differ from
 	// those of a single scan.
-	indexPieced bool
+	indexMerged bool
 	indexJob    *indexJob
 	indexUsed   int64 // monotonic
 	appendFirst int64 // wall clock of its oldest frame; 0 unknown
 	appendLast  int64 // wall clock of its newest frame; 0 if unknown
 	// maxTimestamp is the greatest record timestamp, and cursorBytes the size of the cursor frames.
-	// If learned is set, both came from a complete index and stay valid after it is dropped.
+	// If statsKnown is set, both came from a complete index and stay valid after it is dropped.
 	maxTimestamp int64
 	cursorBytes  int64
-	learned      bool
+	statsKnown   bool
 
-	stateName     string     // cached result of format.StateFresh
-	statePoint    core.Index // index of its .state file, or 0
-	stateVerified bool       // written and read back by this process, or found valid
-	ended         bool       // nothing is written to it any more
-	looking       bool       // an ageLook is running
-	returning     bool       // its preallocated space is being released, so no writes
-	idleExtent    bool       // that space was released, so the next extent is small
-	removing      bool
-	removed       bool
-	readers       int // reads in flight; the file is not removed under them
+	stateTempName   string     // cached result of format.StateFresh
+	statePoint      core.Index // index of its .state file, or 0
+	stateVerified   bool       // written and read back by this process, or found valid
+	ended           bool       // nothing is written to it any more
+	scanningExpiry  bool       // an expiryScan is running
+	releasingExtent bool       // its preallocated space is being released, so no writes
+	idleExtent      bool       // that space was released, so the next extent is small
+	removing        bool
+	removed         bool
+	readers         int // reads in flight; the file is not removed under them
 
 	file    core.FileID
 	opening bool
@@ -62,7 +62,7 @@ type segment struct {
 	waiters []fileWaiter
 	older   *segment // in the list of open files without a user
 	newer   *segment
-	listed  bool
+	idle    bool
 }
 
 // stem returns the path of the segment's files without their extensions.
@@ -71,20 +71,20 @@ func (g *segment) stem() string { return strings.TrimSuffix(g.path, format.LogEx
 // dir returns the partition's directory.
 func (g *segment) dir() string { return path.Dir(g.path) }
 
-// stateFresh returns the temporary name of the segment's state file. The name is cached, because
+// stateTempPath returns the temporary name of the segment's state file. The name is cached, because
 // the file is replaced many times.
-func (g *segment) stateFresh() string {
-	if g.stateName == "" {
-		g.stateName = format.StateFresh(g.stem())
+func (g *segment) stateTempPath() string {
+	if g.stateTempName == "" {
+		g.stateTempName = format.StateFresh(g.stem())
 	}
-	return g.stateName
+	return g.stateTempName
 }
 
 func (g *segment) empty() bool { return g.position <= format.FileHeaderBytes }
 
 // inUse reports whether a read, a write or a worker is using the segment's file.
 func (g *segment) inUse() bool {
-	return g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening || g.returning
+	return g.users > 0 || g.readers > 0 || g.indexJob != nil || g.opening || g.releasingExtent
 }
 
 // end returns the point up to which the segment is written.
@@ -94,7 +94,7 @@ func (g *segment) end() format.SealedPoint {
 }
 
 // statePath returns the path of its state file.
-func (g *segment) statePath() string { return strings.TrimSuffix(g.stateFresh(), format.NewSuffix) }
+func (g *segment) statePath() string { return strings.TrimSuffix(g.stateTempPath(), format.NewSuffix) }
 
 // newSegment returns a segment whose file does not exist yet.
 func (s *environment) newSegment(l *Log, number core.SegmentNumber, base core.Offset,

@@ -18,8 +18,8 @@ func (g *segment) indexed(offset core.Offset) bool {
 	return len(g.index.Entries) > 0 && g.index.Entries[0].Offset <= offset
 }
 
-// indexWhole reports whether the segment's complete index is loaded.
-func (g *segment) indexWhole() bool {
+// indexComplete reports whether the segment's complete index is loaded.
+func (g *segment) indexComplete() bool {
 	return g.index != nil && g.indexFrom <= format.FileHeaderBytes
 }
 
@@ -29,7 +29,7 @@ func (g *segment) indexChunk(c *chunk) {
 		g.index = format.NewIndex(g.header.BaseOffset, g.header.BaseIndex)
 		g.indexFrom = g.position // earlier frames are indexed on demand
 	}
-	g.learned = false
+	g.statsKnown = false
 	for at := c.start + format.FrameHeaderBytes; at < c.used; {
 		b := c.slab.Bytes[at:]
 		h := format.DecodeFrameHeader(b)
@@ -46,14 +46,14 @@ func (g *segment) indexChunk(c *chunk) {
 	}
 }
 
-// learnIndex saves the statistics of a complete index, so that they outlive it.
-func (g *segment) learnIndex() {
-	g.learned, g.maxTimestamp, g.cursorBytes = true, g.index.MaxTimestamp, g.index.CursorBytes
+// cacheIndexStats saves the statistics of a complete index, so that they outlive it.
+func (g *segment) cacheIndexStats() {
+	g.statsKnown, g.maxTimestamp, g.cursorBytes = true, g.index.MaxTimestamp, g.index.CursorBytes
 }
 
 // maxTime returns the segment's greatest timestamp, or an upper bound for it.
 func (g *segment) maxTime() int64 {
-	if g.indexWhole() {
+	if g.indexComplete() {
 		return g.index.MaxTimestamp
 	}
 	return g.maxTimestamp
@@ -62,9 +62,9 @@ func (g *segment) maxTime() int64 {
 // bytes returns the segment's size without its header.
 func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
 
-// cursors returns the size of the segment's cursor frames, if known.
-func (g *segment) cursors() int64 {
-	if g.indexWhole() {
+// cursorSize returns the size of the segment's cursor frames, if known.
+func (g *segment) cursorSize() int64 {
+	if g.indexComplete() {
 		return g.index.CursorBytes
 	}
 	return g.cursorBytes

@@ -21,9 +21,9 @@ func (s *snapshots) take(l *Log) {
 	if c.state == chunkOpen {
 		s.tails.closeChunk(c)
 	}
-	c.snapshot = s.states.take(l)
+	c.snapshot = s.states.newJob(l)
 	if r := l.replica; r != nil && r.applied < l.index {
-		r.state, c.snapshot.State.Index = c.snapshot, l.index
+		r.pendingSnapshot, c.snapshot.State.Index = c.snapshot, l.index
 	} else {
 		c.snapshot.State.Owner = l.owner.Snapshot(c.snapshot.State.Owner[:0])
 	}
@@ -37,8 +37,8 @@ func (s *snapshots) take(l *Log) {
 	s.logs.requestFlush(l, c.lastIndex)
 }
 
-// sealedMoved writes a snapshot that was waiting for its frames to become durable in the segment.
-func (s *snapshots) sealedMoved(l *Log) {
+// writeIfSealed writes a snapshot that was waiting for its frames to become durable in the segment.
+func (s *snapshots) writeIfSealed(l *Log) {
 	for i := l.issued - 1; i >= 0; i-- {
 		if c := l.chunks.at(i); c.snapshot != nil && c.state == chunkSealed {
 			s.write(l, c)
@@ -51,14 +51,14 @@ func (s *snapshots) sealedMoved(l *Log) {
 func (s *snapshots) write(l *Log, c *chunk) {
 	j, g := c.snapshot, c.segment
 	c.snapshot = nil
-	j.within = g
-	j.Files, j.Fresh, j.Segment = s.ports.FS, g.stateFresh(), g.header
+	j.segment = g
+	j.Files, j.Fresh, j.Segment = s.ports.FS, g.stateTempPath(), g.header
 	x := &j.State
 	x.Index, x.Segment, x.Position = c.lastIndex, g.header.Segment, c.position+int64(c.bytes())
 	x.NextOffset, x.LogStart = c.next, min(l.startAt(c.lastIndex), c.next)
 	x.Epochs.Starts = append(x.Epochs.Starts[:0], l.epochs.Starts...)
 	x.Epochs.Truncate(c.lastIndex + 1)
-	if l.replica == nil || l.replica.state != j {
+	if l.replica == nil || l.replica.pendingSnapshot != j {
 		s.jobs.submit(j)
 	}
 }

@@ -118,7 +118,7 @@ func TestExtentReturnedUnderAppends(t *testing.T) {
 	for round := range 3 {
 		r.clock.advance(61e9)
 		r.store.Tick(r.clock.mono)
-		if !g.returning {
+		if !g.releasingExtent {
 			t.Fatal("the extent of an idle log is not given back")
 		}
 		r.store.Flush(r.clock.mono)

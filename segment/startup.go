@@ -26,7 +26,7 @@ type scannerPool struct {
 	spare []*format.Scanner
 }
 
-func (p *scannerPool) take() *format.Scanner {
+func (p *scannerPool) get() *format.Scanner {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := len(p.spare)
@@ -38,7 +38,7 @@ func (p *scannerPool) take() *format.Scanner {
 	return sc
 }
 
-func (p *scannerPool) give(sc *format.Scanner) {
+func (p *scannerPool) put(sc *format.Scanner) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spare = append(p.spare, sc)

@@ -15,9 +15,9 @@ import (
 // A log needs one for every Options.StateBytes, so jobs and their buffers are pooled.
 type stateJob struct {
 	format.StateWrite
-	states *stateJobs
-	log    *Log
-	within *segment // the segment that contains the state's point
+	states  *stateJobs
+	log     *Log
+	segment *segment // the segment that contains the state's point
 }
 
 // stateJobs is the pool of state jobs.
@@ -28,16 +28,16 @@ type stateJobs struct {
 }
 
 const (
-	// statesSpareMax limits the pool of reusable jobs. Evenly loaded partitions write their states
-	// at about the same time.
-	statesSpareMax = 256
-	// stateSpareBytesMax limits the memory of a pooled job: the file, a copy for verification, and
-	// the owner's state. The state of a few producers takes less than 10 KB.
-	stateSpareBytesMax = 32 << 10
+	// stateJobsPooledMax limits the pool of reusable jobs. Evenly loaded partitions write their
+	// states at about the same time.
+	stateJobsPooledMax = 256
+	// stateJobPooledBytesMax limits the memory of a pooled job: the file, a copy for verification,
+	// and the owner's state. The state of a few producers takes less than 10 KB.
+	stateJobPooledBytesMax = 32 << 10
 )
 
-// take returns a job for a log.
-func (s *stateJobs) take(l *Log) *stateJob {
+// newJob returns a job for a log.
+func (s *stateJobs) newJob(l *Log) *stateJob {
 	n := len(s.pool)
 	if n == 0 {
 		return &stateJob{states: s, log: l}
@@ -51,11 +51,11 @@ func (s *stateJobs) take(l *Log) *stateJob {
 
 // free returns an unused job to the pool.
 func (s *stateJobs) free(j *stateJob) {
-	if len(s.pool) >= statesSpareMax ||
-		cap(j.Room)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateSpareBytesMax {
+	if len(s.pool) >= stateJobsPooledMax ||
+		cap(j.Room)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateJobPooledBytesMax {
 		return
 	}
-	j.log, j.within = nil, nil
+	j.log, j.segment = nil, nil
 	j.StateWrite = format.StateWrite{Room: j.Room[:0],
 		State: format.State{Owner: j.State.Owner[:0],
 			Epochs: format.EpochTable{Starts: j.State.Epochs.Starts[:0]}}}
@@ -72,10 +72,10 @@ func (s *stateJobs) drop(c *chunk) {
 
 // applied takes the snapshot of a replicated log that was waiting for its index to be applied.
 func (s *stateJobs) applied(l *Log) {
-	j := l.replica.state
-	l.replica.state = nil
+	j := l.replica.pendingSnapshot
+	l.replica.pendingSnapshot = nil
 	j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
-	if j.within != nil { // the chunk is already durable in the segment
+	if j.segment != nil { // the chunk is already durable in the segment
 		s.jobs.submit(j)
 	}
 }
@@ -85,13 +85,13 @@ func (s *stateJobs) cancel(l *Log) {
 	r := l.replica
 	if c := l.chunkWithSnapshot(); c != nil {
 		s.drop(c)
-	} else if r != nil && r.state != nil {
-		s.free(r.state)
+	} else if r != nil && r.pendingSnapshot != nil {
+		s.free(r.pendingSnapshot)
 	} else {
 		return
 	}
 	if r != nil {
-		r.state = nil
+		r.pendingSnapshot = nil
 	}
 	l.states.busy, l.states.stopTaken = false, false
 	l.states.bytes, l.states.retryAt = s.options.StateBytes, s.mono+writerRetryNanos
@@ -121,9 +121,9 @@ func (j *stateJob) Done() {
 	s.stats.StatesWritten++
 	l.states.failing = false
 	l.states.index = j.State.Index
-	j.within.statePoint, j.within.stateVerified = j.State.Index, true
+	j.segment.statePoint, j.segment.stateVerified = j.State.Index, true
 	l.retention.swept = false
-	l.forgetMinorDamage(j.Path())
+	l.clearHarmlessCorruption(j.Path())
 }
 
 var _ core.Job = (*stateJob)(nil)

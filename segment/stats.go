@@ -42,7 +42,7 @@ type Stats struct {
 	RecoveredBytes  uint64 // size of those frames
 	UncleanStarts   uint64
 	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
-	Damages         uint64 // damaged ranges found
+	Damages         uint64 // corrupt ranges found
 	JournalDamages  uint64
 	Quarantined     uint64 `metric:"pulsemq_quarantined_total Partitions and files quarantined because they are not in the metadata."`
 

@@ -13,18 +13,18 @@ const (
 	clockSaverShard = core.ShardID(0)
 )
 
-// clockWatch compares the wall clock with the monotonic clock.
-type clockWatch struct {
+// clockMonitor compares the wall clock with the monotonic clock.
+type clockMonitor struct {
 	*environment
 	firstWall, firstMono int64 // at the first Tick
 	jumped               bool  // the clocks have diverged since then
 	saving               bool  // meta/clock is being written
-	last                 bool  // the final write of a shutdown has started
+	savingFinal          bool  // the final write of a shutdown has started
 	saveAt               int64 // monotonic time of the next write
 }
 
 // start initializes the store's steady time, and logs a warning if it excludes a gap.
-func (s *clockWatch) start() {
+func (s *clockMonitor) start() {
 	var gap, counted int64
 	s.steady, gap, counted = s.folder.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
 	if s.shard == clockSaverShard && (gap-counted > s.options.ClockJumpNanos ||
@@ -35,21 +35,21 @@ func (s *clockWatch) start() {
 	s.wall = s.stamp(s.wall, s.mono)
 }
 
-// watch processes a reading of both clocks. Setting the wall clock never affects ages.
-func (s *clockWatch) watch(wall, mono int64) {
+// observe processes a reading of both clocks. Setting the wall clock never affects ages.
+func (s *clockMonitor) observe(wall, mono int64) {
 	if s.firstWall == 0 {
 		s.firstWall, s.firstMono = wall, mono
 	}
-	apart := (wall - s.firstWall) - (mono - s.firstMono)
-	if jumped := apart > s.options.ClockJumpNanos ||
-		apart < -s.options.ClockJumpNanos; jumped != s.jumped {
+	skew := (wall - s.firstWall) - (mono - s.firstMono)
+	if jumped := skew > s.options.ClockJumpNanos ||
+		skew < -s.options.ClockJumpNanos; jumped != s.jumped {
 		s.jumped = jumped
 		if jumped {
 			s.log.Warn("the wall clock was set: ages go on by the monotonic clock", "apart_seconds",
-				apart/1e9)
+				skew/1e9)
 		} else {
 			s.log.Info("the wall clock agrees with the monotonic clock again", "apart_seconds",
-				apart/1e9)
+				skew/1e9)
 		}
 	}
 	s.wall = s.stamp(wall, mono)
@@ -61,42 +61,42 @@ func (s *clockWatch) watch(wall, mono int64) {
 	}
 }
 
-// clockSave is the job that writes meta/clock.
-type clockSave struct {
-	clock *clockWatch
+// saveClockJob is the job that writes meta/clock.
+type saveClockJob struct {
+	clock *clockMonitor
 	past  core.ClockPast
 	err   error
 }
 
 // save starts writing meta/clock, unless a write is in progress.
-func (s *clockWatch) save() {
+func (s *clockMonitor) save() {
 	if s.saving {
 		return
 	}
-	j := &clockSave{clock: s, past: s.steady.Past(datafolder.ClockSynced(s.ports.Clock))}
+	j := &saveClockJob{clock: s, past: s.steady.Past(datafolder.ClockSynced(s.ports.Clock))}
 	if s.ports.Workers.Submit(j) {
 		s.saving, s.saveAt = true, s.mono+clockSaveNanos
 	}
 }
 
-// settled saves the final reading during shutdown and reports whether that has finished.
-func (s *clockWatch) settled() bool {
-	if s.shard == clockSaverShard && !s.last && !s.saving {
+// saveFinal saves the final reading during shutdown and reports whether that has finished.
+func (s *clockMonitor) saveFinal() bool {
+	if s.shard == clockSaverShard && !s.savingFinal && !s.saving {
 		s.save()
-		s.last = s.saving
+		s.savingFinal = s.saving
 		return false
 	}
 	return !s.saving
 }
 
 // Run writes the file and its copy.
-func (j *clockSave) Run() {
+func (j *saveClockJob) Run() {
 	j.err = j.clock.folder.SaveClock(&j.past)
 }
 
 // Done leaves a failed write for the next save. On a full disk the old file is still mostly
 // accurate.
-func (j *clockSave) Done() {
+func (j *saveClockJob) Done() {
 	j.clock.saving = false
 	if j.err != nil && !errors.Is(j.err, core.ErrDiskFull) {
 		j.clock.log.Warn("cannot save the clock state; will retry",
@@ -104,4 +104,4 @@ func (j *clockSave) Done() {
 	}
 }
 
-var _ core.Job = (*clockSave)(nil)
+var _ core.Job = (*saveClockJob)(nil)

@@ -31,21 +31,21 @@ func (s *Store) stopStep() {
 			idle = false
 		}
 	}
-	s.stopStuck()
+	s.discardStuckWrites()
 	j := s.journal
-	if !idle || j.inFlight > 0 || j.syncing || j.held != nil || j.closing != nil ||
-		!s.extents.giveBackAll() || !s.clock.settled() {
+	if !idle || j.inFlight > 0 || j.syncing || j.stalled != nil || j.fillFinal != nil ||
+		!s.preallocator.releaseAll() || !s.clock.saveFinal() {
 		return
 	}
-	j.closing = s.closeGroup
+	j.fillFinal = s.fillFinalGroup
 }
 
-// stopStuck discards frames that have not fit in the journal for a while because the disk is full
-// or failing. They were never acked as durable, and the shutdown has to finish.
-func (s *Store) stopStuck() {
+// discardStuckWrites discards frames that have not fit in the journal for a while because the disk
+// is full or failing. They were never acked as durable, and the shutdown has to finish.
+func (s *Store) discardStuckWrites() {
 	j := s.journal
 	if len(s.logs.placing)+len(s.logs.checkpoints) == 0 || j.inFlight > 0 || j.syncing ||
-		j.held != nil || j.prepare.busy && j.prepare.retryAt == 0 {
+		j.stalled != nil || j.preparer.busy && j.preparer.retryAt == 0 {
 		s.stopStuckAt = s.mono + stopStuckNanos
 		return
 	}
@@ -76,11 +76,11 @@ const stopStuckNanos = 1e9
 var errStopNoRoom = fmt.Errorf("the journal is full and the broker is shutting down: %w",
 	core.ErrDiskFull)
 
-// closeGroup fills the last group with the clean mark and the active logs' checkpoints, so that the
-// next startup need not rediscover their durable and sealed points.
-func (s *Store) closeGroup(g *journalGroup) {
-	g.closes, g.sync = true, true
-	if len(s.refused) == 0 && !s.stopUnclean {
+// fillFinalGroup fills the last group with the clean mark and the active logs' checkpoints, so that
+// the next startup need not rediscover their durable and sealed points.
+func (s *Store) fillFinalGroup(g *journalGroup) {
+	g.final, g.sync = true, true
+	if len(s.failedToOpen) == 0 && !s.stopUnclean {
 		// A log that could not be opened still needs recovery under a new term, so it prevents
 		// this.
 		g.flags = format.GroupClean
@@ -96,7 +96,7 @@ func (s *Store) closeGroup(g *journalGroup) {
 		}
 		c := l.checkpoint()
 		entries = format.AppendCheckpoint(entries, &c)
-		s.journal.touch(l, 0, 0)
+		s.journal.recordUsage(l, 0, 0)
 	}
 	if len(entries) > 0 {
 		s.journal.addRecord(g, nil, format.FrameCheckpoint, 0, entries)

@@ -8,34 +8,34 @@ import (
 // never blocks, and all I/O goes through core.Disk. After Start it belongs to the shard's thread.
 type Store struct {
 	*environment
-	jobs      jobQueue
-	space     freeSpace
-	clock     clockWatch
-	logs      logLists
-	states    stateJobs
-	tails     tails
-	files     files
-	trails    trails
-	removals  removals
-	indexes   indexes
-	extents   extentReturn
-	saves     segmentSaves
-	snapshots snapshots
-	journal   *journal
-	writers   writers
-	reads     reads
-	lookups   lookups
-	retention retention
-	compactor compactor
-	scrubber  scrubber
+	jobs         jobQueue
+	space        freeSpace
+	clock        clockMonitor
+	logs         logLists
+	states       stateJobs
+	tails        tails
+	files        fileCache
+	positions    positionCache
+	removals     removals
+	indexes      indexLoader
+	preallocator preallocator
+	finalizer    finalizer
+	snapshots    snapshots
+	journal      *journal
+	writers      writers
+	reads        reads
+	lookups      lookups
+	retention    retention
+	compactor    compactor
+	scrubber     scrubber
 
-	replay     *startup // until Start
-	activeNext int      // where Tick resumes in the active logs
-	dropping   []*Log
-	installing []*Copy                   // finished copies that wait for their logs to quiesce
-	leaving    map[core.PartitionID]*Log // dropped replicated logs that still have a directory
-	unopened   map[core.PartitionID]bool // in the journal at startup; may have a directory
-	refused    []*LogIdentity            // logs that could not be opened
+	replay       *startup // until Start
+	activeNext   int      // where Tick resumes in the active logs
+	dropping     []*Log
+	installing   []*Copy                   // finished copies that wait for their logs to quiesce
+	removing     map[core.PartitionID]*Log // dropped replicated logs that still have a directory
+	unopened     map[core.PartitionID]bool // in the journal at startup; may have a directory
+	failedToOpen []*LogIdentity            // logs that could not be opened
 	// stopStuckAt is when a shutdown discards the frames that do not fit in the journal.
 	stopStuckAt int64
 	stopUnclean bool // the shutdown discarded checkpoints
@@ -68,7 +68,7 @@ func (s *Store) Stats() Stats {
 	st.ReadsUnderWay = s.reads.count
 	st.JournalFree, st.JournalLive = len(s.journal.free), len(s.journal.live)
 	st.Full, st.ClockJumped = s.full, s.clock.jumped
-	st.ScrubBegan, st.ScrubLeft = s.scrubber.endedBegan, s.scrubber.left()
+	st.ScrubBegan, st.ScrubLeft = s.scrubber.lastPassStart, s.scrubber.bytesLeft()
 	for _, l := range s.logs.unsynced {
 		st.RiskBytes += l.unsynced
 		if l.unsyncedSince != 0 && (st.RiskSince == 0 || l.unsyncedSince < st.RiskSince) {
@@ -92,4 +92,4 @@ func (s *Store) Full() bool { return s.full }
 
 // Relieve evicts cached frames, oldest first, and flushes some others so that they can be evicted
 // next. It is called when memory for batches runs out, which can happen within the cache budget.
-func (s *Store) Relieve() { s.tails.evict(relieveBytes) }
+func (s *Store) Relieve() { s.tails.evict(evictBatchBytes) }

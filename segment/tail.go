@@ -90,10 +90,10 @@ func (s *tails) closeChunk(c *chunk) {
 		s.cache.chargeTail(l, -min(int64(end-c.start), l.tail.charged))
 		s.cache.add(c, int64(end-c.start))
 	}
-	if s.cache.burst.takes(s.environment, l) {
+	if s.cache.burst.admits(s.environment, l) {
 		s.cache.burst.add(c)
 	}
-	s.bound()
+	s.enforceBudget()
 }
 
 // freeChunk releases a chunk's memory.
@@ -132,9 +132,9 @@ func (s *tails) release(l *Log) {
 	s.cache.chargeTail(l, -l.tail.charged)
 }
 
-// cut discards the frames in memory at and after an index, and takes back from the writer any
+// truncate discards the frames in memory at and after an index, and takes back from the writer any
 // chunks that are not durable in the segment.
-func (s *tails) cut(l *Log, next core.Index) {
+func (s *tails) truncate(l *Log, next core.Index) {
 	for l.chunks.len() > 0 && l.chunks.last().firstIndex >= next {
 		c := l.chunks.last()
 		if l.issued == l.chunks.len() {
@@ -151,7 +151,7 @@ func (s *tails) cut(l *Log, next core.Index) {
 		c := l.chunks.at(i)
 		if c.lastIndex >= next {
 			used := c.used
-			if c.cut(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
+			if c.truncate(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
 				c.relocate() // a link may still be sending the bytes that become padding
 			}
 		}
@@ -170,8 +170,8 @@ func (s *tails) cut(l *Log, next core.Index) {
 	s.release(l)
 }
 
-// forget releases an idle log's tail and resets its slab size to the minimum.
-func (s *tails) forget(l *Log) {
+// reset releases an idle log's tail and resets its slab size to the minimum.
+func (s *tails) reset(l *Log) {
 	s.release(l)
 	l.tail.size = tailBytesMin
 }

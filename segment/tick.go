@@ -6,33 +6,33 @@ const (
 	// tickFlushesMax limits how many idle logs one Tick flushes to their segments.
 	tickFlushesMax = 8
 
-	// After calmNanos without activity, only age-based work remains. Tick then visits one log per
-	// calmLookNanos, however often pings wake the shard, but at least calmLogsMin per call.
-	calmNanos     = 2e9
-	calmLookNanos = 1e9 / tickLogsMax
-	calmLogsMin   = 4
+	// After quietNanos without activity, only age-based work remains. Tick then visits one log per
+	// quietVisitNanos, however often pings wake the shard, but at least quietLogsMin per call.
+	quietNanos      = 2e9
+	quietVisitNanos = 1e9 / tickLogsMax
+	quietLogsMin    = 4
 )
 
 // Tick runs the time-based work: flush.ms, segment rolls, state files, retention, idle partitions
 // and the free space check. now is the monotonic clock; the wall clock is read from Ports.Clock.
 func (s *Store) Tick(now int64) {
-	looks := tickLogsMax
-	if now-s.logs.usedAt >= calmNanos && !s.full {
-		looks = int(min(max((now-s.mono)/calmLookNanos, calmLogsMin), tickLogsMax))
+	visits := tickLogsMax
+	if now-s.logs.usedAt >= quietNanos && !s.full {
+		visits = int(min(max((now-s.mono)/quietVisitNanos, quietLogsMin), tickLogsMax))
 	}
 	s.mono = now
-	s.clock.watch(s.ports.Clock.Now(), now)
-	s.tails.cache.burst.recent.forget(s.environment)
+	s.clock.observe(s.ports.Clock.Now(), now)
+	s.tails.cache.burst.recent.decay(s.environment)
 	s.jobs.submitWaiting()
-	removals := s.removals.again
-	s.removals.again = nil
+	removals := s.removals.retries
+	s.removals.retries = nil
 	for _, g := range removals {
-		s.removals.unused(g)
+		s.removals.removeIfUnused(g)
 	}
-	s.tickRisk()
-	s.space.watch()
+	s.tickUnsynced()
+	s.space.poll()
 	flushes := 0
-	for n := min(len(s.logs.active), looks); n > 0; n-- {
+	for n := min(len(s.logs.active), visits); n > 0; n-- {
 		if s.activeNext >= len(s.logs.active) {
 			s.activeNext = 0
 		}
@@ -50,8 +50,8 @@ func (s *Store) Tick(now int64) {
 		}
 		s.activeNext++
 	}
-	s.extents.submit()
-	s.compactor.tick(looks)
+	s.preallocator.submit()
+	s.compactor.tick(visits)
 	s.scrubber.tick()
 }
 
@@ -59,17 +59,17 @@ func (s *Store) Tick(now int64) {
 // no incremental work is running. Only age-based work remains, at a scale of seconds or more.
 func (s *Store) Quiet() bool {
 	c := &s.scrubber
-	scrubbing := c.running || c.current != nil || len(c.asked) > 0 || c.passBegan != 0
+	scrubbing := c.running || c.current != nil || len(c.requested) > 0 || c.passStart != 0
 	waiting := len(s.logs.unsynced) + len(s.logs.kicked) + len(s.logs.failed) +
-		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.ended) +
-		len(s.removals.again) + len(s.dropping) + len(s.installing) + len(s.extents.gathered)
+		len(s.jobs.waiting) + len(s.jobs.failed) + len(s.logs.checkpoints) + len(s.reads.finished) +
+		len(s.removals.retries) + len(s.dropping) + len(s.installing) + len(s.preallocator.queued)
 	return waiting == 0 && !scrubbing && !s.compactor.running && !s.compactor.waiting && !s.full &&
 		!s.stopping
 }
 
-// tickRisk requests an fsync for logs whose flush interval has passed, and removes fully durable
-// logs from the unsynced list.
-func (s *Store) tickRisk() {
+// tickUnsynced requests an fsync for logs whose flush interval has passed, and removes fully
+// durable logs from the unsynced list.
+func (s *Store) tickUnsynced() {
 	kept := s.logs.unsynced[:0]
 	for _, l := range s.logs.unsynced {
 		if l.pending.count == 0 || l.state == logDropped {
@@ -103,7 +103,7 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	}
 	if s.mono >= l.retention.at {
 		l.retention.at = s.mono + s.options.RetainNanos
-		s.retain(l)
+		s.applyRetention(l)
 	}
 	if !l.retention.swept {
 		s.sweep(l)
@@ -123,18 +123,19 @@ func (s *Store) tickLog(l *Log, flushes *int) bool {
 	if !idle || l.pending.count > 0 {
 		return false
 	}
-	if l.issued < l.chunks.len() || l.lastIssued() > l.sealed.Index {
+	if l.issued < l.chunks.len() || l.lastIssuedIndex() > l.sealed.Index {
 		if *flushes < tickFlushesMax && !s.full {
 			*flushes++
 			s.logs.requestFlush(l, l.index)
 		}
 		return false
 	}
-	return s.rest(l)
+	return s.releaseIdle(l)
 }
 
-// rest releases an idle log's memory and files, and reports whether it can leave the active list.
-func (s *Store) rest(l *Log) bool {
+// releaseIdle releases an idle log's memory and files, and reports whether it can leave the active
+// list.
+func (s *Store) releaseIdle(l *Log) bool {
 	if l.writing.writer != nil || l.states.busy || len(l.trims) > 0 {
 		return false
 	}
@@ -146,9 +147,9 @@ func (s *Store) rest(l *Log) bool {
 	if r := l.replica; r != nil && r.applied == l.index {
 		r.unapplied = unappliedFrames{}
 	}
-	s.tails.forget(l)
+	s.tails.reset(l)
 	held := false
-	if g := l.active(); g != nil && !s.extents.giveBack(g) {
+	if g := l.active(); g != nil && !s.preallocator.release(g) {
 		held = true
 	}
 	for _, g := range l.segments {

@@ -29,7 +29,7 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 // journal's reserve. In a replicated log the start moves when the frame is applied, and a leader
 // cannot move it until its epoch's first entry is applied.
 func (s *Store) MoveStart(l *Log, start core.Offset) error {
-	if r := l.replica; r != nil && !l.follows && r.applied < r.first {
+	if r := l.replica; r != nil && !l.following && r.applied < r.epochStart {
 		return ErrStoreBusy
 	}
 	var payload [format.ControlLogStartBytes]byte
@@ -43,16 +43,16 @@ func (s *Store) MoveStart(l *Log, start core.Offset) error {
 	return nil
 }
 
-// retain applies the log's age and size limits.
-func (s *Store) retain(l *Log) {
+// applyRetention applies the log's age and size limits.
+func (s *Store) applyRetention(l *Log) {
 	if l.openNeeded && l.index == 0 {
 		return
 	}
-	s.retention.ageSegment(l)
-	if len(l.trims) == 0 && !l.follows {
+	s.retention.rollByAge(l)
+	if len(l.trims) == 0 && !l.following {
 		start := l.start
 		if !l.options.Compact || l.options.AlsoDelete {
-			start = s.retention.upTo(l)
+			start = s.retention.targetStart(l)
 		}
 		if start > l.start && s.ports.Replicas.Retain(s, l, start) != nil {
 			return
@@ -89,30 +89,30 @@ func (s *Store) rollForCompaction(l *Log) {
 func (s *Store) sweep(l *Log) {
 	l.retention.swept = true
 	s.retention.removeTrimmed(l)
-	s.endTrimmed(l)
+	s.rollTrimmed(l)
 }
 
-// endTrimmed rolls the active segment when most of its records are before the log start, so that
+// rollTrimmed rolls the active segment when most of its records are before the log start, so that
 // its file can be removed. Pending frames start the next segment. If there are none, the log start
 // frame is repeated for that purpose.
-func (s *Store) endTrimmed(l *Log) {
+func (s *Store) rollTrimmed(l *Log) {
 	g := l.active()
 	if g == nil || g.ended {
 		return
 	}
-	records, gone := int64(g.next-g.header.BaseOffset),
+	records, trimmed := int64(g.next-g.header.BaseOffset),
 		int64(min(l.start, g.next)-g.header.BaseOffset)
-	if records == 0 || gone < records && (2*gone < records || g.bytes() < endTrimmedBytesMin) {
+	if records == 0 || trimmed < records && (2*trimmed < records || g.bytes() < rollTrimmedBytesMin) {
 		return
 	}
 	busy := l.openNeeded || l.opening != 0 || len(l.trims) > 0 || l.writing.writer != nil ||
-		g.returning
-	if busy || s.full && !s.extents.giveBack(g) {
+		g.releasingExtent
+	if busy || s.full && !s.preallocator.release(g) {
 		// On a full disk, the next segment needs the space that this one has preallocated.
 		l.retention.swept = false
 		return
 	}
-	if l.issued == l.chunks.len() && !l.follows {
+	if l.issued == l.chunks.len() && !l.following {
 		if s.ports.Replicas.Retain(s, l, l.start) != nil {
 			return
 		}

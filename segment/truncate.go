@@ -22,11 +22,11 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	if next > l.index {
 		return true
 	}
-	if next <= l.replica.applied || s.takesFrames(l) != nil {
+	if next <= l.replica.applied || s.checkWritable(l) != nil {
 		return false
 	}
 	last, end := l.replica.lastBefore(next)
-	if !s.settled(l, last+1) {
+	if !s.quiesce(l, last+1) {
 		return false
 	}
 	if last+1 < next { // corrupt entries just before next go too, and may have been acked
@@ -34,28 +34,28 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	}
 	s.Resign(l)
 	l.durableIndex, l.durable = last, end
-	l.damaged = slices.DeleteFunc(l.damaged, func(d DamageRange) bool {
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
 		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end
 	})
-	for i := range l.damaged {
-		l.damaged[i].Next = min(l.damaged[i].Next, end)
+	for i := range l.corruptRanges {
+		l.corruptRanges[i].Next = min(l.corruptRanges[i].Next, end)
 	}
 	s.states.cancel(l)
 	var done func()
 	if g := l.active(); g != nil && g.lastIndex >= next {
-		done = s.cutSegments(l)
+		done = s.truncateSegments(l)
 	}
-	s.cutToDurable(l)
+	s.truncateToDurable(l)
 	l.generation, l.generationStart = l.generation+1, next
 	s.logs.checkpointFirst(l, done)
 	s.logs.activate(l)
 	return true
 }
 
-// settled reports whether the whole log is durable and its segments from an index on are unused. It
+// quiesce reports whether the whole log is durable and its segments from an index on are unused. It
 // requests any missing fsyncs.
-func (s *Store) settled(l *Log, next core.Index) bool {
-	if l.pending.count > 0 || l.lastIssued() > l.sealed.Index {
+func (s *Store) quiesce(l *Log, next core.Index) bool {
+	if l.pending.count > 0 || l.lastIssuedIndex() > l.sealed.Index {
 		s.logs.requestSyncAll(l)
 		s.logs.kick(l)
 		return false
@@ -67,14 +67,14 @@ func (s *Store) settled(l *Log, next core.Index) bool {
 		if g.lastIndex+1 < next {
 			return false
 		}
-		s.scrubber.leave(g)
+		s.scrubber.detach(g)
 		return g.inUse()
 	})
 }
 
-// cutSegments ends a log's segments at its durable point. It returns a function, possibly nil, to
-// call once the truncation is durable in the journal.
-func (s *Store) cutSegments(l *Log) func() {
+// truncateSegments ends a log's segments at its durable point. It returns a function, possibly nil,
+// to call once the truncation is durable in the journal.
+func (s *Store) truncateSegments(l *Log) func() {
 	for l.chunks.len() > 0 { // the segments have every frame that remains
 		s.tails.freeChunk(l.chunks.popFirst())
 	}
@@ -84,11 +84,11 @@ func (s *Store) cutSegments(l *Log) func() {
 		gone = append(gone, g)
 		l.segments = l.segments[:len(l.segments)-1]
 	}
-	j := &segmentsCut{store: s, log: l, next: l.durableIndex + 1, offset: l.durable, gone: gone}
+	j := &truncateJob{store: s, log: l, next: l.durableIndex + 1, offset: l.durable, removed: gone}
 	if g := l.active(); g != nil {
 		g.lastIndex, g.next = min(g.lastIndex, l.durableIndex), min(g.next, l.durable)
-		g.index, g.indexFrom, g.learned = nil, 0, false
-		s.trails.forget(g)
+		g.index, g.indexFrom, g.statsKnown = nil, 0, false
+		s.positions.invalidate(g)
 		l.sealed, l.writing.rollWanted = g.end(), true
 		j.index = g.stem() + format.IndexExtension
 	}
@@ -99,22 +99,22 @@ func (s *Store) cutSegments(l *Log) func() {
 	return func() { s.jobs.submit(j) }
 }
 
-// segmentsCut is the job that removes the segments that start at or after an index. It lists the
+// truncateJob is the job that removes the segments that start at or after an index. It lists the
 // directory, because a file left by an earlier failed removal would overlap the next segment.
-type segmentsCut struct {
-	store  *Store
-	log    *Log
-	next   core.Index
-	offset core.Offset
-	gone   []*segment // the removed segments that the log knew of
-	index  string     // index file of the last remaining segment, or ""
-	err    error
+type truncateJob struct {
+	store   *Store
+	log     *Log
+	next    core.Index
+	offset  core.Offset
+	removed []*segment // the removed segments that the log knew of
+	index   string     // index file of the last remaining segment, or ""
+	err     error
 }
 
 // Run removes the files and fsyncs the directory.
-func (j *segmentsCut) Run() { j.err = j.remove(j.store.ports.FS, j.log.id.dir()) }
+func (j *truncateJob) Run() { j.err = j.remove(j.store.ports.FS, j.log.id.dir()) }
 
-func (j *segmentsCut) remove(files core.FS, dir string) error {
+func (j *truncateJob) remove(files core.FS, dir string) error {
 	entries, err := files.List(dir)
 	if err != nil {
 		return err
@@ -125,17 +125,17 @@ func (j *segmentsCut) remove(files core.FS, dir string) error {
 			continue
 		}
 		name := path.Join(dir, e.Name)
-		goes := base > j.offset ||
-			slices.ContainsFunc(j.gone, func(g *segment) bool { return g.path == name })
-		if !goes {
+		remove := base > j.offset ||
+			slices.ContainsFunc(j.removed, func(g *segment) bool { return g.path == name })
+		if !remove {
 			h, err := format.ReadFileHeader(files, name)
 			if err != nil && !errors.Is(err, format.ErrFileHeader) &&
 				!errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
-			goes = h.BaseIndex >= j.next
+			remove = h.BaseIndex >= j.next
 		}
-		if goes {
+		if remove {
 			if err := format.RemoveIfThere(files, name); err != nil {
 				return err
 			}
@@ -150,7 +150,7 @@ func (j *segmentsCut) remove(files core.FS, dir string) error {
 }
 
 // Done unpauses the log, or retries the job after an error.
-func (j *segmentsCut) Done() {
+func (j *truncateJob) Done() {
 	s, l := j.store, j.log
 	if j.err != nil && l.state != logDropped {
 		s.log.Warn("cannot remove truncated segments; will retry", "log",
@@ -158,8 +158,8 @@ func (j *segmentsCut) Done() {
 		s.jobs.retry(j)
 		return
 	}
-	for _, g := range j.gone {
-		s.removals.segment(g) // releases its descriptor and index
+	for _, g := range j.removed {
+		s.removals.removeSegment(g) // releases its descriptor and index
 	}
 	l.replica.paused = false
 }

@@ -3,11 +3,11 @@ package segment
 // Verify schedules a scrub of a log's sealed data ahead of the regular passes, under the same rate
 // limit. It does nothing if such a scrub is already pending.
 func (s *Store) Verify(l *Log) {
-	if l.scrub.asked || l.state == logDropped || s.stopping {
+	if l.scrub.requested || l.state == logDropped || s.stopping {
 		return
 	}
-	l.scrub.asked = true
-	s.scrubber.asked = append(s.scrubber.asked, l.id.Partition)
+	l.scrub.requested = true
+	s.scrubber.requested = append(s.scrubber.requested, l.id.Partition)
 }
 
 // Verification describes the scrubbing progress of a log.
@@ -22,6 +22,6 @@ type Verification struct {
 
 // Verification returns the log's scrubbing progress.
 func (s *Store) Verification(l *Log) Verification {
-	return Verification{Since: max(l.scrub.at, s.scrubber.endedBegan), Asked: l.scrub.asked,
+	return Verification{Since: max(l.scrub.at, s.scrubber.lastPassStart), Asked: l.scrub.requested,
 		SealedBytes: l.sealedBytes()}
 }

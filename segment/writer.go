@@ -15,9 +15,9 @@ const (
 	writerChunksMax = 8
 	// writerBytesMax limits the size of a chain, although a single chunk may exceed it.
 	writerBytesMax = 8 << 20
-	// spreadBytes is how much data with durability batch triggers an early fsync. An fsync flushes
-	// the device's cache for all files, and stalls writes for as long as that takes.
-	spreadBytes = 2 << 20
+	// earlySyncBytes is how much data with durability batch triggers an early fsync. An fsync
+	// flushes the device's cache for all files, and stalls writes for as long as that takes.
+	earlySyncBytes = 2 << 20
 	// filesRetryNanos is how long a log waits before retrying when file descriptors have run out.
 	filesRetryNanos = 20e6
 )
@@ -25,18 +25,18 @@ const (
 // writers writes the logs' buffered chunks to their segments.
 type writers struct {
 	*environment
-	logs      *logLists
-	tails     *tails
-	files     *files
-	trails    *trails
-	removals  *removals
-	extents   *extentReturn
-	saves     *segmentSaves
-	snapshots *snapshots
-	pool      []*writer
-	pacer     pacer
-	writtenAt int64 // monotonic time of the last successful chain
-	unsynced  int64 // bytes written with durability batch since the last fsync of any segment
+	logs         *logLists
+	tails        *tails
+	files        *fileCache
+	positions    *positionCache
+	removals     *removals
+	preallocator *preallocator
+	finalizer    *finalizer
+	snapshots    *snapshots
+	pool         []*writer
+	pacer        pacer
+	writtenAt    int64 // monotonic time of the last successful chain
+	unsynced     int64 // bytes written with durability batch since the last fsync of any segment
 }
 
 type writerStep uint8
@@ -44,8 +44,8 @@ type writerStep uint8
 const (
 	writerIdle writerStep = iota
 	writerOpening
-	writerCreating // directory and file
-	writerHeading  // header, extent, syncs
+	writerCreating     // directory and file
+	writerInitializing // header, extent, syncs
 	writerWriting
 )
 
@@ -64,7 +64,7 @@ type writer struct {
 	waiting int // operations not yet completed
 	failed  *core.DiskOp
 	header  *core.Slab
-	held    bool // the chain did not fit in the disk queue
+	stalled bool // the chain did not fit in the disk queue
 
 	before    format.SealedPoint // where the segment ended before the chain
 	allocated int64              // end of the preallocated space after the chain completes
@@ -87,8 +87,8 @@ func (s *writers) start() {
 	s.logs.kicked = s.logs.kicked[:n]
 }
 
-// writable returns how many unissued chunks may go to the segment in the next chain.
-func (l *Log) writable() int {
+// writableChunks returns how many unissued chunks may go to the segment in the next chain.
+func (l *Log) writableChunks() int {
 	n := min(l.chunks.len()-l.issued, writerChunksMax)
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
@@ -103,15 +103,15 @@ func (l *Log) writable() int {
 func (s *writers) startOne(l *Log) {
 	if l.writing.writer != nil && l.writing.writer.step != writerIdle || l.state != logServing ||
 		l.writing.retryAt > s.mono {
-		if l.writing.writer != nil && l.writing.writer.held {
+		if l.writing.writer != nil && l.writing.writer.stalled {
 			s.submitChain(l.writing.writer)
 		}
 		return
 	}
-	if g := l.active(); g != nil && g.returning {
+	if g := l.active(); g != nil && g.releasingExtent {
 		return // kicked again once the space is released
 	}
-	n := l.writable()
+	n := l.writableChunks()
 	wanted := false
 	if n > 0 {
 		first := l.chunks.at(l.issued)
@@ -124,11 +124,11 @@ func (s *writers) startOne(l *Log) {
 	g := l.active()
 	syncOnly := !wanted && l.writing.syncIndex > l.sealed.Index && l.issued > 0 && g != nil &&
 		!g.empty() &&
-		l.lastIssued() > l.sealed.Index
-	if !wanted && !syncOnly || l.mayWait(s.options.FlushBytes) && !s.pacer.admit(l) {
+		l.lastIssuedIndex() > l.sealed.Index
+	if !wanted && !syncOnly || l.canDelayWrite(s.options.FlushBytes) && !s.pacer.admit(l) {
 		return
 	}
-	w := s.take(l)
+	w := s.acquire(l)
 	if syncOnly {
 		w.segment = g
 		w.sync = true
@@ -144,13 +144,13 @@ func (s *writers) startOne(l *Log) {
 		g = nil
 	} else if g != nil && (l.writing.rollWanted && !g.empty() ||
 		!g.empty() && g.position+int64(first.bytes()) > l.options.SegmentBytes) {
-		if l.lastIssued() > l.sealed.Index {
+		if l.lastIssuedIndex() > l.sealed.Index {
 			// The segment must be durable before the next one is created.
 			w.segment, w.sync, w.chunks = g, true, w.chunks[:0]
 			s.openSegment(w)
 			return
 		}
-		s.saves.ended(l, g)
+		s.finalizer.finalize(l, g)
 		g = nil
 	}
 	if g == nil {
@@ -161,7 +161,7 @@ func (s *writers) startOne(l *Log) {
 	s.openSegment(w)
 }
 
-func (s *writers) take(l *Log) *writer {
+func (s *writers) acquire(l *Log) *writer {
 	if l.writing.writer == nil {
 		if n := len(s.pool); n > 0 {
 			l.writing.writer = s.pool[n-1]
@@ -172,13 +172,13 @@ func (s *writers) take(l *Log) *writer {
 		l.writing.writer.log = l
 	}
 	w := l.writing.writer
-	w.sync, w.failed, w.n, w.waiting, w.held = false, nil, 0, 0, false
+	w.sync, w.failed, w.n, w.waiting, w.stalled = false, nil, 0, 0, false
 	w.chunks = w.chunks[:0]
 	return w
 }
 
-// idle returns the writer to the pool and kicks the log, in case it has more to write.
-func (w *writer) idle() {
+// release returns the writer to the pool and kicks the log, in case it has more to write.
+func (w *writer) release() {
 	l := w.log
 	w.step, w.segment = writerIdle, nil
 	l.writing.writer = nil
@@ -188,20 +188,20 @@ func (w *writer) idle() {
 	w.writers.logs.kick(l)
 }
 
-// busy postpones a write that has not started. If file descriptors have run out it waits briefly,
-// because retrying every turn would fail the same way.
-func (w *writer) busy(err error) {
+// postpone postpones a write that has not started. If file descriptors have run out it waits
+// briefly, because retrying every turn would fail the same way.
+func (w *writer) postpone(err error) {
 	if errors.Is(err, core.ErrDiskFiles) {
 		w.log.writing.retryAt = w.writers.mono + filesRetryNanos
 	}
-	w.idle()
+	w.release()
 }
 
 // createSegment creates the next segment's directories, file, header and first extent. All of them
 // are fsynced before the first frame is written.
 func (s *writers) createSegment(w *writer, first *chunk) {
 	l := w.log
-	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.random())
+	g := s.newSegment(l, l.nextSegment, first.base, first.firstIndex, s.nextSalt())
 	l.nextSegment++
 	w.segment, w.step = g, writerCreating
 	w.n = 0
@@ -214,7 +214,7 @@ func (s *writers) createSegment(w *writer, first *chunk) {
 	s.submitChain(w)
 }
 
-func (s *writers) headSegment(w *writer) {
+func (s *writers) initSegment(w *writer) {
 	g := w.segment
 	if w.header == nil {
 		if w.header = s.ports.Slabs.Get(format.FileHeaderBytes); w.header == nil {
@@ -223,7 +223,7 @@ func (s *writers) headSegment(w *writer) {
 		}
 	}
 	g.header.Put(w.header.Bytes)
-	w.step, w.n = writerHeading, 0
+	w.step, w.n = writerInitializing, 0
 	g.allocated = min(core.SegmentExtentIdleBytes, format.AlignUp(w.log.options.SegmentBytes))
 	if s.full { // this segment is created only so that the previous one can be removed
 		g.allocated = format.FileHeaderBytes
@@ -248,11 +248,11 @@ func (w *writer) fileReady(_ *segment, err error) {
 	s := w.writers
 	if err != nil {
 		if errors.Is(err, ErrStoreBusy) {
-			w.busy(err)
+			w.postpone(err)
 			return
 		}
 		s.logs.fail(w.log, err)
-		w.idle()
+		w.release()
 		return
 	}
 	s.writeChunks(w)
@@ -270,7 +270,7 @@ func (s *writers) writeChunks(w *writer) {
 		return
 	}
 	total := int64(0)
-	n := l.writable()
+	n := l.writableChunks()
 	for i := 0; i < n; i++ {
 		c := l.chunks.at(l.issued + i)
 		if c.state == chunkOpen {
@@ -288,14 +288,14 @@ func (s *writers) writeChunks(w *writer) {
 	}
 	if len(w.chunks) == 0 {
 		s.files.release(g)
-		w.idle()
+		w.release()
 		return
 	}
 	w.before, w.allocated = g.end(), g.allocated
 	if end := g.position + total; end > g.allocated {
-		length := format.AlignUp(end-g.allocated) + s.extents.growth(g)
-		if most := format.AlignUp(l.options.SegmentBytes); g.allocated+length > most {
-			length = max(most, format.AlignUp(end)) - g.allocated
+		length := format.AlignUp(end-g.allocated) + s.preallocator.nextExtentBytes(g)
+		if limit := format.AlignUp(l.options.SegmentBytes); g.allocated+length > limit {
+			length = max(limit, format.AlignUp(end)) - g.allocated
 		}
 		w.add(core.DiskOp{Kind: core.DiskAllocate, File: g.file, Offset: g.allocated,
 			Length: length})
@@ -317,7 +317,7 @@ func (s *writers) writeChunks(w *writer) {
 		l.dirtyBytes -= int64(c.bytes())
 		s.tails.cache.burst.issue(c)
 		l.issued++
-		l.takeAlong(c)
+		l.bypassJournal(c)
 		w.sync = w.sync || c.level == core.DurabilitySync && c.bypass
 		if c.level == core.DurabilityBatch {
 			s.unsynced += int64(c.bytes())
@@ -326,24 +326,25 @@ func (s *writers) writeChunks(w *writer) {
 		s.stats.SegmentBytes += uint64(c.bytes())
 	}
 	// Attach any requested fsync to this chain, because the writes may never pause.
-	asked := l.writing.syncIndex > l.sealed.Index && !s.syncsLater(l)
-	if w.sync || asked || s.unsynced >= spreadBytes {
+	asked := l.writing.syncIndex > l.sealed.Index && !s.defersSync(l)
+	if w.sync || asked || s.unsynced >= earlySyncBytes {
 		w.sync, s.unsynced = true, 0
 		w.add(core.DiskOp{Kind: core.DiskSync, File: g.file})
 	}
 	s.submitChain(w)
 }
 
-// syncsLater reports whether a log in a burst defers its fsync to one of the chains that must
+// defersSync reports whether a log in a burst defers its fsync to one of the chains that must
 // follow. The cache requests fsyncs constantly during a burst, and they would take most of the
 // disk's time.
-func (s *writers) syncsLater(l *Log) bool {
+func (s *writers) defersSync(l *Log) bool {
 	share := s.options.CacheBytes / 4 / int64(max(len(s.logs.unsynced), 1))
-	return s.behind(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)
+	return s.diskLagging(l) && s.unsyncedBytes(l) < min(l.options.FlushBytes, share)
 }
 
-// takeAlong marks frames that go to the segment before reaching the journal, so that they skip it.
-func (l *Log) takeAlong(c *chunk) {
+// bypassJournal marks frames that go to the segment before reaching the journal, so that they skip
+// it.
+func (l *Log) bypassJournal(c *chunk) {
 	if c.lastIndex <= l.placed {
 		return
 	}
@@ -368,8 +369,8 @@ func (w *writer) add(op core.DiskOp) {
 
 func (s *writers) submitChain(w *writer) {
 	w.waiting = w.n
-	w.held = !s.ports.Disk.Submit(&w.ops[0])
-	if w.held {
+	w.stalled = !s.ports.Disk.Submit(&w.ops[0])
+	if w.stalled {
 		s.logs.kick(w.log)
 	}
 }
@@ -391,12 +392,12 @@ func (w *writer) Complete(op *core.DiskOp) {
 	switch w.step {
 	case writerCreating:
 		s.files.created(g, w.ops[w.n-1].File)
-		s.headSegment(w)
-	case writerHeading:
+		s.initSegment(w)
+	case writerInitializing:
 		w.header.Release()
 		w.header = nil
 		l.segments = append(l.segments, g)
-		l.writing.rollWanted, l.writing.makeFailed = false, false
+		l.writing.rollWanted, l.writing.createFailed = false, false
 		s.writeChunks(w)
 	case writerWriting:
 		s.chainWritten(w)
@@ -431,21 +432,22 @@ func (s *writers) chainWritten(w *writer) {
 		}
 		l.sealed = g.end()
 		// Do this before notifying the owner, whose appends may evict these chunks.
-		s.snapshots.sealedMoved(l)
+		s.snapshots.writeIfSealed(l)
 	}
 	s.files.release(g)
-	w.idle()
+	w.release()
 	s.logs.advance(l)
 }
 
-// growthFailed keeps a log from retrying the same preallocation forever. At the file size limit
-// (RLIMIT_FSIZE), the log stops preallocating beyond what it writes, and rolls the segment if even
-// that does not fit. A full disk changes nothing: it is temporary, and a new file would not help.
-func (s *writers) growthFailed(l *Log, failed *core.DiskOp, needed int64) {
+// preallocationFailed keeps a log from retrying the same preallocation forever. At the file size
+// limit (RLIMIT_FSIZE), the log stops preallocating beyond what it writes, and rolls the segment if
+// even that does not fit. A full disk changes nothing: it is temporary, and a new file would not
+// help.
+func (s *writers) preallocationFailed(l *Log, failed *core.DiskOp, needed int64) {
 	switch {
 	case errors.Is(failed.Err, core.ErrDiskFull):
 	case errors.Is(failed.Err, syscall.EFBIG) && failed.Offset+failed.Length > needed:
-		l.writing.extentLeast = true
+		l.writing.minimalExtent = true
 	default:
 		l.writing.rollWanted = true
 	}
@@ -460,31 +462,31 @@ func (s *writers) chainFailed(w *writer) {
 		w.header = nil
 	}
 	if w.step == writerCreating && errors.Is(err, core.ErrDiskFiles) {
-		s.files.press()
-		w.busy(err) // no file was made
+		s.files.shrinkLimit()
+		w.postpone(err) // no file was made
 		return
 	}
 	s.stats.Failures++
 	switch w.step {
-	case writerCreating, writerHeading:
-		l.writing.makeFailed = true
+	case writerCreating, writerInitializing:
+		l.writing.createFailed = true
 		if g.file != 0 {
 			g.removing = true
 			s.files.release(g)
 		}
-		s.removals.file(g.path) // its number is never used again
+		s.removals.removeFile(g.path) // its number is never used again
 		s.logs.fail(l, err)
 	case writerWriting:
 		s.files.release(g)
 		if failed.Kind == core.DiskAllocate {
 			// Nothing in the chain was written, so the segment is unchanged except for its index,
 			// which is rebuilt on demand.
-			s.growthFailed(l, failed, format.AlignUp(g.position))
+			s.preallocationFailed(l, failed, format.AlignUp(g.position))
 			g.position, g.lastIndex, g.next = w.before.Position, w.before.Index, w.before.NextOffset
 			g.index, g.indexFrom = nil, 0
-			s.trails.forget(g)
+			s.positions.invalidate(g)
 		}
 		s.logs.fail(l, err)
 	}
-	w.idle()
+	w.release()
 }

@@ -67,16 +67,16 @@ type outputWriter struct {
 	marked  int // position of the last mark in buf
 	written int64
 
-	empty   format.FrameHeader // merged run of frames with no records left
-	gathers bool
+	empty    format.FrameHeader // merged run of frames with no records left
+	hasEmpty bool
 }
 
 // rewrite merges a group of segments into one output.
-func (c *Pass) rewrite(group []Segment, place core.SegmentNumber,
+func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 	clean func() format.CleanPoints) (err error) {
 	first, last := &group[0], &group[len(group)-1]
 	o := &Output{Dir: c.Dir, Header: first.Header, Replaces: group}
-	o.Header.Segment = c.NumberNext + place
+	o.Header.Segment = c.NumberNext + position
 	o.Header.Salt = mixSalt(c.Salt, uint64(o.Header.Segment))
 	o.Header.ReplacesNext = last.End.Index + 1
 	c.Outputs = append(c.Outputs, o)
@@ -104,7 +104,7 @@ func (c *Pass) rewrite(group []Segment, place core.SegmentNumber,
 		return fmt.Errorf("compaction: cannot write %s: %w", o.Path(), err)
 	}
 	c.Stats.BytesWritten += w.written
-	return c.prove(f, o, w.at, last.End)
+	return c.verify(f, o, w.at, last.End)
 }
 
 // mixSalt spreads one random number over several files; the constants are splitmix64's.
@@ -129,50 +129,50 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 		// An output must reach the last index that it replaces.
 		last := *h
 		last.Kind = format.FrameData
-		return w.gather(&last)
+		return w.mergeEmpty(&last)
 	}
 	if h.Kind != format.FrameData {
-		return w.frame(h, payload)
+		return w.writeFrame(h, payload)
 	}
-	thin, err := c.thin(payload)
+	filtered, err := c.filterPayload(payload)
 	if err != nil {
 		return err
 	}
-	if len(thin) == 0 {
-		return w.gather(h)
+	if len(filtered) == 0 {
+		return w.mergeEmpty(h)
 	}
 	head := *h
-	head.Bytes, head.PayloadCRC = uint32(len(thin)), proto.CRC(thin)
-	return w.frame(&head, thin)
+	head.Bytes, head.PayloadCRC = uint32(len(filtered)), proto.CRC(filtered)
+	return w.writeFrame(&head, filtered)
 }
 
-// gather merges a frame without records into the frame that also represents its neighbors.
-func (w *outputWriter) gather(h *format.FrameHeader) error {
-	if e := &w.empty; w.gathers && e.Term == h.Term && e.Generation == h.Generation &&
+// mergeEmpty merges a frame without records into the frame that also represents its neighbors.
+func (w *outputWriter) mergeEmpty(h *format.FrameHeader) error {
+	if e := &w.empty; w.hasEmpty && e.Term == h.Term && e.Generation == h.Generation &&
 		e.Next() == h.BaseOffset &&
 		uint64(e.Span)+uint64(h.Span) <= math.MaxUint32 {
 		e.Index, e.Span, e.AppendTime = h.Index, e.Span+h.Span, max(e.AppendTime, h.AppendTime)
 		return nil
 	}
-	if err := w.release(); err != nil {
+	if err := w.flushEmpty(); err != nil {
 		return err
 	}
-	w.empty, w.gathers = *h, true
+	w.empty, w.hasEmpty = *h, true
 	w.empty.Bytes, w.empty.PayloadCRC = 0, proto.CRC(nil)
 	return nil
 }
 
-// release writes the gathered frame.
-func (w *outputWriter) release() error {
-	if !w.gathers {
+// flushEmpty writes the gathered frame.
+func (w *outputWriter) flushEmpty() error {
+	if !w.hasEmpty {
 		return nil
 	}
-	w.gathers = false
+	w.hasEmpty = false
 	return w.put(&w.empty, nil)
 }
 
-func (w *outputWriter) frame(h *format.FrameHeader, payload []byte) error {
-	if err := w.release(); err != nil {
+func (w *outputWriter) writeFrame(h *format.FrameHeader, payload []byte) error {
+	if err := w.flushEmpty(); err != nil {
 		return err
 	}
 	return w.put(h, payload)
@@ -214,7 +214,7 @@ func (w *outputWriter) flush() error {
 // finish makes the output durable. It writes the header last, so that the clean point's time is not
 // earlier than the work it records.
 func (w *outputWriter) finish(clean format.CleanPoints) error {
-	if err := w.release(); err != nil {
+	if err := w.flushEmpty(); err != nil {
 		return err
 	}
 	if err := w.flush(); err != nil {
@@ -229,9 +229,9 @@ func (w *outputWriter) finish(clean format.CleanPoints) error {
 	return w.file.Sync()
 }
 
-// prove reads an output back to verify that it is intact and covers exactly the range it replaces.
+// verify reads an output back to verify that it is intact and covers exactly the range it replaces.
 // It also builds the output's index.
-func (c *Pass) prove(f core.File, o *Output, size int64,
+func (c *Pass) verify(f core.File, o *Output, size int64,
 	end format.SealedPoint) error {
 	if err := c.scanner.Open(f, size, &o.Header); err != nil {
 		return fmt.Errorf("compaction: cannot read back %s: %w", o.Path(), err)

@@ -119,8 +119,8 @@ var (
 	ErrStopped = errors.New("compaction: stopped")
 	// ErrGrows reports a frame that recompression made larger than a frame may be.
 	ErrGrows = errors.New("compaction: a recompressed frame exceeds the maximum frame size")
-	// errEnough ends a walk early.
-	errEnough = errors.New("enough")
+	// errStopWalk ends a walk early.
+	errStopWalk = errors.New("enough")
 )
 
 // CleanNext returns the offset up to which a log is compacted, according to its segment headers.
@@ -192,7 +192,7 @@ func (c *Pass) run() error {
 	if len(c.Irregular) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)
 	}
-	if err := c.learn(points.Next()); err != nil {
+	if err := c.buildKeyMap(points.Next()); err != nil {
 		return err
 	}
 	groups := c.groups()
@@ -202,7 +202,7 @@ func (c *Pass) run() error {
 		changes := len(group) > 1 || last && advanced || !c.KeepState && group[0].onlyState()
 		if !changes {
 			var err error
-			if changes, err = c.changes(&group[0]); err != nil {
+			if changes, err = c.wouldChange(&group[0]); err != nil {
 				return err
 			}
 		}
@@ -273,7 +273,7 @@ func (c *Pass) inspect(s *Segment) error {
 		return format.EachBatch(payload, func(_ int, b proto.Batch) error {
 			if id := b.ProducerID(); id != proto.ProducerIDNone {
 				c.producers[id] = core.Offset(b.BaseOffset())
-				c.boundProducers()
+				c.limitProducers()
 			}
 			return nil
 		})
@@ -295,9 +295,9 @@ func (c *Pass) inspect(s *Segment) error {
 	return nil
 }
 
-// boundProducers forgets the producers that were last seen longest ago, when
+// limitProducers forgets the producers that were last seen longest ago, when
 // there are twice as many as a partition remembers.
-func (c *Pass) boundProducers() {
+func (c *Pass) limitProducers() {
 	if len(c.producers) < 2*core.ProducersPerPartitionMax {
 		return
 	}
@@ -306,8 +306,8 @@ func (c *Pass) boundProducers() {
 	maps.DeleteFunc(c.producers, func(_ int64, o core.Offset) bool { return o < oldest })
 }
 
-// learn fills the table with as many keys of the dirty part as fit.
-func (c *Pass) learn(clean core.Offset) error {
+// buildKeyMap fills the table with as many keys of the dirty part as fit.
+func (c *Pass) buildKeyMap(clean core.Offset) error {
 	c.keys = newKeyTable(c.MapBytes)
 	start := clean
 	for i := range c.Segments {
@@ -324,18 +324,18 @@ func (c *Pass) learn(clean core.Offset) error {
 				return nil
 			}
 			if c.Young != nil && c.Young(h.AppendTime) {
-				return errEnough
+				return errStopWalk
 			}
 			// A frame that does not fit is left for the next pass. The first frame must fit, or no
 			// pass would ever make progress.
 			first := c.CleanNext <= start
-			if h.Kind == format.FrameData && !c.learnFrame(payload, first) {
-				return errEnough
+			if h.Kind == format.FrameData && !c.addKeys(payload, first) {
+				return errStopWalk
 			}
 			c.CleanNext = h.Next()
 			return nil
 		})
-		if errors.Is(err, errEnough) {
+		if errors.Is(err, errStopWalk) {
 			break
 		}
 		if err != nil {
@@ -346,7 +346,7 @@ func (c *Pass) learn(clean core.Offset) error {
 	return nil
 }
 
-func (c *Pass) learnFrame(payload []byte, grow bool) bool {
+func (c *Pass) addKeys(payload []byte, grow bool) bool {
 	fits := true
 	_ = format.EachBatch(payload, func(_ int, b proto.Batch) error {
 		if c.records.Reset(b, format.RecordBytesMax) != nil {
@@ -387,8 +387,8 @@ func (c *Pass) groups() [][]Segment {
 	return groups
 }
 
-// keep reports whether a record survives compaction.
-func (c *Pass) keep(r *proto.Record) bool {
+// shouldKeep reports whether a record survives compaction.
+func (c *Pass) shouldKeep(r *proto.Record) bool {
 	offset := core.Offset(r.Offset)
 	if offset < c.LogStart {
 		return false
@@ -403,31 +403,31 @@ func (c *Pass) keep(r *proto.Record) bool {
 	return !ok || offset >= newest
 }
 
-// changes reports whether compaction would remove anything from a segment.
-func (c *Pass) changes(s *Segment) (bool, error) {
+// wouldChange reports whether compaction would remove anything from a segment.
+func (c *Pass) wouldChange(s *Segment) (bool, error) {
 	err := c.walk(s, func(h *format.FrameHeader, payload []byte) error {
 		if !c.KeepState && changesState(h) {
-			return errEnough
+			return errStopWalk
 		}
 		if h.Kind != format.FrameData {
 			return nil
 		}
 		return format.EachBatch(payload, func(_ int, b proto.Batch) error {
 			if b.Count() == 0 && !c.lastOfProducer(b) {
-				return errEnough
+				return errStopWalk
 			}
 			if c.records.Reset(b, format.RecordBytesMax) != nil {
 				return nil
 			}
 			for c.records.Next() {
-				if !c.keep(c.records.Record()) {
-					return errEnough
+				if !c.shouldKeep(c.records.Record()) {
+					return errStopWalk
 				}
 			}
 			return nil
 		})
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopWalk) {
 		return true, nil
 	}
 	return false, err
@@ -438,8 +438,8 @@ func (c *Pass) lastOfProducer(b proto.Batch) bool {
 	return ok && last == core.Offset(b.BaseOffset())
 }
 
-// thin builds a data frame's payload without the records that compaction removes.
-func (c *Pass) thin(payload []byte) ([]byte, error) {
+// filterPayload builds a data frame's payload without the records that compaction removes.
+func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 	c.payload = c.payload[:0]
 	err := format.EachBatch(payload, func(_ int, b proto.Batch) error {
 		if c.TrimOnly && core.Offset(b.NextOffset()) > c.LogStart { // keep it unchanged
@@ -447,7 +447,7 @@ func (c *Pass) thin(payload []byte) ([]byte, error) {
 			return nil
 		}
 		before := len(c.payload)
-		out, kept, err := c.filter.Append(c.payload, b, format.RecordBytesMax, c.keep)
+		out, kept, err := c.filter.Append(c.payload, b, format.RecordBytesMax, c.shouldKeep)
 		if err != nil {
 			c.Stats.BatchesUnreadable++
 			c.payload = append(c.payload[:before], b...)

@@ -81,7 +81,7 @@ func (d *Folder) Journal(shard core.ShardID) *replay.Place {
 // number of shards changed. It blocks. If a crash interrupts a step, the next startup repeats or
 // finishes it.
 func Open(files core.FS, o Options) (*Folder, error) {
-	if err := o.complete(); err != nil {
+	if err := o.applyDefaults(); err != nil {
 		return nil, err
 	}
 	d := &Folder{fs: files, log: o.Log, rand: o.Rand,
@@ -98,7 +98,7 @@ func Open(files core.FS, o Options) (*Folder, error) {
 		return nil, err
 	}
 	if !identity || !layout {
-		if err := d.refuseUsed(identity, layout); err != nil {
+		if err := d.checkUnused(identity, layout); err != nil {
 			return nil, err
 		}
 		if err := d.create(identity, &o); err != nil {
@@ -136,7 +136,7 @@ func Open(files core.FS, o Options) (*Folder, error) {
 	return d, files.SyncDir(".")
 }
 
-func (o *Options) complete() error {
+func (o *Options) applyDefaults() error {
 	if o.Shards < 1 || o.Shards > core.ShardsMax {
 		return fmt.Errorf("%w: the number of shards is %d, but must be 1 to %d", format.ErrLayout, o.Shards,
 			core.ShardsMax)
@@ -167,9 +167,9 @@ func (o *Options) complete() error {
 	return nil
 }
 
-// refuseUsed prevents a directory that lost its meta/ from being mistaken for a new one. The layout
-// is written last, and topics/ is created after it.
-func (d *Folder) refuseUsed(identity, layout bool) error {
+// checkUnused prevents a directory that lost its meta/ from being mistaken for a new one. The
+// layout is written last, and topics/ is created after it.
+func (d *Folder) checkUnused(identity, layout bool) error {
 	if layout {
 		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",
 			format.ErrLayout, format.IdentityPath, format.LayoutPath)
@@ -212,7 +212,7 @@ func (d *Folder) create(identity bool, o *Options) error {
 	if err := d.removeOtherLayouts(); err != nil {
 		return err
 	}
-	if err := d.fitJournal(o); err != nil {
+	if err := d.fitJournalToDisk(o); err != nil {
 		return err
 	}
 	d.shards, d.layout = o.Shards, 1
@@ -238,23 +238,23 @@ func (d *Folder) create(identity bool, o *Options) error {
 // journalDiskShare limits new journals to 1/journalDiskShare of the free disk space.
 const journalDiskShare = 4
 
-// fitJournal makes new journals smaller than requested on a small disk, to leave room for records.
-// The number of files stays the same, so later startups find as many as they expect.
-func (d *Folder) fitJournal(o *Options) error {
+// fitJournalToDisk makes new journals smaller than requested on a small disk, to leave room for
+// records. The number of files stays the same, so later startups find as many as they expect.
+func (d *Folder) fitJournalToDisk(o *Options) error {
 	_, free, err := d.fs.Space()
 	if err != nil {
 		return err
 	}
 	files := o.JournalBytes / o.JournalFileBytes
-	most := free / journalDiskShare / int64(o.Shards) / files &^ (core.DiskAlignment - 1)
-	if most >= o.JournalFileBytes {
+	limit := free / journalDiskShare / int64(o.Shards) / files &^ (core.DiskAlignment - 1)
+	if limit >= o.JournalFileBytes {
 		return nil
 	}
-	o.JournalFileBytes = max(most, JournalFileBytesMin)
-	asked := o.JournalBytes
+	o.JournalFileBytes = max(limit, JournalFileBytesMin)
+	requested := o.JournalBytes
 	o.JournalBytes = files * o.JournalFileBytes
 	d.log.Warn("the disk is too small for storage.journal-size; using a smaller journal for each shard",
-		"asked", asked, "bytes", o.JournalBytes, "shards", o.Shards, "free", free)
+		"asked", requested, "bytes", o.JournalBytes, "shards", o.Shards, "free", free)
 	return nil
 }
 
@@ -289,7 +289,7 @@ func (d *Folder) createJournal(layout uint32, shard core.ShardID, listed format.
 		return err
 	}
 	defer f.Close()
-	d.stayJournal(name)
+	d.disableCopyOnWrite(name)
 	h := format.FileHeader{
 		Kind: format.FileJournal, Incarnation: d.Incarnation, Layout: layout, Shard: shard,
 		FileNumber:     listed.Number,

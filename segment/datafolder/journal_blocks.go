@@ -21,9 +21,9 @@ type blockOwner interface {
 	OwnBlocks(path string) error
 }
 
-// stayJournal arranges for a new, empty journal file to be overwritten in place. Failures are
-// reported when the shard opens the file.
-func (d *Folder) stayJournal(name string) {
+// disableCopyOnWrite arranges for a new, empty journal file to be overwritten in place. Failures
+// are reported when the shard opens the file.
+func (d *Folder) disableCopyOnWrite(name string) {
 	if owner, ok := d.fs.(blockOwner); ok {
 		_ = owner.OwnBlocks(name)
 	}
@@ -39,7 +39,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 	d.mu.Lock()
 	listed := d.journals[shard]
 	d.mu.Unlock()
-	var refused error
+	var lastErr error
 	for _, l := range listed {
 		name := format.JournalPath(d.layout, shard, l.Number)
 		err := owner.OwnBlocks(name)
@@ -47,12 +47,12 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 			err = d.replaceJournal(owner, name)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // replay reports missing files
-			refused = fmt.Errorf("%s: %w", name, err)
+			lastErr = fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if refused != nil {
+	if lastErr != nil {
 		d.log.Warn("this file system needs free space to overwrite the journal; the broker will exit if the disk fills up",
-			"shard", int(shard), "error", refused)
+			"shard", int(shard), "error", lastErr)
 	}
 }
 
@@ -67,26 +67,26 @@ func (d *Folder) replaceJournal(owner blockOwner, name string) error {
 	if err != nil {
 		return err
 	}
-	fresh := name + format.NewSuffix
-	if err := d.fs.RemoveAll(fresh); err != nil { // left by an interrupted attempt
+	temp := name + format.NewSuffix
+	if err := d.fs.RemoveAll(temp); err != nil { // left by an interrupted attempt
 		return err
 	}
-	if err := d.copyJournal(owner, old, fresh, size); err != nil {
-		return errors.Join(err, d.fs.RemoveAll(fresh))
+	if err := d.copyJournal(owner, old, temp, size); err != nil {
+		return errors.Join(err, d.fs.RemoveAll(temp))
 	}
-	if err := d.fs.Rename(fresh, name); err != nil {
+	if err := d.fs.Rename(temp, name); err != nil {
 		return err
 	}
 	return d.fs.SyncDir(path.Dir(name))
 }
 
-func (d *Folder) copyJournal(owner blockOwner, old core.File, fresh string, size int64) error {
-	f, err := d.fs.Create(fresh)
+func (d *Folder) copyJournal(owner blockOwner, old core.File, temp string, size int64) error {
+	f, err := d.fs.Create(temp)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if err := owner.OwnBlocks(fresh); err != nil {
+	if err := owner.OwnBlocks(temp); err != nil {
 		return err
 	}
 	b := core.HeapSlabs{}.Get(ZeroBytes).Bytes

@@ -24,7 +24,7 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 // identifying them by name. It is called once per data directory, after metadata replay.
 func (d *Folder) QuarantineFolders(together core.Together, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
-	folders, err := d.partitionFolders()
+	folders, err := d.partitionDirs()
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +38,7 @@ func (d *Folder) QuarantineFolders(together core.Together, known func(topic core
 			continue
 		}
 		to := path.Join(QuarantineDir, f.topic.String(), path.Base(f.dir))
-		if err := d.moveAside(f.dir, to); err != nil {
+		if err := d.quarantineDir(f.dir, to); err != nil {
 			return moved, err
 		}
 		d.log.Error("quarantined the directory of a partition that is not in the metadata",
@@ -48,13 +48,13 @@ func (d *Folder) QuarantineFolders(together core.Together, known func(topic core
 	return moved, nil
 }
 
-// partitionFolder is an entry in a topic's directory.
-type partitionFolder struct {
+// partitionDir is an entry in a topic's directory.
+type partitionDir struct {
 	topic core.TopicID
 	dir   string
 }
 
-func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
+func (d *Folder) partitionDirs() (folders []partitionDir, err error) {
 	topics, err := d.fs.List(format.TopicsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -72,14 +72,14 @@ func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
 		}
 		for _, p := range parts {
 			folders = append(folders,
-				partitionFolder{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
+				partitionDir{topic, path.Join(format.TopicsDir, t.Name, p.Name)})
 		}
 	}
 	return folders, nil
 }
 
-// moveAside durably moves a directory into quarantine.
-func (d *Folder) moveAside(dir, to string) error {
+// quarantineDir durably moves a directory into quarantine.
+func (d *Folder) quarantineDir(dir, to string) error {
 	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
 		return err
 	}

@@ -56,8 +56,8 @@ type Index struct {
 }
 
 const (
-	// indexEntriesLeast is the initial capacity of an index.
-	indexEntriesLeast = 16
+	// indexEntriesMin is the initial capacity of an index.
+	indexEntriesMin = 16
 	// indexEntriesSteep is the capacity up to which a full index grows fourfold. Beyond it, the
 	// index doubles. Partitions that fill evenly grow at the same time, and with append's growth
 	// each would reallocate every few requests.
@@ -67,7 +67,7 @@ const (
 // indexGrowth returns how much capacity to add to an index of n entries.
 func indexGrowth(n int) int {
 	if n < indexEntriesSteep {
-		return max(3*n, indexEntriesLeast)
+		return max(3*n, indexEntriesMin)
 	}
 	return n
 }

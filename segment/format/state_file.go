@@ -152,7 +152,7 @@ func (w *StateWrite) Run() {
 	b, room := w.Room, w.Room[size:2*size]
 	name, fresh := w.Path(), w.Fresh
 	// Verify the file under its temporary name, before it replaces anything.
-	if w.Err = writeProved(w.Files, fresh, b, room); w.Err != nil {
+	if w.Err = writeVerified(w.Files, fresh, b, room); w.Err != nil {
 		w.Err = errors.Join(w.Err, RemoveIfThere(w.Files, fresh))
 		return
 	}
@@ -167,8 +167,9 @@ func stateFileBytes(s *State) int {
 		len(s.Owner) + 4
 }
 
-// writeProved writes and syncs a file, then reads it back and compares. room has the file's length.
-func writeProved(files core.FS, name string, b, room []byte) error {
+// writeVerified writes and syncs a file, then reads it back and compares. room has the file's
+// length.
+func writeVerified(files core.FS, name string, b, room []byte) error {
 	if err := WriteFile(files, name, b, true); err != nil {
 		return err
 	}

@@ -64,8 +64,8 @@ func (s *VerifySummary) text() string {
 //
 // Verify returns an error if it can't read the directory. Corruption is in the report and summary.
 func Verify(files core.FS, r *Report) (VerifySummary, error) {
-	v := &verifier{files: files, report: r, journal: map[core.PartitionID]*journaled{},
-		hurt: map[core.ShardID]bool{}, floors: map[core.ShardID]uint64{}}
+	v := &verifier{files: files, report: r, journal: map[core.PartitionID]*journalState{},
+		corruptJournal: map[core.ShardID]bool{}, floors: map[core.ShardID]uint64{}}
 	v.sum.Line = "summary"
 	err := v.run()
 	v.sum.Damages, v.sum.Torn, v.sum.Warnings = r.Damages, r.Torn, r.Warnings
@@ -79,52 +79,52 @@ func Verify(files core.FS, r *Report) (VerifySummary, error) {
 }
 
 type verifier struct {
-	files       core.FS
-	report      *Report
-	sum         VerifySummary
-	incarnation [16]byte
-	layoutOf    uint32 // of the journals
-	known       bool   // whether the incarnation is known
-	journal     map[core.PartitionID]*journaled
-	floors      map[core.ShardID]uint64 // groups below these are no longer needed
-	hurt        map[core.ShardID]bool   // the journal is missing synced groups
-	scanner     format.Scanner
-	journals    format.JournalScanner
-	index       format.Index
+	files            core.FS
+	report           *Report
+	sum              VerifySummary
+	incarnation      [16]byte
+	layoutNumber     uint32 // of the journals
+	incarnationKnown bool   // whether the incarnation is known
+	journal          map[core.PartitionID]*journalState
+	floors           map[core.ShardID]uint64 // groups below these are no longer needed
+	corruptJournal   map[core.ShardID]bool   // the journal is missing synced groups
+	scanner          format.Scanner
+	journals         format.JournalScanner
+	index            format.Index
 }
 
-// journaled is the state of one partition according to the journals.
-type journaled struct {
+// journalState is the state of one partition according to the journals.
+type journalState struct {
 	durable  core.Index
 	sealed   core.Index // up to here everything is synced in segments
 	logStart core.Offset
 	starts   map[core.Generation]core.Index
 	runs     []frameRun
 	shard    core.ShardID
-	foldered bool // it has a directory, which is checked along with it
+	hasDir   bool // it has a directory, which is checked along with it
 	// flags are those of its last checkpoint.
 	flags format.CheckpointFlags
 }
 
-func (v *verifier) of(id core.PartitionID) *journaled {
+func (v *verifier) journalState(id core.PartitionID) *journalState {
 	j := v.journal[id]
 	if j == nil {
-		j = &journaled{starts: map[core.Generation]core.Index{}}
+		j = &journalState{starts: map[core.Generation]core.Index{}}
 		v.journal[id] = j
 	}
 	return j
 }
 
-// begins records that a generation begins at or before an index.
-func (j *journaled) begins(g core.Generation, at core.Index) {
+// recordGeneration records that a generation begins at or before an index.
+func (j *journalState) recordGeneration(g core.Generation, at core.Index) {
 	if was, ok := j.starts[g]; !ok || at < was {
 		j.starts[g] = at
 	}
 }
 
-// stands returns how much is still valid of a mark that declared an index durable in a generation.
-// A replicated log may have been truncated since.
-func (j *journaled) stands(index core.Index, generation core.Generation) core.Index {
+// validUpTo returns how much is still valid of a mark that declared an index durable in a
+// generation. A replicated log may have been truncated since.
+func (j *journalState) validUpTo(index core.Index, generation core.Generation) core.Index {
 	if j.flags&format.CheckpointReplicated != 0 {
 		for g, at := range j.starts {
 			if g > generation {
@@ -136,7 +136,7 @@ func (j *journaled) stands(index core.Index, generation core.Generation) core.In
 }
 
 func (v *verifier) run() error {
-	if err := v.meta(); err != nil {
+	if err := v.checkMeta(); err != nil {
 		return err
 	}
 	top, err := v.files.List(".")
@@ -145,13 +145,13 @@ func (v *verifier) run() error {
 	}
 	for _, e := range top {
 		if layout, ok := ParseLayoutDir(e.Name); ok && e.IsDir {
-			v.layoutOf = layout
-			if err := v.layout(e.Name, layout); err != nil {
+			v.layoutNumber = layout
+			if err := v.checkLayout(e.Name, layout); err != nil {
 				return err
 			}
 		}
 	}
-	if err := v.held(); err != nil {
+	if err := v.checkHeld(); err != nil {
 		return err
 	}
 	topics, err := v.files.List(format.TopicsDir)
@@ -165,17 +165,17 @@ func (v *verifier) run() error {
 			v.report.warn(dir, "is not a topic directory")
 			continue
 		}
-		if err := v.topic(dir, topic); err != nil {
+		if err := v.checkTopic(dir, topic); err != nil {
 			return err
 		}
 	}
-	v.unwritten()
+	v.checkJournalOnly()
 	return nil
 }
 
-// held reads the data set aside for partitions that could not be opened, treating it as journal
-// data.
-func (v *verifier) held() error {
+// checkHeld reads the data set aside for partitions that could not be opened, treating it as
+// journal data.
+func (v *verifier) checkHeld() error {
 	entries, err := v.files.List(format.HeldDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -200,14 +200,14 @@ func (v *verifier) held() error {
 		if err == nil {
 			var h format.FileHeader
 			if h, err = format.ParseFileHeader(b); err == nil {
-				v.owned(name, &h)
+				v.checkIncarnation(name, &h)
 				v.report.warn(name,
 					"contains journal data for partition id %d, which the last startup could not open",
 					h.Partition)
 				shard := core.ShardID(0) // only matters for the journal's own entries
 				err = format.EachFrame(frames, func(_ int, h *format.FrameHeader, payload []byte,
 					err error) error {
-					v.journalFrame(shard, name, h, payload, err)
+					v.checkJournalFrame(shard, name, h, payload, err)
 					return nil
 				})
 			}
@@ -219,27 +219,27 @@ func (v *verifier) held() error {
 	return nil
 }
 
-// unwritten counts the partitions that exist only in the journal because they have no segment yet,
-// and checks their frames. The journal also keeps frames of deleted partitions for a while, so
-// missing frames count as corruption only if the journal itself is corrupt.
-func (v *verifier) unwritten() {
+// checkJournalOnly counts the partitions that exist only in the journal because they have no
+// segment yet, and checks their frames. The journal also keeps frames of deleted partitions for a
+// while, so missing frames count as corruption only if the journal itself is corrupt.
+func (v *verifier) checkJournalOnly() {
 	for _, id := range slices.Sorted(maps.Keys(v.journal)) {
 		j := v.journal[id]
-		if j.foldered || len(j.runs) == 0 {
+		if j.hasDir || len(j.runs) == 0 {
 			continue
 		}
 		v.sum.Partitions++
 		v.sum.Unwritten++
-		if v.hurt[j.shard] {
-			p := &partitionVerifier{verifier: v, dir: format.ShardDir(v.layoutOf, j.shard),
+		if v.corruptJournal[j.shard] {
+			p := &partitionVerifier{verifier: v, dir: format.ShardDir(v.layoutNumber, j.shard),
 				want: format.FileHeader{Partition: id}, journaled: j, durable: j.durable}
-			p.judgeRuns()
+			p.checkRuns()
 		}
 	}
 }
 
-// meta checks the files in meta/ and reads the data directory's incarnation.
-func (v *verifier) meta() error {
+// checkMeta checks the files in meta/ and reads the data directory's incarnation.
+func (v *verifier) checkMeta() error {
 	entries, err := v.files.List(format.MetaDir)
 	if err != nil {
 		return fmt.Errorf("this is not a data directory, or its %s/ is missing: %w", format.MetaDir,
@@ -265,7 +265,7 @@ func (v *verifier) meta() error {
 		}
 		v.sum.Bytes += int64(len(b))
 		h, _ := format.ParseFileHeader(b)
-		v.owned(name, &h)
+		v.checkIncarnation(name, &h)
 	}
 	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
 		if !slices.ContainsFunc(entries, func(e core.DirEntry) bool {
@@ -274,8 +274,8 @@ func (v *verifier) meta() error {
 			v.report.damaged(name, "is missing")
 		}
 	}
-	v.listed()
-	if !v.known {
+	v.checkListedJournals()
+	if !v.incarnationKnown {
 		v.report.damaged(format.MetaDir, "no file records the data directory's unique ID (its incarnation)")
 	}
 	return nil
@@ -290,8 +290,9 @@ func isMetaFile(name string) bool {
 		name == format.LevelPath || err == nil && name == format.ScrubPlacePath(shard)
 }
 
-// listed checks that the listed journal files exist. A corrupt list has already been reported.
-func (v *verifier) listed() {
+// checkListedJournals checks that the listed journal files exist. A corrupt list has already been
+// reported.
+func (v *verifier) checkListedJournals() {
 	incarnation, _, err := format.ReadIdentity(v.files)
 	if err != nil {
 		return
@@ -310,10 +311,10 @@ func (v *verifier) listed() {
 	}
 }
 
-// owned compares a file's incarnation with the data directory's.
-func (v *verifier) owned(name string, h *format.FileHeader) bool {
-	if !v.known {
-		v.incarnation, v.known = h.Incarnation, true
+// checkIncarnation compares a file's incarnation with the data directory's.
+func (v *verifier) checkIncarnation(name string, h *format.FileHeader) bool {
+	if !v.incarnationKnown {
+		v.incarnation, v.incarnationKnown = h.Incarnation, true
 	}
 	if h.Incarnation != v.incarnation {
 		v.report.damaged(name, "foreign file: it has incarnation %x, but the data directory has %x",
@@ -333,8 +334,8 @@ func ParseLayoutDir(name string) (uint32, bool) {
 	return n, true
 }
 
-// layout checks the journals of all shards of a layout.
-func (v *verifier) layout(dir string, layout uint32) error {
+// checkLayout checks the journals of all shards of a layout.
+func (v *verifier) checkLayout(dir string, layout uint32) error {
 	shards, err := v.files.List(dir)
 	if err != nil {
 		return err
@@ -346,7 +347,7 @@ func (v *verifier) layout(dir string, layout uint32) error {
 			v.report.warn(path.Join(dir, e.Name), "is not a shard directory")
 			continue
 		}
-		if err := v.shard(layout, n); err != nil {
+		if err := v.checkShard(layout, n); err != nil {
 			return err
 		}
 	}
@@ -355,16 +356,16 @@ func (v *verifier) layout(dir string, layout uint32) error {
 
 // journalEnds holds the information needed to join one journal file to the next.
 type journalEnds struct {
-	name     string
-	size     int64
-	first    format.GroupHeader
-	expected uint64
-	torn     *DamageLine // reported only if no later file shows it is corruption
-	headless *DamageLine // invalid header; torn if the file was just recycled
-	synced   uint64
+	name      string
+	size      int64
+	first     format.GroupHeader
+	expected  uint64
+	torn      *DamageLine // reported only if no later file shows it is corruption
+	badHeader *DamageLine // invalid header; torn if the file was just recycled
+	synced    uint64
 }
 
-func (v *verifier) shard(layout uint32, shard core.ShardID) error {
+func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 	dir := format.ShardDir(layout, shard)
 	entries, err := v.files.List(dir)
 	if err != nil {
@@ -381,7 +382,7 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 			continue
 		}
 		v.sum.JournalFiles++
-		if err := v.journalFile(name, format.FileHeader{Layout: layout, Shard: shard,
+		if err := v.checkJournalFile(name, format.FileHeader{Layout: layout, Shard: shard,
 			FileNumber: number}, &ends); err != nil {
 			return err
 		}
@@ -390,9 +391,9 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 	// loses nothing.
 	ends = slices.DeleteFunc(ends, func(e journalEnds) bool {
 		freed := e.expected <= v.floors[shard]
-		if e.headless != nil {
-			e.headless.Torn = freed
-			v.report.damage(*e.headless)
+		if e.badHeader != nil {
+			e.badHeader.Torn = freed
+			v.report.damage(*e.badHeader)
 		}
 		return freed
 	})
@@ -413,7 +414,7 @@ func (v *verifier) shard(layout uint32, shard core.ShardID) error {
 		}
 		switch {
 		case missing && later >= e.expected:
-			v.hurt[shard] = true
+			v.corruptJournal[shard] = true
 			v.report.damage(DamageLine{File: e.name,
 				What: fmt.Sprintf("journal groups [%d, %d) are missing, but %s records them as fsynced",
 					e.expected, ends[i+1].first.Sequence, ends[i+1].name)})
@@ -441,7 +442,7 @@ func (v *verifier) sortJournal(dir string, entries []core.DirEntry) {
 	})
 }
 
-func (v *verifier) journalFile(name string, want format.FileHeader, ends *[]journalEnds) error {
+func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[]journalEnds) error {
 	f, err := v.files.OpenRead(name)
 	if err != nil {
 		return err
@@ -456,7 +457,7 @@ func (v *verifier) journalFile(name string, want format.FileHeader, ends *[]jour
 	s := &v.journals
 	end := journalEnds{name: name, size: size}
 	if err := s.Open(f, size, &want); errors.Is(err, format.ErrFileHeader) {
-		end.headless = &DamageLine{File: name, End: min(size, format.FileHeaderBytes),
+		end.badHeader = &DamageLine{File: name, End: min(size, format.FileHeaderBytes),
 			What: err.Error()}
 		s.Salvage(f, size, &want)
 	} else if err != nil {
@@ -470,17 +471,17 @@ func (v *verifier) journalFile(name string, want format.FileHeader, ends *[]jour
 		v.sum.Groups++
 		err := format.EachFrame(s.Body, func(_ int, h *format.FrameHeader, payload []byte,
 			err error) error {
-			v.journalFrame(want.Shard, name, h, payload, err)
+			v.checkJournalFrame(want.Shard, name, h, payload, err)
 			return nil
 		})
 		if err != nil {
-			v.hurt[want.Shard] = true
+			v.corruptJournal[want.Shard] = true
 			v.report.damage(DamageLine{File: name, Start: s.Position, End: s.End,
 				What: err.Error()})
 		}
 	}
 	for _, h := range s.Holes {
-		v.hurt[want.Shard] = true
+		v.corruptJournal[want.Shard] = true
 		v.report.damage(DamageLine{File: name, Start: h.Start, End: h.End,
 			What: journalHoleText(h)})
 	}
@@ -499,7 +500,7 @@ func (v *verifier) journalFile(name string, want format.FileHeader, ends *[]jour
 	return nil
 }
 
-func (v *verifier) journalFrame(shard core.ShardID, name string, h *format.FrameHeader,
+func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.FrameHeader,
 	payload []byte, err error) {
 	switch {
 	case err != nil:
@@ -518,32 +519,32 @@ func (v *verifier) journalFrame(shard core.ShardID, name string, h *format.Frame
 			if c.Flags&format.CheckpointDropped != 0 {
 				delete(v.journal, c.Partition)
 			}
-			j := v.of(c.Partition)
+			j := v.journalState(c.Partition)
 			if j.flags = c.Flags; c.Flags&format.CheckpointReplicated != 0 {
 				j.durable, j.sealed = 0, 0 // may have been truncated since the previous checkpoint
 			}
 			j.durable = max(j.durable, c.Durable, c.Sealed.Index)
 			j.sealed = max(j.sealed, c.Sealed.Index)
 			j.logStart = max(j.logStart, c.LogStart)
-			j.begins(c.Generation, c.GenerationStart)
+			j.recordGeneration(c.Generation, c.GenerationStart)
 		}); err != nil {
 			v.report.damaged(name, "%v", err)
 		}
 	case h.Kind == format.FrameGeneration:
-		v.of(h.Partition).begins(h.Generation, h.Index)
+		v.journalState(h.Partition).recordGeneration(h.Generation, h.Index)
 	case format.FrameIndexed(h.Kind):
-		j := v.of(h.Partition)
+		j := v.journalState(h.Partition)
 		j.shard = shard
 		if h.Kind == format.FrameData {
 			v.sum.JournalFrames++
 		}
 		j.runs = addToRuns(j.runs, h, h.Index, name)
-		j.control(h, payload)
+		j.trackLogStart(h, payload)
 	}
 }
 
-// control tracks the log start.
-func (j *journaled) control(h *format.FrameHeader, payload []byte) {
+// trackLogStart tracks the log start.
+func (j *journalState) trackLogStart(h *format.FrameHeader, payload []byte) {
 	if h.Kind == format.FrameControl {
 		if start, err := format.ParseLogStart(payload); err == nil {
 			j.logStart = max(j.logStart, start)
@@ -551,8 +552,8 @@ func (j *journaled) control(h *format.FrameHeader, payload []byte) {
 	}
 }
 
-// topic checks the partitions in a topic's directory.
-func (v *verifier) topic(dir string, topic core.TopicID) error {
+// checkTopic checks the partitions in a topic's directory.
+func (v *verifier) checkTopic(dir string, topic core.TopicID) error {
 	entries, err := v.files.List(dir)
 	if err != nil {
 		return err

@@ -22,19 +22,19 @@ type partitionVerifier struct {
 	states   map[core.SegmentNumber]*format.State
 	others   []core.DirEntry // indexes and states
 
-	journaled *journaled
+	journaled *journalState
 	runs      []frameRun
 	durable   core.Index
 }
 
 type verifiedSegment struct {
-	name     string
-	size     int64
-	header   format.FileHeader
-	headless bool
-	holes    []format.Hole
-	torn     bool
-	tail     format.Hole
+	name      string
+	size      int64
+	header    format.FileHeader
+	badHeader bool
+	holes     []format.Hole
+	torn      bool
+	tail      format.Hole
 }
 
 func (p *partitionVerifier) run() error {
@@ -53,7 +53,7 @@ func (p *partitionVerifier) run() error {
 			p.report.warn(name, "is not a partition file")
 		case extension == format.LogExtension:
 			stems[format.SegmentName(base, number)] = true
-			if err := p.header(name, base, number, e.Size); err != nil {
+			if err := p.checkHeader(name, base, number, e.Size); err != nil {
 				return err
 			}
 		case extension == format.IndexExtension || extension == format.StateExtension:
@@ -62,14 +62,14 @@ func (p *partitionVerifier) run() error {
 			p.report.warn(name, "is not a partition file")
 		}
 	}
-	p.supersede()
+	p.dropSuperseded()
 	if p.want.Partition == 0 {
-		p.journaled = &journaled{starts: map[core.Generation]core.Index{}}
+		p.journaled = &journalState{starts: map[core.Generation]core.Index{}}
 	} else {
-		p.journaled = p.of(p.want.Partition)
+		p.journaled = p.journalState(p.want.Partition)
 	}
 	for i := range p.segments {
-		p.of(p.segments[i].header.Partition).foldered = true
+		p.journalState(p.segments[i].header.Partition).hasDir = true
 	}
 	if p.journaled.flags&format.CheckpointDropped != 0 {
 		p.report.warn(p.dir,
@@ -79,17 +79,17 @@ func (p *partitionVerifier) run() error {
 	p.durable = p.journaled.durable
 	p.loadStates(stems)
 	for i := range p.segments {
-		if err := p.segment(&p.segments[i]); err != nil {
+		if err := p.checkSegment(&p.segments[i]); err != nil {
 			return err
 		}
 	}
-	p.judgeHoles()
-	p.judgeRuns()
+	p.checkHoles()
+	p.checkRuns()
 	return nil
 }
 
-// header reads a segment's header and rejects a file that does not belong here.
-func (p *partitionVerifier) header(name string, base core.Offset, number core.SegmentNumber,
+// checkHeader reads a segment's header and rejects a file that does not belong here.
+func (p *partitionVerifier) checkHeader(name string, base core.Offset, number core.SegmentNumber,
 	size int64) error {
 	p.sum.Segments++
 	f, err := p.files.OpenRead(name)
@@ -109,17 +109,17 @@ func (p *partitionVerifier) header(name string, base core.Offset, number core.Se
 		// recovery removes it.
 		var w format.ScanWindow
 		w.Reset(f, size)
-		unborn := format.AllZero(w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)) &&
+		neverWritten := format.AllZero(w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)) &&
 			w.Unreadable == 0
-		p.report.damage(DamageLine{File: name, End: int64(len(b)), What: err.Error(), Torn: unborn})
-		if unborn || !p.scanner.Salvage(f, size) {
+		p.report.damage(DamageLine{File: name, End: int64(len(b)), What: err.Error(), Torn: neverWritten})
+		if neverWritten || !p.scanner.Salvage(f, size) {
 			return nil
 		}
-		s.headless = true
+		s.badHeader = true
 		s.header = p.scanner.Header
 		s.header.Segment, s.header.BaseOffset = number, base
 	} else {
-		if !p.owned(name, &h) {
+		if !p.checkIncarnation(name, &h) {
 			return nil
 		}
 		want := p.want
@@ -140,8 +140,8 @@ func (p *partitionVerifier) header(name string, base core.Offset, number core.Se
 	return nil
 }
 
-// supersede drops the segments that a compacted segment replaces, and sorts the rest.
-func (p *partitionVerifier) supersede() {
+// dropSuperseded drops the segments that a compacted segment replaces, and sorts the rest.
+func (p *partitionVerifier) dropSuperseded() {
 	headers := make([]format.FileHeader, len(p.segments))
 	for i := range p.segments {
 		headers[i] = p.segments[i].header
@@ -199,8 +199,8 @@ func (p *partitionVerifier) loadStates(stems map[string]bool) {
 	}
 }
 
-// segment reads one segment to its end.
-func (p *partitionVerifier) segment(v *verifiedSegment) error {
+// checkSegment reads one segment to its end.
+func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 	f, err := p.files.OpenRead(v.name)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 	defer f.Close()
 	p.sum.Bytes += v.size
 	s := &p.scanner
-	if v.headless {
+	if v.badHeader {
 		if !s.Salvage(f, v.size) {
 			return nil
 		}
@@ -221,26 +221,26 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 	index, next := v.header.BaseIndex-1, v.header.BaseOffset
 	for s.Next() {
 		if state != nil && s.Position >= state.Position {
-			p.judgeState(v, state, index, next)
+			p.checkState(v, state, index, next)
 			state = nil
 		}
 		t := format.TimestampNone
 		if s.Frame.Kind == format.FrameData {
 			t = format.PayloadMaxTimestamp(s.Payload)
-			p.batches(v.name, s)
+			p.checkBatches(v.name, s)
 		}
 		p.index.Add(&s.Frame, s.Position, t)
 		if s.Frame.Kind == format.FrameWriteMark {
-			p.durable = max(p.durable, p.journaled.stands(s.Frame.Index, s.Frame.Generation))
+			p.durable = max(p.durable, p.journaled.validUpTo(s.Frame.Index, s.Frame.Generation))
 		}
 		if s.Frame.Kind == format.FrameGeneration {
-			p.journaled.begins(s.Frame.Generation, s.Frame.Index)
+			p.journaled.recordGeneration(s.Frame.Generation, s.Frame.Index)
 		}
 		if !format.FrameIndexed(s.Frame.Kind) {
 			continue
 		}
 		p.sum.Frames++
-		p.journaled.control(&s.Frame, s.Payload)
+		p.journaled.trackLogStart(&s.Frame, s.Payload)
 		first := s.Frame.Index
 		if v.header.ReplacesNext > 0 && len(s.Holes) == 0 {
 			first = min(first, index+1)
@@ -249,7 +249,7 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 		index, next = s.Frame.Index, s.Frame.Next()
 	}
 	if state != nil && state.Position <= s.End {
-		p.judgeState(v, state, index, next)
+		p.checkState(v, state, index, next)
 	} else if state != nil {
 		p.report.damaged(stateName(v.name), "refers to position %d, but its segment ends at %d",
 			state.Position, s.End)
@@ -263,8 +263,8 @@ func (p *partitionVerifier) segment(v *verifiedSegment) error {
 			v.header.ReplacesNext-1,
 			index)
 	}
-	if !v.headless {
-		p.judgeIndex(v)
+	if !v.badHeader {
+		p.checkIndex(v)
 	}
 	return nil
 }
@@ -273,8 +273,8 @@ func stateName(log string) string {
 	return log[:len(log)-len(format.LogExtension)] + format.StateExtension
 }
 
-// judgeState compares a state with the frames before its point.
-func (p *partitionVerifier) judgeState(v *verifiedSegment, s *format.State, index core.Index,
+// checkState compares a state with the frames before its point.
+func (p *partitionVerifier) checkState(v *verifiedSegment, s *format.State, index core.Index,
 	next core.Offset) {
 	if s.Index != index || s.NextOffset != next {
 		p.report.damaged(stateName(v.name),
@@ -283,8 +283,8 @@ func (p *partitionVerifier) judgeState(v *verifiedSegment, s *format.State, inde
 	}
 }
 
-// batches checks the record batches of a data frame.
-func (p *partitionVerifier) batches(name string, s *format.Scanner) {
+// checkBatches checks the record batches of a data frame.
+func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 	h := &s.Frame
 	next := h.BaseOffset
 	damage := func(what string) {
@@ -311,9 +311,9 @@ func (p *partitionVerifier) batches(name string, s *format.Scanner) {
 	}
 }
 
-// judgeIndex compares a segment's index file with the index just built. The index is only a cache,
+// checkIndex compares a segment's index file with the index just built. The index is only a cache,
 // so a bad one is just a warning.
-func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
+func (p *partitionVerifier) checkIndex(v *verifiedSegment) {
 	name := v.name[:len(v.name)-len(format.LogExtension)] + format.IndexExtension
 	b, err := format.ReadFile(p.files, name, format.IndexFileBytesMax)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -352,11 +352,11 @@ func (p *partitionVerifier) judgeIndex(v *verifiedSegment) {
 	}
 }
 
-// judgeHoles decides whether each hole is corruption or a torn write. A hole is a torn write if its
+// checkHoles decides whether each hole is corruption or a torn write. A hole is a torn write if its
 // data was never recorded as durable, or if the journal still has the data: segments are synced
 // later than the journal, and recovery rewrites them from it. Below the sealed point, the segment
 // itself was synced.
-func (p *partitionVerifier) judgeHoles() {
+func (p *partitionVerifier) checkHoles() {
 	for i := range p.segments {
 		v := &p.segments[i]
 		// Ignore everything from the next segment's base onward. Recovery ends a segment if a
@@ -388,7 +388,7 @@ func (p *partitionVerifier) isTorn(h *format.Hole) bool {
 		return false
 	}
 	for index := h.IndexFirst; index < h.IndexNext; {
-		next := p.covered(index)
+		next := p.coveredUpTo(index)
 		if next <= index {
 			return index > p.durable
 		}
@@ -397,9 +397,9 @@ func (p *partitionVerifier) isTorn(h *format.Hole) bool {
 	return true
 }
 
-// covered returns the index up to which the frames from the given one onward exist elsewhere: in
-// the journal, or in a later segment that was written instead.
-func (p *partitionVerifier) covered(index core.Index) core.Index {
+// coveredUpTo returns the index up to which the frames from the given one onward exist elsewhere:
+// in the journal, or in a later segment that was written instead.
+func (p *partitionVerifier) coveredUpTo(index core.Index) core.Index {
 	next := index
 	for _, runs := range [][]frameRun{p.journaled.runs, p.runs} {
 		for _, r := range runs {
@@ -411,8 +411,8 @@ func (p *partitionVerifier) covered(index core.Index) core.Index {
 	return next
 }
 
-// judgeRuns looks for frames that are missing, duplicated or out of sequence.
-func (p *partitionVerifier) judgeRuns() {
+// checkRuns looks for frames that are missing, duplicated or out of sequence.
+func (p *partitionVerifier) checkRuns() {
 	all := slices.Clone(p.runs)
 	if len(p.segments) > 0 {
 		// Ignore journal frames that belong to removed segments.
@@ -426,7 +426,7 @@ func (p *partitionVerifier) judgeRuns() {
 		all = append(all, p.journaled.runs...)
 	}
 	for _, r := range all {
-		p.journaled.begins(r.generation, r.first)
+		p.journaled.recordGeneration(r.generation, r.first)
 	}
 	live, discarded := liveRuns(all, p.journaled.starts)
 	p.sum.Discarded += discarded
@@ -449,7 +449,7 @@ func (p *partitionVerifier) judgeRuns() {
 	for _, r := range live {
 		switch {
 		case r.first > next:
-			p.gap(next, r.first, end, r.base, r.file)
+			p.reportGap(next, r.first, end, r.base, r.file)
 		case r.first == next && end >= 0 && r.base != end:
 			p.report.damaged(r.file, "the frame at index %d is at offset %d, but the previous frame ends at offset %d",
 				r.first, r.base, end)
@@ -459,12 +459,13 @@ func (p *partitionVerifier) judgeRuns() {
 		}
 	}
 	if p.durable >= next {
-		p.gap(next, p.durable+1, end, -1, p.dir)
+		p.reportGap(next, p.durable+1, end, -1, p.dir)
 	}
 }
 
-// gap reports frames that are missing everywhere, unless a hole was already reported for them.
-func (p *partitionVerifier) gap(first, next core.Index, base, end core.Offset, file string) {
+// reportGap reports frames that are missing everywhere, unless a hole was already reported for
+// them.
+func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Offset, file string) {
 	if end >= 0 && end <= p.journaled.logStart {
 		// Segments before the log start are removed concurrently, and the process exited partway.
 		return
@@ -479,7 +480,7 @@ func (p *partitionVerifier) gap(first, next core.Index, base, end core.Offset, f
 	}
 	// This frame survived and was written after a lost synced group, so the data missing before it
 	// was durable too.
-	lost := p.hurt[p.journaled.shard] && base >= 0 && end > base
+	lost := p.corruptJournal[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,
 			"indexes [%d, %d) are missing above the durable point %d; the next startup truncates the log there",

@@ -141,7 +141,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	if err := r.findFloor(all); err != nil {
 		return nil, err
 	}
-	if err := r.readable(); err != nil {
+	if err := r.checkReadable(); err != nil {
 		return nil, err
 	}
 	for i := range all {
@@ -151,7 +151,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 			r.Synced = max(r.Synced, g.Synced)
 		}
 	}
-	if err := r.walk(d, all, log); err != nil {
+	if err := r.acceptGroups(d, all, log); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -205,10 +205,10 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 		if err == nil {
 			f.MaxGen = max(f.MaxGen, h.FileGeneration)
 		}
-		mended := false
+		repaired := false
 		if err != nil && salted && tries > 0 && repairable(b, &f.Header) {
 			tries--
-			if h, mended = repairGroup(&w, at, &f.Header); mended {
+			if h, repaired = repairGroup(&w, at, &f.Header); repaired {
 				err = nil
 			}
 		}
@@ -217,8 +217,8 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 			at += core.DiskAlignment
 			continue
 		}
-		g := Group{GroupHeader: h, file: f, Position: at, Whole: mended, repaired: mended}
-		if !mended {
+		g := Group{GroupHeader: h, file: f, Position: at, Whole: repaired, repaired: repaired}
+		if !repaired {
 			_, _, err = format.ParseGroup(w.View(at, format.GroupHeaderBytes+int(h.Bytes)))
 			g.Whole = err == nil
 		}
@@ -248,10 +248,10 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 	return f, nil
 }
 
-// readable rejects a journal that the device could not read completely. An unreadable group looks
-// like a torn one, so an acknowledged group would be truncated and overwritten, although the next
-// startup may be able to read it. Files freed by recycling contain nothing that is needed.
-func (r *Journal) readable() error {
+// checkReadable rejects a journal that the device could not read completely. An unreadable group
+// looks like a torn one, so an acknowledged group would be truncated and overwritten, although the
+// next startup may be able to read it. Files freed by recycling contain nothing that is needed.
+func (r *Journal) checkReadable() error {
 	for _, f := range r.Files {
 		if f.Unreadable == nil {
 			continue
@@ -356,10 +356,10 @@ func VoidGroups(all []Group) {
 	}
 }
 
-// walk decides which groups to accept. A group is accepted if it follows the last accepted group,
-// or begins a restart that refers to that group. A missing or invalid group is corruption if it is
-// recorded as synced anywhere. Otherwise it marks the end of the journal.
-func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
+// acceptGroups decides which groups to accept. A group is accepted if it follows the last accepted
+// group, or begins a restart that refers to that group. A missing or invalid group is corruption if
+// it is recorded as synced anywhere. Otherwise it marks the end of the journal.
+func (r *Journal) acceptGroups(d *Place, all []Group, log *slog.Logger) error {
 	r.Last = r.floor - 1
 	var accepted []Group
 	torn := false
@@ -420,12 +420,12 @@ func (r *Journal) walk(d *Place, all []Group, log *slog.Logger) error {
 		r.Clean = false
 		log.Info("the journal's torn end was cut", "groups", r.TornGroups, "last", r.Last)
 	}
-	return r.collect(d, accepted)
+	return r.collectFrames(d, accepted)
 }
 
-// collect gathers the frames of the accepted groups. From corrupt groups, it takes the frames that
-// are still intact.
-func (r *Journal) collect(d *Place, accepted []Group) error {
+// collectFrames gathers the frames of the accepted groups. From corrupt groups, it takes the frames
+// that are still intact.
+func (r *Journal) collectFrames(d *Place, accepted []Group) error {
 	known := accepted[:0:0]
 	for _, g := range accepted {
 		if g.file != nil {
@@ -452,7 +452,7 @@ func (r *Journal) collect(d *Place, accepted []Group) error {
 				!errors.Is(err, format.ErrFramePayload) {
 				break // without the header, the next frame can't be located
 			}
-			r.frame(g, &h, payload, at+int64(position), synced, err)
+			r.addFrame(g, &h, payload, at+int64(position), synced, err)
 			next := position + format.FrameHeaderBytes + int(h.Bytes)
 			if kept && err == nil && format.FrameIndexed(h.Kind) {
 				frames := r.partition(h.Partition).Frames
@@ -473,14 +473,14 @@ func (r *Journal) partition(id core.PartitionID) *Partition {
 	return p
 }
 
-func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int64,
+func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at int64,
 	synced bool, err error) {
 	if h.Kind == format.FrameCheckpoint && err == nil {
 		_ = format.ParseCheckpoints(payload, func(c *format.Checkpoint) {
 			if c.Partition != format.CheckpointJournal {
 				p := r.partition(c.Partition)
 				p.Merge(c)
-				p.note(g.file.Listed.Number)
+				p.recordFile(g.file.Listed.Number)
 			} else {
 				r.Boot = uint64(c.Durable)
 			}
@@ -499,7 +499,7 @@ func (r *Journal) frame(g *Group, h *format.FrameHeader, payload []byte, at int6
 	case h.Kind == format.FrameGeneration:
 		if err == nil {
 			p.Generations = append(p.Generations, Generation{h.Generation, h.Index, h.Term})
-			p.note(g.file.Listed.Number)
+			p.recordFile(g.file.Listed.Number)
 		}
 	case format.FrameIndexed(h.Kind):
 		p.Frames = append(p.Frames, Frame{
@@ -538,8 +538,8 @@ func (p *Partition) Stands(index core.Index, generation core.Generation) core.In
 	return index
 }
 
-// note remembers that a file holds a record of the partition.
-func (p *Partition) note(file uint32) {
+// recordFile remembers that a file holds a record of the partition.
+func (p *Partition) recordFile(file uint32) {
 	if n := len(p.Records); n == 0 || p.Records[n-1] != file {
 		p.Records = append(p.Records, file)
 	}

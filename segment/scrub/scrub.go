@@ -11,10 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Job is a worker job that rereads a stretch of a sealed segment, to detect disk corruption while
+// Job is a worker job that rereads a range of a sealed segment, to detect disk corruption while
 // another copy still exists. It checks every frame and every batch checksum, and with the last
-// stretch also the segment's index and state files. It reads at most about BytesMax and reports
-// where the next stretch begins. Budget controls how often stretches run.
+// range also the segment's index and state files. It reads at most about BytesMax and reports
+// where the next range begins. Budget controls how often ranges run.
 type Job struct {
 	Files  core.FS
 	Path   string
@@ -31,7 +31,7 @@ type Job struct {
 
 	// Holes are the corrupt ranges. Below a sealed end, every hole is corruption.
 	Holes []format.Hole
-	// Next is where the next stretch begins. Finished is set if there is none.
+	// Next is where the next range begins. Finished is set if there is none.
 	Next     format.SealedPoint
 	Finished bool
 	// BytesRead is the number of bytes to charge to the budget.
@@ -46,31 +46,31 @@ type Job struct {
 	// is not an error.
 	IndexErr, StateErr error
 
-	scanner format.Scanner // kept with its window for the next stretch
+	scanner format.Scanner // kept with its window for the next range
 }
 
-// Reset clears the job for the next stretch and keeps its buffers.
+// Reset clears the job for the next range and keeps its buffers.
 func (j *Job) Reset() {
 	*j = Job{Ended: j.Ended, Anchors: j.Anchors[:0], scanner: j.scanner}
 }
 
-// Run reads the stretch.
+// Run reads the range.
 func (j *Job) Run() {
 	j.readFrames()
 	if j.Finished && j.Err == nil {
-		j.readBeside()
+		j.checkIndexAndState()
 	}
 }
 
-// uncached is a file that can be read bypassing the page cache. Cached data proves nothing about
+// uncacher is a file that can be read bypassing the page cache. Cached data proves nothing about
 // the disk.
-type uncached interface {
+type uncacher interface {
 	// Uncache drops a range from the cache.
 	Uncache(offset, length int64)
 }
 
-// readBeside checks the files derived from the segment.
-func (j *Job) readBeside() {
+// checkIndexAndState checks the files derived from the segment.
+func (j *Job) checkIndexAndState() {
 	stem := strings.TrimSuffix(j.Path, format.LogExtension)
 	if j.Indexed {
 		_, err := format.LoadIndex(j.Files, stem+format.IndexExtension, &j.Header, j.End)
@@ -85,7 +85,7 @@ func (j *Job) readBeside() {
 	}
 }
 
-// readFrames walks the frames of the stretch.
+// readFrames walks the frames of the range.
 func (j *Job) readFrames() {
 	f, err := j.Files.OpenRead(j.Path)
 	if err != nil {
@@ -162,11 +162,11 @@ func (j *Job) anchors() []int64 {
 	return anchors
 }
 
-// walk reads frames starting at j.Next. It reports whether it reached the end of the stretch or of
+// walk reads frames starting at j.Next. It reports whether it reached the end of the range or of
 // the segment.
 func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	start := j.Next.Position
-	if u, ok := f.(uncached); ok {
+	if u, ok := f.(uncacher); ok {
 		u.Uncache(start, j.BytesMax+format.ScanWindowBytes)
 		defer func() { u.Uncache(start, j.BytesRead+format.ScanWindowBytes) }()
 	}
@@ -241,29 +241,29 @@ func appendBadBatches(holes []format.Hole, s *format.Scanner) []format.Hole {
 }
 
 // Budget spreads scrubbing evenly over time at a fixed number of bytes per second. It never
-// accumulates more than one second's worth or one stretch.
+// accumulates more than one second's worth or one range.
 type Budget struct {
 	BytesPerSecond int64
 	StretchBytes   int64
 
-	saved int64
-	last  int64 // monotonic nanoseconds of the last call; 0 none
+	tokens int64
+	last   int64 // monotonic nanoseconds of the last call; 0 none
 }
 
-// Take returns how many bytes the next stretch may read now: StretchBytes, or 0 if it must wait.
+// Take returns how many bytes the next range may read now: StretchBytes, or 0 if it must wait.
 // Pass the number of bytes actually read to Spend.
 func (b *Budget) Take(monotonic int64) int64 {
 	if b.last != 0 {
 		elapsed := float64(min(max(monotonic-b.last, 0), 1e9)) / 1e9
-		b.saved = min(b.saved+int64(elapsed*float64(b.BytesPerSecond)),
+		b.tokens = min(b.tokens+int64(elapsed*float64(b.BytesPerSecond)),
 			max(b.BytesPerSecond, b.StretchBytes))
 	}
 	b.last = monotonic
-	if b.saved < b.StretchBytes {
+	if b.tokens < b.StretchBytes {
 		return 0
 	}
 	return b.StretchBytes
 }
 
-// Spend subtracts the bytes that a stretch read from the budget, which may go negative.
-func (b *Budget) Spend(n int64) { b.saved -= n }
+// Spend subtracts the bytes that a range read from the budget, which may go negative.
+func (b *Budget) Spend(n int64) { b.tokens -= n }

@@ -39,7 +39,7 @@ var bites = []bite{
 		{Find: "w.add(core.DiskOp{Kind: core.DiskSyncDir, Path: g.dir()})", Put: ""},
 	}},
 	{name: "no sync of any folder", strict: true, edits: []overlay.Edit{
-		{Find: "return f.names.syncDir(path)", Put: "return nil"},
+		{Find: "return f.resolver.syncDir(path)", Put: "return nil"},
 	}},
 }
 

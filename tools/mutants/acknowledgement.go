@@ -77,7 +77,7 @@ var acknowledgement = []mutant{
 	{
 		Name: "journal-sync-group-alone",
 		Rule: "A group that needs a sync is issued after its predecessors have ended.",
-		Find: "j.inFlight < journalGroupsMax && (j.inFlight == 0 || !j.wantsSync()) {",
+		Find: "j.inFlight < journalGroupsMax && (j.inFlight == 0 || !j.needsSync()) {",
 		Put:  "j.inFlight < journalGroupsMax {",
 		Tests: []string{
 			"TestSyncGroupsWaitForUnsyncedOnes",
@@ -122,15 +122,15 @@ var acknowledgement = []mutant{
 	{
 		Name:  "segment-ends-durable",
 		Rule:  "A segment ends durable before the next one begins.",
-		Find:  "		if l.lastIssued() > l.sealed.Index {\n",
+		Find:  "		if l.lastIssuedIndex() > l.sealed.Index {\n",
 		Put:   "		if false {\n",
 		Tests: []string{"TestSegmentEndsDurable"},
 	},
 	{
 		Name: "term-first-frame-synced",
 		Rule: "The first frame of a term is synced before it is acked or shown, at any durability.",
-		Find: "	s.appended(l, core.DurabilitySync, 0)\n",
-		Put:  "	s.appended(l, core.DurabilityNone, 0)\n",
+		Find: "	s.accountAppend(l, core.DurabilitySync, 0)\n",
+		Put:  "	s.accountAppend(l, core.DurabilityNone, 0)\n",
 		Also: []overlay.Edit{{Find: "		l.recordNeeded = false\n\t\tg.sync = true\n",
 			Put: "		l.recordNeeded = false\n"}},
 		Tests: []string{"TestFirstFrameOfTermIsSynced"},

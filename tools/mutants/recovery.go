@@ -28,7 +28,7 @@ var recovery = []mutant{
 	{
 		Name:  "durable-point-write-mark",
 		Rule:  "A write mark says what was durable when its write was issued, and recovery believes it.",
-		Find:  "			r.noteDurable(h.Index, h.BaseOffset, h.Generation)\n",
+		Find:  "			r.recordDurable(h.Index, h.BaseOffset, h.Generation)\n",
 		Put:   "",
 		Tests: []string{"TestDurablePointDamageIsNeverCut"},
 	},
@@ -42,8 +42,8 @@ var recovery = []mutant{
 	{
 		Name:  "unreadable-end",
 		Rule:  "The end of a log that the device does not give is not cut: it may hold acknowledged records.",
-		Find:  "r.unread != nil && (expected < r.unreadTo",
-		Put:   "r.unread != nil && false && (expected < r.unreadTo",
+		Find:  "r.unreadableErr != nil && (expected < r.unreadableTo",
+		Put:   "r.unreadableErr != nil && false && (expected < r.unreadableTo",
 		Tests: []string{"TestUnreadableEndIsNotCut"},
 	},
 	{
@@ -86,8 +86,8 @@ var recovery = []mutant{
 		Rule: "A replica's promise is durable before anybody is told.",
 		Find: "0, entries)\n	g.sync = true\n",
 		Put:  "0, entries)\n",
-		Also: []overlay.Edit{{Find: "j.recycle.ready || len(j.logs.checkpoints) > 0 {",
-			Put: "j.recycle.ready {"}},
+		Also: []overlay.Edit{{Find: "j.recycler.ready || len(j.logs.checkpoints) > 0 {",
+			Put: "j.recycler.ready {"}},
 		Tests: []string{"TestPromiseIsDurableWhenTold"},
 	},
 	{

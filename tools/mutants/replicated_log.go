@@ -5,8 +5,8 @@ var replicatedLog = []mutant{
 	{
 		Name:  "log-state-waits-for-commit",
 		Rule:  "A state is taken and written when its index is applied.",
-		Find:  "r != nil && r.applied < l.index {\n\t\tr.state,",
-		Put:   "r != nil && false {\n\t\tr.state,",
+		Find:  "r != nil && r.applied < l.index {\n\t\tr.pendingSnapshot,",
+		Put:   "r != nil && false {\n\t\tr.pendingSnapshot,",
 		Tests: []string{"TestStateAndLogStartWaitForTheCommit"},
 	},
 	{
@@ -54,7 +54,7 @@ var replicatedLog = []mutant{
 	{
 		Name:  "log-start-finishes-a-swap",
 		Rule:  "A start puts a copy in place that the journal calls finished.",
-		Find:  "return swapFolders(files, format.CopyDir(id.Partition), id.dir())",
+		Find:  "return swapDirs(files, format.CopyDir(id.Partition), id.dir())",
 		Put:   "return nil",
 		Tests: []string{"TestCopyTakesThePlaceOfALogAtOnce"},
 	},

@@ -45,13 +45,13 @@ func (s *FS) Crash(seed uint64, options CrashOptions) *FS {
 	}
 	core.Assert(options.SectorBytes > 0 && pageBytes%options.SectorBytes == 0,
 		"a page is a whole number of sectors")
-	dice := newDice(seed)
+	chooser := newChooser(seed)
 	c := s.clone()
-	c.land(s, dice, options.InFlight)
-	c.loseEntries(dice, options.Entries)
+	c.applyInFlight(s, chooser, options.InFlight)
+	c.loseEntries(chooser, options.Entries)
 	c.eachNode(func(n *node) {
 		if n.file != nil {
-			n.file.lose(dice, options)
+			n.file.lose(chooser, options)
 		}
 	})
 	c.recount()
@@ -65,43 +65,43 @@ func (s *FS) Kill(seed uint64) *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.clone()
-	c.land(s, newDice(seed), FateRandom)
+	c.applyInFlight(s, newChooser(seed), FateRandom)
 	c.eachNode(func(n *node) { n.opens = 0 })
 	c.recount()
 	return c.FS
 }
 
-// dice makes random decisions. The odds are also random, chosen once per crash: with even odds for
-// every sector, states that are almost entirely lost or kept would never occur.
-type dice struct {
+// chooser makes random decisions. The odds are also random, chosen once per crash: with even odds
+// for every sector, states that are almost entirely lost or kept would never occur.
+type chooser struct {
 	random *rand.Rand
 	odds   float64
 }
 
-func newDice(seed uint64) *dice {
+func newChooser(seed uint64) *chooser {
 	random := rand.New(rand.NewPCG(seed, 0x6372617368))
-	return &dice{random, []float64{0.02, 0.2, 0.5, 0.8, 0.98}[random.IntN(5)]}
+	return &chooser{random, []float64{0.02, 0.2, 0.5, 0.8, 0.98}[random.IntN(5)]}
 }
 
-func (d *dice) keep(fate Fate) bool {
+func (d *chooser) keep(fate Fate) bool {
 	return fate == FateKeep || (fate == FateRandom && d.random.Float64() < d.odds)
 }
 
-// cloned is a copy of a file system, with a mapping from the original nodes to their copies.
-type cloned struct {
+// clonedFS is a copy of a file system, with a mapping from the original nodes to their copies.
+type clonedFS struct {
 	*FS
 	nodes map[*node]*node
 	order []*node // the copies, in a deterministic order
 }
 
-func (s *FS) clone() *cloned {
-	c := &cloned{FS: New(), nodes: map[*node]*node{}}
+func (s *FS) clone() *clonedFS {
+	c := &clonedFS{FS: New(), nodes: map[*node]*node{}}
 	c.used = s.used
 	c.root = c.copyNode(s.root)
 	for _, change := range s.changes {
 		edits := slices.Clone(change.edits)
 		for i := range edits {
-			edits[i].folder = c.copyNode(edits[i].folder)
+			edits[i].parent = c.copyNode(edits[i].parent)
 			edits[i].node = c.copyNode(edits[i].node)
 		}
 		c.changes = append(c.changes, newChange(edits))
@@ -116,7 +116,7 @@ func (s *FS) clone() *cloned {
 
 func newChange(edits []edit) change { return change{edits} }
 
-func (c *cloned) copyNode(n *node) *node {
+func (c *clonedFS) copyNode(n *node) *node {
 	if n == nil {
 		return nil
 	}
@@ -130,34 +130,34 @@ func (c *cloned) copyNode(n *node) *node {
 		copied.file = n.file.clone()
 		return copied
 	}
-	copied.folder = &folder{entries: map[string]*node{}, durable: map[string]*node{}}
-	for _, name := range namesOf(n.folder.entries) {
-		copied.folder.entries[name] = c.copyNode(n.folder.entries[name])
+	copied.dir = &directory{entries: map[string]*node{}, durable: map[string]*node{}}
+	for _, name := range namesOf(n.dir.entries) {
+		copied.dir.entries[name] = c.copyNode(n.dir.entries[name])
 	}
-	for _, name := range namesOf(n.folder.durable) {
-		copied.folder.durable[name] = c.copyNode(n.folder.durable[name])
+	for _, name := range namesOf(n.dir.durable) {
+		copied.dir.durable[name] = c.copyNode(n.dir.durable[name])
 	}
 	return copied
 }
 
-func (c *cloned) eachNode(visit func(*node)) {
+func (c *clonedFS) eachNode(visit func(*node)) {
 	for _, n := range c.order {
 		visit(n)
 	}
 }
 
-// land applies a prefix of each chain in flight.
-func (c *cloned) land(s *FS, dice *dice, fate Fate) {
+// applyInFlight applies a prefix of each chain in flight.
+func (c *clonedFS) applyInFlight(s *FS, chooser *chooser, fate Fate) {
 	for _, d := range s.drivers {
 		for _, chain := range d.chains {
 			if chain.failed {
 				continue
 			}
-			for _, flying := range chain.ops {
-				if !dice.keep(fate) {
+			for _, submitted := range chain.ops {
+				if !chooser.keep(fate) {
 					break
 				}
-				op := flying.copy // the owner's operation is not modified
+				op := submitted.copy // the owner's operation is not modified
 				if op.Kind == core.DiskRead {
 					continue
 				}
@@ -185,7 +185,7 @@ func (c *cloned) land(s *FS, dice *dice, fate Fate) {
 }
 
 // collect lists every node reachable through a current entry, a durable entry or a pending change.
-func (c *cloned) collect(root *node, seen map[*node]bool) {
+func (c *clonedFS) collect(root *node, seen map[*node]bool) {
 	var visit func(n *node)
 	visit = func(n *node) {
 		if n == nil || seen[n] {
@@ -193,10 +193,10 @@ func (c *cloned) collect(root *node, seen map[*node]bool) {
 		}
 		seen[n] = true
 		c.order = append(c.order, n)
-		if n.folder == nil {
+		if n.dir == nil {
 			return
 		}
-		for _, entries := range []map[string]*node{n.folder.entries, n.folder.durable} {
+		for _, entries := range []map[string]*node{n.dir.entries, n.dir.durable} {
 			for _, name := range namesOf(entries) {
 				visit(entries[name])
 			}
@@ -205,24 +205,24 @@ func (c *cloned) collect(root *node, seen map[*node]bool) {
 	visit(root)
 	for _, change := range c.changes {
 		for _, e := range change.edits {
-			visit(e.folder)
+			visit(e.parent)
 			visit(e.node)
 		}
 	}
 }
 
 // loseEntries reduces the directory entries to the durable ones plus the surviving changes.
-func (c *cloned) loseEntries(dice *dice, fate Fate) {
+func (c *clonedFS) loseEntries(chooser *chooser, fate Fate) {
 	for _, change := range c.changes {
-		if dice.keep(fate) {
+		if chooser.keep(fate) {
 			change.makeDurable()
 		}
 	}
 	c.changes = nil
 	c.eachNode(func(n *node) {
 		n.linked, n.opens = false, 0
-		if n.folder != nil {
-			n.folder.entries = maps.Clone(n.folder.durable)
+		if n.dir != nil {
+			n.dir.entries = maps.Clone(n.dir.durable)
 		}
 	})
 	c.order = c.order[:0]
@@ -231,7 +231,7 @@ func (c *cloned) loseEntries(dice *dice, fate Fate) {
 }
 
 // recount recomputes used from the files that have a name. The others are no longer open.
-func (c *cloned) recount() {
+func (c *clonedFS) recount() {
 	c.used = 0
 	c.eachNode(func(n *node) {
 		if n.file != nil && n.linked {
@@ -241,22 +241,22 @@ func (c *cloned) recount() {
 }
 
 // lose replaces a file's content with the part that survives the crash.
-func (f *fileData) lose(dice *dice, options CrashOptions) {
+func (f *fileData) lose(chooser *chooser, options CrashOptions) {
 	size := f.sizeDurable
-	if len(f.sizeUnsynced) > 0 && dice.keep(options.Data) {
+	if len(f.sizeUnsynced) > 0 && chooser.keep(options.Data) {
 		size = f.sizeUnsynced[len(f.sizeUnsynced)-1]
 		if options.Data == FateRandom {
-			size = f.sizeUnsynced[dice.random.IntN(len(f.sizeUnsynced))]
+			size = f.sizeUnsynced[chooser.random.IntN(len(f.sizeUnsynced))]
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(f.unsynced)) {
-		content, taken := f.survivor(number, dice, options)
+		content, taken := f.survivor(number, chooser, options)
 		if taken {
 			f.durable[number] = content
 		}
 	}
 	clear(f.unsynced)
-	clear(f.forsaken)
+	clear(f.dropped)
 	f.pages = maps.Clone(f.durable)
 	f.size = math.MaxInt64 // so that truncate cuts whatever lies beyond
 	f.truncate(size)
@@ -264,7 +264,7 @@ func (f *fileData) lose(dice *dice, options CrashOptions) {
 }
 
 // survivor puts a page together from its durable and its unsynced versions.
-func (f *fileData) survivor(number int64, dice *dice, options CrashOptions) (page, bool) {
+func (f *fileData) survivor(number int64, chooser *chooser, options CrashOptions) (page, bool) {
 	versions := f.unsynced[number]
 	durable, taken := f.durable[number]
 	switch options.Data {
@@ -276,8 +276,8 @@ func (f *fileData) survivor(number int64, dice *dice, options CrashOptions) (pag
 	content := make(page, pageBytes)
 	for at := 0; at < pageBytes; at += options.SectorBytes {
 		from := durable
-		if dice.keep(FateRandom) {
-			from = versions[dice.random.IntN(len(versions))]
+		if chooser.keep(FateRandom) {
+			from = versions[chooser.random.IntN(len(versions))]
 		}
 		if from != nil {
 			copy(content[at:at+options.SectorBytes], from[at:])

@@ -33,14 +33,14 @@ type DriverOptions struct {
 // Driver implements core.DiskDriver over an FS. Operations run in Reap, not in Submit. A crash
 // before then may or may not apply them, and never reports their completion.
 type Driver struct {
-	fs      *FS
-	options DriverOptions
-	random  *rand.Rand
-	files   []handle // FileID-1 -> file
-	chains  []*flight
-	flying  map[*core.DiskOp]bool
-	pending int
-	reaps   int64
+	fs       *FS
+	options  DriverOptions
+	random   *rand.Rand
+	files    []handle // FileID-1 -> file
+	chains   []*pendingChain
+	inFlight map[*core.DiskOp]bool
+	pending  int
+	reaps    int64
 }
 
 // handle is an open file of a driver.
@@ -61,10 +61,10 @@ func (s *FS) Driver(options DriverOptions) *Driver {
 		options.FilesMax = 16384
 	}
 	d := &Driver{
-		fs:      s,
-		options: options,
-		random:  rand.New(rand.NewPCG(options.Seed, 0x6d656d)),
-		flying:  map[*core.DiskOp]bool{},
+		fs:       s,
+		options:  options,
+		random:   rand.New(rand.NewPCG(options.Seed, 0x6d656d)),
+		inFlight: map[*core.DiskOp]bool{},
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,10 +81,10 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 	if d.pending+count > d.options.OpsMax {
 		return false
 	}
-	chain := &flight{ops: make([]flyingOp, 0, count)}
+	chain := &pendingChain{ops: make([]pendingOp, 0, count)}
 	for each := op; each != nil; each = each.Next {
-		core.Assert(!d.flying[each], "an operation in flight is not submitted again")
-		d.flying[each] = true
+		core.Assert(!d.inFlight[each], "an operation in flight is not submitted again")
+		d.inFlight[each] = true
 		contract.Reset(each)
 		if usesFile(each.Kind) {
 			h := d.handle(each.File)
@@ -97,7 +97,7 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 		if each.Kind == core.DiskOpen || each.Kind == core.DiskCreate {
 			each.File = 0
 		}
-		chain.ops = append(chain.ops, newFlyingOp(each))
+		chain.ops = append(chain.ops, newPendingOp(each))
 	}
 	d.chains = append(d.chains, chain)
 	d.pending += count
@@ -137,16 +137,16 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 		if chain == nil {
 			break
 		}
-		out[count] = d.end(chain)
+		out[count] = d.completeNext(chain)
 		count++
 	}
 	return count
 }
 
 // choose finds a chain whose first operation is due, or nil.
-func (d *Driver) choose() *flight {
+func (d *Driver) choose() *pendingChain {
 	now := d.now()
-	var due []*flight
+	var due []*pendingChain
 	for _, chain := range d.chains {
 		if d.dueAt(chain, now) <= now {
 			if !d.options.Reorder {
@@ -163,7 +163,7 @@ func (d *Driver) choose() *flight {
 
 // dueAt returns when a chain's first operation may complete. Its latency is chosen when it becomes
 // the first.
-func (d *Driver) dueAt(chain *flight, now int64) int64 {
+func (d *Driver) dueAt(chain *pendingChain, now int64) int64 {
 	if !chain.timed {
 		chain.timed = true
 		chain.due = now + d.options.LatencyMin
@@ -199,12 +199,12 @@ func (d *Driver) pathOf(op *core.DiskOp) string {
 	return op.Path
 }
 
-// end runs the chain's first operation.
-func (d *Driver) end(chain *flight) *core.DiskOp {
-	flying := &chain.ops[0]
-	op := flying.op
-	flying.check()
-	delete(d.flying, op)
+// completeNext runs the chain's first operation.
+func (d *Driver) completeNext(chain *pendingChain) *core.DiskOp {
+	submitted := &chain.ops[0]
+	op := submitted.op
+	submitted.check()
+	delete(d.inFlight, op)
 	d.pending--
 	if chain.failed {
 		op.Err = core.ErrDiskCanceled

@@ -80,7 +80,7 @@ func (s *FS) Injected() (counts [FaultLie + 1]int) {
 // separately, when an operation reaches the driver.
 func (s *FS) match(kind core.DiskOpKind, path string) *Fault {
 	for _, f := range s.faults {
-		if f.Action != FaultDelay && f.fits(kind) && f.hit(kind, path) {
+		if f.Action != FaultDelay && f.appliesTo(kind) && f.hit(kind, path) {
 			return f
 		}
 	}
@@ -97,9 +97,9 @@ func (s *FS) delay(kind core.DiskOpKind, path string) int64 {
 	return 0
 }
 
-// fits reports whether the action has an effect on this kind of operation, so that a rule for all
-// kinds does not count unobservable hits.
-func (f *Fault) fits(kind core.DiskOpKind) bool {
+// appliesTo reports whether the action has an effect on this kind of operation, so that a rule for
+// all kinds does not count unobservable hits.
+func (f *Fault) appliesTo(kind core.DiskOpKind) bool {
 	switch f.Action {
 	case FaultShort, FaultTear:
 		return kind == core.DiskWrite

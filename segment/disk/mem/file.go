@@ -19,7 +19,7 @@ type page []byte
 // fileData is a file's content, now and after a power cut.
 //
 // Invariants: durable and pages hold the same page for every number that is not in
-// unsynced; the last version in unsynced is the one in pages; forsaken is part of
+// unsynced; the last version in unsynced is the one in pages; dropped is part of
 // unsynced. A key in pages, also
 // of a nil page, is space taken.
 type fileData struct {
@@ -31,30 +31,30 @@ type fileData struct {
 	unsynced     map[int64][]page
 	sizeUnsynced []int64 // sizes since the last sync, oldest first
 
-	// forsaken are the unsynced pages that a failed sync dropped, so that the next sync skips them.
+	// dropped are the unsynced pages that a failed sync dropped, so that the next sync skips them.
 	// The kernel marks such pages clean and still serves them to readers. A program that retries
 	// the sync and trusts the result loses them in a crash.
-	forsaken map[int64]bool
+	dropped map[int64]bool
 }
 
 func newFileData() *fileData {
 	return &fileData{
 		pages: map[int64]page{}, durable: map[int64]page{}, unsynced: map[int64][]page{},
-		forsaken: map[int64]bool{},
+		dropped: map[int64]bool{},
 	}
 }
 
 // setPage gives a page a new unsynced version.
 func (f *fileData) setPage(number int64, content page) {
 	f.pages[number] = content
-	f.remember(number, content)
+	f.addVersion(number, content)
 }
 
 // onlyZeros is the shared version list of newly allocated pages, which most unsynced pages are. It
 // has no spare capacity, so appending to it makes a copy.
 var onlyZeros = []page{nil}
 
-func (f *fileData) remember(number int64, content page) {
+func (f *fileData) addVersion(number int64, content page) {
 	versions := f.unsynced[number]
 	if versions == nil && content == nil {
 		versions = onlyZeros
@@ -65,8 +65,8 @@ func (f *fileData) remember(number int64, content page) {
 		versions = slices.Delete(versions, 0, 1)
 	}
 	f.unsynced[number] = versions
-	if len(f.forsaken) > 0 {
-		delete(f.forsaken, number) // dirty again
+	if len(f.dropped) > 0 {
+		delete(f.dropped, number) // dirty again
 	}
 }
 
@@ -158,7 +158,7 @@ func (f *fileData) truncate(size int64) int64 {
 		for number := range f.pages {
 			if number*pageBytes >= size {
 				delete(f.pages, number)
-				f.remember(number, nil)
+				f.addVersion(number, nil)
 				freed++
 			}
 		}
@@ -177,10 +177,10 @@ func (f *fileData) truncate(size int64) int64 {
 // sync makes the file's content durable, except for the pages that a failed sync dropped.
 func (f *fileData) sync() {
 	for number := range f.unsynced {
-		if f.forsaken[number] {
+		if f.dropped[number] {
 			continue
 		}
-		if len(f.forsaken) > 0 { // otherwise the whole map is replaced below
+		if len(f.dropped) > 0 { // otherwise the whole map is replaced below
 			delete(f.unsynced, number)
 		}
 		if content, there := f.pages[number]; there {
@@ -189,7 +189,7 @@ func (f *fileData) sync() {
 			delete(f.durable, number)
 		}
 	}
-	if len(f.forsaken) == 0 { // a map that once was large is slow to walk
+	if len(f.dropped) == 0 { // a map that once was large is slow to walk
 		f.unsynced = map[int64][]page{}
 	}
 	f.sizeDurable = f.size
@@ -199,7 +199,7 @@ func (f *fileData) sync() {
 // failSync simulates a sync that fails at the device.
 func (f *fileData) failSync() {
 	for number := range f.unsynced {
-		f.forsaken[number] = true
+		f.dropped[number] = true
 	}
 }
 
@@ -212,6 +212,6 @@ func (f *fileData) clone() *fileData {
 		c.unsynced[number] = slices.Clone(versions)
 	}
 	c.sizeUnsynced = slices.Clone(f.sizeUnsynced)
-	c.forsaken = maps.Clone(f.forsaken)
+	c.dropped = maps.Clone(f.dropped)
 	return &c
 }

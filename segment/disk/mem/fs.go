@@ -34,7 +34,7 @@ var _ core.FS = (*FS)(nil)
 const capacityDefault = math.MaxInt64 / 2
 
 // New returns an empty file system.
-func New() *FS { return &FS{root: newFolder(), capacity: capacityDefault, fileBytes: fileBytesMax} }
+func New() *FS { return &FS{root: newDirectory(), capacity: capacityDefault, fileBytes: fileBytesMax} }
 
 // SetFileBytes prevents writes and preallocation beyond a file size, like RLIMIT_FSIZE. This also
 // applies to overwrites in a file that is already larger.
@@ -73,7 +73,7 @@ func (s *FS) open(kind core.DiskOpKind, path string, writable bool) (core.File, 
 	defer s.mu.Unlock()
 	n, err := s.openOp(kind, path)
 	if err != nil {
-		return nil, operating(err)
+		return nil, translateError(err)
 	}
 	return &openFile{fs: s, node: n, path: path, writable: writable}, nil
 }
@@ -115,7 +115,7 @@ func (s *FS) SyncDir(path string) error { return s.pathOp(core.DiskSyncDir, path
 func (s *FS) pathOp(kind core.DiskOpKind, path, pathNew string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return operating(s.namespace(kind, path, pathNew))
+	return translateError(s.namespace(kind, path, pathNew))
 }
 
 // namespace implements the operations on names for both views.
@@ -157,7 +157,7 @@ func (s *FS) RemoveAll(path string) error {
 		return err
 	}
 	if err := s.fail(core.DiskRemove, path); err != nil {
-		return operating(pathError("remove", path, err))
+		return translateError(pathError("remove", path, err))
 	}
 	return pathError("remove", path, s.removeAll(clean))
 }
@@ -171,17 +171,17 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 		return nil, err
 	}
 	n, err := s.find(clean)
-	if err == nil && n.folder == nil {
+	if err == nil && n.dir == nil {
 		err = syscall.ENOTDIR
 	}
 	if err != nil {
 		return nil, pathError("list", path, err)
 	}
-	entries := make([]core.DirEntry, 0, len(n.folder.entries))
-	for _, name := range namesOf(n.folder.entries) {
-		entry := core.DirEntry{Name: name, IsDir: n.folder.entries[name].folder != nil}
+	entries := make([]core.DirEntry, 0, len(n.dir.entries))
+	for _, name := range namesOf(n.dir.entries) {
+		entry := core.DirEntry{Name: name, IsDir: n.dir.entries[name].dir != nil}
 		if !entry.IsDir {
-			entry.Size = n.folder.entries[name].file.size
+			entry.Size = n.dir.entries[name].file.size
 		}
 		entries = append(entries, entry)
 	}
@@ -190,8 +190,8 @@ func (s *FS) List(path string) ([]core.DirEntry, error) {
 
 func namesOf(entries map[string]*node) []string { return slices.Sorted(maps.Keys(entries)) }
 
-// operating converts an error to an error of the disk port.
-func operating(err error) error {
+// translateError converts an error to an error of the disk port.
+func translateError(err error) error {
 	if isFull(err) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)
 	}
@@ -221,7 +221,7 @@ func (f *openFile) use(kind core.DiskOpKind, method func() error) error {
 	if err == io.EOF {
 		return err
 	}
-	return operating(pathError(kind.String(), f.path, err))
+	return translateError(pathError(kind.String(), f.path, err))
 }
 
 func (f *openFile) ReadAt(p []byte, offset int64) (n int, err error) {

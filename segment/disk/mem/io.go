@@ -50,7 +50,7 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 	if err := fault.failure(); err != nil {
 		return 0, err
 	}
-	if err := s.take(n, offset, int64(len(p))); err != nil {
+	if err := s.reserveSpace(n, offset, int64(len(p))); err != nil {
 		return 0, err
 	}
 	if fault == nil {
@@ -97,7 +97,7 @@ func (s *FS) allocate(n *node, path string, offset, length int64) error {
 	if err := s.fail(core.DiskAllocate, path); err != nil {
 		return err
 	}
-	if err := s.take(n, offset, length); err != nil {
+	if err := s.reserveSpace(n, offset, length); err != nil {
 		return err
 	}
 	n.file.allocate(offset, length)
@@ -122,8 +122,8 @@ func (s *FS) closeNode(n *node, path string) error {
 	return err
 }
 
-// take reserves space for a range, or reports that the disk is full.
-func (s *FS) take(n *node, offset, length int64) error {
+// reserveSpace reserves space for a range, or reports that the disk is full.
+func (s *FS) reserveSpace(n *node, offset, length int64) error {
 	bytes := n.file.pagesNew(offset, length) * pageBytes
 	if bytes > 0 && s.used+bytes > s.capacity {
 		return syscall.ENOSPC
@@ -161,7 +161,7 @@ func wrap(op *core.DiskOp, err error) error {
 		return err
 	}
 	if op.Path != "" {
-		return fmt.Errorf("disk: %s %q: %w", op.Kind, op.Path, operating(err))
+		return fmt.Errorf("disk: %s %q: %w", op.Kind, op.Path, translateError(err))
 	}
-	return fmt.Errorf("disk: %s file %d at %d: %w", op.Kind, op.File, op.Offset, operating(err))
+	return fmt.Errorf("disk: %s file %d at %d: %w", op.Kind, op.File, op.Offset, translateError(err))
 }

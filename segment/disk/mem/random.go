@@ -51,7 +51,7 @@ func RandomFaults(seed uint64, mix FaultMix) []*Fault {
 			Bytes:  random.IntN(2 * pageBytes),
 			Bit:    random.Int64N(1 << 20),
 		}
-		if !f.fits(f.Kind) {
+		if !f.appliesTo(f.Kind) {
 			f.Action = FaultFail
 		}
 		cause := error(syscall.EIO)

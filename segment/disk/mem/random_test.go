@@ -32,7 +32,7 @@ func TestRandomFaults(t *testing.T) {
 		if !errors.As(f.Err, &injected) || injected.Rule != i {
 			t.Fatalf("rule %d answers %v", i, f.Err)
 		}
-		if !f.fits(f.Kind) || f.Skip > mix.SkipMax || f.Delay < 1 || f.Delay > 100 {
+		if !f.appliesTo(f.Kind) || f.Skip > mix.SkipMax || f.Delay < 1 || f.Delay > 100 {
 			t.Fatalf("rule %d is %+v", i, f)
 		}
 		if errors.Is(f.Err, syscall.ENOSPC) {

@@ -11,22 +11,22 @@ import (
 // node is a file or a directory. Names are stored in directories, so a node can be renamed. It
 // survives without a name while it is open or while a crash could restore its name.
 type node struct {
-	file   *fileData // nil for a directory
-	folder *folder   // nil for a file
-	opens  int       // open handles of a file
-	linked bool      // it has a name now
+	file   *fileData  // nil for a directory
+	dir    *directory // nil for a file
+	opens  int        // open handles of a file
+	linked bool       // it has a name now
 }
 
-// folder holds a directory's entries, both current and as of the last SyncDir.
-type folder struct {
+// directory holds a directory's entries, both current and as of the last SyncDir.
+type directory struct {
 	entries map[string]*node
 	durable map[string]*node
 }
 
 func newFile() *node { return &node{file: newFileData(), linked: true} }
 
-func newFolder() *node {
-	return &node{folder: &folder{entries: map[string]*node{}, durable: map[string]*node{}},
+func newDirectory() *node {
+	return &node{dir: &directory{entries: map[string]*node{}, durable: map[string]*node{}},
 		linked: true}
 }
 
@@ -36,7 +36,7 @@ type change struct{ edits []edit }
 
 // edit points a name in a directory at a node. A nil node removes the name.
 type edit struct {
-	folder *node
+	parent *node
 	name   string
 	node   *node
 }
@@ -48,10 +48,10 @@ func (s *FS) find(path string) (*node, error) {
 		return at, nil
 	}
 	for name := range strings.SplitSeq(path, "/") {
-		if at.folder == nil {
+		if at.dir == nil {
 			return nil, syscall.ENOTDIR
 		}
-		next := at.folder.entries[name]
+		next := at.dir.entries[name]
 		if next == nil {
 			return nil, syscall.ENOENT
 		}
@@ -62,12 +62,12 @@ func (s *FS) find(path string) (*node, error) {
 
 // parent returns the directory that contains path, and the last component of path.
 func (s *FS) parent(path string) (*node, string, error) {
-	above, name := ".", path
+	parent, name := ".", path
 	if i := strings.LastIndexByte(path, '/'); i >= 0 {
-		above, name = path[:i], path[i+1:]
+		parent, name = path[:i], path[i+1:]
 	}
-	at, err := s.find(above)
-	if err == nil && at.folder == nil {
+	at, err := s.find(parent)
+	if err == nil && at.dir == nil {
 		err = syscall.ENOTDIR
 	}
 	return at, name, err
@@ -77,24 +77,24 @@ func (s *FS) parent(path string) (*node, string, error) {
 func (s *FS) apply(c change) {
 	for _, e := range c.edits {
 		if e.node == nil {
-			delete(e.folder.folder.entries, e.name)
+			delete(e.parent.dir.entries, e.name)
 		} else {
-			e.folder.folder.entries[e.name] = e.node
+			e.parent.dir.entries[e.name] = e.node
 		}
 	}
 	s.changes = append(s.changes, c)
 }
 
 func (s *FS) create(path string) (*node, error) {
-	above, name, err := s.parent(path)
+	parent, name, err := s.parent(path)
 	if err != nil {
 		return nil, err
 	}
-	if above.folder.entries[name] != nil {
+	if parent.dir.entries[name] != nil {
 		return nil, syscall.EEXIST
 	}
 	n := newFile()
-	s.apply(change{[]edit{{above, name, n}}})
+	s.apply(change{[]edit{{parent, name, n}}})
 	return n, nil
 }
 
@@ -115,35 +115,35 @@ func (s *FS) makeDir(path string) error {
 	}
 	at := s.root
 	for name := range strings.SplitSeq(path, "/") {
-		if at.folder == nil {
+		if at.dir == nil {
 			return syscall.ENOTDIR
 		}
-		next := at.folder.entries[name]
+		next := at.dir.entries[name]
 		if next == nil {
-			next = newFolder()
+			next = newDirectory()
 			s.apply(change{[]edit{{at, name, next}}})
 		}
 		at = next
 	}
-	if at.folder == nil {
+	if at.dir == nil {
 		return syscall.EEXIST
 	}
 	return nil
 }
 
 func (s *FS) remove(path string) error {
-	above, name, err := s.parent(path)
+	parent, name, err := s.parent(path)
 	if err != nil {
 		return err
 	}
-	n := above.folder.entries[name]
+	n := parent.dir.entries[name]
 	if n == nil {
 		return syscall.ENOENT
 	}
-	if n.folder != nil && len(n.folder.entries) > 0 {
+	if n.dir != nil && len(n.dir.entries) > 0 {
 		return syscall.ENOTEMPTY
 	}
-	s.apply(change{[]edit{{above, name, nil}}})
+	s.apply(change{[]edit{{parent, name, nil}}})
 	s.unlink(n)
 	return nil
 }
@@ -157,8 +157,8 @@ func (s *FS) removeAll(path string) error {
 	if err != nil {
 		return err
 	}
-	if n.folder != nil {
-		for _, name := range namesOf(n.folder.entries) {
+	if n.dir != nil {
+		for _, name := range namesOf(n.dir.entries) {
 			if err := s.removeAll(path + "/" + name); err != nil {
 				return err
 			}
@@ -168,15 +168,15 @@ func (s *FS) removeAll(path string) error {
 }
 
 func (s *FS) rename(path, pathNew string) error {
-	above, name, err := s.parent(path)
+	parent, name, err := s.parent(path)
 	if err != nil {
 		return err
 	}
-	n := above.folder.entries[name]
+	n := parent.dir.entries[name]
 	if n == nil {
 		return syscall.ENOENT
 	}
-	aboveNew, nameNew, err := s.parent(pathNew)
+	parentNew, nameNew, err := s.parent(pathNew)
 	if err != nil {
 		return err
 	}
@@ -186,18 +186,18 @@ func (s *FS) rename(path, pathNew string) error {
 	if strings.HasPrefix(pathNew, path+"/") {
 		return syscall.EINVAL // a directory can't be moved into itself
 	}
-	replaced := aboveNew.folder.entries[nameNew]
+	replaced := parentNew.dir.entries[nameNew]
 	if replaced != nil {
 		switch {
-		case replaced.folder != nil && n.folder == nil:
+		case replaced.dir != nil && n.dir == nil:
 			return syscall.EISDIR
-		case replaced.folder == nil && n.folder != nil:
+		case replaced.dir == nil && n.dir != nil:
 			return syscall.ENOTDIR
-		case replaced.folder != nil && len(replaced.folder.entries) > 0:
+		case replaced.dir != nil && len(replaced.dir.entries) > 0:
 			return syscall.ENOTEMPTY
 		}
 	}
-	s.apply(change{[]edit{{above, name, nil}, {aboveNew, nameNew, n}}})
+	s.apply(change{[]edit{{parent, name, nil}, {parentNew, nameNew, n}}})
 	if replaced != nil {
 		s.unlink(replaced)
 	}
@@ -211,14 +211,14 @@ func (s *FS) syncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	if n.folder == nil {
+	if n.dir == nil {
 		return syscall.ENOTDIR
 	}
 	kept := s.changes[:0]
 	for _, c := range s.changes {
 		touches := false
 		for _, e := range c.edits {
-			touches = touches || e.folder == n
+			touches = touches || e.parent == n
 		}
 		if touches {
 			c.makeDurable()
@@ -234,9 +234,9 @@ func (s *FS) syncDir(path string) error {
 func (c change) makeDurable() {
 	for _, e := range c.edits {
 		if e.node == nil {
-			delete(e.folder.folder.durable, e.name)
+			delete(e.parent.dir.durable, e.name)
 		} else {
-			e.folder.folder.durable[e.name] = e.node
+			e.parent.dir.durable[e.name] = e.node
 		}
 	}
 }

@@ -22,7 +22,7 @@ func writeZeros(file *File, offset, length int64) error {
 	for length > 0 {
 		n, err := write(unix.Pwrite, file.fd, zeros[:min(length, int64(len(zeros)))], offset)
 		if err != nil {
-			return file.failed("write", err)
+			return file.wrapError("write", err)
 		}
 		offset += int64(n)
 		length -= int64(n)

@@ -23,20 +23,20 @@ const (
 func (s FS) OwnBlocks(path string) error {
 	file, err := s.folder.open(path, os.O_RDWR, false)
 	if err != nil {
-		return operating(err)
+		return translateError(err)
 	}
 	defer file.close()
 	size, err := file.size()
 	if err != nil {
-		return operating(err)
+		return translateError(err)
 	}
 	var system unix.Statfs_t
 	if err := retryInterrupted(func() error { return unix.Fstatfs(file.fd, &system) }); err != nil {
-		return operating(file.failed("fstatfs", err))
+		return translateError(file.wrapError("fstatfs", err))
 	}
 	switch uint32(system.Type) {
 	case unix.BTRFS_SUPER_MAGIC:
-		return operating(file.stay(size))
+		return translateError(file.disableCopyOnWrite(size))
 	case zfsMagic, bcachefsMagic:
 		return core.ErrDiskMoves
 	}
@@ -51,17 +51,18 @@ func (s FS) OwnBlocks(path string) error {
 	if err != nil && unsupported(err) {
 		return core.ErrDiskMoves
 	}
-	return operating(file.failed("unshare", err))
+	return translateError(file.wrapError("unshare", err))
 }
 
-// stay makes btrfs overwrite a file's blocks in place. This can be set only on an empty file.
-func (f *File) stay(size int64) error {
+// disableCopyOnWrite makes btrfs overwrite a file's blocks in place. This can be set only on an
+// empty file.
+func (f *File) disableCopyOnWrite(size int64) error {
 	flags, err := unix.IoctlGetInt(f.fd, unix.FS_IOC_GETFLAGS)
 	if err != nil {
-		return f.failed("get flags", err)
+		return f.wrapError("get flags", err)
 	}
 	if size == 0 {
-		return f.failed("set flags", unix.IoctlSetPointerInt(f.fd, unix.FS_IOC_SETFLAGS,
+		return f.wrapError("set flags", unix.IoctlSetPointerInt(f.fd, unix.FS_IOC_SETFLAGS,
 			flags|noCopyOnWrite))
 	}
 	if flags&noCopyOnWrite == 0 || f.shared() {
@@ -85,7 +86,7 @@ type extentMap struct {
 }
 
 const (
-	extentMapCall  = 0xc020660b // FS_IOC_FIEMAP
+	extentMapIoctl = 0xc020660b // FS_IOC_FIEMAP
 	extentIsLast   = 0x0001
 	extentIsShared = 0x2000
 )
@@ -95,7 +96,7 @@ func (f *File) shared() bool {
 	m := extentMap{}
 	for at := uint64(0); ; {
 		m.start, m.length, m.count = at, ^uint64(0)-at, uint32(len(m.extents))
-		if _, _, errno := syscall.Syscall(unix.SYS_IOCTL, uintptr(f.fd), extentMapCall,
+		if _, _, errno := syscall.Syscall(unix.SYS_IOCTL, uintptr(f.fd), extentMapIoctl,
 			uintptr(unsafe.Pointer(&m))); errno != 0 || m.mapped == 0 {
 			return false
 		}

@@ -62,7 +62,7 @@ func TestCoarseAlignmentIsRefused(t *testing.T) {
 			true},
 		{unix.Statx_t{Dio_offset_align: 16384}, false}, // the kernel does not know
 	} {
-		if err := coarse(&c.stat); (err != nil) != c.refuse {
+		if err := checkAlignment(&c.stat); (err != nil) != c.refuse {
 			t.Errorf("memory %d, offset %d: %v", c.stat.Dio_mem_align, c.stat.Dio_offset_align, err)
 		}
 	}

@@ -5,7 +5,7 @@
 //	shard thread                      workers
 //	Submit(chain) ──> queue ────────> one worker runs the chain in its order,
 //	                                  other chains run beside it
-//	Reap <────────── done <────────── each ended operation, then Waker.Kick
+//	Reap <────────── done <────────── each completed operation, then Waker.Kick
 //	Park = poll(Waker.FD)
 //
 // A Folder is opened once per process and shared by its FS and by the drivers of all shards. It

@@ -35,7 +35,7 @@ type Driver struct {
 	pending int
 
 	queue   chan *core.DiskOp // first operations of chains
-	done    chan ended
+	done    chan completion
 	workers sync.WaitGroup
 
 	// ready counts the operations in done. It is a separate atomic because Park checks it after
@@ -44,8 +44,8 @@ type Driver struct {
 	ready atomic.Int32
 }
 
-// ended is a completed operation, with the file that it opened.
-type ended struct {
+// completion is a completed operation, with the file that it opened.
+type completion struct {
 	op   *core.DiskOp
 	file *File
 }
@@ -63,7 +63,7 @@ func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver 
 		options: options,
 		table:   NewTable(options.FilesMax),
 		queue:   make(chan *core.DiskOp, options.OpsMax),
-		done:    make(chan ended, options.OpsMax),
+		done:    make(chan completion, options.OpsMax),
 	}
 	for range options.Workers {
 		d.workers.Go(d.work)
@@ -125,7 +125,7 @@ func (d *Driver) work() {
 				file = d.folder.Execute(op, file)
 				failed = op.Err != nil
 			}
-			d.done <- ended{op, file}
+			d.done <- completion{op, file}
 			d.ready.Add(1)
 			d.waker.Kick()
 			op = next
@@ -141,7 +141,7 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 	count := min(len(out), int(d.ready.Load()))
 	for i := range count {
 		e := <-d.done
-		d.settle(e)
+		d.updateTable(e)
 		out[i] = e.op
 	}
 	if count > 0 {
@@ -151,8 +151,8 @@ func (d *Driver) Reap(out []*core.DiskOp) int {
 	return count
 }
 
-// settle updates the file table, which belongs to the shard's thread.
-func (d *Driver) settle(e ended) {
+// updateTable updates the file table, which belongs to the shard's thread.
+func (d *Driver) updateTable(e completion) {
 	switch e.op.Kind {
 	case core.DiskOpen, core.DiskCreate:
 		if e.op.Err == nil {

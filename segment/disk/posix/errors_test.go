@@ -77,7 +77,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 		}
 		return min(len(b), core.DiskAlignment), nil
 	}
-	for name, move := range map[string]func(attempt, int, []byte, int64) (int, error){"read": read,
+	for name, move := range map[string]func(ioFunc, int, []byte, int64) (int, error){"read": read,
 		"write": write} {
 		calls = 0
 		if n, err := move(never, int(file.Fd()), make([]byte, core.DiskAlignment),

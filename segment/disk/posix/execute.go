@@ -60,30 +60,30 @@ func Operating(op *core.DiskOp, err error) error {
 		return err
 	}
 	if op.Path != "" {
-		return fmt.Errorf("disk: %s %q: %w", op.Kind, op.Path, operating(err))
+		return fmt.Errorf("disk: %s %q: %w", op.Kind, op.Path, translateError(err))
 	}
-	return fmt.Errorf("disk: %s file %d at %d: %w", op.Kind, op.File, op.Offset, operating(err))
+	return fmt.Errorf("disk: %s file %d at %d: %w", op.Kind, op.File, op.Offset, translateError(err))
 }
 
 // triesMax limits the attempts that make no progress before an operation fails.
 const triesMax = 1000
 
-// attempt is pread or pwrite.
-type attempt func(fd int, buf []byte, offset int64) (int, error)
+// ioFunc is pread or pwrite.
+type ioFunc func(fd int, buf []byte, offset int64) (int, error)
 
-// passes reports whether a system error is transient and should be retried.
-func passes(err error, tries int) bool {
+// shouldRetry reports whether a system error is transient and should be retried.
+func shouldRetry(err error, tries int) bool {
 	return (err == unix.EINTR || err == unix.EAGAIN) && tries < triesMax
 }
 
 // read fills buf, up to the end of the file. Short reads can happen in the middle of a file, so
 // only a zero-byte read means end of file.
-func read(pread attempt, fd int, buf []byte, offset int64) (int, error) {
+func read(pread ioFunc, fd int, buf []byte, offset int64) (int, error) {
 	done := 0
 	for tries := 0; done < len(buf); tries++ {
 		n, err := pread(fd, buf[done:], offset+int64(done))
 		switch {
-		case passes(err, tries):
+		case shouldRetry(err, tries):
 			continue
 		case err != nil:
 			return done, err
@@ -101,12 +101,12 @@ func read(pread attempt, fd int, buf []byte, offset int64) (int, error) {
 
 // write writes all of buf. After a partial write it resumes after the last complete page, as the
 // io_uring driver does. The next attempt reveals why the write was short.
-func write(pwrite attempt, fd int, buf []byte, offset int64) (int, error) {
+func write(pwrite ioFunc, fd int, buf []byte, offset int64) (int, error) {
 	done, stored := 0, 0
 	for tries := 0; ; tries++ {
 		n, err := pwrite(fd, buf[done:], offset+int64(done))
 		switch {
-		case passes(err, tries):
+		case shouldRetry(err, tries):
 			continue
 		case err != nil:
 			return stored, err

@@ -35,7 +35,7 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 		n, err := read(unix.Pread, f.fd, p[done:], offset+int64(done))
 		done += n
 		if err != nil {
-			return done, operating(f.failed("read", err))
+			return done, translateError(f.wrapError("read", err))
 		}
 		if n == 0 {
 			return done, io.EOF
@@ -47,16 +47,16 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) {
 // WriteAt stores all of p.
 func (f *File) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := write(unix.Pwrite, f.fd, p, offset)
-	return n, operating(f.failed("write", err))
+	return n, translateError(f.wrapError("write", err))
 }
 
 // Sync is fdatasync.
-func (f *File) Sync() error { return operating(syncData(f)) }
+func (f *File) Sync() error { return translateError(syncData(f)) }
 
 // Size is the file's length.
 func (f *File) Size() (int64, error) {
 	size, err := f.size()
-	return size, operating(err)
+	return size, translateError(err)
 }
 
 func (f *File) size() (int64, error) {
@@ -68,29 +68,29 @@ func (f *File) size() (int64, error) {
 }
 
 func (f *File) stat(stat *unix.Stat_t) error {
-	return f.failed("stat", retryInterrupted(func() error { return unix.Fstat(f.fd, stat) }))
+	return f.wrapError("stat", retryInterrupted(func() error { return unix.Fstat(f.fd, stat) }))
 }
 
 // Truncate sets the file's length.
-func (f *File) Truncate(size int64) error { return operating(f.truncate(size)) }
+func (f *File) Truncate(size int64) error { return translateError(f.truncate(size)) }
 
 func (f *File) truncate(size int64) error {
-	return f.failed("truncate", retryInterrupted(func() error {
+	return f.wrapError("truncate", retryInterrupted(func() error {
 		return unix.Ftruncate(f.fd, size)
 	}))
 }
 
 // Allocate reserves and zeroes [offset, offset+length), growing the file.
 func (f *File) Allocate(offset, length int64) error {
-	return operating(allocate(f, offset, length))
+	return translateError(allocate(f, offset, length))
 }
 
 // Close releases the descriptor. The File may later be reused for another file.
-func (f *File) Close() error { return operating(f.close()) }
+func (f *File) Close() error { return translateError(f.close()) }
 
 func (f *File) close() error {
 	if f.fd < 0 {
-		return f.failed("close", fs.ErrClosed)
+		return f.wrapError("close", fs.ErrClosed)
 	}
 	var err error
 	if f.owner != nil {
@@ -98,14 +98,14 @@ func (f *File) close() error {
 	} else if err = unix.Close(f.fd); err == unix.EINTR {
 		err = nil // the descriptor is closed, and written data is unaffected
 	}
-	err = f.failed("close", err)
+	err = f.wrapError("close", err)
 	f.fd, f.owner, f.path = -1, nil, ""
-	f.folder.spares.put(f)
+	f.folder.pool.put(f)
 	return err
 }
 
-// failed adds the file's path to an error.
-func (f *File) failed(what string, err error) error {
+// wrapError adds the file's path to an error.
+func (f *File) wrapError(what string, err error) error {
 	if err == nil || err == core.ErrDiskShort {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-const openFolder = unix.O_DIRECTORY
+const openDirFlag = unix.O_DIRECTORY
 
 // setDirect makes a file bypass the page cache, or leaves it as it is.
 func setDirect(file *File) {
@@ -30,10 +30,10 @@ func directProblem(file *os.File) error {
 		&stat); err != nil {
 		return nil
 	}
-	return coarse(&stat)
+	return checkAlignment(&stat)
 }
 
-func coarse(stat *unix.Statx_t) error {
+func checkAlignment(stat *unix.Statx_t) error {
 	if need := max(stat.Dio_mem_align, stat.Dio_offset_align); stat.Mask&unix.STATX_DIOALIGN != 0 &&
 		need > core.DiskAlignment {
 		return fmt.Errorf("the disk requires O_DIRECT alignment of %d bytes, but the broker uses %d",
@@ -46,7 +46,7 @@ func coarse(stat *unix.Statx_t) error {
 // syncData is fdatasync. It flushes the data and the metadata needed to read it, such as the size,
 // but not the timestamps.
 func syncData(file *File) error {
-	return file.failed("fdatasync", retryInterrupted(func() error {
+	return file.wrapError("fdatasync", retryInterrupted(func() error {
 		return unix.Fdatasync(file.fd)
 	}))
 }
@@ -66,7 +66,7 @@ func allocate(file *File, offset, length int64) error {
 	if err != nil && unsupported(err) {
 		return writeZeros(file, offset, length)
 	}
-	return file.failed("fallocate", err)
+	return file.wrapError("fallocate", err)
 }
 
 // waitReadable waits until fd is readable or the timeout passed.
@@ -106,9 +106,9 @@ func (f *File) Extent(position int64) (start, end int64, err error) {
 	return start, end, err
 }
 
-// readAsAsked disables kernel readahead. Users of the blocking view read large pieces and know
+// disableReadahead disables kernel readahead. Users of the blocking view read large pieces and know
 // where a file ends. Preallocated zeros that were read ahead would count as written from then on.
-func readAsAsked(file *File) { _ = unix.Fadvise(file.fd, 0, 0, unix.FADV_RANDOM) }
+func disableReadahead(file *File) { _ = unix.Fadvise(file.fd, 0, 0, unix.FADV_RANDOM) }
 
 // blockUnit returns the unit of Statfs block counts. Bsize is the preferred I/O size, which is
 // larger on network and overlay file systems.

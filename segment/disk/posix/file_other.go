@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const openFolder = unix.O_DIRECTORY
+const openDirFlag = unix.O_DIRECTORY
 
 // setDirect does nothing: there is no O_DIRECT here.
 func setDirect(*File) {}
@@ -19,8 +19,8 @@ func uncache(*File, int64) {}
 // directProblem always returns nil.
 func directProblem(*os.File) error { return nil }
 
-// readAsAsked does nothing: readahead advice is not portable.
-func readAsAsked(*File) {}
+// disableReadahead does nothing: readahead advice is not portable.
+func disableReadahead(*File) {}
 
 // syncData also flushes the drive's cache. On macOS fsync alone does not, and os.File.Sync handles
 // that.

@@ -13,11 +13,11 @@ import (
 
 // New files and directories are accessible only to the broker's user and group.
 const (
-	fileMode   fs.FileMode = 0o640
-	folderMode fs.FileMode = 0o750
-	// dataFolderMode closes a new data directory to all others, because it holds password
+	fileMode fs.FileMode = 0o640
+	dirMode  fs.FileMode = 0o750
+	// dataDirMode closes a new data directory to all others, because it holds password
 	// verifiers.
-	dataFolderMode fs.FileMode = 0o700
+	dataDirMode fs.FileMode = 0o700
 )
 
 // FolderOptions controls how a data directory is opened.
@@ -32,13 +32,13 @@ type FolderOptions struct {
 
 // Folder is an open data directory. It is safe for concurrent use.
 type Folder struct {
-	dir    string
-	root   *os.Root
-	names  resolver
-	lock   *os.File // nil without FolderOptions.Lock
-	direct bool
-	cached error // why direct I/O is off although it was requested
-	spares spares
+	dir       string
+	root      *os.Root
+	resolver  resolver
+	lock      *os.File // nil without FolderOptions.Lock
+	direct    bool
+	directErr error // why direct I/O is off although it was requested
+	pool      filePool
 
 	reclaimer reclaimer
 }
@@ -47,10 +47,10 @@ type Folder struct {
 // the lock.
 func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	if options.Create {
-		if err := os.MkdirAll(dir, dataFolderMode); err != nil {
+		if err := os.MkdirAll(dir, dataDirMode); err != nil {
 			return nil, fmt.Errorf("cannot create the data directory: %w", err)
 		}
-		if err := syncAbove(dir); err != nil {
+		if err := syncAncestors(dir); err != nil {
 			return nil, fmt.Errorf("cannot fsync the data directory: %w", err)
 		}
 	}
@@ -59,25 +59,25 @@ func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	f := &Folder{dir: dir, root: root, direct: options.Direct}
-	if f.names, err = newResolver(root); err != nil {
+	if f.resolver, err = newResolver(root); err != nil {
 		_ = root.Close()
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
 	if options.Lock {
 		if f.lock, err = takeLock(root, dir); err != nil {
-			_ = errors.Join(f.names.close(), root.Close())
+			_ = errors.Join(f.resolver.close(), root.Close())
 			return nil, err
 		}
 	}
 	if f.direct && f.lock != nil {
-		f.cached = directProblem(f.lock)
-		f.direct = f.cached == nil
+		f.directErr = directProblem(f.lock)
+		f.direct = f.directErr == nil
 	}
 	return f, nil
 }
 
 // Cached returns the reason files use the page cache although a Driver should bypass it, or nil.
-func (f *Folder) Cached() error { return f.cached }
+func (f *Folder) Cached() error { return f.directErr }
 
 // Dir returns the directory's path as it was given.
 func (f *Folder) Dir() string { return f.dir }
@@ -89,11 +89,11 @@ func (f *Folder) Close() error {
 	if f.lock != nil {
 		err = f.lock.Close() // closing the descriptor releases the lock
 	}
-	return errors.Join(err, f.names.close(), f.root.Close())
+	return errors.Join(err, f.resolver.close(), f.root.Close())
 }
 
-// errIrregular reports a directory, pipe or device where a regular file was expected.
-var errIrregular = errors.New("not a regular file")
+// errNotRegular reports a directory, pipe or device where a regular file was expected.
+var errNotRegular = errors.New("not a regular file")
 
 // open opens a file. direct requests direct I/O. If the file system refuses it, the file uses the
 // page cache.
@@ -102,16 +102,16 @@ func (f *Folder) open(path string, flag int, direct bool) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	fd, owner, err := f.names.open(path, flag)
+	fd, owner, err := f.resolver.open(path, flag)
 	if err != nil {
 		return nil, err
 	}
-	file := f.spares.get()
+	file := f.pool.get()
 	file.folder, file.path, file.fd, file.owner = f, path, fd, owner
 	var stat unix.Stat_t
 	err = file.stat(&stat)
 	if err == nil && stat.Mode&unix.S_IFMT != unix.S_IFREG {
-		err = file.failed("open", errIrregular)
+		err = file.wrapError("open", errNotRegular)
 	}
 	if err != nil {
 		_ = file.close()
@@ -133,7 +133,7 @@ func (f *Folder) makeDir(path string) error {
 	if path == "." {
 		return nil
 	}
-	return f.root.MkdirAll(path, folderMode)
+	return f.root.MkdirAll(path, dirMode)
 }
 
 func (f *Folder) remove(path string) error {
@@ -148,15 +148,15 @@ func (f *Folder) remove(path string) error {
 func (f *Folder) unlink(path string) error {
 	file, err := f.open(path, os.O_RDWR, false)
 	if err != nil {
-		return f.names.remove(path) // not a regular file, or it does not exist
+		return f.resolver.remove(path) // not a regular file, or it does not exist
 	}
 	size, err := file.size()
 	if err != nil || size <= reclaimStepBytes {
 		_ = file.close()
-		return f.names.remove(path)
+		return f.resolver.remove(path)
 	}
-	err = f.names.remove(path)
-	f.reclaimer.take(file)
+	err = f.resolver.remove(path)
+	f.reclaimer.reclaim(file)
 	return err
 }
 
@@ -187,7 +187,7 @@ func (f *Folder) rename(path, pathNew string) error {
 	if pathNew, err = contract.FilePath(pathNew); err != nil {
 		return err
 	}
-	return f.names.rename(path, pathNew)
+	return f.resolver.rename(path, pathNew)
 }
 
 func (f *Folder) syncDir(path string) error {
@@ -195,5 +195,5 @@ func (f *Folder) syncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	return f.names.syncDir(path)
+	return f.resolver.syncDir(path)
 }

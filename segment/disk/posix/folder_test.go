@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-func openFolder(t *testing.T, dir string, options posix.FolderOptions) *posix.Folder {
+func openDirFlag(t *testing.T, dir string, options posix.FolderOptions) *posix.Folder {
 	t.Helper()
 	folder, err := posix.OpenFolder(dir, options)
 	if err != nil {
@@ -41,7 +41,7 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Folder)) {
 			t.Fatal(err)
 		}
 	}
-	folder := openFolder(t, dir, posix.FolderOptions{})
+	folder := openDirFlag(t, dir, posix.FolderOptions{})
 	choose(folder)
 	fs := folder.FS()
 	for _, path := range []string{"out/secret", "file",
@@ -98,7 +98,7 @@ func TestMissingFolder(t *testing.T) {
 		!strings.Contains(err.Error(), dir) {
 		t.Fatalf("error = %v", err)
 	}
-	openFolder(t, dir, posix.FolderOptions{Create: true})
+	openDirFlag(t, dir, posix.FolderOptions{Create: true})
 	if _, err := posix.OpenFolder(filepath.Join(dir, "file"), posix.FolderOptions{}); err == nil {
 		t.Error("no error")
 	}
@@ -107,12 +107,12 @@ func TestMissingFolder(t *testing.T) {
 // Offline tools read a folder that a broker has locked; the lock file is no data.
 func TestLockIsForBrokers(t *testing.T) {
 	dir := t.TempDir()
-	openFolder(t, dir, posix.FolderOptions{Lock: true})
+	openDirFlag(t, dir, posix.FolderOptions{Lock: true})
 	if _, err := posix.OpenFolder(dir, posix.FolderOptions{Lock: true}); !errors.Is(err,
 		posix.ErrLocked) {
 		t.Fatalf("second lock: %v", err)
 	}
-	entries, err := openFolder(t, dir, posix.FolderOptions{}).FS().List(".")
+	entries, err := openDirFlag(t, dir, posix.FolderOptions{}).FS().List(".")
 	if err != nil || len(entries) != 0 {
 		t.Errorf("an empty data folder lists %v, %v", entries, err)
 	}
@@ -154,12 +154,12 @@ func TestLockDiesWithItsProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = holder.Wait()
-	openFolder(t, dir, posix.FolderOptions{Lock: true})
+	openDirFlag(t, dir, posix.FolderOptions{Lock: true})
 }
 
 // Errors name the operation and the path, and keep the error number.
 func TestErrorsSayWhatWasTried(t *testing.T) {
-	folder := openFolder(t, t.TempDir(), posix.FolderOptions{})
+	folder := openDirFlag(t, t.TempDir(), posix.FolderOptions{})
 	op := &core.DiskOp{Kind: core.DiskOpen, Path: "topics/a", File: 1}
 	folder.Execute(op, nil)
 	if op.Err == nil || !errors.Is(op.Err, os.ErrNotExist) ||

@@ -29,9 +29,9 @@ func (s FS) Open(path string) (core.File, error) { return s.open(path, os.O_RDWR
 func (s FS) OpenRead(path string) (core.File, error) {
 	file, err := s.folder.open(path, os.O_RDONLY, false)
 	if err != nil {
-		return nil, operating(err)
+		return nil, translateError(err)
 	}
-	readAsAsked(file)
+	disableReadahead(file)
 	return file, nil
 }
 
@@ -43,25 +43,25 @@ func (s FS) Create(path string) (core.File, error) {
 func (s FS) open(path string, flag int) (core.File, error) {
 	file, err := s.folder.open(path, flag, false)
 	if err != nil {
-		return nil, operating(err) // a nil *File would be a non-nil interface
+		return nil, translateError(err) // a nil *File would be a non-nil interface
 	}
 	return file, nil
 }
 
 // MakeDir creates a directory and its missing parents.
-func (s FS) MakeDir(path string) error { return operating(s.folder.makeDir(path)) }
+func (s FS) MakeDir(path string) error { return translateError(s.folder.makeDir(path)) }
 
 // Remove removes a file or an empty directory.
-func (s FS) Remove(path string) error { return operating(s.folder.remove(path)) }
+func (s FS) Remove(path string) error { return translateError(s.folder.remove(path)) }
 
 // RemoveAll removes path and everything under it.
-func (s FS) RemoveAll(path string) error { return operating(s.folder.removeAll(path)) }
+func (s FS) RemoveAll(path string) error { return translateError(s.folder.removeAll(path)) }
 
 // Rename moves path to pathNew, replacing it.
-func (s FS) Rename(path, pathNew string) error { return operating(s.folder.rename(path, pathNew)) }
+func (s FS) Rename(path, pathNew string) error { return translateError(s.folder.rename(path, pathNew)) }
 
 // SyncDir makes the directory's entries durable.
-func (s FS) SyncDir(path string) error { return operating(s.folder.syncDir(path)) }
+func (s FS) SyncDir(path string) error { return translateError(s.folder.syncDir(path)) }
 
 // List returns the directory's entries sorted by name. Entries removed meanwhile are omitted.
 func (s FS) List(path string) ([]core.DirEntry, error) {
@@ -71,12 +71,12 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 	}
 	folder, err := s.folder.root.Open(path)
 	if err != nil {
-		return nil, operating(err)
+		return nil, translateError(err)
 	}
 	defer folder.Close()
 	found, err := folder.ReadDir(-1)
 	if err != nil {
-		return nil, operating(err)
+		return nil, translateError(err)
 	}
 	entries := make([]core.DirEntry, 0, len(found))
 	for _, one := range found {
@@ -90,7 +90,7 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 				continue
 			}
 			if err != nil {
-				return nil, operating(err)
+				return nil, translateError(err)
 			}
 			entry.Size = info.Size()
 		}
@@ -115,8 +115,8 @@ func (s FS) Space() (total, free int64, err error) {
 	return int64(stat.Blocks) * unit, int64(stat.Bavail) * unit, nil
 }
 
-// operating converts a system error to an error of the disk port.
-func operating(err error) error {
+// translateError converts a system error to an error of the disk port.
+func translateError(err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)
 	}

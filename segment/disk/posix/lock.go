@@ -31,7 +31,7 @@ func takeLock(root *os.Root, dir string) (*os.File, error) {
 	case err == unix.EWOULDBLOCK:
 		err = fmt.Errorf("%w: %s has locked %s/%s; stop that process, or use another data directory",
 			ErrLocked,
-			holder(file), dir, lockName)
+			lockHolder(file), dir, lockName)
 	case err != nil:
 		err = fmt.Errorf("cannot lock the data directory %s: %w", dir, err)
 	default:
@@ -53,8 +53,8 @@ func takeLock(root *os.Root, dir string) (*os.File, error) {
 	return file, nil
 }
 
-// holder describes the process that wrote the lock file.
-func holder(file *os.File) string {
+// lockHolder describes the process that wrote the lock file.
+func lockHolder(file *os.File) string {
 	text, err := io.ReadAll(io.NewSectionReader(file, 0, 32))
 	pid, errNumber := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || errNumber != nil {

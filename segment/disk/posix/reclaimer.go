@@ -46,15 +46,15 @@ type reclaimer struct {
 	fixedStep bool // set by tests, whose results must not depend on the disk's speed
 }
 
-// take frees the space of a removed file and closes it.
-func (r *reclaimer) take(file *File) {
-	if !r.wants(file) {
+// reclaim frees the space of a removed file and closes it.
+func (r *reclaimer) reclaim(file *File) {
+	if !r.enqueue(file) {
 		_ = file.close()
 	}
 }
 
-// wants queues a file if it should be freed in steps.
-func (r *reclaimer) wants(file *File) bool {
+// enqueue queues a file if it should be freed in steps.
+func (r *reclaimer) enqueue(file *File) bool {
 	var stat unix.Stat_t
 	if file.stat(&stat) != nil || stat.Nlink > 0 {
 		return false // it has another hard link, such as a backup, so keep its data
@@ -93,7 +93,7 @@ func (r *reclaimer) run() {
 	for file := r.next(); file != nil; file = r.next() {
 		size, err := file.size()
 		for err == nil && size > step {
-			rest, closed := r.pause()
+			interval, closed := r.stepInterval()
 			if closed {
 				break
 			}
@@ -103,14 +103,14 @@ func (r *reclaimer) run() {
 				// Otherwise the file system would batch the steps and free them all at once.
 				err = file.Sync()
 			}
-			r.gone(step)
+			r.recordFreed(step)
 			took := time.Since(began)
 			if !r.fixedStep {
-				step = stepAfter(took, rest)
+				step = stepAfter(took, interval)
 			}
-			time.Sleep(rest - took)
+			time.Sleep(interval - took)
 		}
-		r.gone(size)
+		r.recordFreed(size)
 		_ = file.close() // even after a failure; the rest is then freed at once
 	}
 }
@@ -121,15 +121,16 @@ func stepAfter(took, planned time.Duration) int64 {
 	return reclaimStepBytes * min(1+int64(took/planned), reclaimStepsMax)
 }
 
-// pause returns the time allotted to a step, which leaves the disk to other work between steps.
-func (r *reclaimer) pause() (rest time.Duration, closed bool) {
+// stepInterval returns the time allotted to a step, which leaves the disk to other work between
+// steps.
+func (r *reclaimer) stepInterval() (interval time.Duration, closed bool) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	return time.Duration(reclaimStepBytes * int64(time.Second) / r.rate), r.closed
 }
 
-// gone records bytes that were freed.
-func (r *reclaimer) gone(bytes int64) {
+// recordFreed records bytes that were freed.
+func (r *reclaimer) recordFreed(bytes int64) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	r.bytes -= bytes

@@ -157,8 +157,8 @@ func TestReclaimerHurries(t *testing.T) {
 		}
 		all, most := time.Duration(0), time.Duration(reclaimStepBytes*int64(time.Second)/reclaimRateMin)
 		for r.bytes >= reclaimStepBytes {
-			rest, _ := r.pause()
-			r.gone(reclaimStepBytes)
+			rest, _ := r.stepInterval()
+			r.recordFreed(reclaimStepBytes)
 			if all += rest; rest > most {
 				t.Fatalf("%d bytes wait: a step may take %v, and %v at most", waiting, rest, most)
 			}
@@ -203,12 +203,12 @@ func TestSlowStepsKeepTheRate(t *testing.T) {
 
 // Under retention as much is removed as is written. What waits must leave room for that.
 func TestWaitingFilesDoNotFillASmallDisk(t *testing.T) {
-	const room, each = 12 << 30, 1 << 30 // beside the logs; removed in a second
+	const buf, each = 12 << 30, 1 << 30 // beside the logs; removed in a second
 	waiting := int64(0)
 	for second := range 300 {
-		if waiting += each; waiting >= room {
-			t.Fatalf("after %d s removed files hold all of %d bytes", second, room)
+		if waiting += each; waiting >= buf {
+			t.Fatalf("after %d s removed files hold all of %d bytes", second, buf)
 		}
-		waiting -= int64(float64(waiting) / reclaimTimeFor(waiting, room-waiting).Seconds())
+		waiting -= int64(float64(waiting) / reclaimTimeFor(waiting, buf-waiting).Seconds())
 	}
 }

@@ -2,8 +2,8 @@
 // with no goroutine and no allocation between the shard and the device.
 //
 //	Submit ──> slots ──> submission queue ──enter──> kernel
-//	Reap  <── ended  <── completion queue <─────────────┘
-//	                 <── names: opens, renames, directory syncs, from the workers
+//	Reap <─ completed <─ completion queue <─────────────┘
+//	                  <─ workers: opens, renames, directory syncs
 //	Park = one enter that submits, waits for a completion, the waker or the timeout
 //
 // # Chains
@@ -13,14 +13,14 @@
 // missing from io_uring or need a new kernel. A chain is therefore split into runs, and each run
 // starts when the previous one has succeeded:
 //
-//	write ─link─ write ─link─ sync | read | rename | sync folder | write ─link─ sync
-//	└──────── one run ───────────┘   alone   names    names        └── one run ──┘
+//	write ─link─ write ─link─ sync | read | rename | sync dir    | write ─link─ sync
+//	└──────── one run ───────────┘   alone  worker   worker        └── one run ──┘
 //
 // Hard links are never used, because they continue after a failure. The kernel also breaks links at
 // a short write, and the run then restarts where that write ended. Adjacent writes in a run become
 // one vectored write.
 //
-// # Names
+// # Workers
 //
 // Opening, closing, allocating, renaming, removing and syncing directories run on worker threads
 // with plain system calls, and complete through the waker's eventfd. Most of them exist as io_uring

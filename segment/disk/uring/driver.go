@@ -21,7 +21,7 @@ type Options struct {
 	OpsMax int
 	// FilesMax is how many files may be open.
 	FilesMax int
-	// NameWorkers is how many operations on names run at the same time.
+	// NameWorkers is the number of threads for operations that don't use the ring.
 	NameWorkers int
 }
 
@@ -33,12 +33,12 @@ var Defaults = Options{OpsMax: 1024, FilesMax: 16384, NameWorkers: 8}
 // opsLimit keeps the queues within the kernel's limit of 32768 submissions.
 const opsLimit = 16384
 
-// wakerUser is the user data of the poll on the waker; slots are numbered from 0.
-const wakerUser = ^uint64(0)
+// wakerUserData is the user data of the poll on the waker; slots are numbered from 0.
+const wakerUserData = ^uint64(0)
 
 // Driver implements core.DiskDriver on io_uring.
 //
-// Invariants: every pending operation has a slot or is in ended; each slot has at
+// Invariants: every pending operation has a slot or is in completed; each slot has at
 // most one submission entry and one completion outstanding, and the queues are
 // larger than that, so neither ever overflows.
 type Driver struct {
@@ -46,17 +46,17 @@ type Driver struct {
 	waker   core.Waker
 	options Options
 	table   *posix.Table
-	names   *names
-	places
+	workers *workerPool
+	slotPool
 
-	pending int // submitted and not reaped
-	native  int // completions of operations outstanding in the kernel
-	polling bool
-	broken  error // from an enter in Reap; returned by Flush and Park
+	pending  int // submitted and not reaped
+	inKernel int // completions of operations outstanding in the kernel
+	polling  bool
+	enterErr error // from an enter in Reap; returned by Flush and Park
 
-	ended            []*core.DiskOp // a ring of operations to reap
-	endedMask        uint32
-	endedAt, endedTo uint32
+	completed                    []*core.DiskOp // a ring of operations to reap
+	completedMask                uint32
+	completedHead, completedTail uint32
 }
 
 var _ core.DiskDriver = (*Driver)(nil)
@@ -70,17 +70,17 @@ func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, erro
 	size := 1 << bits.Len(uint(options.OpsMax)) // above OpsMax: the waker's poll needs an entry too
 	k, err := newKernel(size, 2*size)
 	if err != nil {
-		return nil, refusal(err, "")
+		return nil, explainUnavailable(err, "")
 	}
 	return &Driver{
-		kernel:    k,
-		waker:     waker,
-		options:   options,
-		table:     posix.NewTable(options.FilesMax),
-		names:     newNames(folder, waker, options),
-		places:    newPlaces(options.OpsMax),
-		ended:     make([]*core.DiskOp, size),
-		endedMask: uint32(size - 1),
+		kernel:        k,
+		waker:         waker,
+		options:       options,
+		table:         posix.NewTable(options.FilesMax),
+		workers:       newWorkerPool(folder, waker, options),
+		slotPool:      newSlotPool(options.OpsMax),
+		completed:     make([]*core.DiskOp, size),
+		completedMask: uint32(size - 1),
 	}, nil
 }
 
@@ -97,11 +97,11 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 		}
 	}
 	d.pending += count
-	number := d.takeChain()
+	number := d.allocChain()
 	last := int32(slotNone)
 	for ; op != nil; op = op.Next {
 		contract.Reset(op)
-		at := d.takeSlot()
+		at := d.allocSlot()
 		s := &d.slots[at]
 		s.op, s.chain = op, number
 		switch {
@@ -123,8 +123,8 @@ func (d *Driver) Submit(op *core.DiskOp) bool {
 
 // Flush hands the prepared entries to the kernel.
 func (d *Driver) Flush() error {
-	if d.broken != nil || d.kernel.prepared() == 0 {
-		return d.broken
+	if d.enterErr != nil || d.kernel.prepared() == 0 {
+		return d.enterErr
 	}
 	return d.enter(false, 0)
 }
@@ -135,7 +135,7 @@ func (d *Driver) enter(wait bool, timeout int64) error {
 	before := d.kernel.prepared()
 	errno := d.kernel.enter(wait, timeout)
 	if left := d.kernel.prepared(); left > 0 && left < before {
-		d.mend()
+		d.repairSplitRun()
 	}
 	switch errno {
 	case 0, syscall.EINTR, syscall.EAGAIN, syscall.EBUSY, syscall.ETIME:
@@ -149,53 +149,53 @@ func (d *Driver) enter(wait bool, timeout int64) error {
 
 // Reap stores completed operations in out and returns their number.
 func (d *Driver) Reap(out []*core.DiskOp) int {
-	d.gather()
+	d.collectCompletions()
 	count := 0
-	for count < len(out) && d.endedAt != d.endedTo {
-		at := &d.ended[d.endedAt&d.endedMask]
+	for count < len(out) && d.completedHead != d.completedTail {
+		at := &d.completed[d.completedHead&d.completedMask]
 		out[count], *at = *at, nil
-		d.endedAt++
+		d.completedHead++
 		count++
 	}
 	d.pending -= count
 	return count
 }
 
-// gather moves completed operations from the kernel and the workers to ended, and starts the runs
-// that were waiting for them.
-func (d *Driver) gather() {
+// collectCompletions moves finished operations from the kernel and the workers to completed, and
+// starts the runs that were waiting for them.
+func (d *Driver) collectCompletions() {
 	k := d.kernel
-	if (d.native > 0 || d.polling) && k.completionsEmpty() && k.completionsWait() {
-		d.nudge()
+	if (d.inKernel > 0 || d.polling) && k.completionsEmpty() && k.completionsDeferred() {
+		d.enterNoWait()
 	}
 	for {
-		user, result, ok := k.completed()
+		user, result, ok := k.popCompletion()
 		if !ok {
 			break
 		}
-		if user == wakerUser {
+		if user == wakerUserData {
 			d.polling = false
 			continue
 		}
-		d.native--
+		d.inKernel--
 		d.complete(int32(user), result)
 	}
 	for {
-		e, ok := d.names.reap()
+		e, ok := d.workers.reap()
 		if !ok {
 			break
 		}
-		d.settle(e)
+		d.completeFromWorker(e)
 	}
 	if k.prepared() > 0 {
-		d.nudge() // submit follow-up runs without waiting for the next turn
+		d.enterNoWait() // submit follow-up runs without waiting for the next turn
 	}
 }
 
-// nudge is an enter whose error is returned by the next Flush or Park.
-func (d *Driver) nudge() {
+// enterNoWait is an enter whose error is returned by the next Flush or Park.
+func (d *Driver) enterNoWait() {
 	if err := d.enter(false, 0); err != nil {
-		d.broken = err
+		d.enterErr = err
 	}
 }
 
@@ -204,18 +204,18 @@ func (d *Driver) Pending() int { return d.pending }
 
 // Park waits until there is something to reap, the waker was kicked, or the timeout passed.
 func (d *Driver) Park(timeout int64) error {
-	if d.broken != nil {
-		return d.broken
+	if d.enterErr != nil {
+		return d.enterErr
 	}
 	if !d.polling {
 		// Poll instead of reading, because a read of a non-blocking eventfd returns immediately.
 		entry := d.kernel.prepare()
 		entry.PrepOperation(iouring.IORING_OP_POLL_ADD, int32(d.waker.FD()), 0, 0, 0)
 		entry.SetOpFlags(pollIn)
-		entry.SetUserData(wakerUser)
+		entry.SetUserData(wakerUserData)
 		d.polling = true
 	}
-	ready := d.endedAt != d.endedTo || d.names.ready() || !d.kernel.completionsEmpty()
+	ready := d.completedHead != d.completedTail || d.workers.ready() || !d.kernel.completionsEmpty()
 	return d.enter(!ready && timeout != 0, timeout)
 }
 
@@ -226,16 +226,16 @@ const pollIn = unix.POLLIN
 // Close stops the workers, releases the ring and closes the files that are still open.
 func (d *Driver) Close() error {
 	core.Assert(d.pending == 0, "a disk must not be closed while operations are pending")
-	d.names.close()
+	d.workers.close()
 	d.table.Close()
 	return d.kernel.close()
 }
 
-// end puts an operation in ended and frees its slot.
-func (d *Driver) end(at int32, err error) {
+// finish puts an operation in completed and frees its slot.
+func (d *Driver) finish(at int32, err error) {
 	op := d.slots[at].op
 	op.Err = err
-	d.giveSlot(at)
-	d.ended[d.endedTo&d.endedMask] = op
-	d.endedTo++
+	d.freeSlot(at)
+	d.completed[d.completedTail&d.completedMask] = op
+	d.completedTail++
 }

@@ -3,12 +3,12 @@
 package uring
 
 // Setups is how many ways there are to make a ring.
-func Setups() int { return len(setups) }
+func Setups() int { return len(setupFlags) }
 
 // FromSetup leaves out the ways before the given one, as an older kernel does, and
 // returns what undoes it.
 func FromSetup(first int) (restore func()) {
-	saved := setups
-	setups = setups[first:]
-	return func() { setups = saved }
+	saved := setupFlags
+	setupFlags = setupFlags[first:]
+	return func() { setupFlags = saved }
 }

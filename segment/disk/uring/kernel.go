@@ -49,9 +49,9 @@ type kernel struct {
 	timeout kernelTimespec
 }
 
-// setups are the flag sets for creating a ring, best first. A kernel that does not know a flag
+// setupFlags are the flag sets for creating a ring, best first. A kernel that does not know a flag
 // returns EINVAL.
-var setups = []uint32{
+var setupFlags = []uint32{
 	// Linux 6.1
 	setupSingleIssuer | setupDeferTaskrun | iouring.IORING_SETUP_TASKRUN_FLAG | iouring.IORING_SETUP_SUBMIT_ALL,
 	// Linux 5.19
@@ -64,7 +64,7 @@ func newKernel(submissions, completions int) (*kernel, error) {
 	var params iouring.IOURingParams
 	var fd int
 	var err error
-	for _, flags := range setups {
+	for _, flags := range setupFlags {
 		params = iouring.IOURingParams{Flags: flags | iouring.IORING_SETUP_CQSIZE,
 			CQEntries: uint32(completions)}
 		fd, err = iouring.IOURingSetup(uint(submissions), &params)
@@ -162,13 +162,13 @@ func (k *kernel) enter(wait bool, timeout int64) syscall.Errno {
 	return errno
 }
 
-// completionsWait reports whether an enter would make completions visible.
-func (k *kernel) completionsWait() bool {
+// completionsDeferred reports whether an enter would make completions visible.
+func (k *kernel) completionsDeferred() bool {
 	return atomic.LoadUint32(k.sqFlags)&(sqTaskrun|sqCompletionOverflow) != 0
 }
 
-// completed returns the oldest completion, or false when there is none.
-func (k *kernel) completed() (user uint64, result int32, ok bool) {
+// popCompletion returns the oldest completion, or false when there is none.
+func (k *kernel) popCompletion() (user uint64, result int32, ok bool) {
 	head := *k.cqHead // only this thread moves it
 	if head == atomic.LoadUint32(k.cqTail) {
 		return 0, 0, false

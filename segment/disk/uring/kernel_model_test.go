@@ -26,7 +26,7 @@ func (b *bench) takeRuns() (runs [][]modelEntry) {
 	var run []modelEntry
 	for at := begin; at != k.sqTail; at++ {
 		entry := &k.sqes[at&mask]
-		run = append(run, modelEntry{int32(userOf(entry)), linked(entry)})
+		run = append(run, modelEntry{int32(userDataOf(entry)), linked(entry)})
 		if !linked(entry) {
 			runs, run = append(runs, run), nil
 		}
@@ -74,11 +74,11 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 			op := b.slots[run[0].slot].op
 			whole := int32(0)
 			var ends []int32 // of the operations that the entry is for, in bytes from its beginning
-			var joined []*core.DiskOp
-			for at, n := run[0].slot, b.slots[run[0].slot].joined; op.Kind != core.DiskSync &&
+			var coalesced []*core.DiskOp
+			for at, n := run[0].slot, b.slots[run[0].slot].coalesced; op.Kind != core.DiskSync &&
 				n >= 0; at, n = b.slots[at].next, n-1 {
 				whole += int32(len(b.slots[at].op.Buf) - b.slots[at].done)
-				ends, joined = append(ends, whole), append(joined, b.slots[at].op)
+				ends, coalesced = append(ends, whole), append(coalesced, b.slots[at].op)
 			}
 			value := rapid.SampledFrom([]int32{whole, whole, whole, whole, -int32(syscall.EAGAIN),
 				-int32(syscall.EINTR),
@@ -95,7 +95,7 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 			case op.Kind == core.DiskWrite: // what is short is written on
 				for i, end := range ends {
 					if end <= value {
-						decided[joined[i]] = nil
+						decided[coalesced[i]] = nil
 					}
 				}
 			case op.Kind == core.DiskRead && value == 4096 && value < whole:
@@ -154,8 +154,8 @@ func TestAnyAnswersOfTheKernel(t *testing.T) {
 			answer(t)
 		}
 		reap()
-		if b.Pending() != 0 || b.native != 0 {
-			t.Fatalf("%d pending, %d with the kernel", b.Pending(), b.native)
+		if b.Pending() != 0 || b.inKernel != 0 {
+			t.Fatalf("%d pending, %d with the kernel", b.Pending(), b.inKernel)
 		}
 		for _, ops := range chains {
 			failed := false

@@ -21,7 +21,7 @@ func Probe() error {
 	k, err := newKernel(2, 4)
 	if err != nil {
 		disabled, _ := os.ReadFile("/proc/sys/kernel/io_uring_disabled")
-		return refusal(err, strings.TrimSpace(string(disabled)))
+		return explainUnavailable(err, strings.TrimSpace(string(disabled)))
 	}
 	defer k.close()
 	entry := k.prepare()
@@ -29,19 +29,20 @@ func Probe() error {
 	entry.SetUserData(1)
 	for {
 		if errno := k.enter(true, 1e9); errno != 0 && errno != syscall.EINTR {
-			return refusal(errno, "")
+			return explainUnavailable(errno, "")
 		}
-		if _, result, ok := k.completed(); ok {
+		if _, result, ok := k.popCompletion(); ok {
 			if result != 0 {
-				return refusal(syscall.Errno(-result), "")
+				return explainUnavailable(syscall.Errno(-result), "")
 			}
 			return nil
 		}
 	}
 }
 
-// refusal explains why io_uring was refused. disabled is the sysctl's value, or empty if absent.
-func refusal(err error, disabled string) error {
+// explainUnavailable explains why io_uring was refused. disabled is the sysctl's value, or empty if
+// absent.
+func explainUnavailable(err error, disabled string) error {
 	switch {
 	case errors.Is(err, syscall.ENOSYS):
 		return fmt.Errorf("io_uring: not supported by this kernel or sandbox: %w", err)

@@ -32,7 +32,7 @@ func (d *Driver) start(number int32) {
 		for at != slotNone && linkable(d.slots[at].op.Kind) {
 			entry := d.prepare(at)
 			c.running++
-			for joined := d.slots[at].joined; joined > 0; joined-- {
+			for coalesced := d.slots[at].coalesced; coalesced > 0; coalesced-- {
 				at = d.slots[at].next // waits until the entry completes
 			}
 			if at = d.slots[at].next; at != slotNone && linkable(d.slots[at].op.Kind) {
@@ -41,15 +41,15 @@ func (d *Driver) start(number int32) {
 		}
 	default:
 		c.running = 1
-		d.slots[at].state = slotRuns
-		d.names.submit(at, &d.slots[at])
+		d.slots[at].state = slotRunning
+		d.workers.submit(at, &d.slots[at])
 	}
 }
 
-// prepare makes the submission entry of a read, a sync, or a write with those that join it.
+// prepare makes the submission entry of a read, a sync, or a write with those coalesced into it.
 func (d *Driver) prepare(at int32) *submission {
 	s := &d.slots[at]
-	s.state, s.split, s.joined = slotRuns, false, 0
+	s.state, s.split, s.coalesced = slotRunning, false, 0
 	s.tries++
 	entry := d.kernel.prepare()
 	fd := int32(s.file.FD())
@@ -60,7 +60,7 @@ func (d *Driver) prepare(at int32) *submission {
 			uint64(op.Offset)+uint64(s.done))
 	case core.DiskWrite:
 		rest := op.Buf[s.done:]
-		if vector := d.join(at); vector != nil {
+		if vector := d.coalesce(at); vector != nil {
 			entry.PrepOperation(iouring.IORING_OP_WRITEV, fd, vectorAddress(vector),
 				uint32(len(vector)), uint64(op.Offset)+uint64(s.done))
 			break
@@ -72,17 +72,17 @@ func (d *Driver) prepare(at int32) *submission {
 		entry.SetOpFlags(iouring.IORING_FSYNC_DATASYNC)
 	}
 	entry.SetUserData(uint64(at))
-	d.native++
+	d.inKernel++
 	return entry
 }
 
 // address returns a buffer's address. The buffer is kept alive by the operation in its slot.
 func address(p []byte) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(p)))) }
 
-// mend repairs a run that the kernel accepted only in part. The kernel ends a chain of links at the
-// end of a submission, so the remaining entries would start before their predecessors. They are
-// turned into no-ops and restarted in order.
-func (d *Driver) mend() {
+// repairSplitRun repairs a run that the kernel accepted only in part. The kernel ends a chain of
+// links at the end of a submission, so the remaining entries would start before their predecessors.
+// They are turned into no-ops and restarted in order.
+func (d *Driver) repairSplitRun() {
 	k := d.kernel
 	mask := uint32(len(k.sqes) - 1)
 	head := k.sqTail - uint32(k.prepared())
@@ -90,7 +90,7 @@ func (d *Driver) mend() {
 	for linked(previous) && head != k.sqTail {
 		entry := &k.sqes[head&mask]
 		more := linked(entry)
-		user := userOf(entry)
+		user := userDataOf(entry)
 		d.slots[user].split = true
 		entry.Reset()
 		entry.PrepOperation(iouring.IORING_OP_NOP, -1, 0, 0, 0)
@@ -106,14 +106,14 @@ func (d *Driver) mend() {
 type entryHead struct {
 	opcode, flags uint8
 	_             [30]byte
-	user          uint64
+	userData      uint64
 }
 
 func linked(entry *submission) bool {
 	return (*entryHead)(unsafe.Pointer(entry)).flags&iouring.IOSQE_FLAGS_IO_LINK != 0
 }
 
-func userOf(entry *submission) uint64 { return (*entryHead)(unsafe.Pointer(entry)).user }
+func userDataOf(entry *submission) uint64 { return (*entryHead)(unsafe.Pointer(entry)).userData }
 
 // complete handles the completion of one entry.
 func (d *Driver) complete(at int32, result int32) {
@@ -127,14 +127,14 @@ func (d *Driver) complete(at int32, result int32) {
 	}
 	switch {
 	case s.split || errno == syscall.ECANCELED:
-		s.state = slotAgain // or canceled, when one before it failed
+		s.state = slotRetry // or canceled, when one before it failed
 	case (errno == syscall.EAGAIN || errno == syscall.EINTR) && s.tries < triesMax:
-		s.state = slotAgain
+		s.state = slotRetry
 	case errno != 0:
 		s.state = slotFailed
 		op.Err = posix.Operating(op, errno)
 	case op.Kind == core.DiskWrite:
-		d.stored(at, int(result))
+		d.distributeWritten(at, int(result))
 	case op.Kind == core.DiskRead:
 		s.done += int(result)
 		op.N = s.done
@@ -142,7 +142,7 @@ func (d *Driver) complete(at int32, result int32) {
 		if result > 0 && s.done < len(op.Buf) && s.done%core.DiskAlignment == 0 {
 			// The file may have more. Only a zero-byte read or an unaligned remainder means end of
 			// file.
-			s.state = slotAgain
+			s.state = slotRetry
 			s.tries = 0
 		}
 	default:
@@ -151,15 +151,15 @@ func (d *Driver) complete(at int32, result int32) {
 	d.advance(number)
 }
 
-// writeOn resumes a partial write after its last complete page, because O_DIRECT requires
+// resumeShortWrite resumes a partial write after its last complete page, because O_DIRECT requires
 // alignment. The retry reveals why the write was short, such as a full disk. The kernel has broken
 // the links after the write, so the rest of the run restarts with it.
-func (d *Driver) writeOn(s *slot) {
+func (d *Driver) resumeShortWrite(s *slot) {
 	done := s.op.N &^ (core.DiskAlignment - 1)
 	if done > s.done {
 		s.done, s.tries = done, 0
 	}
-	s.state = slotAgain
+	s.state = slotRetry
 	if s.tries >= triesMax {
 		s.state = slotFailed
 		s.op.Err = core.ErrDiskShort
@@ -173,13 +173,13 @@ func (d *Driver) advance(number int32) {
 	for c.first != slotNone && d.slots[c.first].state == slotSucceeded {
 		at := c.first
 		c.first = d.slots[at].next
-		d.end(at, nil)
+		d.finish(at, nil)
 	}
 	if c.running > 0 {
 		return
 	}
 	if c.first == slotNone {
-		d.giveChain(number)
+		d.freeChain(number)
 		return
 	}
 	if d.slots[c.first].state != slotFailed {
@@ -192,14 +192,14 @@ func (d *Driver) advance(number int32) {
 		if op := d.slots[at].op; posix.OpensFile(op.Kind) && err == core.ErrDiskCanceled {
 			d.unreserve(op)
 		}
-		d.end(at, err)
+		d.finish(at, err)
 		at, err = next, core.ErrDiskCanceled
 	}
-	d.giveChain(number)
+	d.freeChain(number)
 }
 
-// settle handles a worker's result for an operation on names.
-func (d *Driver) settle(e namesEnded) {
+// completeFromWorker handles a worker's result.
+func (d *Driver) completeFromWorker(e workerResult) {
 	s := &d.slots[e.slot]
 	op := s.op
 	switch {

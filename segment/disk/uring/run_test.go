@@ -117,14 +117,14 @@ func (b *bench) withhold() []int32 {
 	k := b.kernel
 	var slots []int32
 	for at := k.sqTail - uint32(k.prepared()); at != k.sqTail; at++ {
-		slots = append(slots, int32(userOf(&k.sqes[at&uint32(len(k.sqes)-1)])))
+		slots = append(slots, int32(userDataOf(&k.sqes[at&uint32(len(k.sqes)-1)])))
 	}
 	k.sqTail -= uint32(len(slots))
 	return slots
 }
 
 func (b *bench) answer(slot int32, result int32) {
-	b.native--
+	b.inKernel--
 	b.complete(slot, result)
 }
 
@@ -267,7 +267,7 @@ func TestRunSubmittedInParts(t *testing.T) {
 			if errno != 0 || int(n) != parts {
 				t.Fatalf("enter: %d, %v", n, errno)
 			}
-			b.mend()
+			b.repairSplitRun()
 			split := 0
 			for i := range b.slots {
 				if b.slots[i].split {
@@ -355,9 +355,9 @@ func TestCompletionQueueOverflow(t *testing.T) {
 		}
 	}
 	for want := uint64(0); want < count; {
-		user, result, ok := k.completed()
+		user, result, ok := k.popCompletion()
 		if !ok {
-			if !k.completionsWait() && k.prepared() == 0 {
+			if !k.completionsDeferred() && k.prepared() == 0 {
 				t.Fatalf("%d of %d completions came", want, count)
 			}
 			if errno := k.enter(false, 0); errno != 0 && errno != syscall.EBUSY {
@@ -389,7 +389,7 @@ func TestBrokenRingIsReported(t *testing.T) {
 	if err := b.Park(-1); !errors.Is(err, syscall.EBADF) {
 		t.Errorf("Park: %v", err)
 	}
-	b.broken = nil
+	b.enterErr = nil
 	b.reap(1)
 }
 
@@ -406,7 +406,7 @@ func TestRefusalSaysWho(t *testing.T) {
 		{syscall.ENOMEM, "0", "memory"},
 		{syscall.EMFILE, "0", "descriptor"},
 	} {
-		err := refusal(c.err, c.disabled)
+		err := explainUnavailable(c.err, c.disabled)
 		if !errors.Is(err, c.err) || !bytes.Contains([]byte(err.Error()), []byte(c.want)) {
 			t.Errorf("%v with io_uring_disabled=%q: %v", c.err, c.disabled, err)
 		}

@@ -14,25 +14,25 @@ const slotNone = -1
 type slotState uint8
 
 const (
-	slotWaits     slotState = iota // an earlier operation of its chain has not succeeded yet
-	slotRuns                       // with the kernel or a worker
+	slotWaiting   slotState = iota // an earlier operation of its chain has not succeeded yet
+	slotRunning                    // with the kernel or a worker
 	slotSucceeded                  // succeeded; an earlier one in its run is still pending
 	slotFailed                     // failed
 	// not done, through no fault of its own; to be restarted
-	slotAgain
+	slotRetry
 )
 
 // slot holds one pending operation. All slots are allocated with the driver.
 type slot struct {
-	op     *core.DiskOp
-	file   *posix.File // what op.File named when it was submitted
-	next   int32       // next of its chain, or next free
-	chain  int32       // index of its chain
-	state  slotState
-	split  bool  // was made a no-op because its run was submitted only in part
-	joined int32 // later writes in the chain that share its entry
-	done   int   // bytes read or written so far
-	tries  int32 // times that it was started
+	op        *core.DiskOp
+	file      *posix.File // what op.File named when it was submitted
+	next      int32       // next of its chain, or next free
+	chain     int32       // index of its chain
+	state     slotState
+	split     bool  // was made a no-op because its run was submitted only in part
+	coalesced int32 // later writes in the chain that share its entry
+	done      int   // bytes read or written so far
+	tries     int32 // times that it was started
 }
 
 // chain is a submitted chain.
@@ -42,20 +42,20 @@ type slot struct {
 type chain struct {
 	first   int32
 	running int32 // completions outstanding
-	vector  int32 // how much of its space in places.vectors the run uses
+	vector  int32 // how much of its space in slotPool.vectors the run uses
 	next    int32 // next free chain
 }
 
-// places are the slots and chains of a driver, with their free lists.
-type places struct {
+// slotPool are the slots and chains of a driver, with their free lists.
+type slotPool struct {
 	slots                []slot
 	chains               []chain
 	vectors              []iovec // vectorMax for each chain
 	slotFree, chainsFree int32
 }
 
-func newPlaces(count int) places {
-	p := places{slots: make([]slot, count), chains: make([]chain, count),
+func newSlotPool(count int) slotPool {
+	p := slotPool{slots: make([]slot, count), chains: make([]chain, count),
 		vectors: make([]iovec, count*vectorMax), slotFree: slotNone, chainsFree: slotNone}
 	for i := int32(count) - 1; i >= 0; i-- {
 		p.slots[i].next, p.slotFree = p.slotFree, i
@@ -64,7 +64,7 @@ func newPlaces(count int) places {
 	return p
 }
 
-func (p *places) takeSlot() int32 {
+func (p *slotPool) allocSlot() int32 {
 	i := p.slotFree
 	core.Assert(i != slotNone, "there is a slot for every pending operation")
 	p.slotFree = p.slots[i].next
@@ -72,12 +72,12 @@ func (p *places) takeSlot() int32 {
 	return i
 }
 
-func (p *places) giveSlot(i int32) {
+func (p *slotPool) freeSlot(i int32) {
 	p.slots[i] = slot{next: p.slotFree} // forgets the operation and its file
 	p.slotFree = i
 }
 
-func (p *places) takeChain() int32 {
+func (p *slotPool) allocChain() int32 {
 	i := p.chainsFree
 	core.Assert(i != slotNone, "there must be a slot for every pending chain")
 	p.chainsFree = p.chains[i].next
@@ -85,7 +85,7 @@ func (p *places) takeChain() int32 {
 	return i
 }
 
-func (p *places) giveChain(i int32) {
+func (p *slotPool) freeChain(i int32) {
 	p.chains[i].next = p.chainsFree
 	p.chainsFree = i
 }

@@ -21,11 +21,11 @@ const (
 // alive.
 type iovec struct{ base, bytes uint64 }
 
-// join combines the write in a slot with the following writes that are contiguous in the same file,
-// so that one entry performs them all. A large write takes little longer than a small one, and
-// linked writes would each wait for the previous one. It returns nil if there is nothing to
+// coalesce combines the write in a slot with the following writes that are contiguous in the same
+// file, so that one entry performs them all. A large write takes little longer than a small one,
+// and linked writes would each wait for the previous one. It returns nil if there is nothing to
 // combine. The kernel copies the vector when the entry is submitted.
-func (d *Driver) join(at int32) []iovec {
+func (d *Driver) coalesce(at int32) []iovec {
 	s := &d.slots[at]
 	from, to := int(s.chain)*vectorMax+int(d.chains[s.chain].vector), (int(s.chain)+1)*vectorMax
 	vector := d.vectors[from:from:to]
@@ -45,7 +45,7 @@ func (d *Driver) join(at int32) []iovec {
 	if len(vector) < 2 {
 		return nil
 	}
-	s.joined = int32(len(vector)) - 1
+	s.coalesced = int32(len(vector)) - 1
 	d.chains[s.chain].vector += int32(len(vector))
 	return vector
 }
@@ -53,10 +53,10 @@ func (d *Driver) join(at int32) []iovec {
 // vectorAddress is where the kernel reads a vector, which is a part of Driver.vectors.
 func vectorAddress(v []iovec) uint64 { return uint64(uintptr(unsafe.Pointer(unsafe.SliceData(v)))) }
 
-// stored distributes the bytes written among a combined write's operations, in order. The first
-// incomplete operation resumes where the write ended, and the later ones restart with it.
-func (d *Driver) stored(at int32, bytes int) {
-	for n := d.slots[at].joined; n >= 0; n-- {
+// distributeWritten distributes the bytes written among a combined write's operations, in order.
+// The first incomplete operation resumes where the write ended, and the later ones restart with it.
+func (d *Driver) distributeWritten(at int32, bytes int) {
+	for n := d.slots[at].coalesced; n >= 0; n-- {
 		s := &d.slots[at]
 		took := min(bytes, len(s.op.Buf)-s.done)
 		bytes -= took
@@ -65,7 +65,7 @@ func (d *Driver) stored(at int32, bytes int) {
 		if s.op.N == len(s.op.Buf) {
 			continue
 		}
-		d.writeOn(s)
+		d.resumeShortWrite(s)
 		return
 	}
 }

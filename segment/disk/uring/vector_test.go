@@ -18,7 +18,7 @@ func (b *bench) asked() (opcodes []uint8, writes []int) {
 	for at := k.sqTail - uint32(k.prepared()); at != k.sqTail; at++ {
 		entry := &k.sqes[at&uint32(len(k.sqes)-1)]
 		opcodes = append(opcodes, (*entryHead)(unsafe.Pointer(entry)).opcode)
-		writes = append(writes, int(b.slots[userOf(entry)].joined)+1)
+		writes = append(writes, int(b.slots[userDataOf(entry)].coalesced)+1)
 	}
 	return opcodes, writes
 }
@@ -195,7 +195,7 @@ func TestVectorHeldBack(t *testing.T) {
 		0); errno != 0 || n != 1 {
 		t.Fatalf("enter: %d, %v", n, errno)
 	}
-	b.mend()
+	b.repairSplitRun()
 	b.reap(3)
 	if first.Err != nil || second.Err != nil || third.Err != nil || third.N != 4096 {
 		t.Errorf("%v, %v, %v", first.Err, second.Err, third.Err)

@@ -31,8 +31,8 @@ func TestNoDescriptorsLeft(t *testing.T) {
 			none := fmt.Errorf("%w: %w", core.ErrDiskFiles, syscall.EMFILE)
 			fault := r.fs.Inject(&mem.Fault{Kind: kind, Path: "topics/*.log", Err: none, Count: -1})
 			if kind == core.DiskOpen {
-				r.store.files.most = 0
-				r.store.files.bound()
+				r.store.files.limit = 0
+				r.store.files.enforceLimit()
 				r.settle()
 			}
 			for _, o := range owners { // what waits is bounded: the last ones are refused
@@ -73,8 +73,8 @@ func TestNoDescriptorsLeft(t *testing.T) {
 					r.settle()
 				}
 			}
-			if r.store.files.most != 16 {
-				t.Fatalf("the bound is %d", r.store.files.most)
+			if r.store.files.limit != 16 {
+				t.Fatalf("the bound is %d", r.store.files.limit)
 			}
 		})
 	}

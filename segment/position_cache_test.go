@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// trailRig has a log whose records are on the disk alone and whose indexes are not in memory.
-func trailRig(t *testing.T) (*rig, *rigOwner) {
+// positionRig has a log whose records are on the disk alone and whose indexes are not in memory.
+func positionRig(t *testing.T) (*rig, *rigOwner) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.IdleNanos = 1e9
 		o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 600 << 10}
@@ -39,7 +39,7 @@ func trailRig(t *testing.T) (*rig, *rigOwner) {
 // in memory, nor in a file, and then making it takes a pass over the whole segment.
 func TestReadingOnNeedsNoIndex(t *testing.T) {
 	for _, step := range []int{1, 3000, 100 << 10, 1 << 20} {
-		r, o := trailRig(t)
+		r, o := positionRig(t)
 		r.workers.full = true // nobody can load one
 		o.checkFrom(0, step)
 		for _, g := range o.log.segments {
@@ -59,7 +59,7 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 	for _, header := range []bool{true, false} {
 		ranges := make([]CorruptError, 0, 2)
 		for _, on := range []bool{false, true} {
-			r, o := trailRig(t)
+			r, o := positionRig(t)
 			g := o.log.segments[0]
 			var sc format.Scanner
 			f, err := r.fs.Open(g.path)
@@ -69,16 +69,16 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 			if err := sc.Open(f, g.position, &g.header); err != nil {
 				t.Fatal(err)
 			}
-			at, hurt := int64(0), core.Offset(0)
+			at, corrupted := int64(0), core.Offset(0)
 			for sc.Next() {
 				if sc.Frame.Kind == format.FrameData && sc.Frame.Bytes > 65<<10 &&
 					sc.Frame.BaseOffset > 4 {
-					at, hurt = sc.Position, sc.Frame.BaseOffset
+					at, corrupted = sc.Position, sc.Frame.BaseOffset
 					break
 				}
 			}
-			if hurt == 0 || hurt+4 > g.next {
-				t.Fatalf("frame at offset %d is to be hurt, the segment ends at %d", hurt, g.next)
+			if corrupted == 0 || corrupted+4 > g.next {
+				t.Fatalf("frame at offset %d is to be hurt, the segment ends at %d", corrupted, g.next)
 			}
 			if !header {
 				at += format.FrameHeaderBytes + 10
@@ -93,22 +93,22 @@ func TestDamageMetWithoutAnIndexHasItsRange(t *testing.T) {
 			}
 			f.Close()
 			if on {
-				if _, err := o.read(0, hurt, 1000); err != nil { // up to it, by the trail
+				if _, err := o.read(0, corrupted, 1000); err != nil { // up to it, from the cached position
 					t.Fatal(err)
 				}
 			}
-			_, err = o.read(hurt, o.log.EndOffset(), 1000)
+			_, err = o.read(corrupted, o.log.EndOffset(), 1000)
 			var corrupt *CorruptError
 			if !errors.As(err, &corrupt) {
 				t.Fatalf("reading what was hurt: %v", err)
 			}
 			ranges = append(ranges, *corrupt)
-			if corrupt.Start != hurt || corrupt.Next <= hurt || corrupt.Next >= g.next {
-				t.Errorf("hurt at %d, [%d, %d) is called damaged", hurt, corrupt.Start,
+			if corrupt.Start != corrupted || corrupt.Next <= corrupted || corrupt.Next >= g.next {
+				t.Errorf("hurt at %d, [%d, %d) is called damaged", corrupted, corrupt.Start,
 					corrupt.Next)
 			}
-			if len(o.log.damaged) != 1 {
-				t.Errorf("damage was noted %d times", len(o.log.damaged))
+			if len(o.log.corruptRanges) != 1 {
+				t.Errorf("damage was noted %d times", len(o.log.corruptRanges))
 			}
 		}
 		if ranges[0].Start != ranges[1].Start || ranges[0].Next != ranges[1].Next {
@@ -130,7 +130,7 @@ func TestTrailEndsWithItsSegment(t *testing.T) {
 	r.tick(2e9)
 	o.checkFrom(0, 1)
 	g := o.log.active()
-	if _, ok := r.store.trails.find(g, 2); !ok {
+	if _, ok := r.store.positions.get(g, 2); !ok {
 		t.Fatal("the read has left no trail")
 	}
 	r.fs.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*.log"})
@@ -141,7 +141,7 @@ func TestTrailEndsWithItsSegment(t *testing.T) {
 	if o.log.active() == g && !o.log.writing.rollWanted {
 		t.Fatal("the segment goes on")
 	}
-	if _, ok := r.store.trails.find(g, 2); ok {
+	if _, ok := r.store.positions.get(g, 2); ok {
 		t.Error("the trail of a segment that was cut is still followed")
 	}
 	o.check(0)
@@ -150,7 +150,7 @@ func TestTrailEndsWithItsSegment(t *testing.T) {
 // Many readers go through many segments at once, and each finds its place again.
 func TestReadersKeepTheirTrails(t *testing.T) {
 	const readers, steps = 64, 50
-	var at trails
+	var at positionCache
 	var segments [readers]*segment
 	for i := range segments {
 		segments[i] = &segment{header: format.FileHeader{Partition: core.PartitionID(i + 1),
@@ -159,12 +159,12 @@ func TestReadersKeepTheirTrails(t *testing.T) {
 	lost := 0
 	for step := range steps {
 		for i, g := range segments {
-			if position, ok := at.find(g, core.Offset(step*10)); !ok {
+			if position, ok := at.get(g, core.Offset(step*10)); !ok {
 				lost++
 			} else if step > 0 && position != int64(step*1000+i) {
 				t.Fatalf("reader %d finds position %d for step %d", i, position, step)
 			}
-			at.note(g, core.Offset(step*10+10), int64(step*1000+1000+i))
+			at.put(g, core.Offset(step*10+10), int64(step*1000+1000+i))
 		}
 	}
 	if lost > 0 {

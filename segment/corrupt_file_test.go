@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// hurt is something that happened to the bytes of one file of a data folder.
-type hurt struct {
+// corruption is something that happened to the bytes of one file of a data folder.
+type corruption struct {
 	file   uint16 // which of the files, in the order of their names
 	action uint8
 	at     uint32
@@ -20,17 +20,17 @@ type hurt struct {
 }
 
 const (
-	hurtReplace  = iota // the file is these bytes
-	hurtWrite           // these bytes stand at a position
-	hurtInsert          // what stood there comes after them
-	hurtTruncate        // the file ends at the position
-	hurtMove            // what stands at the position is what stands at another one
-	hurtFlip            // one bit
-	hurtZero            // a run of zeros, as a device gives for what it lost
-	hurtSwap            // the file is another file of the folder
-	hurtRemove
-	hurtSealed // these bytes stand at the position, and every checksum around them is made good
-	hurtActions
+	corruptReplace  = iota // the file is these bytes
+	corruptWrite           // these bytes stand at a position
+	corruptInsert          // what stood there comes after them
+	corruptTruncate        // the file ends at the position
+	corruptMove            // what stands at the position is what stands at another one
+	corruptFlip            // one bit
+	corruptZero            // a run of zeros, as a device gives for what it lost
+	corruptSwap            // the file is another file of the folder
+	corruptRemove
+	corruptSealed // these bytes stand at the position, and every checksum around them is made good
+	corruptionActions
 )
 
 // filesBelow are the paths of all files, in order.
@@ -51,7 +51,7 @@ func filesBelow(fs core.FS, dir string) (all []string) {
 }
 
 // apply does it to a folder, and returns the file's name and its bytes before and after.
-func (h *hurt) apply(t rigT, fs *mem.FS, files []string) (name string, before, after []byte) {
+func (h *corruption) apply(t rigT, fs *mem.FS, files []string) (name string, before, after []byte) {
 	t.Helper()
 	name = files[int(h.file)%len(files)]
 	r := &rig{t: t, fs: fs}
@@ -61,37 +61,37 @@ func (h *hurt) apply(t rigT, fs *mem.FS, files []string) (name string, before, a
 		at = int(h.at) % len(before)
 	}
 	b := bytes.Clone(before)
-	switch h.action % hurtActions {
-	case hurtReplace:
+	switch h.action % corruptionActions {
+	case corruptReplace:
 		b = h.bytes
-	case hurtWrite:
+	case corruptWrite:
 		b = append(b[:at:at], h.bytes...)
 		if len(b) < len(before) {
 			b = append(b, before[len(b):]...)
 		}
-	case hurtInsert:
+	case corruptInsert:
 		b = append(append(b[:at:at], h.bytes...), before[at:]...)
-	case hurtTruncate:
+	case corruptTruncate:
 		b = b[:at]
-	case hurtMove:
+	case corruptMove:
 		if len(h.bytes) >= 4 && len(before) > 0 {
 			from := int(binary.BigEndian.Uint32(h.bytes)) % len(before)
 			copy(b[at:], before[from:min(len(before), from+(1+len(h.bytes))<<10)])
 		}
-	case hurtFlip:
+	case corruptFlip:
 		if len(b) > 0 {
 			b[at] ^= 1 << (len(h.bytes) % 8)
 		}
-	case hurtZero:
+	case corruptZero:
 		clear(b[at:min(len(b), at+1+len(h.bytes)<<6)])
-	case hurtSwap:
+	case corruptSwap:
 		b = r.readAll(files[int(h.at)%len(files)])
-	case hurtRemove:
+	case corruptRemove:
 		if err := fs.Remove(name); err != nil {
 			t.Fatal(err)
 		}
 		return name, before, nil
-	case hurtSealed:
+	case corruptSealed:
 		copy(b[at:], h.bytes)
 		reseal(b, before)
 	}
@@ -115,7 +115,7 @@ func (h *hurt) apply(t rigT, fs *mem.FS, files []string) (name string, before, a
 }
 
 // reseal makes the checksums good of every structure whose place in the file is told
-// by the bytes before they were hurt. What is checked by nothing but a checksum then
+// by the bytes before they were corrupted. What is checked by nothing but a checksum then
 // reaches the code behind it.
 func reseal(b, before []byte) {
 	header, err := format.ParseFileHeader(before)

@@ -11,9 +11,9 @@ type DamageRange struct {
 	Cause                 error
 }
 
-// minorDamage is corruption that affects no record: in a header, a write mark, padding, or a file
-// that can be rebuilt.
-type minorDamage struct {
+// harmlessCorruption is corruption that affects no record: in a header, a write mark, padding, or a
+// file that can be rebuilt.
+type harmlessCorruption struct {
 	file  string
 	start int64
 }

@@ -8,31 +8,31 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// flight is a chain in flight. ops are its pending operations, and the first one runs next.
-type flight struct {
-	ops    []flyingOp
+// pendingChain is a chain in flight. ops are its pending operations, and the first one runs next.
+type pendingChain struct {
+	ops    []pendingOp
 	due    int64 // when ops[0] may complete; set when it becomes first
 	timed  bool
 	failed bool
 }
 
-// flyingOp is a snapshot of an operation at submission, used to detect changes.
-type flyingOp struct {
+// pendingOp is a snapshot of an operation at submission, used to detect changes.
+type pendingOp struct {
 	op       *core.DiskOp
 	copy     core.DiskOp
 	checksum uint32
 }
 
-func newFlyingOp(op *core.DiskOp) flyingOp {
-	flying := flyingOp{op: op, copy: *op}
+func newPendingOp(op *core.DiskOp) pendingOp {
+	submitted := pendingOp{op: op, copy: *op}
 	if op.Kind == core.DiskWrite {
-		flying.checksum = crc32.Checksum(op.Buf, castagnoli)
+		submitted.checksum = crc32.Checksum(op.Buf, castagnoli)
 	}
-	return flying
+	return submitted
 }
 
 // check asserts that the owner has not modified the operation.
-func (f *flyingOp) check() {
+func (f *pendingOp) check() {
 	now, then := f.op, &f.copy
 	core.Assert(now.Kind == then.Kind && now.File == then.File && now.Path == then.Path &&
 		now.PathNew == then.PathNew && now.Offset == then.Offset && now.Length == then.Length &&
@@ -54,7 +54,7 @@ func usesFile(kind core.DiskOpKind) bool {
 }
 
 // usesOf counts the chain's own operations on a file.
-func (c *flight) usesOf(id core.FileID) int {
+func (c *pendingChain) usesOf(id core.FileID) int {
 	count := 0
 	for i := range c.ops {
 		if usesFile(c.ops[i].op.Kind) && c.ops[i].op.File == id {

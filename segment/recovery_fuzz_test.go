@@ -19,46 +19,46 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Recovery of any byte string: a folder as the store writes it, one file of it hurt,
+// Recovery of any byte string: a folder as the store writes it, one file of it corrupted,
 // and a start. Whatever the bytes are, the start ends, uses a bounded amount of memory,
 // harms no other partition, serves only what was stored, and never gives an offset a
 // second time that the rest of the folder knows to be durable.
 
-// hurtBytesMax bounds what a start and reading everything may allocate, of a folder of
+// fixtureBytesMax bounds what a start and reading everything may allocate, of a folder of
 // a few MiB.
-const hurtBytesMax = 256 << 20
+const fixtureBytesMax = 256 << 20
 
-// hurtFolder is a folder as it was left, and what stands in it.
-type hurtFolder struct {
+// dirFixture is a folder as it was left, and what stands in it.
+type dirFixture struct {
 	name  string
 	fs    *mem.FS
 	files []string
 	ids   []core.PartitionID
-	logs  map[core.PartitionID]*hurtLog
+	logs  map[core.PartitionID]*fixtureLog
 	clean bool
 }
 
-// hurtLog is what a partition holds as long as nothing is hurt.
-type hurtLog struct {
+// fixtureLog is what a partition holds as long as nothing is corrupted.
+type fixtureLog struct {
 	id         core.PartitionID
 	start, end core.Offset
 	index      core.Index
 	batches    map[core.Offset][]byte
 	order      []rigBatch
-	places     []hurtPlace
-	points     []hurtPoint
+	places     []fixturePlace
+	points     []fixturePoint
 }
 
-// hurtPlace is a frame of the log, or a write mark, and where it stands.
-type hurtPlace struct {
+// fixturePlace is a frame of the log, or a write mark, and where it stands.
+type fixturePlace struct {
 	file      string
 	from, to  int64
 	header    format.FrameHeader
 	inJournal bool
 }
 
-// hurtPoint is knowledge that everything up to an index is durable.
-type hurtPoint struct {
+// fixturePoint is knowledge that everything up to an index is durable.
+type fixturePoint struct {
 	file    string // that says so
 	from    int64  // where; -1: the whole file
 	to      int64
@@ -67,7 +67,7 @@ type hurtPoint struct {
 	journal bool
 }
 
-func hurtOptions(o *rigOptions) {
+func fixtureOptions(o *rigOptions) {
 	o.log = LogOptions{Durability: core.DurabilitySync, SegmentBytes: 192 << 10}
 	o.store.CacheBytes = 256 << 10
 	o.store.StateBytes = 60 << 10
@@ -75,10 +75,10 @@ func hurtOptions(o *rigOptions) {
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 }
 
-// newHurtFolder lets a store work for a while and leaves it in the way that is asked for.
-func newHurtFolder(t rigT, ending string) *hurtFolder {
+// newDirFixture lets a store work for a while and leaves it in the way that is asked for.
+func newDirFixture(t rigT, ending string) *dirFixture {
 	t.Helper()
-	r := newRig(t, hurtOptions)
+	r := newRig(t, fixtureOptions)
 	ids := []core.PartitionID{16, 17, 18}
 	owners := r.serve(ids...)
 	random := rand.New(rand.NewPCG(uint64(len(ending)), 5))
@@ -116,7 +116,7 @@ func newHurtFolder(t rigT, ending string) *hurtFolder {
 			r.tick(1e6)
 		}
 	}
-	h := &hurtFolder{name: ending, ids: ids, logs: map[core.PartitionID]*hurtLog{}}
+	h := &dirFixture{name: ending, ids: ids, logs: map[core.PartitionID]*fixtureLog{}}
 	switch ending {
 	case "stopped":
 		r.stop()
@@ -136,17 +136,17 @@ func newHurtFolder(t rigT, ending string) *hurtFolder {
 	return h
 }
 
-// survey notes what a start finds when nothing is hurt, and where it stands.
-func (h *hurtFolder) survey(t rigT, before *rig) {
+// survey notes what a start finds when nothing is corrupted, and where it stands.
+func (h *dirFixture) survey(t rigT, before *rig) {
 	t.Helper()
-	r := newRigOn(t, h.fs.Kill(1), hurtOptions)
+	r := newRigOn(t, h.fs.Kill(1), fixtureOptions)
 	frames := r.store.replay.Partitions
 	for _, id := range h.ids {
-		l := &hurtLog{id: id, batches: map[core.Offset][]byte{}}
+		l := &fixtureLog{id: id, batches: map[core.Offset][]byte{}}
 		h.logs[id] = l
 		if found := frames[id]; found != nil {
 			for _, f := range found.Frames {
-				l.places = append(l.places, hurtPlace{
+				l.places = append(l.places, fixturePlace{
 					file: format.JournalPath(r.folder.Layout(), 0, f.File), from: f.Position,
 					to: f.Position + format.FrameHeaderBytes + int64(f.Bytes), inJournal: true,
 					header: format.FrameHeader{Kind: f.Kind, Index: f.Index,
@@ -154,7 +154,7 @@ func (h *hurtFolder) survey(t rigT, before *rig) {
 				})
 			}
 			if c := found.Checkpoint; c.Sealed.Index > 0 {
-				l.points = append(l.points, hurtPoint{index: c.Sealed.Index,
+				l.points = append(l.points, fixturePoint{index: c.Sealed.Index,
 					next: c.Sealed.NextOffset, journal: true})
 			}
 		}
@@ -179,18 +179,18 @@ func (h *hurtFolder) survey(t rigT, before *rig) {
 					continue
 				}
 				for s.Next() {
-					p := hurtPlace{file: name, from: s.Position,
+					p := fixturePlace{file: name, from: s.Position,
 						to:     s.Position + format.FrameHeaderBytes + int64(s.Frame.Bytes),
 						header: s.Frame}
 					l.places = append(l.places, p)
 					if s.Frame.Kind == format.FrameWriteMark && s.Frame.Index > 0 {
-						l.points = append(l.points, hurtPoint{file: name, from: p.from, to: p.to,
+						l.points = append(l.points, fixturePoint{file: name, from: p.from, to: p.to,
 							index: s.Frame.Index, next: s.Frame.BaseOffset})
 					}
 				}
 			case format.StateExtension:
 				if _, s, err := format.ParseStateFile(b); err == nil {
-					l.points = append(l.points, hurtPoint{file: name, from: -1, index: s.Index,
+					l.points = append(l.points, fixturePoint{file: name, from: -1, index: s.Index,
 						next: s.NextOffset})
 				}
 			}
@@ -227,8 +227,8 @@ func changed(before, after []byte) (first, last int64) {
 	return first, first
 }
 
-// wound is what a hurt left of the folder's knowledge.
-type wound struct {
+// loss describes the data that a corruption has destroyed.
+type loss struct {
 	file        string
 	first, last int64
 	journal     bool
@@ -237,7 +237,7 @@ type wound struct {
 }
 
 // spares says whether bytes of a file stand as they were.
-func (w *wound) spares(file string, from, to int64) bool {
+func (w *loss) spares(file string, from, to int64) bool {
 	if file != w.file || w.first == w.last {
 		return true
 	}
@@ -246,7 +246,7 @@ func (w *wound) spares(file string, from, to int64) bool {
 
 // known is the offset that the log must at least end at: what the rest of the folder
 // says to be durable, and the frames that follow without a gap.
-func (l *hurtLog) known(w *wound) (core.Index, core.Offset) {
+func (l *fixtureLog) known(w *loss) (core.Index, core.Offset) {
 	index, next := core.Index(0), core.Offset(0)
 	for _, p := range l.points {
 		if p.journal && w.journal || !p.journal && !w.spares(p.file, p.from, p.to) {
@@ -272,7 +272,7 @@ func (l *hurtLog) known(w *wound) (core.Index, core.Offset) {
 
 // reached says whether a scan of a segment comes to a frame in spite of the wound: it
 // stands before it, or behind a mark that stands behind it.
-func (l *hurtLog) reached(w *wound, p *hurtPlace) bool {
+func (l *fixtureLog) reached(w *loss, p *fixturePlace) bool {
 	if p.file != w.file || p.inJournal || w.first == w.last || p.to <= w.first {
 		return true
 	}
@@ -286,23 +286,23 @@ func (l *hurtLog) reached(w *wound, p *hurtPlace) bool {
 	return false
 }
 
-// hurtOwner is a partition that believes nothing.
-type hurtOwner struct{ restored []byte }
+// fixtureOwner is a partition that believes nothing.
+type fixtureOwner struct{ restored []byte }
 
-func (o *hurtOwner) Advanced(*Log)                       {}
-func (o *hurtOwner) RolledBack(*Log, core.Offset, error) {}
-func (o *hurtOwner) Snapshot(b []byte) []byte {
+func (o *fixtureOwner) Advanced(*Log)                       {}
+func (o *fixtureOwner) RolledBack(*Log, core.Offset, error) {}
+func (o *fixtureOwner) Snapshot(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, 7)
 }
-func (o *hurtOwner) Restore(state []byte) error { o.restored = state; return nil }
+func (o *fixtureOwner) Restore(state []byte) error { o.restored = state; return nil }
 
 // Excerpt takes the whole frame along.
-func (o *hurtOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
+func (o *fixtureOwner) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload...)
 }
 
 // Replay asserts what a partition of a shard does.
-func (o *hurtOwner) Replay(h *format.FrameHeader, payload []byte) {
+func (o *fixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 	if h.Kind != format.FrameData {
 		return
 	}
@@ -310,12 +310,12 @@ func (o *hurtOwner) Replay(h *format.FrameHeader, payload []byte) {
 		"the log replays whole batches")
 }
 
-// start opens a hurt folder; nil logs are those that refuse.
-func (h *hurtFolder) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[core.PartitionID]*Log,
+// start opens a corrupted directory; nil logs are those that refuse.
+func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[core.PartitionID]*Log,
 	err error) {
 	o := rigOptions{folder: smallFolder(shards), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
-	hurtOptions(&o)
+	fixtureOptions(&o)
 	r = &rig{t: t, fs: fs, options: o, clock: &rigClock{wall: 1_700_000_100e9, mono: 1e9}}
 	if err := r.tryStart(); err != nil {
 		return nil, nil, err
@@ -325,7 +325,7 @@ func (h *hurtFolder) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[cor
 		if core.ShardOf(id, shards) != r.options.shard {
 			continue
 		}
-		l, e := r.store.OpenLog(rigIdentity(id), r.options.log, &hurtOwner{})
+		l, e := r.store.OpenLog(rigIdentity(id), r.options.log, &fixtureOwner{})
 		logs[id] = l
 		err = errors.Join(err, e)
 	}
@@ -337,18 +337,18 @@ func (h *hurtFolder) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[cor
 	return r, logs, err
 }
 
-// try hurts the folder and starts it.
-func (h *hurtFolder) try(t rigT, x *hurt, shards int) (outcome string) {
+// try corrupts the directory and starts it.
+func (h *dirFixture) try(t rigT, x *corruption, shards int) (outcome string) {
 	t.Helper()
 	fs := h.fs.Kill(1)
 	name, before, after := x.apply(t, fs, h.files)
-	w := &wound{file: name, journal: strings.HasSuffix(name, ".jnl"),
-		meta: strings.HasPrefix(name, format.MetaDir), sealed: x.action%hurtActions == hurtSealed}
+	w := &loss{file: name, journal: strings.HasSuffix(name, ".jnl"),
+		meta: strings.HasPrefix(name, format.MetaDir), sealed: x.action%corruptionActions == corruptSealed}
 	w.first, w.last = changed(before, after)
 	about := func(format string, args ...any) {
 		t.Helper()
 		t.Fatalf("%s folder, %s hurt by action %d at [%d, %d): %s", h.name, name,
-			x.action%hurtActions, w.first, w.last, fmt.Sprintf(format, args...))
+			x.action%corruptionActions, w.first, w.last, fmt.Sprintf(format, args...))
 	}
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -434,14 +434,14 @@ func (h *hurtFolder) try(t rigT, x *hurt, shards int) (outcome string) {
 		}
 	}
 	runtime.ReadMemStats(&m)
-	if n := m.TotalAlloc - allocated; n > hurtBytesMax {
+	if n := m.TotalAlloc - allocated; n > fixtureBytesMax {
 		about("two starts and two reads of everything allocated %d MiB", n>>20)
 	}
 	return outcome
 }
 
 // readAny reads everything, whatever it is.
-func (h *hurtFolder) readAny(r *rig, l *Log) {
+func (h *dirFixture) readAny(r *rig, l *Log) {
 	at := l.StartOffset()
 	for range 2000 {
 		if at >= l.EndOffset() {
@@ -467,7 +467,7 @@ func (h *hurtFolder) readAny(r *rig, l *Log) {
 
 // check reads a log from its start to its end and compares.
 // Nothing is compared from an offset on where the log goes on with other records.
-func (want *hurtLog) check(r *rig, l *Log, w *wound, end core.Offset,
+func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 	about func(string, ...any)) (outcome string) {
 	index, known := want.known(w)
 	if l.EndOffset() < known {
@@ -559,11 +559,11 @@ func (want *hurtLog) check(r *rig, l *Log, w *wound, end core.Offset,
 	return outcome
 }
 
-var hurtEndings = []string{"killed", "stopped", "cut", "reopened"}
+var fixtureEndings = []string{"killed", "stopped", "cut", "reopened"}
 
-// drawHurt makes one of many likely and unlikely things happen.
-func drawHurt(random *rand.Rand, h *hurtFolder) *hurt {
-	x := &hurt{file: uint16(random.IntN(len(h.files))), action: uint8(random.IntN(hurtActions)),
+// randomCorruption makes one of many likely and unlikely things happen.
+func randomCorruption(random *rand.Rand, h *dirFixture) *corruption {
+	x := &corruption{file: uint16(random.IntN(len(h.files))), action: uint8(random.IntN(corruptionActions)),
 		at: random.Uint32()}
 	switch random.IntN(4) {
 	case 0: // near the beginning
@@ -593,20 +593,20 @@ func TestRecoveryOfEachSegment(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}
 	for _, ending := range []string{"killed", "reopened"} {
-		h := newHurtFolder(t, ending)
+		h := newDirFixture(t, ending)
 		for i, name := range h.files {
 			if path.Ext(name) != format.LogExtension {
 				continue
 			}
-			for _, x := range []hurt{
-				{action: hurtRemove},
-				{action: hurtReplace, bytes: []byte("gone")},
-				{action: hurtTruncate, at: 140_000},
-				{action: hurtTruncate, at: format.FileHeaderBytes},
-				{action: hurtTruncate, at: 90_000},
+			for _, x := range []corruption{
+				{action: corruptRemove},
+				{action: corruptReplace, bytes: []byte("gone")},
+				{action: corruptTruncate, at: 140_000},
+				{action: corruptTruncate, at: format.FileHeaderBytes},
+				{action: corruptTruncate, at: 90_000},
 				// header, first mark, first frames
-				{action: hurtZero, at: format.FileHeaderBytes - 4, bytes: make([]byte, 440)},
-				{action: hurtZero, at: format.FileHeaderBytes, bytes: make([]byte, 5000)},
+				{action: corruptZero, at: format.FileHeaderBytes - 4, bytes: make([]byte, 440)},
+				{action: corruptZero, at: format.FileHeaderBytes, bytes: make([]byte, 5000)},
 			} {
 				x.file = uint16(i)
 				outcomes[h.try(t, &x, 1)]++
@@ -622,11 +622,11 @@ func TestRecoveryOfSealedNonsense(t *testing.T) {
 	long(t)
 	outcomes := map[string]int{}
 	ones := bytes.Repeat([]byte{0xff}, 8)
-	h := newHurtFolder(t, "killed")
+	h := newDirFixture(t, "killed")
 	try := func(file string, at int64, b []byte) {
 		for i, name := range h.files {
 			if name == file {
-				outcomes[h.try(t, &hurt{file: uint16(i), action: hurtSealed, at: uint32(at),
+				outcomes[h.try(t, &corruption{file: uint16(i), action: corruptSealed, at: uint32(at),
 					bytes: b}, 1)]++
 			}
 		}
@@ -661,11 +661,11 @@ func TestRecoveryOfSealedNonsense(t *testing.T) {
 	t.Logf("%v", outcomes)
 }
 
-// TestRecoveryOfAnyBytes hurts folders in many ways, the same in each run.
+// TestRecoveryOfAnyBytes corrupts directories in many ways, the same in each run.
 func TestRecoveryOfAnyBytes(t *testing.T) {
 	outcomes := map[string]int{}
-	for i, ending := range hurtEndings {
-		h := newHurtFolder(t, ending)
+	for i, ending := range fixtureEndings {
+		h := newDirFixture(t, ending)
 		random := rand.New(rand.NewPCG(uint64(i), 9))
 		rounds := 40
 		if testing.Short() {
@@ -681,21 +681,21 @@ func TestRecoveryOfAnyBytes(t *testing.T) {
 			if n%8 == 7 {
 				shards = 2
 			}
-			outcomes[h.try(t, drawHurt(random, h), shards)]++
+			outcomes[h.try(t, randomCorruption(random, h), shards)]++
 		}
 	}
 	t.Logf("%v", outcomes)
 }
 
-// FuzzRecovery hurts folders as the fuzzer likes.
+// FuzzRecovery corrupts directories as the fuzzer likes.
 func FuzzRecovery(f *testing.F) {
-	var folders []*hurtFolder
-	for i, ending := range hurtEndings {
-		h := newHurtFolder(f, ending)
+	var folders []*dirFixture
+	for i, ending := range fixtureEndings {
+		h := newDirFixture(f, ending)
 		folders = append(folders, h)
 		random := rand.New(rand.NewPCG(uint64(i), 10))
 		for range 5 {
-			x := drawHurt(random, h)
+			x := randomCorruption(random, h)
 			f.Add(uint8(i), x.file, x.action, x.at, x.bytes)
 		}
 	}
@@ -704,6 +704,6 @@ func FuzzRecovery(f *testing.F) {
 			return
 		}
 		h := folders[int(ending)%len(folders)]
-		h.try(t, &hurt{file: file, action: action, at: at, bytes: b}, 1+int(ending)/len(folders)%2)
+		h.try(t, &corruption{file: file, action: action, at: at, bytes: b}, 1+int(ending)/len(folders)%2)
 	})
 }

@@ -11,17 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beneath resolves paths relative to the data directory's descriptor with openat2 and
+// openat2Resolver resolves paths relative to the data directory's descriptor with openat2 and
 // RESOLVE_BENEATH. The kernel rejects any path that escapes through a symbolic link, even one
 // created concurrently. os.Root achieves the same by opening each path component separately.
 //
 // The system calls use stack buffers. The wrappers in golang.org/x/sys/unix copy each string to the
 // heap to add a NUL, which would cost a dozen allocations for a state file's names, for every 64
 // MiB written to a partition.
-type beneath struct{ folder *os.File }
+type openat2Resolver struct{ dir *os.File }
 
-// pathRoom is the size of the stack buffer for paths. Longer paths are allocated on the heap.
-const pathRoom = 256
+// pathBufferBytes is the size of the stack buffer for paths. Longer paths are allocated on the
+// heap.
+const pathBufferBytes = 256
 
 // errEscapes reports a path that escapes the data directory through a symbolic link.
 var errEscapes = errors.New("the path is outside the data directory")
@@ -33,27 +34,27 @@ func newResolver(root *os.Root) (resolver, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &beneath{folder: folder}
+	b := &openat2Resolver{dir: folder}
 	fd, err := b.openat(".", unix.O_PATH|unix.O_DIRECTORY, 0)
 	if err != nil {
 		_ = folder.Close()
-		return rooted{root}, nil
+		return rootResolver{root}, nil
 	}
 	_ = unix.Close(fd)
 	return b, nil
 }
 
-func (b *beneath) close() error { return b.folder.Close() }
+func (b *openat2Resolver) close() error { return b.dir.Close() }
 
 // openat opens a path. The data directory itself is ".".
-func (b *beneath) openat(path string, flag int, mode uint64) (int, error) {
-	var room [pathRoom]byte
-	name := append(append(room[:0], path...), 0)
+func (b *openat2Resolver) openat(path string, flag int, mode uint64) (int, error) {
+	var buf [pathBufferBytes]byte
+	name := append(append(buf[:0], path...), 0)
 	how := unix.OpenHow{Flags: uint64(flag) | unix.O_CLOEXEC, Mode: mode,
 		Resolve: unix.RESOLVE_BENEATH}
 	for tries := 0; ; tries++ {
 		// Not a raw system call: the scheduler must be able to hand this thread's work to others.
-		fd, _, errno := syscall.Syscall6(unix.SYS_OPENAT2, b.folder.Fd(),
+		fd, _, errno := syscall.Syscall6(unix.SYS_OPENAT2, b.dir.Fd(),
 			uintptr(unsafe.Pointer(&name[0])),
 			uintptr(unsafe.Pointer(&how)), unix.SizeofOpenHow, 0, 0)
 		switch {
@@ -61,14 +62,14 @@ func (b *beneath) openat(path string, flag int, mode uint64) (int, error) {
 			return int(fd), nil
 		case errno == unix.EXDEV:
 			return -1, errEscapes
-		case !passes(errno, tries):
+		case !shouldRetry(errno, tries):
 			return -1, errno
 		}
 	}
 }
 
 // parent opens the directory that contains path. The caller must close it with release.
-func (b *beneath) parent(path string) (fd int, name string, err error) {
+func (b *openat2Resolver) parent(path string) (fd int, name string, err error) {
 	dir, name := splitPath(path)
 	if dir == "" {
 		dir = "."
@@ -77,20 +78,20 @@ func (b *beneath) parent(path string) (fd int, name string, err error) {
 	return fd, name, err
 }
 
-func (b *beneath) open(path string, flag int) (int, *os.File, error) {
+func (b *openat2Resolver) open(path string, flag int) (int, *os.File, error) {
 	mode := uint64(0)
 	if flag&os.O_CREATE != 0 {
 		mode = uint64(fileMode)
 	}
 	fd, err := b.openat(path, flag, mode)
-	return fd, nil, pathFailed("openat", path, err)
+	return fd, nil, wrapPathError("openat", path, err)
 }
 
 // remove unlinks a file or an empty directory. The kernel has a separate call for each.
-func (b *beneath) remove(path string) error {
+func (b *openat2Resolver) remove(path string) error {
 	dir, name, err := b.parent(path)
 	if err != nil {
-		return pathFailed("unlinkat", path, err)
+		return wrapPathError("unlinkat", path, err)
 	}
 	defer unix.Close(dir)
 	failed := unlinkat(dir, name, 0)
@@ -100,15 +101,15 @@ func (b *beneath) remove(path string) error {
 		}
 	}
 	if failed != 0 {
-		return pathFailed("unlinkat", path, failed)
+		return wrapPathError("unlinkat", path, failed)
 	}
 	return nil
 }
 
 // unlinkat follows no symbolic links, because name is a single path component.
 func unlinkat(dir int, name string, flags uintptr) syscall.Errno {
-	var room [pathRoom]byte
-	bytes := append(append(room[:0], name...), 0)
+	var buf [pathBufferBytes]byte
+	bytes := append(append(buf[:0], name...), 0)
 	for {
 		_, _, errno := syscall.Syscall(unix.SYS_UNLINKAT, uintptr(dir),
 			uintptr(unsafe.Pointer(&bytes[0])), flags)
@@ -118,7 +119,7 @@ func unlinkat(dir int, name string, flags uintptr) syscall.Errno {
 	}
 }
 
-func (b *beneath) rename(path, pathNew string) error {
+func (b *openat2Resolver) rename(path, pathNew string) error {
 	from, name, err := b.parent(path)
 	if err != nil {
 		return &os.LinkError{Op: "renameat", Old: path, New: pathNew, Err: err}
@@ -137,9 +138,9 @@ func (b *beneath) rename(path, pathNew string) error {
 
 // renameat uses renameat2 with no flags, because not every architecture has plain renameat.
 func renameat(from int, name string, to int, nameNew string) syscall.Errno {
-	var room, roomNew [pathRoom]byte
-	bytes := append(append(room[:0], name...), 0)
-	bytesNew := append(append(roomNew[:0], nameNew...), 0)
+	var buf, bufNew [pathBufferBytes]byte
+	bytes := append(append(buf[:0], name...), 0)
+	bytesNew := append(append(bufNew[:0], nameNew...), 0)
 	for {
 		_, _, errno := syscall.Syscall6(unix.SYS_RENAMEAT2, uintptr(from),
 			uintptr(unsafe.Pointer(&bytes[0])),
@@ -150,13 +151,13 @@ func renameat(from int, name string, to int, nameNew string) syscall.Errno {
 	}
 }
 
-func (b *beneath) syncDir(path string) error {
+func (b *openat2Resolver) syncDir(path string) error {
 	fd, err := b.openat(path, unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
-		return pathFailed("openat", path, err)
+		return wrapPathError("openat", path, err)
 	}
 	defer unix.Close(fd)
-	return pathFailed("fsync", path, retryInterrupted(func() error { return unix.Fsync(fd) }))
+	return wrapPathError("fsync", path, retryInterrupted(func() error { return unix.Fsync(fd) }))
 }
 
 // splitPath splits a path into its parent ("" for the data directory) and its last component.
@@ -167,8 +168,8 @@ func splitPath(path string) (dir, name string) {
 	return "", path
 }
 
-// pathFailed adds a path to an error.
-func pathFailed(what, path string, err error) error {
+// wrapPathError adds a path to an error.
+func wrapPathError(what, path string, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -13,8 +13,8 @@ func (s *Store) Flush(now int64) {
 		}
 	}
 	if s.Due() {
-		s.logs.tellClosed()
-		s.reads.tellFrames()
+		s.logs.notifyClosed()
+		s.reads.notifyFrameReads()
 	}
 	if len(s.installing) > 0 {
 		s.stepInstalls()
@@ -22,15 +22,15 @@ func (s *Store) Flush(now int64) {
 	if len(s.dropping) > 0 {
 		s.stepDrops()
 	}
-	s.tails.bound()
+	s.tails.enforceBudget()
 	s.placeDirect()
 	s.journal.flush()
-	s.settleFailed()
+	s.rollBackFailed()
 	if len(s.lookups.waiting) > 0 {
 		s.lookups.step()
 	}
-	s.writers.pacer.hurry = s.stopping || s.full ||
-		len(s.journal.free) == 0 && s.journal.recycle.file != nil ||
+	s.writers.pacer.urgent = s.stopping || s.full ||
+		len(s.journal.free) == 0 && s.journal.recycler.file != nil ||
 		s.tails.cache.budgeted() > s.options.CacheBytes+s.options.CacheBytes/4
 	s.writers.start()
 	if s.stopping {
@@ -40,4 +40,4 @@ func (s *Store) Flush(now int64) {
 
 // Due reports whether the next Flush has callbacks to run for which no I/O completion will wake the
 // shard.
-func (s *Store) Due() bool { return len(s.logs.closed)+len(s.reads.ended) > 0 }
+func (s *Store) Due() bool { return len(s.logs.closed)+len(s.reads.finished) > 0 }

@@ -7,16 +7,16 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// writeAgainBytes is how much is read and written at a time.
-const writeAgainBytes = 1 << 20
+// rewriteRangeBytes is how much is read and written at a time.
+const rewriteRangeBytes = 1 << 20
 
-// writeAgain rewrites a range of a file in place, so that the next fsync covers it.
+// rewriteRange rewrites a range of a file in place, so that the next fsync covers it.
 //
 // Startup may find frames with no evidence that they were fsynced. After a failed fsync, the kernel
 // may mark their pages clean and keep serving them from the page cache. Another process's fsync
 // would then succeed for data that never reached the disk. Rewriting the same bytes is harmless if
 // they did.
-func writeAgain(f core.File, from, to int64) error {
+func rewriteRange(f core.File, from, to int64) error {
 	from, to = from&^(core.DiskAlignment-1), format.AlignUp(to)
 	size, err := f.Size()
 	if err != nil {
@@ -26,7 +26,7 @@ func writeAgain(f core.File, from, to int64) error {
 	if from >= to {
 		return nil
 	}
-	b := core.HeapSlabs{}.Get(int(min(writeAgainBytes, to-from))).Bytes
+	b := core.HeapSlabs{}.Get(int(min(rewriteRangeBytes, to-from))).Bytes
 	for at := from; at < to; {
 		part := b[:min(int64(len(b)), to-at)]
 		if n, err := f.ReadAt(part, at); n < len(part) {

@@ -16,11 +16,11 @@ type resolver interface {
 	close() error
 }
 
-// rooted resolves paths with os.Root. It works on every system, but makes a few heap allocations
-// per path component.
-type rooted struct{ root *os.Root }
+// rootResolver resolves paths with os.Root. It works on every system, but makes a few heap
+// allocations per path component.
+type rootResolver struct{ root *os.Root }
 
-func (r rooted) open(path string, flag int) (int, *os.File, error) {
+func (r rootResolver) open(path string, flag int) (int, *os.File, error) {
 	file, err := r.root.OpenFile(path, flag, fileMode)
 	if err != nil {
 		return -1, nil, err
@@ -28,15 +28,15 @@ func (r rooted) open(path string, flag int) (int, *os.File, error) {
 	return int(file.Fd()), file, nil
 }
 
-func (r rooted) remove(path string) error          { return r.root.Remove(path) }
-func (r rooted) rename(path, pathNew string) error { return r.root.Rename(path, pathNew) }
+func (r rootResolver) remove(path string) error          { return r.root.Remove(path) }
+func (r rootResolver) rename(path, pathNew string) error { return r.root.Rename(path, pathNew) }
 
-func (r rooted) syncDir(path string) error {
-	folder, err := r.root.OpenFile(path, os.O_RDONLY|openFolder, 0)
+func (r rootResolver) syncDir(path string) error {
+	folder, err := r.root.OpenFile(path, os.O_RDONLY|openDirFlag, 0)
 	if err != nil {
 		return err
 	}
 	return errors.Join(folder.Sync(), folder.Close())
 }
 
-func (r rooted) close() error { return nil } // the root is the Folder's
+func (r rootResolver) close() error { return nil } // the root is the Folder's

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/replay"
 )
 
-// A change of the number of shards moves a damaged journal as it is: what is hurt stays damage, by
+// A change of the number of shards moves a damaged journal as it is: corruption stays corruption, by
 // name, what was acknowledged behind it stays where it is, and the start goes on. The journal that
 // it is moved to is whole, whatever the frames in it are, and must not be taken for proof that
 // nothing is missing.
@@ -35,13 +35,13 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var hurt replay.Frame
+	var corrupted replay.Frame
 	for _, f := range found.Partitions[16].Frames {
 		if f.Kind == format.FrameData && f.Synced && f.Next() < end-4 {
-			hurt = f
+			corrupted = f
 		}
 	}
-	r.patch(format.JournalPath(r.folder.Layout(), 0, hurt.File), hurt.Position+at,
+	r.patch(format.JournalPath(r.folder.Layout(), 0, corrupted.File), corrupted.Position+at,
 		[]byte{0xA5, 0x5A, 0xC3, 0x3C, 0x99, 0x66, 0xF0, 0x0F})
 	for i, shards := range starts {
 		r.kill(uint64(i))
@@ -59,11 +59,11 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 				got, end)
 		}
 		damage := o.log.Damaged()
-		if len(damage) != 1 || damage[0].Start != hurt.Base || damage[0].Next != hurt.Next() {
+		if len(damage) != 1 || damage[0].Start != corrupted.Base || damage[0].Next != corrupted.Next() {
 			t.Fatalf("start %d with %d shards: damage %v, hurt is [%d, %d)", i, shards, damage,
-				hurt.Base, hurt.Next())
+				corrupted.Base, corrupted.Next())
 		}
 		o.history = history
-		o.check(hurt.Next())
+		o.check(corrupted.Next())
 	}
 }

@@ -13,10 +13,10 @@ import (
 func TestDamageIsKeptInOrder(t *testing.T) {
 	r := newRig(t, nil)
 	l := r.serve(16)[0].log
-	gap := func(start, next core.Offset) { _ = r.store.missing(l, start, next, errNoFrame) }
+	gap := func(start, next core.Offset) { _ = r.store.recordMissing(l, start, next, errNoFrame) }
 	read := func(start, next core.Offset) {
-		r.store.noteDamage(l, DamageRange{Start: start, Next: next, Cause: format.ErrFramePayload},
-			damageOfRead)
+		r.store.recordCorruption(l, DamageRange{Start: start, Next: next, Cause: format.ErrFramePayload},
+			msgCorruptRead)
 	}
 	gap(50, 60)
 	read(10, 20)

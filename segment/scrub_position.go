@@ -13,7 +13,7 @@ import (
 // file is only a hint: if it is missing, corrupt or from another layout, a new pass starts.
 //
 //	meta/scrub-NN   0 ended began i64 | 8 pass began i64 | 16 partition id u64 | 24 index u64
-const scrubPlaceBytes = 32
+const scrubPositionBytes = 32
 
 // scrubSaveNanos is the minimum time between two saves within a pass.
 const scrubSaveNanos = 60e9
@@ -24,7 +24,7 @@ func (c *scrubber) resume() {
 	c.savedAt = c.mono
 	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPlacePath(c.shard))
 	if err != nil || h.Incarnation != c.folder.Incarnation || h.Layout != c.folder.Layout() ||
-		len(b) != scrubPlaceBytes {
+		len(b) != scrubPositionBytes {
 		return
 	}
 	at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
@@ -32,14 +32,14 @@ func (c *scrubber) resume() {
 	if ended < 0 || began < 0 || ended > c.wall || began > c.wall { // from a different clock
 		return
 	}
-	c.endedBegan, c.passBegan = ended, began
+	c.lastPassStart, c.passStart = ended, began
 	if began == 0 {
 		return
 	}
 	c.pass = scrubCursor{id: core.PartitionID(at(16)), index: core.Index(at(24)), began: began}
 	for id, l := range c.logs.byID {
 		if id >= c.pass.id {
-			c.passLeft += l.sealedBytes()
+			c.passBytesLeft += l.sealedBytes()
 		}
 	}
 }
@@ -52,30 +52,30 @@ func (c *scrubber) save(now bool) {
 	c.savedAt, c.saveBusy = c.mono, true
 	// After a restart, the current segment is scrubbed again from its beginning.
 	index := c.pass.index
-	if c.current != nil && !c.forAsk {
+	if c.current != nil && !c.forRequest {
 		index = c.current.header.BaseIndex
 	}
-	b := binary.BigEndian.AppendUint64(nil, uint64(c.endedBegan))
-	b = binary.BigEndian.AppendUint64(b, uint64(c.passBegan))
+	b := binary.BigEndian.AppendUint64(nil, uint64(c.lastPassStart))
+	b = binary.BigEndian.AppendUint64(b, uint64(c.passStart))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.pass.id))
 	b = binary.BigEndian.AppendUint64(b, uint64(index))
-	c.jobs.submit(&scrubPlaceSave{scrubber: c, body: b})
+	c.jobs.submit(&saveScrubPositionJob{scrubber: c, body: b})
 }
 
-// scrubPlaceSave is the job that writes the scrubber's position.
-type scrubPlaceSave struct {
+// saveScrubPositionJob is the job that writes the scrubber's position.
+type saveScrubPositionJob struct {
 	scrubber *scrubber
 	body     []byte
 	err      error
 }
 
-func (j *scrubPlaceSave) Run() {
+func (j *saveScrubPositionJob) Run() {
 	d := j.scrubber.folder // the file is only a hint, so it has no backup copy
 	j.err = d.PutFile(format.ScrubPlacePath(j.scrubber.shard),
 		format.MakeMetaFile(d.Incarnation, d.Layout(), j.body))
 }
 
-func (j *scrubPlaceSave) Done() {
+func (j *saveScrubPositionJob) Done() {
 	j.scrubber.saveBusy = false
 	if j.err != nil {
 		j.scrubber.log.Debug("cannot save the scrubber's position; some data will be scrubbed again after a restart",

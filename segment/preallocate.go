@@ -8,17 +8,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// extentReturn releases the space preallocated after the end of idle logs' segments. Otherwise
+// preallocator releases the space preallocated after the end of idle logs' segments. Otherwise
 // thousands of idle partitions would keep an extent each, and the next startup would have to read
 // them all to verify that they are empty. One job at a time handles many segments, which are not
 // written to while it runs.
 //
 // The new size is not fsynced: a crash that undoes it only brings back zeros.
-type extentReturn struct {
+type preallocator struct {
 	*environment
 	jobs     *jobQueue
 	logs     *logLists
-	gathered []*segment // for the next job
+	queued   []*segment // for the next job
 	busy     bool
 	segments []*segment // of the running job
 	paths    []string
@@ -26,32 +26,32 @@ type extentReturn struct {
 	err      error
 }
 
-// extentsReturnMax bounds the segments of one job.
-const extentsReturnMax = 512
+// releaseBatchMax bounds the segments of one job.
+const releaseBatchMax = 512
 
-// giveBack schedules the release of a segment's preallocated space, and returns true once none is
+// release schedules the release of a segment's preallocated space, and returns true once none is
 // left. The log must have no I/O in flight.
-func (e *extentReturn) giveBack(g *segment) bool {
-	if g.returning {
+func (e *preallocator) release(g *segment) bool {
+	if g.releasingExtent {
 		return false
 	}
 	if g.allocated <= g.position {
 		return true
 	}
-	if !e.busy && len(e.gathered) < extentsReturnMax {
-		g.returning = true
-		e.gathered = append(e.gathered, g)
+	if !e.busy && len(e.queued) < releaseBatchMax {
+		g.releasingExtent = true
+		e.queued = append(e.queued, g)
 	}
 	return false
 }
 
 // submit passes the collected segments to a worker.
-func (e *extentReturn) submit() {
-	if e.busy || len(e.gathered) == 0 {
+func (e *preallocator) submit() {
+	if e.busy || len(e.queued) == 0 {
 		return
 	}
 	e.busy, e.err = true, nil
-	e.segments, e.gathered = e.gathered, e.segments[:0]
+	e.segments, e.queued = e.queued, e.segments[:0]
 	e.paths, e.ends = e.paths[:0], e.ends[:0]
 	for _, g := range e.segments {
 		e.paths = append(e.paths, g.path)
@@ -61,7 +61,7 @@ func (e *extentReturn) submit() {
 }
 
 // Run truncates the files.
-func (e *extentReturn) Run() {
+func (e *preallocator) Run() {
 	for i, name := range e.paths {
 		f, err := e.ports.FS.Open(name)
 		if err == nil {
@@ -75,14 +75,14 @@ func (e *extentReturn) Run() {
 
 // Done lets the logs write again. A failed release only wastes space, and is not retried until the
 // next startup.
-func (e *extentReturn) Done() {
+func (e *preallocator) Done() {
 	e.busy = false
 	if e.err != nil {
 		e.log.Warn("cannot release the space preallocated after the end of a segment",
 			"error", e.err)
 	}
 	for i, g := range e.segments {
-		g.returning = false
+		g.releasingExtent = false
 		g.allocated = g.position
 		g.idleExtent = true
 		e.logs.kick(g.log)
@@ -91,11 +91,12 @@ func (e *extentReturn) Done() {
 	e.segments = e.segments[:0]
 }
 
-// growth returns how much to preallocate beyond the written data: the segment's current size, up to
-// a limit. Small partitions thus reserve little, and large ones rarely resize their file. The
-// result is small for a rarely written partition, and 0 at the file size limit or on a full disk.
-func (e *extentReturn) growth(g *segment) int64 {
-	if g.log.writing.extentLeast || e.full {
+// nextExtentBytes returns how much to preallocate beyond the written data: the segment's current
+// size, up to a limit. Small partitions thus reserve little, and large ones rarely resize their
+// file. The result is small for a rarely written partition, and 0 at the file size limit or on a
+// full disk.
+func (e *preallocator) nextExtentBytes(g *segment) int64 {
+	if g.log.writing.minimalExtent || e.full {
 		return 0
 	}
 	if g.idleExtent {
@@ -106,12 +107,12 @@ func (e *extentReturn) growth(g *segment) int64 {
 		core.SegmentExtentBytes)
 }
 
-// giveBackAll releases all preallocated space during a clean shutdown and reports whether it is
+// releaseAll releases all preallocated space during a clean shutdown and reports whether it is
 // done.
-func (e *extentReturn) giveBackAll() bool {
+func (e *preallocator) releaseAll() bool {
 	done := true
 	for _, l := range e.logs.active {
-		if g := l.active(); g != nil && l.state == logServing && !e.giveBack(g) {
+		if g := l.active(); g != nil && l.state == logServing && !e.release(g) {
 			done = false
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncAbove syncs a directory's ancestors, up to the root of its file system. Data synced inside a
-// directory is lost in a power failure if the directory's own entry is not on disk. This runs at
-// every startup, because the process that created the directory may have been killed before
+// syncAncestors syncs a directory's ancestors, up to the root of its file system. Data synced
+// inside a directory is lost in a power failure if the directory's own entry is not on disk. This
+// runs at every startup, because the process that created the directory may have been killed before
 // syncing.
-func syncAbove(dir string) error {
+func syncAncestors(dir string) error {
 	path, err := filepath.Abs(dir)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)
@@ -24,10 +24,10 @@ func syncAbove(dir string) error {
 		if parent == path {
 			return nil
 		}
-		if same, err = oneDevice(path, parent); err != nil || !same {
+		if same, err = sameDevice(path, parent); err != nil || !same {
 			return err
 		}
-		err = syncFolder(parent)
+		err = syncDirPath(parent)
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) ||
 			errors.Is(err, unix.EINVAL) {
 			// The directory is not writable by this process, or is not on a disk.
@@ -38,8 +38,8 @@ func syncAbove(dir string) error {
 	return err
 }
 
-// oneDevice reports whether two directories are on the same file system.
-func oneDevice(a, b string) (bool, error) {
+// sameDevice reports whether two directories are on the same file system.
+func sameDevice(a, b string) (bool, error) {
 	var one, other unix.Stat_t
 	if err := unix.Stat(a, &one); err != nil {
 		return false, &fs.PathError{Op: "stat", Path: a, Err: err}
@@ -50,7 +50,7 @@ func oneDevice(a, b string) (bool, error) {
 	return one.Dev == other.Dev, nil
 }
 
-func syncFolder(path string) error {
+func syncDirPath(path string) error {
 	folder, err := os.Open(path)
 	if err != nil {
 		return err

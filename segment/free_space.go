@@ -3,8 +3,8 @@ package segment
 import "github.com/pulsemq/pulsemq/core"
 
 const (
-	spaceNanos     = 5e9 // between free space checks
-	spaceFullNanos = 1e9 // while the disk is full
+	spaceCheckNanos     = 5e9 // between free space checks
+	spaceCheckFullNanos = 1e9 // while the disk is full
 )
 
 // freeSpace monitors the free disk space.
@@ -33,7 +33,7 @@ func (j *spaceJob) Done() {
 		s.log.Warn("cannot determine the free disk space", "error", j.err)
 		return
 	}
-	s.free, s.room = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)
+	s.free, s.segmentBytesLimit = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)
 	// On a small disk, the watermarks are capped at a fraction of its size.
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
 	switch {
@@ -47,14 +47,14 @@ func (j *spaceJob) Done() {
 	}
 }
 
-// watch checks the free space periodically.
-func (s *freeSpace) watch() {
+// poll checks the free space periodically.
+func (s *freeSpace) poll() {
 	if s.busy || s.mono < s.at {
 		return
 	}
-	wait := int64(spaceNanos)
+	wait := int64(spaceCheckNanos)
 	if s.full {
-		wait = spaceFullNanos
+		wait = spaceCheckFullNanos
 	}
 	if s.ports.Workers.Submit(&spaceJob{space: s}) {
 		s.busy = true
@@ -62,13 +62,13 @@ func (s *freeSpace) watch() {
 	}
 }
 
-// exhausted records that an operation failed because the disk is full.
-func (s *freeSpace) exhausted(err error) {
+// markFull records that an operation failed because the disk is full.
+func (s *freeSpace) markFull(err error) {
 	if !s.full {
 		s.full = true
 		s.log.Warn("the disk is full: appends are refused until space returns", "error", err)
 	}
-	s.at = min(s.at, s.mono+spaceFullNanos)
+	s.at = min(s.at, s.mono+spaceCheckFullNanos)
 }
 
 var _ core.Job = (*spaceJob)(nil)

@@ -7,40 +7,40 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// files keeps segment files open while they are in use, plus a bounded number of idle ones. A file
-// in use is never closed, so the limit can be exceeded by the number of active writers and reads,
-// which is itself bounded.
+// fileCache keeps segment files open while they are in use, plus a bounded number of idle ones. A
+// file in use is never closed, so the limit can be exceeded by the number of active writers and
+// reads, which is itself bounded.
 //
 // When the process runs out of file descriptors, the limit drops to half of the open files. It
 // rises again with each successful open, because connections may have used them only temporarily.
-type files struct {
+type fileCache struct {
 	*environment
 	open           int
-	most           int      // current limit, at most Options.OpenFiles
+	limit          int      // current limit, at most Options.OpenFiles
 	warnedAt       int64    // monotonic time of the last warning about running out of descriptors
 	oldest, newest *segment // open files without a user, by last use
 
-	ops     []*fileOp    // finished operations, for reuse
-	waiting []fileWaiter // an empty waiter list for reuse, or nil
+	ops          []*fileOp    // finished operations, for reuse
+	spareWaiters []fileWaiter // an empty waiter list for reuse, or nil
 }
 
 // fileOp opens or closes a file.
 type fileOp struct {
-	files   *files
+	files   *fileCache
 	segment *segment
 	op      core.DiskOp
 }
 
 // acquire adds a user to a segment's file and reports whether it is already open. If not, w is
 // notified later, or immediately with an error if the disk queue is full.
-func (k *files) acquire(g *segment, w fileWaiter) bool {
+func (k *fileCache) acquire(g *segment, w fileWaiter) bool {
 	g.users++
 	if g.file != 0 {
-		k.unlist(g)
+		k.markInUse(g)
 		return true
 	}
 	if g.waiters == nil {
-		g.waiters, k.waiting = k.waiting, nil
+		g.waiters, k.spareWaiters = k.spareWaiters, nil
 	}
 	g.waiters = append(g.waiters, w)
 	if g.opening {
@@ -50,15 +50,15 @@ func (k *files) acquire(g *segment, w fileWaiter) bool {
 	o.op.Kind, o.op.Path = core.DiskOpen, g.path
 	g.opening = true
 	if !k.ports.Disk.Submit(&o.op) {
-		k.opFree(o)
+		k.freeOp(o)
 		g.opening = false
-		k.ready(g, ErrStoreBusy)
+		k.notifyWaiters(g, ErrStoreBusy)
 	}
 	return false
 }
 
 // newOp returns an operation on a segment's file.
-func (k *files) newOp(g *segment) *fileOp {
+func (k *fileCache) newOp(g *segment) *fileOp {
 	var o *fileOp
 	if n := len(k.ops); n > 0 {
 		o, k.ops = k.ops[n-1], k.ops[:n-1]
@@ -70,9 +70,9 @@ func (k *files) newOp(g *segment) *fileOp {
 	return o
 }
 
-// opFree returns a finished operation to the pool, whose size is bounded by the peak number of
+// freeOp returns a finished operation to the pool, whose size is bounded by the peak number of
 // operations in flight.
-func (k *files) opFree(o *fileOp) {
+func (k *fileCache) freeOp(o *fileOp) {
 	o.segment, o.op = nil, core.DiskOp{}
 	k.ops = append(k.ops, o)
 }
@@ -81,7 +81,7 @@ func (k *files) opFree(o *fileOp) {
 func (o *fileOp) Complete(op *core.DiskOp) {
 	k, g := o.files, o.segment
 	kind, file, err := op.Kind, op.File, op.Err
-	k.opFree(o)
+	k.freeOp(o)
 	if kind == core.DiskClose {
 		return // the descriptor is gone either way
 	}
@@ -89,36 +89,36 @@ func (o *fileOp) Complete(op *core.DiskOp) {
 	if err != nil {
 		err = fmt.Errorf("open %s: %w", g.path, err)
 		if errors.Is(err, core.ErrDiskFiles) {
-			k.press()
+			k.shrinkLimit()
 			err = fmt.Errorf("%w: %w", ErrStoreBusy, err)
 		}
-		k.ready(g, err)
+		k.notifyWaiters(g, err)
 		return
 	}
 	g.file = file
 	k.opened()
-	k.ready(g, nil)
-	k.bound()
+	k.notifyWaiters(g, nil)
+	k.enforceLimit()
 }
 
 // opened counts a newly opened file.
-func (k *files) opened() {
+func (k *fileCache) opened() {
 	k.open++
-	k.most = min(k.most+1, k.options.OpenFiles)
+	k.limit = min(k.limit+1, k.options.OpenFiles)
 }
 
-// press closes idle files because the process is out of descriptors.
-func (k *files) press() {
+// shrinkLimit closes idle files because the process is out of descriptors.
+func (k *fileCache) shrinkLimit() {
 	if k.warnedAt == 0 || k.mono-k.warnedAt >= filesWarnNanos {
 		k.warnedAt = k.mono
 		k.log.Warn("file descriptors have run out: fewer segments are kept open", "shard",
 			int(k.shard), "open", k.open)
 	}
-	k.most = max(openFilesMin, k.open/2)
-	k.bound()
+	k.limit = max(openFilesMin, k.open/2)
+	k.enforceLimit()
 }
 
-func (k *files) ready(g *segment, err error) {
+func (k *fileCache) notifyWaiters(g *segment, err error) {
 	waiters := g.waiters
 	g.waiters = nil
 	if err != nil {
@@ -128,22 +128,22 @@ func (k *files) ready(g *segment, err error) {
 		w.fileReady(g, err)
 	}
 	clear(waiters)
-	k.waiting = waiters[:0]
+	k.spareWaiters = waiters[:0]
 	if g.users == 0 && g.file != 0 {
-		k.list(g)
+		k.markIdle(g)
 	}
 }
 
 // created registers a new file, with its creator as the first user.
-func (k *files) created(g *segment, file core.FileID) {
+func (k *fileCache) created(g *segment, file core.FileID) {
 	g.file = file
 	g.users++
 	k.opened()
-	k.bound()
+	k.enforceLimit()
 }
 
 // release removes a user from a segment's file.
-func (k *files) release(g *segment) {
+func (k *fileCache) release(g *segment) {
 	core.Assert(g.users > 0, "a file is released once per use")
 	g.users--
 	if g.users == 0 && g.file != 0 {
@@ -151,16 +151,16 @@ func (k *files) release(g *segment) {
 			k.close(g)
 			return
 		}
-		k.list(g)
-		k.bound()
+		k.markIdle(g)
+		k.enforceLimit()
 	}
 }
 
-func (k *files) list(g *segment) {
-	if g.listed {
+func (k *fileCache) markIdle(g *segment) {
+	if g.idle {
 		return
 	}
-	g.listed = true
+	g.idle = true
 	g.older, g.newer = k.newest, nil
 	if k.newest != nil {
 		k.newest.newer = g
@@ -170,11 +170,11 @@ func (k *files) list(g *segment) {
 	k.newest = g
 }
 
-func (k *files) unlist(g *segment) {
-	if !g.listed {
+func (k *fileCache) markInUse(g *segment) {
+	if !g.idle {
 		return
 	}
-	g.listed = false
+	g.idle = false
 	if g.older != nil {
 		g.older.newer = g.newer
 	} else {
@@ -188,9 +188,9 @@ func (k *files) unlist(g *segment) {
 	g.older, g.newer = nil, nil
 }
 
-// bound closes files without a user while too many are open.
-func (k *files) bound() {
-	for k.open > k.most && k.oldest != nil {
+// enforceLimit closes files without a user while too many are open.
+func (k *fileCache) enforceLimit() {
+	for k.open > k.limit && k.oldest != nil {
 		if !k.close(k.oldest) {
 			return
 		}
@@ -198,16 +198,16 @@ func (k *files) bound() {
 }
 
 // close closes an idle file. It returns false if the disk queue is full.
-func (k *files) close(g *segment) bool {
+func (k *fileCache) close(g *segment) bool {
 	core.Assert(g.users == 0 && g.file != 0, "only idle open files are closed")
 	o := k.newOp(g)
 	o.op.Kind, o.op.File = core.DiskClose, g.file
 	if !k.ports.Disk.Submit(&o.op) {
-		k.opFree(o)
-		k.list(g)
+		k.freeOp(o)
+		k.markIdle(g)
 		return false
 	}
-	k.unlist(g)
+	k.markInUse(g)
 	g.file = 0
 	k.open--
 	return true

@@ -1,0 +1,150 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Log messages that describe how corruption was found.
+const (
+	msgCorruptLog     = "a log is damaged below its durable point"
+	msgCorruptSegment = "a sealed segment is damaged"
+	msgCorruptRead    = "a read met damage"
+	msgMissingRecords = "stored records are missing"
+	msgCorruptHeader  = "a segment's header was corrupt; rewriting it"
+	msgCorruptIndex   = "an index file is damaged and is made again from its segment"
+	msgCorruptState   = "a state file is damaged; an older one and the log stand in for it"
+)
+
+// harmlessCorruptionsMax limits how many corruptions without record loss a log remembers in order
+// to report each only once. Beyond that, the oldest are reported again.
+const harmlessCorruptionsMax = 64
+
+// Damaged returns the ranges below the durable point that recovery, a read or the scrubber found
+// missing, in ascending order and without overlap. The caller must not modify the result.
+func (l *Log) Damaged() []DamageRange { return l.corruptRanges }
+
+// HasSeenDamage reports whether any log has had a corrupt range since startup.
+func (s *Store) HasSeenDamage() bool { return s.logs.sawCorruption }
+
+// recordCorruption records a corrupt range and logs it once, with the given message. A known range
+// is ignored, and overlapping ranges are merged. It reports whether the range is entirely new.
+func (s *environment) recordCorruption(l *Log, d DamageRange, message string) (isNew bool) {
+	first := -1
+	for i := 0; i < len(l.corruptRanges); i++ {
+		known := &l.corruptRanges[i]
+		if known.Start <= d.Start && known.Next >= d.Next &&
+			(d.Start < d.Next || known.IndexFirst <= d.IndexFirst &&
+				known.IndexNext >= d.IndexNext) {
+			return false
+		}
+		if known.Start < d.Next && d.Start < known.Next {
+			d.Start, d.Next = min(d.Start, known.Start), max(d.Next, known.Next)
+			switch {
+			case d.IndexNext == 0:
+				d.IndexFirst, d.IndexNext = known.IndexFirst, known.IndexNext
+			case known.IndexNext != 0:
+				d.IndexFirst, d.IndexNext = min(d.IndexFirst, known.IndexFirst),
+					max(d.IndexNext, known.IndexNext)
+			}
+			l.corruptRanges = slices.Delete(l.corruptRanges, i, i+1)
+			first = i
+			i--
+		}
+	}
+	d.Found, s.sawCorruption = s.wall, true
+	at, _ := slices.BinarySearchFunc(l.corruptRanges, d.Start,
+		func(k DamageRange, start core.Offset) int {
+			return int(min(max(k.Start-start, -1), 1))
+		})
+	l.corruptRanges = slices.Insert(l.corruptRanges, at, d)
+	if first < 0 {
+		s.stats.Damages++
+	}
+	s.log.Error(message, append(l.logAttrs(), "offsets", fmt.Sprintf("[%d, %d)", d.Start, d.Next),
+		"file", d.File, "error", d.Cause)...)
+	return first < 0
+}
+
+// recordHoles records the holes that a segment scan found. It returns how many were new, and how
+// many of those lost records.
+func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, message string) (added,
+	records int) {
+	for i := range holes {
+		h := &holes[i]
+		if h.OffsetFirst >= h.OffsetNext {
+			if s.recordHarmlessCorruption(l, file, h.Start, h.Cause, message) {
+				added++
+			}
+			continue
+		}
+		if s.recordCorruption(l, DamageRange{
+			Start: h.OffsetFirst, Next: h.OffsetNext, IndexFirst: h.IndexFirst,
+			IndexNext: h.IndexNext, File: file, Cause: h.Cause,
+		}, message) {
+			added++
+			records++
+		}
+	}
+	return added, records
+}
+
+// clearUnreadable drops the read errors recorded for indexes [first, next) of a file, after that
+// range was read successfully.
+func (l *Log) clearUnreadable(file string, first, next core.Index) {
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
+		return d.File == file && d.IndexFirst >= first && d.IndexNext <= next && d.IndexNext > 0 &&
+			errors.Is(d.Cause, format.ErrUnreadable)
+	})
+}
+
+// recordHarmlessCorruption logs corruption that lost no records, once.
+func (s *environment) recordHarmlessCorruption(l *Log, file string, start int64, cause error,
+	message string) (isNew bool) {
+	b := harmlessCorruption{file, start}
+	if slices.Contains(l.harmlessCorruptions, b) {
+		return false
+	}
+	if len(l.harmlessCorruptions) == harmlessCorruptionsMax {
+		l.harmlessCorruptions = slices.Delete(l.harmlessCorruptions, 0, 1)
+	}
+	l.harmlessCorruptions = append(l.harmlessCorruptions, b)
+	s.log.Error(message, append(l.logAttrs(), "offsets", "none", "file", file, "position", start,
+		"error", cause)...)
+	return true
+}
+
+// clearHarmlessCorruption clears the corruption recorded for a file that was rewritten.
+func (l *Log) clearHarmlessCorruption(file string) {
+	l.harmlessCorruptions = slices.DeleteFunc(l.harmlessCorruptions, func(b harmlessCorruption) bool {
+		return b.file == file
+	})
+}
+
+// pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read.
+func (l *Log) pruneCorruptRanges() {
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool { return d.Next <= l.start })
+}
+
+// logAttrs returns the slog attributes that identify the log.
+func (l *Log) logAttrs() []any {
+	if l.id.Name != "" {
+		return []any{"topic", l.id.Name, "partition", l.id.Number, "topic_id", l.id.Topic.String(),
+			"partition_id", l.id.Partition}
+	}
+	return []any{"partition", l.id.Number, "topic_id", l.id.Topic.String(), "partition_id",
+		l.id.Partition}
+}
+
+// recordMissing records offsets that no frame contains. Frames are contiguous even after
+// compaction, so a gap is corruption that an earlier recovery skipped. A recovery that starts after
+// the gap does not find it again.
+func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
+	next = max(next, start+1)
+	s.recordCorruption(l, DamageRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+	return &CorruptError{Start: start, Next: next, Cause: cause}
+}

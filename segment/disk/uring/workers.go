@@ -1,0 +1,77 @@
+//go:build linux
+
+package uring
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment/disk/posix"
+)
+
+// workerPool runs the operations other than reads, writes and syncs on a few worker threads. Both
+// channels have room for every pending operation, so sends never block.
+type workerPool struct {
+	folder  *posix.Folder
+	waker   core.Waker
+	queue   chan workerTask
+	done    chan workerResult
+	workers sync.WaitGroup
+
+	// doneCount counts the operations in done. It is a separate atomic because the shard checks it
+	// between announcing its sleep and sleeping: len(done) could be read before the announcement is
+	// visible, and a wakeup would be lost.
+	doneCount atomic.Int32
+}
+
+type workerTask struct {
+	slot int32
+	op   *core.DiskOp
+	file *posix.File
+}
+
+// workerResult is a completed operation, with the file that it opened.
+type workerResult struct {
+	slot int32
+	file *posix.File
+}
+
+func newWorkerPool(folder *posix.Folder, waker core.Waker, options Options) *workerPool {
+	n := &workerPool{
+		folder: folder,
+		waker:  waker,
+		queue:  make(chan workerTask, options.OpsMax),
+		done:   make(chan workerResult, options.OpsMax),
+	}
+	for range options.NameWorkers {
+		n.workers.Go(n.work)
+	}
+	return n
+}
+
+func (n *workerPool) work() {
+	for task := range n.queue {
+		file := n.folder.Execute(task.op, task.file)
+		n.done <- workerResult{task.slot, file}
+		n.doneCount.Add(1)
+		n.waker.Kick()
+	}
+}
+
+func (n *workerPool) submit(at int32, s *slot) { n.queue <- workerTask{at, s.op, s.file} }
+
+func (n *workerPool) ready() bool { return n.doneCount.Load() > 0 }
+
+func (n *workerPool) reap() (workerResult, bool) {
+	if !n.ready() {
+		return workerResult{}, false
+	}
+	n.doneCount.Add(-1)
+	return <-n.done, true
+}
+
+func (n *workerPool) close() {
+	close(n.queue)
+	n.workers.Wait()
+}

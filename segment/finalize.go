@@ -1,0 +1,100 @@
+package segment
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// finalizer finalizes the files of segments that have ended.
+type finalizer struct {
+	*environment
+	jobs *jobQueue
+	pool []*finalizeJob
+}
+
+// finalize finalizes a log's last segment, whose data must be durable. The index is saved to a
+// file, and the preallocated space is released.
+func (s *finalizer) finalize(l *Log, g *segment) {
+	s.stats.Rolls++
+	l.writing.rollWanted = false
+	g.ended, g.indexUsed = true, s.mono
+	l.states.bytes = max(l.states.bytes, s.options.StateBytes) // every roll triggers a state file
+	j := s.newJob()
+	j.header, j.path, j.end = g.header, g.path, g.position
+	if g.indexFrom <= format.FileHeaderBytes && g.index != nil && !g.indexMerged {
+		j.index, j.indexTempPath = g.index, g.stem()+format.IndexExtension+format.NewSuffix
+	}
+	s.jobs.submit(j)
+	g.allocated = g.position
+}
+
+// finalizeJob is the job that finalizes the files of an ended segment.
+type finalizeJob struct {
+	finalizer     *finalizer
+	header        format.FileHeader
+	path          string
+	end           int64
+	index         *format.Index // immutable by now; nil if incomplete
+	indexTempPath string        // temporary name of the index file
+	buf           []byte        // reusable buffer for the index file
+	err           error
+}
+
+const (
+	// finalizeJobsPooledMax limits the pool of reusable jobs.
+	finalizeJobsPooledMax = 16
+	// finalizeJobPooledBytesMax limits the memory of a pooled job. The index for 1 GiB of 256 KiB
+	// batches takes 150 KB.
+	finalizeJobPooledBytesMax = 256 << 10
+)
+
+func (s *finalizer) newJob() *finalizeJob {
+	n := len(s.pool)
+	if n == 0 {
+		return &finalizeJob{finalizer: s}
+	}
+	j := s.pool[n-1]
+	s.pool[n-1] = nil
+	s.pool = s.pool[:n-1]
+	return j
+}
+
+func (s *finalizer) free(j *finalizeJob) {
+	if len(s.pool) < finalizeJobsPooledMax && cap(j.buf) <= finalizeJobPooledBytesMax {
+		*j = finalizeJob{finalizer: s, buf: j.buf[:0]}
+		s.pool = append(s.pool, j)
+	}
+}
+
+// Run saves the index and truncates the segment. A failure only costs space or an index rebuild.
+func (j *finalizeJob) Run() {
+	files := j.finalizer.ports.FS
+	if j.index != nil {
+		j.buf = format.AppendIndexFile(j.buf[:0], &j.header, j.index)
+		j.err = format.WriteIndexFile(files, j.indexTempPath, j.buf)
+	}
+	f, err := files.Open(j.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return // it was removed meanwhile
+	}
+	if err != nil {
+		j.err = errors.Join(j.err, err)
+		return
+	}
+	defer f.Close()
+	if err := f.Truncate(j.end); err != nil {
+		j.err = errors.Join(j.err, err)
+	}
+}
+
+// Done logs any error.
+func (j *finalizeJob) Done() {
+	if j.err != nil {
+		j.finalizer.log.Warn("cannot finalize the files of a closed segment", "segment",
+			strings.TrimSuffix(j.path, format.LogExtension), "error", j.err)
+	}
+	j.finalizer.free(j)
+}
