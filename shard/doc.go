@@ -47,14 +47,13 @@
 //
 // # The metadata
 //
-// On the shard that owns the metadata, admin_request.go plans commands. change.go appends them to
-// the metadata log and has every shard apply them (order.go). Partitions are unaware of this.
+// One shard runs the metadata service, which is package metadata. The service sends each shard
+// orders to create, configure, assign or delete its partitions (order.go).
 //
 // # In a cluster
 //
-// The member*.go files implement this node's membership in the metadata group and run the
-// controller. The replica*.go files maintain a partition's replica and decide whether it serves.
-// Start with replica.go.
+// The replica*.go files maintain a partition's replica and decide whether it serves. Start with
+// replica.go.
 //
 // # Bounds
 //

@@ -1,10 +1,7 @@
 package shard
 
 import (
-	"github.com/pulsemq/pulsemq/cluster"
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/push"
@@ -13,12 +10,10 @@ import (
 // What the package's tests look at, which are outside of it.
 
 const AcksNone = acksNone
-const ChangesMax = changesMax
 const DeliverBytesShared = deliverBytesShared
 const DeliveriesPerSubscriptionMax = deliveriesPerSubscriptionMax
 const ThrottleNanosMax = throttleNanosMax
 
-func (x *Machine) Admin() *admin                   { return x.admin }
 func (x *Machine) Counts() *Counts                 { return &x.counts }
 func (x *Machine) Delaying() *core.Queue[*delayer] { return &x.delaying }
 func (x *Machine) Fetches() *fetchShard            { return &x.fetches }
@@ -35,9 +30,6 @@ func (x *ack) NextOffset() core.Offset                         { return x.nextOf
 func (x *ackQueue) Count() int                                 { return x.count }
 func (x *ackQueue) First() *ack                                { return x.first }
 func (x *acker) Acks() *ackQueue                               { return &x.acks }
-func (x *admin) Metadata() *cluster.Metadata                   { return x.metadata }
-func (x *admin) ReplayBatch(batch proto.Batch) error           { return x.replayBatch(batch) }
-func (x *admin) Replica() *replica.Replica                     { return &x.replica }
 func (x *appender) Producers() *producerTable                  { return &x.producers }
 func (x *fetch) Begin(want int64)                              { x.begin(want) }
 func (x *fetch) Queued() *bool                                 { return &x.queued }

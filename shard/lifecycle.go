@@ -90,8 +90,8 @@ func (m *Machine) Stop() {
 	for _, p := range sortedByID(m.partitions) {
 		p.stop()
 	}
-	if m.admin != nil {
-		m.admin.stop()
+	if m.metadata != nil {
+		m.metadata.Stop()
 	}
 	if m.replicas != nil {
 		m.replicas.tickWatched() // rejects the requests that wait for a leader

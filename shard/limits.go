@@ -21,15 +21,6 @@ const (
 	// lookupsMax bounds the lookups by time that wait for the disk or a worker.
 	lookupsMax = 1024
 
-	// changesMax bounds the metadata changes in flight.
-	changesMax = 64
-
-	// producerRequestsMax bounds the INIT_PRODUCERs that wait for a block of IDs.
-	producerRequestsMax = 4096
-
-	// ordersPerTurnMax limits the orders that a metadata change sends to shards in one turn.
-	ordersPerTurnMax = 256
-
 	// deliverBytesShared limits one push while other partitions of the subscription also have
 	// unread data. Otherwise a push may fill a whole chunk.
 	deliverBytesShared = core.AnswerChunkBytesMax / 4

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
@@ -22,7 +23,7 @@ type Machine struct {
 	replicas   *replicas                       // nil without a cluster
 	// The metadata epoch of the newest change that this shard has received.
 	metadataEpoch uint64
-	admin         *admin // nil unless this shard owns the metadata partition
+	metadata      *metadata.Service // nil unless this shard owns the metadata partition
 
 	moved core.Queue[*partition] // partitions whose log has moved since the last advance
 	// Partitions whose next check did not fit in the worker queue.

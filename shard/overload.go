@@ -12,7 +12,6 @@ var (
 	errOverloadedConnection = port.Overloaded("the connection has too many fetches in flight")
 	errOverloadedTrim       = port.Overloaded("too many trim requests are waiting for this partition")
 	errOverloadedLook       = port.Overloaded("too many offset lookups by time are waiting")
-	errOverloadedAdmin      = port.Overloaded("too many metadata changes are in flight")
 	errOverloadedDelay      = port.Overloaded("too many batches for this partition are waiting for memory")
 	errOverloadedCheck      = port.Overloaded("too many compressed batches for this partition are waiting to be validated")
 

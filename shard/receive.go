@@ -30,7 +30,8 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestCredit:
 		m.subscriptions.credit(r)
 	case mail.RequestAdmin:
-		m.receiveAdmin(r)
+		core.Assert(m.metadata != nil, "reactors send metadata commands to the shard that owns the metadata")
+		m.metadata.Receive(r)
 	case mail.RequestCursors:
 		m.groups.Committed(r)
 	case mail.RequestShareGroup:
@@ -111,8 +112,8 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
 		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
 		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled, mail.MessageWrote:
-		if m.admin != nil && m.admin.member != nil { // another node may have picked the wrong shard
-			m.admin.member.receive(r)
+		if m.metadata != nil { // another node may have picked the wrong shard
+			m.metadata.Message(r)
 		}
 	default:
 		core.Assert(false, "shards send messages of known kinds")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -85,4 +86,16 @@ func (m *Machine) listLagging(question *mail.Message) {
 		}
 	}
 	m.AnswerQuestion(question.From, question.Question, mail.Message{Body: body})
+}
+
+// describeReplicas responds with the lag of each of a partition's followers.
+func (p *partition) describeReplicas(r *mail.Request) {
+	answer := &proto.PartitionReplicas{Served: true, LeaderEpoch: int32(p.LeaderEpoch()),
+		SizeBytes: uint64(max(0, p.Log.SizeBytes()))}
+	for _, f := range p.Replica.Followers() {
+		answer.Followers = append(answer.Followers, proto.FollowerLag{NodeID: uint32(f.Node),
+			Voter: f.Voter, InSync: f.InSync, LagRecords: uint64(f.LagRecords),
+			LagBytes: uint64(f.LagBytes), LagMs: uint64(time.Duration(f.LagNanos).Milliseconds())})
+	}
+	p.machine.Reply(r, answer)
 }

@@ -92,7 +92,7 @@ func (r *localReplica) yield(epoch core.LeaderEpoch, to core.NodeID) {
 // note adds to this turn's report.
 func (s *replicas) note(n controller.Note) { s.notes = n.Append(s.notes) }
 
-// sendReport passes the turn's notes to this node's metadata member, which forwards them to the
+// sendReport passes the turn's notes to this node's metadata service, which forwards them to the
 // controller.
 func (s *replicas) sendReport() {
 	if len(s.notes) == 0 {

@@ -24,7 +24,7 @@ func (s *replicas) snapshot(to *Snapshot) {
 	to.Replicas = len(s.byID)
 	ahead := s.machine.Ports.ClusterClock.Correction()
 	to.ClockSkewNanos = max(ahead, -ahead)
-	if a := s.machine.admin; s.replicator.Stalled() || a != nil && a.member.diskStalled() {
+	if m := s.machine.metadata; s.replicator.Stalled() || m != nil && m.Status().DiskStalled {
 		to.StalledShards = 1
 	}
 	to.Partitions = make([]PartitionSnapshot, 0, len(s.byID))

@@ -2,12 +2,9 @@ package shard
 
 import (
 	"encoding/binary"
-	"errors"
 	"testing"
 
-	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
@@ -38,34 +35,5 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 			}
 			seen[counter(after)] = epoch
 		}
-	}
-}
-
-// A node on a disk snapshot applies the reservations that its previous process has already used.
-func TestOnlyThisStartupsProducerIDsAreUsed(t *testing.T) {
-	m, state := &Machine{}, cluster.NewMetadata(cluster.Options{})
-	m.Options.Rules.Node, m.Options.Incarnation = 1, [16]byte{1}
-	a := &admin{machine: m}
-	a.member = &member{admin: a, start: 2}
-	_, _ = state.Apply(&cluster.FeatureFinalize{Level: core.LevelNewest})
-	for start, want := range []bool{false, true} {
-		if _, err := state.Apply(&cluster.NodeStart{Node: 1, Incarnation: [16]byte{1},
-			Start: uint64(start + 1), Level: core.LevelNewest}); err != nil {
-			t.Fatal(err)
-		}
-		if got := a.reservedHere(&cluster.ProducerReserve{Node: 1}, state); got != want {
-			t.Errorf("startup 2 uses the IDs of startup %d: %v, want %v", start+1, got, want)
-		}
-	}
-}
-
-func TestCorruptMetadataIsRememberedInAStateFile(t *testing.T) {
-	a := &admin{machine: &Machine{}}
-	a.member = &member{admin: a, recovery: recovery{lacksState: true}}
-	if err := a.Restore(a.Snapshot(nil)); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.member.checkDamage(&segment.Log{}); !errors.Is(err, errMetadataCorrupt) {
-		t.Errorf("the next startup finds %v, want corrupt metadata", err)
 	}
 }

@@ -53,8 +53,8 @@ func (m *Machine) Flush() {
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
 	m.schedules.Run()
-	if m.admin != nil {
-		m.admin.run()
+	if m.metadata != nil {
+		m.metadata.Run()
 	}
 	m.groups.CheckClaims()
 	m.ReceiveOwn(m.Message)
@@ -90,7 +90,7 @@ func (m *Machine) Busy() bool {
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}
-	return m.AnswersWait() || m.admin != nil && m.admin.busy() ||
+	return m.AnswersWait() || m.metadata != nil && m.metadata.Busy() ||
 		m.replicas != nil && m.replicas.busy()
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/netio/peer"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
@@ -23,7 +23,7 @@ const (
 // then, so the other seeds can't bootstrap a cluster without it.
 func (b *broker) startNode(ctx context.Context, o reactor.Options) (*reactor.Node, error) {
 	node, err := reactor.Start(o)
-	if !errors.Is(err, shard.ErrHasData) {
+	if !errors.Is(err, metadata.ErrHasData) {
 		return node, err
 	}
 	c := &b.config.Cluster
@@ -53,7 +53,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		switch {
 		case inCluster, refused && refusal.Reason == link.ReasonIncarnation:
 			return fmt.Errorf("%w, and the seed %s already belongs to a cluster: to join it, use an empty data directory",
-				shard.ErrHasData, seed)
+				metadata.ErrHasData, seed)
 		case refused:
 			return fmt.Errorf("the seed %s refused this node: %w", seed, err)
 		case err == nil:

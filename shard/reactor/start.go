@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 )
 
 // Disks provides the data directory's blocking file system and the shards' disk drivers.
@@ -87,7 +87,7 @@ type slots struct{ requests, answers, messages int }
 // be opened is open, and the first view is published.
 func Start(o Options) (*Node, error) {
 	n, err := start(o)
-	if errors.Is(err, shard.ErrMetadataRecovered) {
+	if errors.Is(err, metadata.ErrRecovered) {
 		return start(o)
 	}
 	return n, err
@@ -268,7 +268,8 @@ func (n *Node) connect() error {
 		return nil
 	}
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
-	n.Starts, n.History = home.Start(), home.History()
+	status := home.Metadata().Status()
+	n.Starts, n.History = status.Start, status.History
 	err := n.options.Cluster.Connect(n, n.nodes)
 	n.connected = err == nil
 	return err
@@ -278,17 +279,17 @@ func (n *Node) connect() error {
 // quarantines partitions that the metadata does not know.
 func (n *Node) recovered() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
-	metadata := home.Metadata().Clone()
+	metadata := home.Metadata().State().Clone()
 	for _, fault := range metadata.Faults() {
 		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
 			"fault", fault.Error())
 	}
 	metadata.View() // build the view now, before the shards' threads share it
-	if home.RecoversMetadata() {
+	if home.Metadata().Status().Recovering {
 		n.nodes.Recovering = true
 		return metadata, nil
 	}
-	if home.RecoveredMetadata() {
+	if home.Metadata().Status().Recovered {
 		for _, l := range n.loops {
 			l.machine.Store.SuspectAll()
 		}

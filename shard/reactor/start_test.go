@@ -255,7 +255,7 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A start comes to it with commands that nobody has looked at the result of.
-	node.loops[0].machine.Metadata().Apply(&cluster.ProducerReserve{})
+	node.loops[0].machine.Metadata().State().Apply(&cluster.ProducerReserve{})
 	metadata, err := node.recovered()
 	if err != nil {
 		t.Fatal(err)

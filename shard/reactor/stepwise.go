@@ -178,7 +178,7 @@ func (s *Stepwise) Deliver(m mail.Message) bool {
 
 // CurrentHistory returns the history of a cluster node's data directory, renewals included.
 func (s *Stepwise) CurrentHistory() *core.History {
-	return s.loops[core.ShardOf(core.MetadataPartition, len(s.loops))].machine.History()
+	return s.loops[core.ShardOf(core.MetadataPartition, len(s.loops))].machine.Metadata().Status().History
 }
 
 // Jobs is how many jobs wait for RunJob.

@@ -11,6 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -92,7 +93,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	}
 	// Each shard opens all its partitions in one call.
 	places := make([][]shard.Place, shards)
-	home.Metadata().View().TopicsAfter("", func(topic *core.Topic) bool {
+	home.Metadata().State().View().TopicsAfter("", func(topic *core.Topic) bool {
 		for number, p := range topic.Partitions {
 			on := core.ShardOf(p.ID, shards)
 			places[on] = append(places[on],
@@ -105,7 +106,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	}
 	for _, m := range n.Machines {
 		err := m.Serve(func(id core.PartitionID) bool {
-			_, _, state := home.Metadata().Partition(id)
+			_, _, state := home.Metadata().State().Partition(id)
 			return state != cluster.PartitionUnknown
 		})
 		if err != nil {
@@ -130,6 +131,9 @@ func (n *Node) slabs() core.SlabSource {
 
 // Metadata is the shard that owns the metadata.
 func (n *Node) Metadata() *shard.Machine { return n.Owner(core.MetadataPartition) }
+
+// Service is the metadata service.
+func (n *Node) Service() *metadata.Service { return n.Metadata().Metadata() }
 
 // Owner is the shard of a partition.
 func (n *Node) Owner(id core.PartitionID) *shard.Machine {

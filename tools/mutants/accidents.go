@@ -62,8 +62,8 @@ var accidents = []mutant{
 	{
 		Name:  "accident-own-producer-ids",
 		Rule:  "A process uses only the producer IDs that were reserved after its own registration.",
-		Find:  "a.member.registeredIn(state)",
-		Put:   "a.machine.registeredIn(state)",
+		Find:  "s.decider.registeredIn(state)",
+		Put:   "Registered(state, o)",
 		Tests: []string{"TestOnlyThisStartupsProducerIDsAreUsed"},
 	},
 	{
@@ -97,7 +97,7 @@ var accidents = []mutant{
 	{
 		Name:  "accident-recovery-survives-state-file",
 		Rule:  "A state file that is written during recovery does not hide the corruption.",
-		Find:  "\tif m.lacksState {\n\t\treturn binary",
+		Find:  "\tif rn.stateLost {\n\t\treturn binary",
 		Put:   "\tif false {\n\t\treturn binary",
 		Tests: []string{"TestCorruptMetadataIsRememberedInAStateFile"},
 	},

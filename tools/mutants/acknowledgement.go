@@ -70,8 +70,8 @@ var acknowledgement = []mutant{
 	{
 		Name:  "create-durable-first",
 		Rule:  "A topic's creation is durable before anybody sees it.",
-		Find:  "return c.next <= a.replica.CommittedOffset(core.DurabilitySync)",
-		Put:   "return c.next <= a.replica.LogEndOffset()",
+		Find:  "return c.next <= l.service.replica.CommittedOffset(core.DurabilitySync)",
+		Put:   "return c.next <= l.service.replica.LogEndOffset()",
 		Tests: []string{"TestCreateIsDurableBeforeItIsSeen"},
 	},
 	{

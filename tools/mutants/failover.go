@@ -58,7 +58,7 @@ var failover = []mutant{
 	{
 		Name:  "failover-lost-folder",
 		Rule:  "Suspect replicas do not wait for a data folder that is given up.",
-		Find:  "at.Base = withoutLostFolder(metadata, a.Base)",
+		Find:  "at.Base = withoutReplaced(state, a.Base)",
 		Put:   "at.Base = a.Base",
 		Tests: []string{"TestClustersWithLostDisks"},
 	},

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 )
 
 // faults injects faults into the nodes and tracks their expected effects.
@@ -182,7 +182,7 @@ func (f *faults) afterEnd(n *node, err error) {
 	if f.world.plan.diskFaults || f.world.plan.fullDisk || n.leaves {
 		return
 	}
-	if n.corrupted && errors.Is(err, shard.ErrMetadataRecovered) {
+	if n.corrupted && errors.Is(err, metadata.ErrRecovered) {
 		return
 	}
 	if n.restored && strings.Contains(err.Error(), "is an old copy") {

@@ -1,4 +1,4 @@
-package shard
+package metadata
 
 import (
 	"time"
@@ -9,11 +9,11 @@ import (
 )
 
 // alterAccess changes users and grants. The reactor has already authorized the client.
-func (a *admin) alterAccess(r *mail.Request, body *access.Alteration) *proto.Error {
-	command, firstUser, err := a.metadata.PlanAccess(body)
+func (s *Service) alterAccess(r *mail.Request, body *access.Alteration) *proto.Error {
+	command, firstUser, err := s.state.PlanAccess(body)
 	if err != nil {
 		return err
 	}
-	return a.submit(newChange(a, r, command, &proto.AlterAccessResponse{FirstUser: firstUser},
+	return s.submit(newChange(s, r, command, &proto.AlterAccessResponse{FirstUser: firstUser},
 		uint32(time.Duration(r.Wait).Milliseconds())))
 }

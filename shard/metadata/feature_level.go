@@ -1,9 +1,7 @@
-package shard
+package metadata
 
 import (
-	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/core"
-	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -16,18 +14,11 @@ type levelFile struct {
 	err     error
 }
 
-// bootLevel finalizes the newest level in a new data directory, which never needs a downgrade. It
-// blocks on file I/O.
-func (a *admin) bootLevel() (refused *proto.Error) {
-	level := a.metadata.FeatureLevel()
-	if a.member == nil && len(a.metadata.Nodes()) == 0 {
-		level = core.LevelNewest
-		refused = a.submit(&change{admin: a, command: &cluster.FeatureFinalize{Level: level}})
-	}
-	a.level = levelFile{ports: &a.machine.Ports, writing: level}
-	a.level.Run()
-	a.level.Done()
-	return refused
+// init writes the level at startup. It blocks on file I/O.
+func (f *levelFile) init(ports *port.Ports, level core.Level) {
+	*f = levelFile{ports: ports, writing: level}
+	f.Run()
+	f.Done()
 }
 
 // reached reports whether the file holds level, and starts writing it if not.

@@ -1,4 +1,4 @@
-package shard
+package metadata
 
 import (
 	"slices"
@@ -23,38 +23,37 @@ const (
 )
 
 // mustForce reports whether the operator has asked to force and no majority is reachable.
-func (m *member) mustForce() bool {
-	machine := m.admin.machine
-	if m.group == nil || m.admin.ready || m.group.Status().Leader != 0 ||
-		machine.Now < m.bootedAt+int64(forceWait) || m.records.Len()+m.written.Len() > 0 {
+func (rn *raftNode) mustForce() bool {
+	if rn.group == nil || rn.service.ready || rn.group.Status().Leader != 0 ||
+		rn.shard.Now < rn.bootedAt+int64(forceWait) || rn.unwritten.Len()+rn.unsynced.Len() > 0 {
 		return false
 	}
 	lacks := func(voters []core.NodeID) bool {
-		down := slices.DeleteFunc(slices.Clone(voters), machine.Options.Rules.Up)
+		down := slices.DeleteFunc(slices.Clone(voters), rn.shard.Options.Rules.Up)
 		return len(down) > 0 && 2*len(down) >= len(voters)
 	}
-	epoch, members := machine.Options.Cluster.ForceController, m.group.Members()
-	return epoch != 0 && epoch == m.admin.metadata.Epoch() &&
+	epoch, members := rn.shard.Options.Cluster.ForceController, rn.group.Members()
+	return epoch != 0 && epoch == rn.service.state.Epoch() &&
 		(lacks(members.Voters) || lacks(members.Outgoing))
 }
 
 // force restarts the group from all of this node's entries, since any of them may be committed.
-func (m *member) force() {
-	machine, state := m.admin.machine, m.admin.metadata.Clone()
-	applied, _ := m.group.Position()
-	for _, e := range m.kept.Entries {
+func (rn *raftNode) force() {
+	state := rn.service.state.Clone()
+	applied, _ := rn.group.Position()
+	for _, e := range rn.persisted.Entries {
 		if e.Index <= applied || e.Kind != consensus.EntryCommand {
 			continue
 		}
 		command, err := cluster.ParseCommand(e.Payload)
 		if err != nil {
-			machine.fatal = err
+			rn.service.host.Fail(err)
 			return
 		}
 		_, _ = state.Apply(command) // a rejection is a valid outcome
 	}
-	machine.Ports.Log.Warn("this node was forced to become the only metadata voter",
-		"metadata_epoch", state.Epoch(), "voters", m.group.Members().Voters)
-	state.SkipAhead(time.Unix(0, machine.Wall))
-	m.beginAlone(state, applied+forcedIndexGap, m.kept.Promise.Term+forcedTermGap)
+	rn.shard.Ports.Log.Warn("this node was forced to become the only metadata voter",
+		"metadata_epoch", state.Epoch(), "voters", rn.group.Members().Voters)
+	state.SkipAhead(time.Unix(0, rn.shard.Wall))
+	rn.startAsOnlyVoter(state, applied+forcedIndexGap, rn.persisted.Promise.Term+forcedTermGap)
 }

@@ -1,4 +1,4 @@
-package shard_test
+package metadata_test
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -22,7 +22,7 @@ func TestTopicOverSeveralShards(t *testing.T) {
 	topic := n.Create("t", 1000) // more messages than fit the rings at once
 	count := 0
 	for _, m := range n.Machines {
-		count += len(m.Partitions())
+		count += len(m.Snapshot().Partitions)
 	}
 	if count != 1000 {
 		t.Fatalf("%d partitions opened", count)
@@ -48,8 +48,8 @@ func TestTopicOverSeveralShards(t *testing.T) {
 		t.Fatal(a.Err)
 	}
 	for i, m := range n.Machines {
-		if len(m.Partitions()) != 0 {
-			t.Errorf("shard %d has %d partitions left", i, len(m.Partitions()))
+		if len(m.Snapshot().Partitions) != 0 {
+			t.Errorf("shard %d has %d partitions left", i, len(m.Snapshot().Partitions))
 		}
 	}
 }
@@ -67,11 +67,11 @@ func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
 	for range 50 {
 		n.Turn()
 	}
-	if r := n.Metadata().Admin().Replica(); r.LogEndOffset() == r.CommittedOffset(core.DurabilitySync) {
+	if r := n.Service().Replica(); r.LogEndOffset() == r.CommittedOffset(core.DurabilitySync) {
 		t.Fatal("nothing waits for the disk")
 	}
 	for i, m := range n.Machines {
-		if len(m.Partitions()) != 0 {
+		if len(m.Snapshot().Partitions) != 0 {
 			t.Errorf("shard %d has partitions of it", i)
 		}
 	}
@@ -132,7 +132,7 @@ func TestAdminRefuses(t *testing.T) {
 		body.TopicID != [16]byte{} {
 		t.Errorf("validate only: %+v", body)
 	}
-	if n.View.Epoch() != before || n.Metadata().Admin().Replica().LogEndOffset() != core.Offset(before) {
+	if n.View.Epoch() != before || n.Service().Replica().LogEndOffset() != core.Offset(before) {
 		t.Error("something was written")
 	}
 }
@@ -156,7 +156,7 @@ func TestChangesInFlightAreBounded(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Held = true
 	refused := 0
-	for i := range shard.ChangesMax + 5 {
+	for i := range metadata.ChangesMax + 5 {
 		r := mail.Request{Kind: mail.RequestAdmin,
 			Body: &proto.CreateTopicRequest{Name: fmt.Sprint("t", i)}}
 		n.Send(&r)
@@ -178,7 +178,7 @@ func TestChangesInFlightAreBounded(t *testing.T) {
 	}
 	n.Held = false
 	n.Settle()
-	if got := n.Answers(); len(got) != shard.ChangesMax || n.View.Topics() != shard.ChangesMax {
+	if got := n.Answers(); len(got) != metadata.ChangesMax || n.View.Topics() != metadata.ChangesMax {
 		t.Errorf("%d answers, %d topics", len(got), n.View.Topics())
 	}
 }
@@ -265,7 +265,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 	n.Held = true
 	r := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: "queued"}}
 	n.Send(&r)
-	a := n.Metadata().Admin()
+	a := n.Service()
 	restored := cluster.NewMetadata(n.Machines[0].Options.Metadata)
 	if err := restored.Restore(a.Snapshot(nil)); err != nil {
 		t.Fatal(err)
@@ -274,7 +274,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 		v.Epoch() != uint64(a.Replica().LogEndOffset()) {
 		t.Errorf("%d topics at epoch %d", v.Topics(), v.Epoch())
 	}
-	if a.Metadata().View().TopicByName("queued") != nil {
+	if a.State().View().TopicByName("queued") != nil {
 		t.Error("the snapshot changed the state")
 	}
 }
@@ -283,7 +283,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 // node disagree with the others.
 func TestCommandOfANewerBuildStopsTheStart(t *testing.T) {
 	n := shardtest.New(t, 1)
-	a := n.Metadata().Admin()
+	a := n.Service()
 	var b proto.BatchBuilder
 	if err := b.Append(&proto.Record{Timestamp: 1, Value: []byte{99, 1, 2, 3}}); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package shard
+package metadata
 
 import (
 	"github.com/pulsemq/pulsemq/cluster"
@@ -9,12 +9,12 @@ import (
 
 // checkTopicQuota rejects giving a topic the specified number of partitions if that exceeds the
 // current request's quota. A change that adds nothing is always allowed.
-func (a *admin) checkTopicQuota(name string, partitions uint32) *proto.Error {
-	quota := a.quota
+func (s *Service) checkTopicQuota(name string, partitions uint32) *proto.Error {
+	quota := s.quota
 	if quota == nil || core.TopicReserved(name) {
 		return nil
 	}
-	usage := a.topicUsage(&quota.TopicScope)
+	usage := s.topicUsage(&quota.TopicScope)
 	before, exists := usage[name]
 	total := int(partitions) - before
 	for _, count := range usage {
@@ -35,8 +35,8 @@ func (a *admin) checkTopicQuota(name string, partitions uint32) *proto.Error {
 
 // topicUsage returns the number of partitions of each topic in a scope. It includes the changes
 // that this node has accepted but not applied yet.
-func (a *admin) topicUsage(scope *mail.Scope) map[string]int {
-	view, usage := a.metadata.View(), map[string]int{}
+func (s *Service) topicUsage(scope *mail.Scope) map[string]int {
+	view, usage := s.state.View(), map[string]int{}
 	count := func(name string, partitions int) {
 		if !core.TopicReserved(name) && scope.Contains(name) {
 			usage[name] = max(usage[name], partitions)
@@ -46,7 +46,7 @@ func (a *admin) topicUsage(scope *mail.Scope) map[string]int {
 		count(t.Name, len(t.Partitions))
 		return true
 	})
-	countPending := func(c *change) {
+	for c := range s.decider.pending() {
 		switch command := c.command.(type) {
 		case *cluster.TopicCreate:
 			count(command.Name, int(command.Partitions))
@@ -55,18 +55,6 @@ func (a *admin) topicUsage(scope *mail.Scope) map[string]int {
 				count(t.Name, int(command.Partitions))
 			}
 		}
-	}
-	if a.member == nil {
-		for i := range a.queued.Len() {
-			countPending(*a.queued.At(i))
-		}
-		return usage
-	}
-	for _, c := range a.member.proposed {
-		countPending(c)
-	}
-	for _, c := range a.member.again {
-		countPending(c)
 	}
 	return usage
 }

@@ -1,4 +1,4 @@
-package shard
+package metadata
 
 import (
 	"slices"
@@ -9,24 +9,23 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// stopCheckEvery is the least time between two checks for the can-stop probe, which needs no
+// stopCheckInterval is the least time between two checks for the can-stop probe, which needs no
 // authentication. It is also how long a check waits for the leaders.
-const stopCheckEvery = 500 * time.Millisecond
+const stopCheckInterval = 500 * time.Millisecond
 
 // checkStop finds out whether this node is safe to stop, if the probe has asked.
-func (m *member) checkStop() {
-	machine := m.admin.machine
-	probes := machine.Options.Cluster.Probes
-	if !m.admin.ready || machine.Now < m.stopCheckAt || !probes.TakeStopRequest() {
+func (rn *raftNode) checkStop() {
+	probes := rn.shard.Options.Cluster.Probes
+	if !rn.service.ready || rn.shard.Now < rn.stopCheckAt || !probes.TakeStopRequest() {
 		return
 	}
-	m.stopCheckAt = machine.Now + int64(stopCheckEvery)
-	machine.gatherLagging(stopCheckEvery, func(lagging mail.Lagging, complete bool) {
-		rules := machine.Options.Rules
-		check, voters := new(core.StopCheck), m.group.Members().Voters
-		check.Quorum(m.group.Status().Leader != 0 && m.stale == "", slices.Contains(voters, rules.Node),
+	rn.stopCheckAt = rn.shard.Now + int64(stopCheckInterval)
+	rn.service.host.GatherLagging(stopCheckInterval, func(lagging mail.Lagging, complete bool) {
+		rules := rn.shard.Options.Rules
+		check, voters := new(core.StopCheck), rn.group.Members().Voters
+		check.Quorum(rn.group.Status().Leader != 0 && rn.stale == "", slices.Contains(voters, rules.Node),
 			len(voters), othersUp(rules, voters, nil))
-		checkPartitions(check, m.admin.metadata, rules, lagging)
+		checkPartitions(check, rn.service.state, rules, lagging)
 		if !complete {
 			check.Problems = append(check.Problems, "some leaders have not reported which replicas are in sync")
 			check.Temporary = true
@@ -37,15 +36,15 @@ func (m *member) checkStop() {
 
 // checkPartitions adds the partitions that have a replica on this node. Without a working leader,
 // none of a partition's replicas is known to be in sync.
-func checkPartitions(check *core.StopCheck, m *cluster.Metadata, rules cluster.Rules,
+func checkPartitions(check *core.StopCheck, state *cluster.Metadata, rules cluster.Rules,
 	lagging mail.Lagging) {
-	m.Appointments(func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
+	state.Appointments(func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 		if slices.Contains(a.Voters, rules.Node) {
 			left := 0
 			if a.Active && rules.Up(a.Leader) {
 				left = othersUp(rules, a.Voters, lagging[id])
 			}
-			_, number, _ := m.Partition(id)
+			_, number, _ := state.Partition(id)
 			check.Partition(topic.Name, uint32(number), len(a.Voters), left)
 		}
 		return true

@@ -1,4 +1,4 @@
-package shard
+package metadata
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 type threeBrokers struct{ core.View }
@@ -23,12 +24,12 @@ func TestIsolatedNodeReportsNoSilentPeers(t *testing.T) {
 		"no peer is heard":       {},
 		"there is no controller": {heard: map[core.NodeID]int64{2: 0}, stale: staleCluster},
 	} {
-		machine, members := &Machine{}, &mail.Views{}
+		shard, members := &port.Shard{}, &mail.Views{}
 		members.Publish(threeBrokers{})
-		machine.Ports.Members, machine.Options.Rules.Node = members, 1
-		m := &member{admin: &admin{machine: machine}}
-		m.heard, m.stale = c.heard, c.stale
-		m.publishSilent()
+		shard.Ports.Members, shard.Options.Rules.Node = members, 1
+		rn := &raftNode{shard: shard}
+		rn.lastHeard, rn.stale = c.heard, c.stale
+		rn.publishSilent()
 		got := slices.DeleteFunc([]core.NodeID{1, 2, 3}, func(id core.NodeID) bool {
 			return !members.Silent(id)
 		})

@@ -1,0 +1,239 @@
+package metadata
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+const (
+	// changesMax limits the changes in flight, and the requests that wait to be admitted.
+	changesMax = 64
+
+	// ordersPerTurnMax limits the orders that a change sends to shards in one turn.
+	ordersPerTurnMax = 256
+)
+
+// errOverloaded is allocated once and never modified.
+var errOverloaded = port.Overloaded("too many metadata changes are in flight")
+
+// change is one metadata command from its proposal until every shard has applied it and the
+// view that shows it is published.
+type change struct {
+	service   *Service
+	timer     port.Timer
+	request   mail.Request // kind 0 if the broker itself made the request
+	group     *changeGroup // when the request needs several changes
+	command   cluster.Command
+	followUps []cluster.Command // cluster only: proposed in order after command, before the response
+	guard     *cluster.Guard    // of command; nil if it has none
+	response  any
+	deadline  int64
+	responded bool
+
+	next      core.Offset       // metadata log offset after the command
+	index     core.Index        // index in the metadata group's log; 0 if there is none
+	state     *cluster.Metadata // cluster only: the state after the change
+	rejection *proto.Error      // cluster only: why the state rejected the command
+	proposal  *change           // the local proposal; nil if proposed elsewhere or unknown
+	finished  bool              // cluster only: the shards have applied it and its view is published
+	outcome   cluster.Change
+	unsent    []orderRange // orders not yet sent to the shards
+	pending   int          // orders that are not applied yet
+}
+
+// orderRange stands for one order per partition in [next, end). The range indexes the topic's
+// partitions, or outcome.Partitions for MessageAssignPartition.
+type orderRange struct {
+	kind      mail.MessageKind
+	topic     *core.Topic
+	next, end int
+}
+
+// order asks another shard to apply a change to one partition.
+type order struct {
+	port.Question
+	change *change
+}
+
+var orders = port.NewPool[order]()
+
+// Answered records that the shard has applied the order.
+func (o *order) Answered(*mail.Message) {
+	c := o.change
+	c.pending--
+	*o = order{}
+	orders.Put(c.service.shard, o)
+}
+
+func newChange(s *Service, r *mail.Request, command cluster.Command, response any,
+	timeoutMillis uint32) *change {
+	wait := time.Duration(timeoutMillis) * time.Millisecond
+	if wait == 0 {
+		wait = s.shard.Options.RequestTimeout
+	}
+	return &change{service: s, request: *r, command: command, response: response,
+		deadline: s.shard.Now + int64(wait)}
+}
+
+// apply makes a committed change the current one, unless the state rejects its command.
+func (c *change) apply() {
+	s := c.service
+	if !s.decider.apply(c) {
+		return
+	}
+	s.current = c
+	if r, ok := c.command.(*cluster.ProducerReserve); ok && s.ownsReservation(r, c.state) {
+		s.addProducerIDs(c.outcome)
+	}
+}
+
+// orderDeletion lists the orders that delete a topic's partitions and its schedule topic.
+func (c *change) orderDeletion() {
+	topic := c.outcome.Topic
+	c.unsent = append(c.unsent,
+		orderRange{mail.MessageDeletePartition, topic, 0, len(topic.Partitions)})
+	if schedule := c.outcome.ScheduleTopic; schedule != nil {
+		c.unsent = append(c.unsent, orderRange{mail.MessageDeletePartition, schedule, 0, 1})
+	}
+}
+
+// advance sends orders while there is room, and finishes the change once all shards have applied
+// it. It returns false while work remains.
+func (c *change) advance() bool {
+	s := c.service
+	for budget := ordersPerTurnMax; len(c.unsent) > 0; {
+		run := &c.unsent[0]
+		if run.next == run.end {
+			c.unsent = c.unsent[1:]
+			continue
+		}
+		if budget == 0 || !s.shard.MayAsk() {
+			return false
+		}
+		c.sendOrder(run.kind, run.topic, run.next)
+		budget--
+		run.next++
+	}
+	if c.pending > 0 || !s.level.reached(s.state.FeatureLevel()) {
+		return false
+	}
+	s.current = nil
+	s.decider.finish(c)
+	return true
+}
+
+// succeed responds to the requester.
+func (c *change) succeed() {
+	s := c.service
+	s.shard.Wheel.Disarm(&c.timer)
+	switch {
+	case c.group != nil:
+		c.groupDone(nil)
+	case !c.responded:
+		c.responded = true
+		s.shard.Reply(&c.request, c.response)
+	}
+}
+
+// sendOrder orders the shard that owns a partition to apply the change.
+func (c *change) sendOrder(kind mail.MessageKind, topic *core.Topic, number int) {
+	s := c.service
+	at := Placement{Topic: topic, Number: core.PartitionNumber(number)}
+	if kind == mail.MessageAssignPartition {
+		at = PlacementOf(c.state, c.outcome.Partitions[number])
+	}
+	id := at.Topic.Partitions[at.Number].ID
+	message := mail.Message{Kind: kind, To: s.shard.LocalAddress(id), Epoch: c.outcome.Epoch,
+		Partition: id, Topic: at.Topic, Number: at.Number, Base: at.Base, Target: at.Target}
+	if message.To == s.shard.Address() {
+		s.host.ApplyOrder(message)
+		return
+	}
+	o := orders.Take(s.shard)
+	o.change = c
+	c.pending++
+	s.shard.Ask(&o.Question, o, &message)
+}
+
+// fail responds to a command that was rejected or lost.
+func (c *change) fail(err *proto.Error) {
+	s := c.service
+	s.shard.Wheel.Disarm(&c.timer)
+	switch {
+	case c.group != nil:
+		c.groupDone(err)
+	case !c.responded:
+		c.responded = true
+		s.shard.Refuse(&c.request, err)
+	}
+	if _, ok := c.command.(*cluster.ProducerReserve); ok {
+		s.ids.failWaiting(s.shard, err)
+	}
+	if _, ok := c.command.(*cluster.NodeRegister); ok {
+		s.host.Fail(err)
+	}
+	if _, ok := c.command.(*cluster.NodeStart); ok && !s.decider.registeredIn(s.state) {
+		s.host.Fail(err)
+	}
+}
+
+// groupDone records that one of a request's changes has finished. A topic that another request
+// created in the meantime counts as a success.
+func (c *change) groupDone(err *proto.Error) {
+	if err != nil && err.Code != proto.CodeTopicExists {
+		c.group.err = err
+	}
+	if c.group.remaining--; c.group.remaining == 0 {
+		c.group.respond()
+	}
+}
+
+// Expire times out the client's request. The change itself continues.
+func (c *change) Expire() {
+	if !c.responded {
+		c.responded = true
+		c.service.shard.Refuse(&c.request, port.ErrTimedOutRequest)
+	}
+}
+
+// changeGroup is a request that needs several changes.
+type changeGroup struct {
+	port.RequestTimeout
+	remaining int
+	err       *proto.Error
+}
+
+func (g *changeGroup) respond() {
+	switch {
+	case !g.Stop():
+	case g.err != nil:
+		g.Shard.Refuse(&g.Request, g.err)
+	default:
+		g.Shard.Reply(&g.Request, nil)
+	}
+}
+
+// submit proposes a change. The shards apply it once it is committed and all earlier changes have
+// finished.
+func (s *Service) submit(c *change) *proto.Error {
+	if s.queued.Len() >= changesMax {
+		return errOverloaded
+	}
+	c.guard = s.state.GuardOf(c.request.Body)
+	if err := cmp.Or(s.state.Late(c.guard), s.state.Fits(c.command)); err != nil {
+		return err
+	}
+	if err := s.decider.propose(c); err != nil {
+		return err
+	}
+	if c.responded = c.request.Kind != mail.RequestAdmin; !c.responded {
+		s.shard.Wheel.Arm(&c.timer, c, c.deadline)
+	}
+	return nil
+}

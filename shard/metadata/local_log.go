@@ -1,0 +1,147 @@
+package metadata
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// localLog is the decider of a single broker. A command is decided once it is durable in the
+// metadata log, and only then is it applied to the state.
+type localLog struct{ service *Service }
+
+// admit handles the request immediately, because no other node can have changed the metadata.
+func (l localLog) admit(r mail.Request) { l.service.handle(&r) }
+
+func (l localLog) propose(c *change) *proto.Error {
+	core.Assert(len(c.followUps) == 0, "only a cluster has operations of several commands")
+	next, err := l.service.append(cluster.AppendCommand(nil, c.command), allowedOnFullDisk(c.command))
+	if err != nil {
+		return err
+	}
+	c.next = next
+	l.service.queued.Push(c)
+	return nil
+}
+
+// allowedOnFullDisk reports whether a command is accepted while the disk is full. Deleting a topic or
+// lowering its retention frees space, and revoking a permission or pausing a group must always
+// work.
+func allowedOnFullDisk(command cluster.Command) bool {
+	switch command.(type) {
+	case *cluster.AccessAlter, *cluster.TopicDelete, *cluster.TopicAlter, *cluster.QueueAlter:
+		return true
+	}
+	return false
+}
+
+func (l localLog) committed(c *change) bool {
+	return c.next <= l.service.replica.CommittedOffset(core.DurabilitySync)
+}
+
+func (l localLog) apply(c *change) bool {
+	var err *proto.Error
+	if c.outcome, err = l.service.state.Apply(c.command); err != nil {
+		c.fail(err)
+		return false
+	}
+	switch topic, before := c.outcome.Topic, c.outcome.PartitionsBefore; {
+	case topic == nil:
+	case c.outcome.Deleted:
+		c.orderDeletion()
+	case c.outcome.Configured:
+		c.unsent = append(c.unsent, orderRange{mail.MessageConfigurePartition, topic, 0, before})
+		fallthrough
+	default:
+		c.unsent = append(c.unsent,
+			orderRange{mail.MessageCreatePartition, topic, before, len(topic.Partitions)})
+	}
+	return true
+}
+
+func (l localLog) finish(c *change) {
+	l.service.publish(l.service.state)
+	c.succeed()
+}
+
+func (l localLog) pending() iter.Seq[*change] {
+	return func(yield func(*change) bool) {
+		for i := range l.service.queued.Len() {
+			if !yield(*l.service.queued.At(i)) {
+				return
+			}
+		}
+	}
+}
+
+// boot registers the node. It first finalizes the newest feature level in a new data directory,
+// which never needs a downgrade.
+func (l localLog) boot() error {
+	s := l.service
+	level := s.state.FeatureLevel()
+	var rejected *proto.Error
+	if len(s.state.Nodes()) == 0 {
+		level = core.LevelNewest
+		rejected = s.submit(&change{service: s, command: &cluster.FeatureFinalize{Level: level}})
+	}
+	s.level.init(&s.shard.Ports, level)
+	if rejected != nil {
+		return fmt.Errorf("cannot finalize the feature level of a new data directory: %w", rejected)
+	}
+	command, err := s.state.PlanRegister(s.shard.Options.Rules.Node, s.shard.Options.Incarnation)
+	if err != nil {
+		return fmt.Errorf("cannot register this node: %w", err)
+	}
+	if command == nil {
+		s.publish(s.state)
+		return nil
+	}
+	if rejected := s.submit(&change{service: s, command: command}); rejected != nil {
+		return fmt.Errorf("cannot register this node: %w", rejected)
+	}
+	return nil
+}
+
+// appendState includes the commands that are in the log but not applied yet.
+func (l localLog) appendState(b []byte) []byte {
+	state := l.service.state.Clone()
+	for c := range l.pending() {
+		_, _ = state.Apply(c.command)
+	}
+	return state.AppendSnapshot(b)
+}
+
+// rolledBack fails the commands that were not durable. The state never held them, so it needs no
+// rebuilding.
+func (l localLog) rolledBack(next core.Offset, err error) {
+	queued := &l.service.queued
+	for n := queued.Len(); n > 0; n-- {
+		c := queued.Pop()
+		if c.next <= next {
+			queued.Push(c)
+			continue
+		}
+		c.fail(port.StorageError(err))
+	}
+}
+
+// quorum describes a single broker as its own controller and only voter.
+func (l localLog) quorum() (controller core.NodeID, voters, expected []core.NodeID) {
+	own := l.service.shard.Options.Rules.Node
+	return own, []core.NodeID{own}, nil
+}
+
+// A single broker has no peers to wait for, hear from or hand over to.
+
+func (localLog) run()                                             {}
+func (localLog) receive(mail.Message)                             {}
+func (localLog) stop()                                            {}
+func (localLog) status() Status                                   { return Status{} }
+func (localLog) registeredIn(*cluster.Metadata) bool              { return true }
+func (localLog) mayServe() bool                                   { return true }
+func (localLog) transferLeadership(core.PartitionID, core.NodeID) {}

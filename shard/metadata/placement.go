@@ -1,0 +1,60 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Placement identifies a partition of a topic and says where its replicas are moving.
+type Placement struct {
+	Topic  *core.Topic
+	Number core.PartitionNumber
+	// Base and Target come from its cluster.Appointment. Base is nil when the epoch is active.
+	Base, Target []core.NodeID
+}
+
+// PlacementOf returns the placement of an existing partition.
+func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
+	topic, number, _ := state.Partition(id)
+	a, _ := state.Appointment(id)
+	at := Placement{Topic: topic, Number: number, Target: a.Target}
+	if !a.Active {
+		at.Base = withoutReplaced(state, a.Base)
+	}
+	return at
+}
+
+// withoutReplaced removes a node whose data directory is being replaced from a base, provided the
+// quorum size stays the same: one node out of an odd number. A leader among suspect replicas waits
+// for the whole base.
+func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID {
+	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
+		n := state.Node(id)
+		return n != nil && n.Replacement != [16]byte{}
+	})
+	if lost < 0 || len(base) < 3 || len(base)%2 == 0 {
+		return base
+	}
+	return slices.Concat(base[:lost], base[lost+1:])
+}
+
+// PartitionIDs returns the partition IDs of all topics.
+func PartitionIDs(state *cluster.Metadata) (ids []core.PartitionID) {
+	state.View().TopicsAfter("", func(t *core.Topic) bool {
+		for i := range t.Partitions {
+			ids = append(ids, t.Partitions[i].ID)
+		}
+		return true
+	})
+	return ids
+}
+
+// Registered reports whether state has this data directory registered for this node. An earlier
+// state applied to the directory that this one replaced.
+func Registered(state *cluster.Metadata, options *port.Options) bool {
+	n := state.Node(options.Rules.Node)
+	return n != nil && n.Incarnation == options.Incarnation
+}

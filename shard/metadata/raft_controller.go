@@ -1,0 +1,230 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/cluster/controller"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+)
+
+// The controller runs on the metadata group's leader. Every member tracks which nodes are alive, so
+// that a new controller can appoint partition leaders immediately.
+
+// membershipInterval is the interval between checks of the group's membership. It is short,
+// because a new cluster depends on the node that bootstrapped it until the others become voters.
+const membershipInterval = tickInterval
+
+// control is the Raft node's state for choosing partition leaders.
+type control struct {
+	controller        *controller.Controller // while this node leads
+	term              core.Term              // in which the controller was created
+	stepDue           bool
+	inFlight          map[consensus.Token]bool // the commands of its last step
+	membershipCheckAt int64
+
+	lastHeard    map[core.NodeID]int64         // when each node was last heard from
+	peersHeardBy map[core.NodeID][]core.NodeID // the peers that each node last reported hearing
+	exited       map[core.NodeID]bool          // nodes whose process is known to have exited
+
+	loggedDown []core.NodeID // nodes that the log has reported as down
+}
+
+// handleHeartbeat records that a node is alive.
+func (rn *raftNode) handleHeartbeat(r *mail.Message) {
+	node, now, hears := r.From.Node, rn.shard.Now, parseNodeIDs(r.Body)
+	rn.lastHeard[node], rn.peersHeardBy[node] = now, hears
+	delete(rn.exited, node)
+	if rn.controller != nil {
+		rn.controller.Heard(controller.Report{Node: node, Heard: hears}, now)
+	}
+}
+
+func parseNodeIDs(b []byte) []core.NodeID {
+	ids := make([]core.NodeID, 0, len(b)/4)
+	for ; len(b) >= 4; b = b[4:] {
+		ids = append(ids, core.NodeID(binary.BigEndian.Uint32(b)))
+	}
+	return ids
+}
+
+// handleNodeExit marks a node as down immediately, without waiting for a timeout.
+func (rn *raftNode) handleNodeExit(node core.NodeID) {
+	delete(rn.lastHeard, node)
+	rn.exited[node], rn.stepDue = true, true
+	if rn.group != nil {
+		rn.group.LeaderDied(node)
+	}
+	if rn.controller != nil {
+		rn.controller.Ended(node)
+	}
+}
+
+// liveNodes returns the other nodes that were heard from recently, in ascending order.
+func (rn *raftNode) liveNodes() []core.NodeID {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(rn.lastHeard)), func(node core.NodeID) bool {
+		return rn.shard.Now-rn.lastHeard[node] >= int64(peerTimeout)
+	})
+}
+
+// publishSilent tells sessions which nodes their clients should not be sent to. It waits longer
+// than the controller does to take their partitions away.
+func (rn *raftNode) publishSilent() {
+	view := rn.shard.Ports.Members.Load()
+	if view == nil {
+		return
+	}
+	var silent []core.NodeID
+	for _, b := range view.Brokers() {
+		if at, heard := rn.lastHeard[b.ID]; b.ID != rn.shard.Options.Rules.Node &&
+			(!heard || rn.shard.Now-at >= 2*int64(peerTimeout)) {
+			silent = append(silent, b.ID)
+		}
+	}
+	// A node that is cut off cannot tell which nodes are down. If it omitted the others, its
+	// clients would forget them.
+	if rn.stale != "" || 2*len(silent) > len(view.Brokers()) {
+		silent = nil
+	}
+	rn.shard.Ports.Members.SetSilent(silent)
+	rn.logLiveness(silent)
+}
+
+// logLiveness logs when a previously reachable node goes down, and when it comes back.
+func (rn *raftNode) logLiveness(silent []core.NodeID) {
+	for _, node := range silent {
+		_, heard := rn.lastHeard[node]
+		if (heard || rn.exited[node]) && !slices.Contains(rn.loggedDown, node) {
+			rn.loggedDown = append(rn.loggedDown, node)
+			rn.shard.Ports.Log.Info("another node is down", "peer", node)
+		}
+	}
+	rn.loggedDown = slices.DeleteFunc(rn.loggedDown, func(node core.NodeID) bool {
+		at, heard := rn.lastHeard[node]
+		back := heard && rn.shard.Now-at < int64(peerTimeout)
+		if back {
+			rn.shard.Ports.Log.Info("another node is up again", "peer", node)
+		}
+		return back
+	})
+}
+
+// handleReport passes a shard's report to the controller.
+func (rn *raftNode) handleReport(r *mail.Message) {
+	if rn.controller != nil {
+		notes, err := controller.ParseNotes(r.Body)
+		if err != nil {
+			rn.logInvalid(r, err)
+		}
+		rn.controller.Take(r.From.Node, notes, rn.shard.Now)
+		rn.stepDue = true
+		return
+	}
+	own := rn.shard.Options.Rules.Node
+	if rn.group == nil || r.From.Node != own {
+		return
+	}
+	if leader := rn.group.Status().Leader; leader != 0 && leader != own {
+		rn.shard.Tell(&mail.Message{Kind: r.Kind, From: rn.shard.Address(),
+			To: rn.shard.AddressAt(leader, core.MetadataPartition), Body: r.Body})
+	}
+}
+
+// runController runs a controller step when one is due.
+func (rn *raftNode) runController() {
+	own, now, status := rn.shard.Options.Rules.Node, rn.shard.Now, rn.group.Status()
+	if status.Leader != own || !status.Ready {
+		rn.controller = nil
+		return
+	}
+	if rn.controller == nil || rn.term != status.Term {
+		rn.startController(status.Term)
+	}
+	if !rn.stepDue || len(rn.inFlight) > 0 {
+		return
+	}
+	rn.stepDue = false
+	rn.controller.Heard(controller.Report{Node: own, Heard: rn.liveNodes()}, now)
+	rn.execute(rn.controller.Step(now, rn.service.state))
+	if now >= rn.membershipCheckAt {
+		rn.membershipCheckAt = now + int64(membershipInterval)
+		members := rn.group.Members()
+		vote, learn := rn.controller.Members(now, rn.service.state, members.Voters, members.Learners)
+		if len(vote) > 0 {
+			_ = rn.group.ChangeMembers(vote, learn) // a failure is retried later
+		}
+	}
+}
+
+func (rn *raftNode) startController(term core.Term) {
+	rn.controller = controller.New(rn.shard.Options.Rules.Node, rn.shard.Now)
+	rn.controller.RebuildAfter = rn.shard.Options.Cluster.RebuildAfter
+	rn.term, rn.stepDue, rn.inFlight = term, true, make(map[consensus.Token]bool)
+	for node, at := range rn.lastHeard {
+		rn.controller.Heard(controller.Report{Node: node, Heard: rn.peersHeardBy[node]}, at)
+	}
+	for node := range rn.exited {
+		rn.controller.Ended(node)
+	}
+}
+
+// execute proposes a step's commands and sends its orders. Lost ones are reissued by a later step.
+func (rn *raftNode) execute(orders controller.Orders) {
+	for _, command := range orders.Commands {
+		token, err := rn.group.Propose(cluster.AppendCommand(nil, command))
+		if err != nil {
+			break
+		}
+		rn.inFlight[token] = true
+		if c, ok := command.(*cluster.PartitionsAppoint); ok {
+			rn.shard.Ports.Log.Info("partition leaders were assigned", "partitions", len(c.Items))
+		}
+	}
+	for _, node := range orders.Lost {
+		rn.shard.Ports.Log.Warn("a node has been down for longer than cluster.rebuild-after; its replicas will be rebuilt on other nodes where possible",
+			"node", int(node))
+	}
+	var messages []mail.Message // one for each shard
+	add := func(node core.NodeID, n controller.Note) {
+		to := rn.shard.AddressAt(node, n.Partition)
+		i := slices.IndexFunc(messages, func(other mail.Message) bool { return other.To == to })
+		if i < 0 {
+			i = len(messages)
+			messages = append(messages,
+				mail.Message{Kind: mail.MessageReplicaOrder, From: rn.shard.Address(), To: to})
+		}
+		messages[i].Body = n.Append(messages[i].Body)
+	}
+	for _, q := range orders.Questions {
+		for _, id := range q.Partitions {
+			add(q.Node, controller.Note{Kind: controller.NoteAsk, Partition: id})
+		}
+	}
+	for _, y := range orders.Yields {
+		a, _ := rn.service.state.Appointment(y.Partition)
+		add(a.Leader, controller.Note{Kind: controller.NoteYield, Partition: y.Partition,
+			Epoch: y.Epoch.Epoch, Node: y.To})
+	}
+	for i := range messages {
+		rn.shard.Tell(&messages[i])
+	}
+}
+
+// transferLeadership asks a partition's leader, once, to hand over to another voter. The leader does
+// so if that voter is in sync, and the metadata shows the result.
+func (rn *raftNode) transferLeadership(id core.PartitionID, to core.NodeID) {
+	if a, ok := rn.service.state.Appointment(id); ok {
+		rn.execute(controller.Orders{Yields: []controller.Yield{
+			{Epoch: controller.Epoch{Partition: id, Epoch: a.Epoch}, To: to}}})
+	}
+}
+
+// down reports whether another node has not been heard from recently.
+func (rn *raftNode) down(node core.NodeID) bool {
+	at, heard := rn.lastHeard[node]
+	return !heard || rn.shard.Now-at >= int64(peerTimeout)
+}

@@ -1,0 +1,93 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/consensus"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// A Raft node starts either from its stored log or by bootstrapping a cluster.
+
+// ErrHasData ends the startup of a standalone broker that has topics or users and was given seeds.
+var ErrHasData = errors.New("this data directory already has topics, users or grants, so it can bootstrap a cluster but cannot join one")
+
+// open resumes from the stored state. It runs before partitions are opened.
+func (rn *raftNode) open() error {
+	s := rn.service
+	options := &rn.shard.Options
+	if options.Cluster == nil {
+		if rn.startCount > 0 {
+			return errors.New("this data directory belongs to a cluster node: set cluster.listen to its previous value")
+		}
+		return nil
+	}
+	rn.proposed, rn.lastHeard = make(map[consensus.Token]*change), make(map[core.NodeID]int64)
+	rn.peersHeardBy, rn.exited = make(map[core.NodeID][]core.NodeID), make(map[core.NodeID]bool)
+	rn.startCount++
+	options.Rules.Down = rn.down
+	switch {
+	case rn.persisted.Snapshot.Index > 0:
+		rn.startGroup(rn.persisted)
+	case options.Cluster.Seeds == 0 && len(s.state.Nodes()) > 0: // it was a standalone broker
+		rn.bootstrap()
+	case !s.state.Unused():
+		return ErrHasData
+	default:
+		s.state = cluster.NewMetadata(rn.options())
+		rn.publishMembers()
+	}
+	if _, err := s.state.PlanRegister(options.Rules.Node, options.Incarnation); err != nil {
+		return err
+	}
+	if err := rn.checkHistory(); err != nil {
+		return err
+	}
+	rn.generateToken()
+	// This must follow the bootstrap record. Otherwise a snapshot taken between the two would lack
+	// the topics.
+	rn.unwritten.Push(&raftRecord{value: binary.BigEndian.AppendUint64(
+		[]byte{raftRecordVersion, recordStart}, rn.startCount)})
+	return nil
+}
+
+// bootstrap starts a new cluster from this node's metadata.
+func (rn *raftNode) bootstrap() {
+	options := &rn.shard.Options
+	rn.clusterID = options.Metadata.ClusterID
+	state := rn.service.state.Clone()
+	level := core.LevelCluster
+	if len(state.Nodes()) == 0 { // a new data directory never needs a downgrade
+		level = core.LevelNewest
+	}
+	for _, c := range []cluster.Command{&cluster.FeatureFinalize{Level: level},
+		cluster.PlanDefaults(options.Metadata.Defaults)} {
+		_, err := state.Apply(c)
+		core.Assert(err == nil, "a single node must be able to bootstrap a cluster")
+	}
+	rn.startAsOnlyVoter(state, 1, 1)
+}
+
+// startAsOnlyVoter starts a log from a snapshot, with this node as the only voter.
+func (rn *raftNode) startAsOnlyVoter(state *cluster.Metadata, index core.Index, term core.Term) {
+	options := &rn.shard.Options
+	w := &consensus.Write{Promise: consensus.Promise{Term: term, Commit: index},
+		Snapshot: &consensus.Snapshot{Index: index, Term: term,
+			Members: consensus.Members{Voters: []core.NodeID{options.Rules.Node}},
+			State:   rn.encode(state)}}
+	rn.write(w, false)
+	rn.startGroup(consensus.Kept{Snapshot: *w.Snapshot, Promise: w.Promise})
+}
+
+func (rn *raftNode) startGroup(kept consensus.Kept) {
+	options := &rn.shard.Options
+	rn.group = consensus.New(consensus.Options{
+		Node: options.Rules.Node, Incarnation: options.Incarnation, Start: rn.startCount,
+		Storage: rn, Links: rn, Machine: rn,
+	}, kept)
+	rn.appliedIndex, _ = rn.group.Position()
+	rn.appliedIndexQueued = rn.appliedIndex
+	rn.publishMembers()
+}

@@ -1,0 +1,170 @@
+package metadata
+
+import (
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file handles client requests that change the metadata.
+
+// Receive handles a metadata request. The service keeps no reference to r itself.
+func (s *Service) Receive(r *mail.Request) {
+	if s.shard.Stopping {
+		s.shard.Refuse(r, port.ErrShuttingDown)
+		return
+	}
+	switch body := r.Body.(type) {
+	case *proto.DescribeClusterRequest:
+		s.describeCluster(r, body)
+	case *proto.InitProducerRequest: // reserved IDs are available without a quorum
+		s.handle(r)
+	default:
+		s.decider.admit(*r)
+	}
+}
+
+// handle validates a request against the state, which includes all earlier changes.
+func (s *Service) handle(r *mail.Request) {
+	s.quota = nil
+	if limited, ok := r.Body.(*mail.Limited); ok {
+		r.Body, s.quota = limited.Body, limited.Quota
+	}
+	var err *proto.Error
+	switch body := r.Body.(type) {
+	case *proto.CreateTopicRequest:
+		err = s.create(r, body)
+	case *proto.DeleteTopicRequest:
+		err = s.delete(r, body)
+	case *proto.AlterTopicRequest:
+		err = s.alter(r, body)
+	case *proto.AlterQueueRequest:
+		err = s.alterQueue(r, body)
+	case *proto.AlterClusterRequest:
+		err = s.alterCluster(r, body)
+	case *access.Alteration:
+		err = s.alterAccess(r, body)
+	case *proto.InitProducerRequest:
+		err = s.initProducer(r)
+	case *proto.MetadataRequest:
+		s.autoCreate(r, body)
+	case *mail.MetadataEpoch:
+		s.shard.Reply(r, &mail.MetadataEpoch{Epoch: s.state.Epoch()})
+	case *mail.GroupsTopicWanted:
+		s.createGroups(r)
+	default:
+		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
+	}
+	if err != nil {
+		s.shard.Refuse(r, err)
+	}
+}
+
+func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto.Error {
+	command, err := s.state.PlanCreate(body, s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
+	if err == nil {
+		err = s.checkTopicQuota(command.Name, command.Partitions)
+	}
+	if err != nil {
+		return err
+	}
+	topic := core.Topic{Replicas: int(command.Replicas)}
+	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
+		Replicas: uint16(topic.Factor(s.state.NodesStaying()))}
+	if body.ValidateOnly {
+		return s.validate(r, command, response)
+	}
+	response.TopicID = command.Topic
+	return s.submit(newChange(s, r, command, response, body.TimeoutMs))
+}
+
+// validate responds to a dry run.
+func (s *Service) validate(r *mail.Request, command cluster.Command, response any) *proto.Error {
+	err := s.state.Fits(command)
+	if err == nil {
+		s.shard.Reply(r, response)
+	}
+	return err
+}
+
+func (s *Service) delete(r *mail.Request, body *proto.DeleteTopicRequest) *proto.Error {
+	command, err := s.state.PlanDelete(body)
+	if err != nil {
+		return err
+	}
+	return s.submit(newChange(s, r, command, &proto.DeleteTopicResponse{TopicID: command.Topic},
+		body.TimeoutMs))
+}
+
+func (s *Service) alter(r *mail.Request, body *proto.AlterTopicRequest) *proto.Error {
+	command, topic, err := s.state.PlanAlter(body, s.shard.Options.Rules)
+	if err == nil {
+		err = s.checkTopicQuota(topic.Name, command.Partitions)
+	}
+	if err != nil {
+		return err
+	}
+	response := &proto.AlterTopicResponse{TopicID: topic.ID,
+		Partitions: max(uint32(len(topic.Partitions)), command.Partitions)}
+	if body.ValidateOnly {
+		return s.validate(r, command, response)
+	}
+	return s.submit(newChange(s, r, command, response, body.TimeoutMs))
+}
+
+func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *proto.Error {
+	command, err := s.state.PlanQueue(body)
+	if err != nil {
+		return err
+	}
+	if body.ValidateOnly {
+		s.shard.Reply(r, &proto.AlterQueueResponse{})
+		return nil
+	}
+	return s.submit(newChange(s, r, command, &proto.AlterQueueResponse{}, body.TimeoutMs))
+}
+
+// autoCreate creates the named topics that don't exist. It skips any that cannot be created, and
+// the reactor then reports them as missing.
+func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
+	group := &changeGroup{}
+	s.shard.Await(&group.RequestTimeout, r)
+	for _, name := range body.Names {
+		command, err := s.state.PlanNamed(name, s.shard.Ports.TopicIDs(),
+			s.shard.Options.Rules)
+		if err != nil || s.checkTopicQuota(command.Name, command.Partitions) != nil {
+			continue
+		}
+		c := &change{service: s, command: command, group: group}
+		if err := s.submit(c); err != nil {
+			group.err = err
+			break
+		}
+		group.remaining++
+	}
+	if group.remaining == 0 {
+		group.respond()
+	}
+}
+
+// createGroups creates the groups topic, which may already exist or be pending.
+func (s *Service) createGroups(r *mail.Request) {
+	group := &changeGroup{}
+	s.shard.Await(&group.RequestTimeout, r)
+	command, err := s.state.PlanGroups(s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
+	if err == nil {
+		group.remaining = 1
+		if err = s.submit(&change{service: s, command: command, group: group}); err != nil {
+			group.remaining = 0
+		}
+	}
+	if err != nil && err.Code != proto.CodeTopicExists {
+		group.err = err
+	}
+	if group.remaining == 0 {
+		group.respond()
+	}
+}

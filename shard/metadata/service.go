@@ -1,0 +1,148 @@
+package metadata
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Host is what the service needs from its shard, in addition to port.Shard.
+type Host interface {
+	// ApplyOrder creates, configures, assigns or deletes one of the shard's own partitions.
+	ApplyOrder(order mail.Message)
+	// GatherLagging asks all partition leaders for their lagging followers. It calls done after at
+	// most wait, with complete set to false if a leader has not responded.
+	GatherLagging(wait time.Duration, done func(lagging mail.Lagging, complete bool))
+	// Fail reports an error that must end the process.
+	Fail(err error)
+}
+
+// Service owns the metadata partition's log and the state derived from it.
+//
+// Invariants: state holds only commands that are decided. The published view reflects the last
+// finished change, so no reactor sees a partition before its shard has it.
+type Service struct {
+	shard   *port.Shard
+	host    Host
+	store   *segment.Store
+	replica replica.Replica
+	state   *cluster.Metadata
+	decider decider // nil until Open has replayed the log
+
+	queued  core.Queue[*change] // changes that have not been sent to the shards, in log order
+	current *change             // the change that the shards are applying, or nil
+	builder proto.BatchBuilder
+	ids     producerIDs
+	level   levelFile
+	quota   *mail.Quota // of the request that is being handled; nil if it has none
+
+	// replayed collects the Raft records while Open replays the log. A single broker reads them too,
+	// in order to reject the data directory of a cluster node.
+	replayed  *raftNode
+	replayErr error
+	opened    bool // Open has finished, so replays no longer change the state
+	ready     bool // the node is registered and a view is published
+}
+
+// Status describes a cluster node's current startup. It is zero on a single broker.
+type Status struct {
+	// Start is the data directory's startup count, including this startup.
+	Start uint64
+	// History is the data directory's history of start tokens.
+	History *core.History
+	// Recovering is true if this startup only fetches the metadata from the other nodes.
+	Recovering bool
+	// Recovered is true if the node has not registered since it fetched the metadata. Its history
+	// was lost, so nobody can tell whether its partitions are an old copy.
+	Recovered bool
+	// DiskStalled is true if a write to the metadata log has been waiting for too long.
+	DiskStalled bool
+}
+
+// State returns the current metadata. Startup reads it before the shards serve.
+func (s *Service) State() *cluster.Metadata { return s.state }
+
+// Status returns the status of this startup.
+func (s *Service) Status() Status { return s.decider.status() }
+
+// Ready reports whether the node is registered and has published a view.
+func (s *Service) Ready() bool { return s.ready }
+
+// Boot registers this node and its data directory, then publishes the first view. Ready reports
+// when that is done. Call it once, after all partitions are open and the store has started.
+func (s *Service) Boot() error { return s.decider.boot() }
+
+// Message handles a message from the metadata service or the replicas of any node.
+func (s *Service) Message(m *mail.Message) { s.decider.receive(*m) }
+
+// Run does one turn's work. It sends decided changes to the shards, one change at a time.
+func (s *Service) Run() {
+	s.decider.run()
+	for {
+		if s.current != nil && !s.current.advance() {
+			return
+		}
+		if s.queued.Len() == 0 || !s.decider.committed(*s.queued.Front()) {
+			return
+		}
+		s.queued.Pop().apply()
+	}
+}
+
+// Busy reports whether there are unsent orders and room to send them.
+func (s *Service) Busy() bool {
+	return s.current != nil && len(s.current.unsent) > 0 && s.shard.MayAsk()
+}
+
+// Stop fails the requests that wait for a quorum or for producer IDs. Changes that are already in
+// the log finish while the store stops.
+func (s *Service) Stop() {
+	s.decider.stop()
+	s.ids.failWaiting(s.shard, port.ErrShuttingDown)
+}
+
+// publish shows a state to the reactors. The node has to be registered before it is ready.
+func (s *Service) publish(state *cluster.Metadata) {
+	view := state.View()
+	s.ready = len(view.Brokers()) > 0 && s.decider.mayServe()
+	s.shard.Ports.Out.Publish(view)
+}
+
+// append writes one command as a single-record batch. If reserve is set, the write is accepted even
+// when the disk is full.
+func (s *Service) append(command []byte, reserve bool) (next core.Offset, refused *proto.Error) {
+	s.builder.Reset(proto.CodecNone)
+	record := proto.Record{Timestamp: max(0, s.shard.Wall/int64(time.Millisecond)),
+		Value: command}
+	err := s.builder.Append(&record)
+	core.Assert(err == nil, "a metadata command must fit in a batch")
+	batch, err := s.builder.Build()
+	core.Assert(err == nil, "a batch of one record can be built")
+	if len(batch) > core.RequestBytesMax {
+		return 0, proto.CodeInvalidRequest.Errorf("the change is %d bytes; the limit is %d",
+			len(batch), core.RequestBytesMax)
+	}
+	// Leave room for padding after the batch. Use the heap, because the tail cache may hold the
+	// whole arena, which would stall every failover.
+	slab := core.HeapSlabs{}.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
+	copy(slab.Bytes[core.BatchRoomBytes:], batch)
+	batch = proto.Batch(slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+len(batch)])
+	s.shard.Entry = segment.Entry{
+		Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)), Span: 1,
+		MaxTimestamp: record.Timestamp, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync,
+		AppendTime: s.shard.Stamp,
+		Reserve:    reserve,
+	}
+	base, err := s.replica.Append(batch, &s.shard.Entry)
+	if err != nil {
+		slab.Release()
+		return 0, port.StorageError(err)
+	}
+	return base + 1, nil
+}
