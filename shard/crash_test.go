@@ -89,6 +89,7 @@ func TestUncleanRestartRaisesTheEpoch(t *testing.T) {
 
 // Fails of a direct write: who waits is told, offsets return, producers too.
 func TestFailedWriteRollsBack(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	big := 200 << 10 // goes straight to its segment
@@ -140,6 +141,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 // beyond what the reader has: it is told that the log was cut, and neither goes on behind records
 // that it never saw nor hears of an offset that there is not.
 func TestRollbackBetweenChunksIsTold(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, again := range []int{0, 1, 6} {
 		n := shardtest.New(t, 1)
 		id := n.Create("t", 1, "durability", "batch", "flush.bytes", "64MiB").Partitions[0].ID
@@ -208,9 +210,11 @@ func TestFullDisk(t *testing.T) {
 		t.Error("nothing can be read while the disk is full")
 	}
 	// What makes room works; what takes room does not.
-	if a := n.Admin(&proto.CreateTopicRequest{Name: "more", Partitions: 1}); a.Err == nil ||
-		a.Err.Code != proto.CodeStorageFull {
-		t.Errorf("a topic created on a full disk: %+v", a.Err)
+	if !shardtest.Clustered() { // one node's full disk does not block a cluster's metadata
+		if a := n.Admin(&proto.CreateTopicRequest{Name: "more", Partitions: 1}); a.Err == nil ||
+			a.Err.Code != proto.CodeStorageFull {
+			t.Errorf("a topic created on a full disk: %+v", a.Err)
+		}
 	}
 	if a := n.Admin(&proto.AlterTopicRequest{Name: "t",
 		Set: []proto.TopicConfig{{Key: "retention.bytes", Value: "1MiB"}}}); a.Err != nil {

@@ -29,9 +29,9 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 	n.GiveBack(id, a.Batches)
 	n.Settle()
 	m := n.Machines[0]
-	if m.Memory.Answers != 0 || m.Held() != 0 || m.Wheel.Armed != 0 {
+	if m.Memory.Answers != 0 || m.Held() != 0 || n.Timers() != 0 {
 		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.Held(),
-			m.Wheel.Armed)
+			n.Timers())
 	}
 	// From the middle of a batch: the whole batch comes.
 	a = n.One(n.FetchRequest(id, 3))
@@ -163,9 +163,9 @@ func TestFetchLimits(t *testing.T) {
 func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	for _, way := range []string{"fetch", "push"} {
 		n := shardtest.New(t, 1)
-		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
+		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "1000")
 		id := topic.Partitions[0].ID
-		shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
+		produceSyncedAndUnsynced(n, id)
 		m := n.Machines[0]
 		p := m.Partitions()[id]
 		raised := *topic

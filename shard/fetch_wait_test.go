@@ -23,7 +23,7 @@ func TestFetchWaitsForData(t *testing.T) {
 		len(shardtest.RecordsIn(t, got[1].Batches)) != 2 {
 		t.Fatalf("answers %+v", got)
 	}
-	if n.Machines[0].Wheel.Armed != 0 ||
+	if n.Timers() != 0 ||
 		len(n.Machines[0].Partitions()[id].Fetches().Waiters()) != 0 {
 		t.Error("the waiter is still there")
 	}
@@ -86,10 +86,10 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 	p := m.Partitions()[id]
 	if m.Held() != 0 || len(p.Fetches().Waiters()) != 0 || len(p.Subscribers().Shares()) != 0 ||
 		m.Memory.Answers != 0 ||
-		m.Wheel.Armed != 0 {
+		n.Timers() != 0 {
 		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.Held(),
 			len(p.Fetches().Waiters()), len(p.Subscribers().Shares()), m.Memory.Answers,
-			m.Wheel.Armed)
+			n.Timers())
 	}
 }
 
@@ -98,9 +98,9 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 // shown before.
 func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	n := shardtest.New(t, 1)
-	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
+	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "1000")
 	id := topic.Partitions[0].ID
-	shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
+	produceSyncedAndUnsynced(n, id)
 	p := n.Machines[0].Partitions()[id]
 	if p.HighWatermark() != 2 || p.Replica.CommittedOffset(core.DurabilitySync) != 1 {
 		t.Fatalf("high watermark %d, durable %d", p.HighWatermark(),
@@ -123,4 +123,13 @@ func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	if got := n.Answers(); len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 {
 		t.Fatalf("after the sync: %+v", got)
 	}
+}
+
+// produceSyncedAndUnsynced writes two records to a topic with durability batch and a flush interval
+// of a second. Only the first one is fsynced.
+func produceSyncedAndUnsynced(n *shardtest.Node, id core.PartitionID) {
+	shardtest.ProduceN(n, id, 1, 1, 10)
+	n.Clock.Advance(1500 * time.Millisecond)
+	n.Settle()
+	shardtest.ProduceN(n, id, 1, 1, 10)
 }

@@ -44,6 +44,7 @@ func TestListOffsetsAndDescribe(t *testing.T) {
 
 // Offsets by time are exact inside batches, compressed ones included.
 func TestLookupTimesOut(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, the lookup starts only after the leader is confirmed")
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 10)
@@ -57,7 +58,7 @@ func TestLookupTimesOut(t *testing.T) {
 	}
 	n.Settle()
 	if got := n.Answers(); len(got) != 0 || n.Machines[0].Lookups() != 0 ||
-		n.Machines[0].Wheel.Armed != 0 {
+		n.Timers() != 0 {
 		t.Errorf("answers %+v, %d look-ups", got, n.Machines[0].Lookups())
 	}
 }

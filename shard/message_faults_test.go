@@ -19,6 +19,9 @@ func TestTopicsWithFaultyMessages(t *testing.T) {
 			if a := n.AskLossy(mail.Request{Kind: mail.RequestAdmin, Body: body}); a.Err != nil {
 				t.Fatalf("seed %d: %v", seed, a.Err)
 			}
+			if shardtest.Clustered() {
+				n.Until("the activation of the new leaders", n.LeadersActive)
+			}
 			n.Replay()
 			partitions := 0
 			n.View.TopicsAfter("", func(topic *core.Topic) bool {

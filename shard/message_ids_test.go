@@ -12,7 +12,7 @@ import (
 )
 
 func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
-	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 8000 })
+	n := shardtest.New(t, 1, memoryFor100IDs)
 	partitions := n.Create("t", 2, "dedup.window.ms", "1m").Partitions
 	ids := make([]proto.Attributes, 60) // of 100 that the shard has memory for
 	for i := range ids {
@@ -40,7 +40,7 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 }
 
 func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
-	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 8000 })
+	n := shardtest.New(t, 1, memoryFor100IDs)
 	sent := 0
 	fill := func(topic *core.Topic) (taken int) {
 		for ; taken < 100; taken++ {
@@ -98,5 +98,12 @@ func TestBadAttributesAreRefused(t *testing.T) {
 			a.Err.Code != proto.CodeInvalidRequest {
 			t.Errorf("%+v: %+v", bad, a)
 		}
+	}
+}
+
+func memoryFor100IDs(o *port.Options) {
+	o.MemoryBytes = 8000
+	if shardtest.Clustered() { // a leader keeps two copies of each ID
+		o.MemoryBytes *= 2
 	}
 }

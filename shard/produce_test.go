@@ -100,6 +100,10 @@ func TestAcksNoneHasNoAnswerButARefusal(t *testing.T) {
 }
 
 func TestProduceRefuses(t *testing.T) {
+	unknown := proto.CodeUnknownTopic
+	if shardtest.Clustered() { // newer metadata may have the partition
+		unknown = proto.CodeNotLeader
+	}
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	compacted := n.Create("c", 1, "cleanup.policy", "compact").Partitions[0].ID
@@ -112,7 +116,7 @@ func TestProduceRefuses(t *testing.T) {
 		code      proto.Code
 		says      string
 	}{
-		{"unknown partition", 999, shardtest.BatchSpec{Records: 1}, -1, proto.CodeUnknownTopic,
+		{"unknown partition", 999, shardtest.BatchSpec{Records: 1}, -1, unknown,
 			"999"},
 		{"too large", id, shardtest.BatchSpec{Records: 1, Value: 1 << 20}, -1,
 			proto.CodeBatchTooLarge,
@@ -331,9 +335,9 @@ func TestProduceTimesOutAndKeepsItsPlace(t *testing.T) {
 		t.Errorf("answer %+v", a)
 	}
 	if p := n.Machines[0].Partitions()[id]; p.Acks().Count() != 0 || p.PendingBytes() != 0 ||
-		n.Machines[0].Wheel.Armed != 0 {
+		n.Timers() != 0 {
 		t.Errorf("left behind: %d acks, %d bytes, %d timers", p.Acks().Count(), p.PendingBytes(),
-			n.Machines[0].Wheel.Armed)
+			n.Timers())
 	}
 }
 
@@ -352,11 +356,11 @@ func TestProducesOfAPartitionTimeOutEachByItself(t *testing.T) {
 		n.Send(&r)
 	}
 	m := n.Machines[0]
-	if m.Wheel.Armed != 1 {
-		t.Errorf("%d timers for one partition", m.Wheel.Armed)
+	if n.Timers() != 1 {
+		t.Errorf("%d timers for one partition", n.Timers())
 	}
-	if s := m.Snapshot(); s.Waiters != 5 {
-		t.Errorf("%d waiters of 5", s.Waiters)
+	if s := m.Snapshot(); s.Waiters-n.Ticks() != 5 {
+		t.Errorf("%d waiters of 5", s.Waiters-n.Ticks())
 	}
 	for _, want := range [][]uint64{nil, {2}, {3, 5}, {1}, nil} {
 		n.Clock.Advance(25 * time.Millisecond)
@@ -372,8 +376,8 @@ func TestProducesOfAPartitionTimeOutEachByItself(t *testing.T) {
 			t.Errorf("told are %v, not %v", told, want)
 		}
 	}
-	if p := m.Partitions()[id]; p.Acks().Count() != 5 || m.Wheel.Armed != 0 {
-		t.Errorf("%d acks keep their places of 5; %d timers", p.Acks().Count(), m.Wheel.Armed)
+	if p := m.Partitions()[id]; p.Acks().Count() != 5 || n.Timers() != 0 {
+		t.Errorf("%d acks keep their places of 5; %d timers", p.Acks().Count(), n.Timers())
 	}
 	n.Held = false
 	if a := n.One(n.ProduceRequest(id,

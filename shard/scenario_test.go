@@ -31,6 +31,9 @@ import (
 //	return   gives all answers back         crash    cuts the power     stop    ends cleanly and starts again
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenario", func(t *testing.T, path string) {
+		if strings.HasSuffix(path, "/restart") {
+			shardtest.SingleBrokerOnly(t, "it relies on the fsync of an epoch's first batch")
+		}
 		s := &scenario{Node: shardtest.New(t, 1)}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			s.T = t

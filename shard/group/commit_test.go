@@ -144,6 +144,7 @@ func TestCursorsOutliveTheirSegments(t *testing.T) {
 
 // A commit behind a write that fails is lost with it, said to be lost, and can be sent again.
 func TestCommitBehindAFailedWrite(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, durability := range []string{"sync", "batch"} {
 		t.Run(durability, func(t *testing.T) {
 			n := shardtest.New(t, 1)

@@ -233,6 +233,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 // What a member was told is there after a power cut, also when writes of the groups' segments fail
 // in between.
 func TestGroupsThroughFailedSegments(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
 	n.Store = segment.Options{StateBytes: 64 << 10, FlushBytes: 4 << 10}
 	n.Crash(1, mem.CrashOptions{})

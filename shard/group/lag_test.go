@@ -8,7 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/group/cursor"
@@ -75,8 +74,7 @@ func TestGroupLag(t *testing.T) {
 	advance(time.Second)
 	wantLag(n, 8, 11*time.Second)
 
-	n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
-	advance(time.Hour) // so that nothing is in memory any more
+	advance(time.Hour - shardtest.PowerCut(n)) // so that nothing is in memory any more
 	wantLag(n, 8, time.Hour+11*time.Second)
 	produce(1)
 	wantLag(n, 18, time.Hour+11*time.Second)

@@ -1,8 +1,10 @@
 package metadata_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -110,7 +112,7 @@ func TestCreateIsSeenWhenEveryShardHasIt(t *testing.T) {
 func TestAdminRefuses(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("taken", 1)
-	before := n.View.Epoch()
+	epoch, end := n.View.Epoch(), n.Service().Replica().LogEndOffset()
 	for _, c := range []struct {
 		body any
 		code proto.Code
@@ -132,7 +134,7 @@ func TestAdminRefuses(t *testing.T) {
 		body.TopicID != [16]byte{} {
 		t.Errorf("validate only: %+v", body)
 	}
-	if n.View.Epoch() != before || n.Service().Replica().LogEndOffset() != core.Offset(before) {
+	if n.View.Epoch() != epoch || n.Service().Replica().LogEndOffset() != end {
 		t.Error("something was written")
 	}
 }
@@ -146,6 +148,7 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 	n.Send(&b)
 	n.Settle()
 	got := n.Answers()
+	slices.SortFunc(got, func(a, b mail.Answer) int { return cmp.Compare(a.ID, b.ID) })
 	if len(got) != 2 || got[0].Err != nil || got[1].Err == nil ||
 		got[1].Err.Code != proto.CodeTopicExists {
 		t.Fatalf("answers %+v", got)
@@ -219,6 +222,7 @@ func TestChangeTimesOut(t *testing.T) {
 	r := mail.Request{Kind: mail.RequestAdmin,
 		Body: &proto.CreateTopicRequest{Name: "t", TimeoutMs: 100}}
 	n.Send(&r)
+	n.Settle()
 	n.Clock.Advance(110 * time.Millisecond)
 	n.Machines[0].Tick()
 	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
@@ -233,8 +237,11 @@ func TestChangeTimesOut(t *testing.T) {
 
 // Every request that waits for a disk is answered in its time, and once.
 func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
-	for _, body := range []any{&proto.InitProducerRequest{},
-		&proto.MetadataRequest{Names: []string{"new", "newer"}}} {
+	bodies := []any{&proto.MetadataRequest{Names: []string{"new", "newer"}}}
+	if !shardtest.Clustered() { // a cluster node reserves producer IDs in advance
+		bodies = append(bodies, &proto.InitProducerRequest{})
+	}
+	for _, body := range bodies {
 		n := shardtest.New(t, 1)
 		n.Held = true
 		n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: body,
@@ -252,14 +259,15 @@ func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 		}
 		n.Held = false
 		n.Settle()
-		if got := n.Answers(); len(got) != 0 || n.Machines[0].Wheel.Armed != 0 {
-			t.Errorf("%T: answers %+v, %d timers", body, got, n.Machines[0].Wheel.Armed)
+		if got := n.Answers(); len(got) != 0 || n.Timers() != 0 {
+			t.Errorf("%T: answers %+v, %d timers", body, got, n.Timers())
 		}
 	}
 }
 
 // The snapshot stands for the log's end: it holds what is on its way to be applied.
 func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster node's snapshot holds Raft entries")
 	n := shardtest.New(t, 1)
 	n.Create("applied", 2)
 	n.Held = true

@@ -156,6 +156,9 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 			false},
 	} {
 		t.Run(what, func(t *testing.T) {
+			if what == "failed sync" {
+				shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
+			}
 			n := shardtest.New(t, 2)
 			dead, topic := n.Create("dead", 1), n.Create("t", 1, "dead.letter.topic", "dead")
 			id := topic.Partitions[0].ID

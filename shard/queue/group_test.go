@@ -85,6 +85,7 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 // A write before a lease and an outcome fails: the outcome is told so, everything is as before, and
 // goes on.
 func TestQueueRollsBack(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -134,17 +135,17 @@ func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	w.Lease(0) // nobody knows which groups there are: it stays
 	m := n.Machines[0]
 	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
-		Group: "g", Owner: 0})
+		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
 	w.Settle()
 	w.WantStands(0, 0, 5, 0, 0, 0)
 	shardtest.PowerCut(n)
 	m = n.Machines[0]
 	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
-		Group: "g", Owner: 0})
+		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
 	w.Settle()
 	w.WantStands(0, 0, 5, 0, 0, 0)
 	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
-		Group: "g", Owner: 1})
+		Epoch: n.View.Epoch(), Group: "g", Owner: 1})
 	w.Settle()
 	n.Groups()
 	w.Lease(0)

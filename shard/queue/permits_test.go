@@ -128,14 +128,15 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 
 func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
 	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
-	restart := func() {
-		shardtest.PowerCut(m.Node)
+	restart := func() time.Duration {
+		spent := shardtest.PowerCut(m.Node)
 		for _, w := range m.workers {
 			w.Fresh()
 			w.Lease(-1)
 			w.Credit(1000)
 		}
-		m.pass(1500 * time.Millisecond)
+		m.pass(1500*time.Millisecond - spent)
+		return spent
 	}
 	m.settle(proto.SettlementNack)
 	for range 3 {
@@ -147,6 +148,6 @@ func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
 	}
 	m.settle(proto.SettlementAck)
 	m.pass(time.Second)
-	restart()
+	m.pass(restart()) // give the workers the full time to get their permits
 	m.wantLeased(20, 20, proto.QueueHoldConcurrency)
 }

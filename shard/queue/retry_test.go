@@ -53,10 +53,10 @@ func TestASnoozeUsesNoAttempt(t *testing.T) {
 	snooze.DelayMs = 60_000
 	for range 3 {
 		w.Settles(snooze)
-		shardtest.PowerCut(n)
+		spent := shardtest.PowerCut(n)
 		w.Lease(0)
 		wantOffsets(t, "at once", w.Credit(2))
-		wantOffsets(t, "too early", w.Wait(59*time.Second))
+		wantOffsets(t, "too early", w.Wait(59*time.Second-spent))
 		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second), shardtest.Records(1, 0, 1))
 	}
 }
@@ -148,9 +148,10 @@ func TestAJobFreesItsKeyWhenItExpiresDuringItsBackoff(t *testing.T) {
 			w := n.Worker(id, 1)
 			w.Lease(0)
 			wantOffsets(t, "the first job", w.Credit(10), 0)
+			later := n.Clock.Monotonic() + int64(4*time.Second) // a cluster takes time to restart
 			fail(w)
 			w.Credit(10)
-			w.Wait(4 * time.Second)
+			w.Wait(time.Duration(later - n.Clock.Monotonic()))
 			n.ProduceAttributes(id, proto.Attributes{})
 			wantOffsets(t, name+": before it expires", w.Wait(time.Second))
 			wantOffsets(t, name+": after it expires", w.Wait(2*time.Second), 1)

@@ -152,13 +152,19 @@ func TestWindowsAreCompactedFromTheirLevelOn(t *testing.T) {
 	produce(n, id, proto.CodecNone, strings.Repeat(".", 50))
 	ports := &n.Owner(id).Parts(id).Shard.Ports
 	view := olderView{ports.View()}
-	ports.View = func() core.View { return view }
+	publish := func(view core.View) {
+		ports.View = func() core.View { return view }
+		if shardtest.Clustered() {
+			ports.Members.Publish(view)
+		}
+	}
+	publish(view)
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	if passed := len(ackAll(w, w.Credit(99)[1:])); passed != 19 {
 		t.Fatalf("%d records have passed the first", passed)
 	}
-	ports.View = func() core.View { return view.View }
+	publish(view.View)
 	if passed := len(ackAll(w, w.Wait(time.Second))); passed != 30 {
 		t.Fatalf("%d more have passed it since the upgrade is final", passed)
 	}

@@ -39,6 +39,7 @@ func TestQueueWindow(t *testing.T) {
 // Without a dead-letter topic dead records are passed over: they hold no window, their places are
 // told until somebody takes them out or the log is trimmed, and who has given them up hears of it.
 func TestDeadRecordsHoldNothing(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "it needs a restart during which no time passes")
 	n, id := shardtest.NewQueue(t, 100, "queue.window.max", "20", "queue.max.deliveries", "1")
 	w := n.Worker(id, 1)
 	w.Lease(0)

@@ -45,6 +45,11 @@ func (n *node) crash(seed uint64, down time.Duration) {
 	n.View = nil // so that nothing is done before the memtable has its size
 	n.Crash(seed, mem.CrashOptions{})
 	n.started()
+	if shardtest.Clustered() { // a release that found no leader during startup is retried later
+		for range 5 {
+			n.pass(220 * time.Millisecond)
+		}
+	}
 }
 
 func (n *node) pass(d time.Duration) {

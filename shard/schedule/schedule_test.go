@@ -113,14 +113,17 @@ func TestCancelAllSparesLaterMessagesAndSchedules(t *testing.T) {
 func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	large := strings.Repeat("k", proto.CancelBytesMax)
+	n.Held = true
 	for range 64 {
 		r := n.command(&proto.CancelScheduledRequest{
 			Matches: []proto.ScheduledMatch{{Value: []byte(large)}}})
 		n.Send(&r)
 	}
+	n.Settle()
 	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("%+v", got)
 	}
+	n.Held = false
 	n.Settle()
 	n.Answers()
 	n.cancel(false, large)

@@ -6,4 +6,8 @@
 //	Worker         a queue group worker on its own connection
 //	QuietNode      one shard on a disk that stores nothing, for allocation tests and benchmarks
 //	MessageFaults  fault injection for messages between shards
+//
+// A package whose TestMain calls Main runs its tests in two modes: on a single broker, and then on a
+// cluster of one, which decides metadata changes through Raft and serves partitions from replicas.
+// A test that applies to only one mode says why with SingleBrokerOnly.
 package shardtest

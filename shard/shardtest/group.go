@@ -2,6 +2,7 @@ package shardtest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
@@ -94,8 +95,16 @@ func WantCode(t testing.TB, err *proto.Error, code proto.Code) {
 	}
 }
 
-// PowerCut crashes the node and drops all data that is not durable.
-func PowerCut(n *Node) {
+// PowerCut crashes the node and drops all data that is not durable. In a cluster, it then waits
+// until the jobs that were leased before the crash can be delivered again. It returns how far the
+// clock has advanced, which is 0 on a single broker.
+func PowerCut(n *Node) time.Duration {
 	n.T.Helper()
+	before := n.Clock.monotonic
 	n.Crash(7, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
+	if clustered {
+		n.Clock.Advance(failoverWait)
+		n.Settle()
+	}
+	return time.Duration(n.Clock.monotonic - before)
 }

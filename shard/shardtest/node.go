@@ -47,31 +47,43 @@ var Config = core.TopicConfig{
 // New creates a node on a fresh data directory and boots it.
 func New(t testing.TB, shards int, change ...func(*port.Options)) *Node {
 	n := &Node{T: t, Clock: NewClock(), Defaults: Config}
-	n.incoming = make([][]mail.Message, shards)
-	n.Disks = OpenDisks(t, mem.New(), shards)
-	n.Start(shards, change...)
+	n.create(shards, change...)
 	return n
 }
 
 // NewWithStore makes a node of one shard whose store has other options.
 func NewWithStore(t testing.TB, options segment.Options) *Node {
 	n := &Node{T: t, Clock: NewClock(), Defaults: Config, Store: options}
-	n.incoming = make([][]mail.Message, 1)
-	n.Disks = OpenDisks(t, mem.New(), 1)
-	n.Start(1)
+	n.create(1)
 	return n
+}
+
+// create starts the node on a fresh data directory. In both modes, the clock is at Start afterward.
+func (n *Node) create(shards int, change ...func(*port.Options)) {
+	noteMode(n.T)
+	n.incoming = make([][]mail.Message, shards)
+	n.Disks = OpenDisks(n.T, mem.New(), shards)
+	if clustered {
+		n.Clock.Advance(-bootstrapTime)
+	}
+	n.Start(shards, change...)
+	if clustered {
+		n.Clock.Advance(time.Duration(Start.UnixNano() - n.Clock.Wall))
+		n.Settle()
+	}
 }
 
 // Start creates the machines from the disks' contents, as a broker's startup does.
 func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	n.Machines, n.Workers, n.Outs = nil, nil, nil
+	members := new(mail.Views)
 	for i := range shards {
 		o := port.Options{
 			Shard: core.ShardID(i), Shards: shards, Reactors: 2,
 			FetchBytesMax: 8 << 20, FetchRecordsMax: 1 << 20, FetchWaitMax: time.Minute,
 			BatchRecordsMax: 10_000, ProducerExpiry: time.Hour, RequestTimeout: 10 * time.Second,
 			Incarnation: [16]byte{9},
-			Rules:       cluster.Rules{Node: 1, PartitionsDefault: 1, ReplicasDefault: 1},
+			Rules:       cluster.Rules{Node: nodeID, PartitionsDefault: 1, ReplicasDefault: 1},
 			Metadata:    cluster.Options{ClusterID: "test", Defaults: n.Defaults},
 		}
 		for _, c := range change {
@@ -79,30 +91,23 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		}
 		out, workers := &Out{node: n, shard: i, keep: true}, &Workers{}
 		n.Outs, n.Workers = append(n.Outs, out), append(n.Workers, workers)
-		m := shard.New(port.Ports{
+		ports := port.Ports{
 			Store: n.Disks[i].open(n, workers), Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
 			Out:      out,
 			View:     func() core.View { return n.View },
-			TopicIDs: func() core.TopicID { n.ids++; return core.TopicID{15: n.ids} },
-		}, o)
-		n.Machines = append(n.Machines, m)
+			TopicIDs: n.random,
+		}
+		if clustered {
+			n.addCluster(&ports, &o, members)
+		}
+		n.Machines = append(n.Machines, shard.New(ports, o))
 	}
 	home := n.Metadata()
 	if err := home.OpenMetadata(); err != nil {
 		n.T.Fatal(err)
 	}
-	// Each shard opens all its partitions in one call.
-	places := make([][]shard.Place, shards)
-	home.Metadata().State().View().TopicsAfter("", func(topic *core.Topic) bool {
-		for number, p := range topic.Partitions {
-			on := core.ShardOf(p.ID, shards)
-			places[on] = append(places[on],
-				shard.Place{Topic: topic, Number: core.PartitionNumber(number)})
-		}
-		return true
-	})
-	for i, m := range n.Machines {
-		m.Open(places[i], func(err error) { n.T.Fatal(err) })
+	for _, m := range n.Machines {
+		m.Open(m.Places(home.Metadata().State()), func(err error) { n.T.Fatal(err) })
 	}
 	for _, m := range n.Machines {
 		err := m.Serve(func(id core.PartitionID) bool {
@@ -116,10 +121,22 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			n.T.Fatal(err)
 		}
 	}
+	if clustered {
+		n.awaitCluster()
+	}
 	n.Settle()
 	if !home.Ready() || n.View == nil {
 		n.T.Fatal("the node is not ready")
 	}
+}
+
+// random returns bytes that differ in every call. Start tokens use the first eight.
+func (n *Node) random() core.TopicID {
+	n.ids++
+	if clustered {
+		return core.TopicID{0: 1, 7: n.ids, 15: n.ids}
+	}
+	return core.TopicID{15: n.ids}
 }
 
 func (n *Node) slabs() core.SlabSource {
@@ -235,6 +252,9 @@ func (n *Node) Send(r *mail.Request) {
 	if r.Kind != mail.RequestAdmin && r.Partition != 0 {
 		m = n.Owner(r.Partition)
 	}
+	if clustered { // a replica holds requests until a deadline, which must not be in the past
+		m.ReadClock()
+	}
 	m.Receive(r)
 }
 
@@ -265,7 +285,12 @@ func (n *Node) order(m mail.Message) {
 
 // Configure gives a partition another configuration.
 func (n *Node) Configure(id core.PartitionID, topic *core.Topic) {
-	n.order(mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic})
+	order := mail.Message{Kind: mail.MessageConfigurePartition, Partition: id, Topic: topic}
+	if clustered {
+		order.Kind = mail.MessageAssignPartition
+		_, order.Number, _ = n.Service().State().Partition(id)
+	}
+	n.order(order)
 }
 
 // Drop deletes a partition.

@@ -69,6 +69,9 @@ func (o *Out) Answer(_ int, a *mail.Answer) bool {
 }
 
 func (o *Out) Message(m *mail.Message) bool {
+	if m.To.Node != nodeID { // a broadcast to the other nodes
+		return true
+	}
 	shard := m.To.Shard
 	if f := o.node.Faults; f != nil {
 		f.take(o.node.T, *m)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard"
 )
 
@@ -69,10 +68,8 @@ type QuietNode struct {
 // NewQuiet returns a QuietNode whose topic has the given settings.
 func NewQuiet(t testing.TB, settings ...string) *QuietNode {
 	n := &QuietNode{disk: &quietDisk{}, slabs: &slabPool{free: map[int][]*core.Slab{}}}
-	n.Node = &Node{T: t, Clock: NewClock(), Defaults: Config,
-		incoming: make([][]mail.Message, 1), null: n}
-	n.Disks = OpenDisks(t, mem.New(), 1)
-	n.Start(1)
+	n.Node = &Node{T: t, Clock: NewClock(), Defaults: Config, null: n}
+	n.create(1)
 	n.ID = n.Create("t", 1, settings...).Partitions[0].ID
 	n.SetBatch(BatchSpec{Records: 4, Value: 200, Producer: -1})
 	n.Outs[0].keep = false

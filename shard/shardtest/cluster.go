@@ -1,0 +1,98 @@
+package shardtest
+
+import (
+	"time"
+
+	"github.com/pulsemq/pulsemq/cluster"
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file starts a node as a cluster of one. Such a node decides metadata changes through Raft and
+// serves its partitions from replicas, but it has no peers.
+
+const (
+	// nodeID is the ID of every test node.
+	nodeID = 1
+
+	// bootstrapTime is how long a new cluster has to register its node.
+	bootstrapTime = 500 * time.Millisecond
+
+	// failoverWait is a little longer than a new leader waits for the outcomes of earlier leases.
+	failoverWait = 1020 * time.Millisecond
+)
+
+// addCluster turns a shard's ports and options into those of a cluster node.
+func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mail.Views) {
+	ports.Members, ports.Links = members, noLinks{}
+	ports.ClusterClock = &core.ClusterClock{Machine: n.Clock}
+	ports.SetStale = func(string) {}
+	options.Metadata.ClusterID = "000102030405060708090a0b0c0d0e0f"
+	options.Cluster = &port.Cluster{Probes: new(mail.Probes),
+		Limits: replica.Limits{SuspectTimeout: core.DurationUnlimited, CopyRate: int64(core.SizeUnlimited)}}
+}
+
+// awaitCluster advances the clock until the node is registered and leads all its partitions. A node
+// ignores the order to bootstrap if it already belongs to a cluster.
+func (n *Node) awaitCluster() {
+	n.Metadata().Message(&mail.Message{Kind: mail.MessageFound})
+	for range 1000 {
+		if n.Settle(); n.Metadata().Ready() && n.leadsAll() {
+			return
+		}
+		n.Clock.Advance(10 * time.Millisecond)
+	}
+	n.T.Fatal("the cluster of one did not start")
+}
+
+func (n *Node) leadsAll() bool {
+	for _, m := range n.Machines {
+		if s := m.Snapshot(); s.Leaders < s.Replicas {
+			return false
+		}
+	}
+	return true
+}
+
+// LeadersActive reports whether the controller has activated every partition's leader, and the
+// shards have applied that. In a cluster, it happens shortly after a topic is created.
+func (n *Node) LeadersActive() bool {
+	state := n.Service().State()
+	active := n.View.Epoch() == state.Epoch()
+	state.Appointments(func(_ *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
+		active = active && a.Active
+		return active
+	})
+	return active
+}
+
+// Ticks returns the number of timers that are always armed. A cluster node has one for each shard's
+// replicas and one for Raft.
+func (n *Node) Ticks() int {
+	if !clustered {
+		return 0
+	}
+	return len(n.Machines) + 1
+}
+
+// Timers returns the number of armed timers on all shards, not counting Ticks.
+func (n *Node) Timers() int {
+	armed := 0
+	for _, m := range n.Machines {
+		armed += m.Wheel.Armed
+	}
+	return armed - n.Ticks()
+}
+
+// noLinks are the replication links of a node without peers, which must never use them.
+type noLinks struct{}
+
+const errNoPeers = "a cluster of one has no peers to replicate to"
+
+func (noLinks) SendBatch(link.Address, []link.Entry, []byte, *core.Slab) bool { panic(errNoPeers) }
+func (noLinks) Send(link.Address, link.MessageKind, []byte) bool              { panic(errNoPeers) }
+func (noLinks) Answer(link.Address, link.MessageKind, []byte) bool            { panic(errNoPeers) }
+func (noLinks) Ack(*replica.Delivery)                                         { panic(errNoPeers) }
