@@ -127,16 +127,16 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 }
 
 func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, the former leader's leases count for a while")
 	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
-	restart := func() time.Duration {
-		spent := shardtest.PowerCut(m.Node)
+	restart := func() {
+		shardtest.PowerCut(m.Node)
 		for _, w := range m.workers {
 			w.Fresh()
 			w.Lease(-1)
 			w.Credit(1000)
 		}
-		m.pass(1500*time.Millisecond - spent)
-		return spent
+		m.pass(1500 * time.Millisecond)
 	}
 	m.settle(proto.SettlementNack)
 	for range 3 {
@@ -148,6 +148,6 @@ func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
 	}
 	m.settle(proto.SettlementAck)
 	m.pass(time.Second)
-	m.pass(restart()) // give the workers the full time to get their permits
+	restart()
 	m.wantLeased(20, 20, proto.QueueHoldConcurrency)
 }

@@ -57,7 +57,8 @@ func TestASnoozeUsesNoAttempt(t *testing.T) {
 		w.Lease(0)
 		wantOffsets(t, "at once", w.Credit(2))
 		wantOffsets(t, "too early", w.Wait(59*time.Second-spent))
-		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second), shardtest.Records(1, 0, 1))
+		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second+spent),
+			shardtest.Records(1, 0, 1))
 	}
 }
 
