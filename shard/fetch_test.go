@@ -161,11 +161,12 @@ func TestFetchLimits(t *testing.T) {
 // A read that had begun before the durability was raised shows no more than one that
 // begins afterwards. Its waiting and its memory end like those of any other.
 func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	for _, way := range []string{"fetch", "push"} {
 		n := shardtest.New(t, 1)
-		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "1000")
+		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 		id := topic.Partitions[0].ID
-		produceSyncedAndUnsynced(n, id)
+		shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
 		m := n.Machines[0]
 		p := m.Partitions()[id]
 		raised := *topic

@@ -97,10 +97,11 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 // it meanwhile is woken by the sync, although that shows nothing but what was
 // shown before.
 func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	n := shardtest.New(t, 1)
-	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "1000")
+	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID
-	produceSyncedAndUnsynced(n, id)
+	shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
 	p := n.Machines[0].Partitions()[id]
 	if p.HighWatermark() != 2 || p.Replica.CommittedOffset(core.DurabilitySync) != 1 {
 		t.Fatalf("high watermark %d, durable %d", p.HighWatermark(),
@@ -123,13 +124,4 @@ func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	if got := n.Answers(); len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 {
 		t.Fatalf("after the sync: %+v", got)
 	}
-}
-
-// produceSyncedAndUnsynced writes two records to a topic with durability batch and a flush interval
-// of a second. Only the first one is fsynced.
-func produceSyncedAndUnsynced(n *shardtest.Node, id core.PartitionID) {
-	shardtest.ProduceN(n, id, 1, 1, 10)
-	n.Clock.Advance(1500 * time.Millisecond)
-	n.Settle()
-	shardtest.ProduceN(n, id, 1, 1, 10)
 }
