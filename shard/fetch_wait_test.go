@@ -23,7 +23,7 @@ func TestFetchWaitsForData(t *testing.T) {
 		len(shardtest.RecordsIn(t, got[1].Batches)) != 2 {
 		t.Fatalf("answers %+v", got)
 	}
-	if n.Machines[0].Wheel.Armed != 0 ||
+	if n.Timers() != 0 ||
 		len(n.Machines[0].Partitions()[id].Fetches().Waiters()) != 0 {
 		t.Error("the waiter is still there")
 	}
@@ -86,10 +86,10 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 	p := m.Partitions()[id]
 	if m.Held() != 0 || len(p.Fetches().Waiters()) != 0 || len(p.Subscribers().Shares()) != 0 ||
 		m.Memory.Answers != 0 ||
-		m.Wheel.Armed != 0 {
+		n.Timers() != 0 {
 		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.Held(),
 			len(p.Fetches().Waiters()), len(p.Subscribers().Shares()), m.Memory.Answers,
-			m.Wheel.Armed)
+			n.Timers())
 	}
 }
 
@@ -97,6 +97,7 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 // it meanwhile is woken by the sync, although that shows nothing but what was
 // shown before.
 func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID

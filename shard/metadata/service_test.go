@@ -1,8 +1,10 @@
-package shard_test
+package metadata_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/shard"
+	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -22,7 +24,7 @@ func TestTopicOverSeveralShards(t *testing.T) {
 	topic := n.Create("t", 1000) // more messages than fit the rings at once
 	count := 0
 	for _, m := range n.Machines {
-		count += len(m.Partitions())
+		count += len(m.Snapshot().Partitions)
 	}
 	if count != 1000 {
 		t.Fatalf("%d partitions opened", count)
@@ -48,8 +50,8 @@ func TestTopicOverSeveralShards(t *testing.T) {
 		t.Fatal(a.Err)
 	}
 	for i, m := range n.Machines {
-		if len(m.Partitions()) != 0 {
-			t.Errorf("shard %d has %d partitions left", i, len(m.Partitions()))
+		if len(m.Snapshot().Partitions) != 0 {
+			t.Errorf("shard %d has %d partitions left", i, len(m.Snapshot().Partitions))
 		}
 	}
 }
@@ -67,11 +69,11 @@ func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
 	for range 50 {
 		n.Turn()
 	}
-	if r := n.Metadata().Admin().Replica(); r.LogEndOffset() == r.CommittedOffset(core.DurabilitySync) {
+	if r := n.Service().Replica(); r.LogEndOffset() == r.CommittedOffset(core.DurabilitySync) {
 		t.Fatal("nothing waits for the disk")
 	}
 	for i, m := range n.Machines {
-		if len(m.Partitions()) != 0 {
+		if len(m.Snapshot().Partitions) != 0 {
 			t.Errorf("shard %d has partitions of it", i)
 		}
 	}
@@ -110,7 +112,7 @@ func TestCreateIsSeenWhenEveryShardHasIt(t *testing.T) {
 func TestAdminRefuses(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("taken", 1)
-	before := n.View.Epoch()
+	epoch, end := n.View.Epoch(), n.Service().Replica().LogEndOffset()
 	for _, c := range []struct {
 		body any
 		code proto.Code
@@ -132,7 +134,7 @@ func TestAdminRefuses(t *testing.T) {
 		body.TopicID != [16]byte{} {
 		t.Errorf("validate only: %+v", body)
 	}
-	if n.View.Epoch() != before || n.Metadata().Admin().Replica().LogEndOffset() != core.Offset(before) {
+	if n.View.Epoch() != epoch || n.Service().Replica().LogEndOffset() != end {
 		t.Error("something was written")
 	}
 }
@@ -146,6 +148,7 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 	n.Send(&b)
 	n.Settle()
 	got := n.Answers()
+	slices.SortFunc(got, func(a, b mail.Answer) int { return cmp.Compare(a.ID, b.ID) })
 	if len(got) != 2 || got[0].Err != nil || got[1].Err == nil ||
 		got[1].Err.Code != proto.CodeTopicExists {
 		t.Fatalf("answers %+v", got)
@@ -156,7 +159,7 @@ func TestChangesInFlightAreBounded(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Held = true
 	refused := 0
-	for i := range shard.ChangesMax + 5 {
+	for i := range metadata.ChangesMax + 5 {
 		r := mail.Request{Kind: mail.RequestAdmin,
 			Body: &proto.CreateTopicRequest{Name: fmt.Sprint("t", i)}}
 		n.Send(&r)
@@ -178,7 +181,7 @@ func TestChangesInFlightAreBounded(t *testing.T) {
 	}
 	n.Held = false
 	n.Settle()
-	if got := n.Answers(); len(got) != shard.ChangesMax || n.View.Topics() != shard.ChangesMax {
+	if got := n.Answers(); len(got) != metadata.ChangesMax || n.View.Topics() != metadata.ChangesMax {
 		t.Errorf("%d answers, %d topics", len(got), n.View.Topics())
 	}
 }
@@ -219,6 +222,7 @@ func TestChangeTimesOut(t *testing.T) {
 	r := mail.Request{Kind: mail.RequestAdmin,
 		Body: &proto.CreateTopicRequest{Name: "t", TimeoutMs: 100}}
 	n.Send(&r)
+	n.Settle()
 	n.Clock.Advance(110 * time.Millisecond)
 	n.Machines[0].Tick()
 	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
@@ -233,8 +237,11 @@ func TestChangeTimesOut(t *testing.T) {
 
 // Every request that waits for a disk is answered in its time, and once.
 func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
-	for _, body := range []any{&proto.InitProducerRequest{},
-		&proto.MetadataRequest{Names: []string{"new", "newer"}}} {
+	bodies := []any{&proto.MetadataRequest{Names: []string{"new", "newer"}}}
+	if !shardtest.Clustered() { // a cluster node reserves producer IDs in advance
+		bodies = append(bodies, &proto.InitProducerRequest{})
+	}
+	for _, body := range bodies {
 		n := shardtest.New(t, 1)
 		n.Held = true
 		n.Send(&mail.Request{Kind: mail.RequestAdmin, Body: body,
@@ -252,20 +259,21 @@ func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 		}
 		n.Held = false
 		n.Settle()
-		if got := n.Answers(); len(got) != 0 || n.Machines[0].Wheel.Armed != 0 {
-			t.Errorf("%T: answers %+v, %d timers", body, got, n.Machines[0].Wheel.Armed)
+		if got := n.Answers(); len(got) != 0 || n.Timers() != 0 {
+			t.Errorf("%T: answers %+v, %d timers", body, got, n.Timers())
 		}
 	}
 }
 
 // The snapshot stands for the log's end: it holds what is on its way to be applied.
 func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster node's snapshot holds Raft entries")
 	n := shardtest.New(t, 1)
 	n.Create("applied", 2)
 	n.Held = true
 	r := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{Name: "queued"}}
 	n.Send(&r)
-	a := n.Metadata().Admin()
+	a := n.Service()
 	restored := cluster.NewMetadata(n.Machines[0].Options.Metadata)
 	if err := restored.Restore(a.Snapshot(nil)); err != nil {
 		t.Fatal(err)
@@ -274,7 +282,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 		v.Epoch() != uint64(a.Replica().LogEndOffset()) {
 		t.Errorf("%d topics at epoch %d", v.Topics(), v.Epoch())
 	}
-	if a.Metadata().View().TopicByName("queued") != nil {
+	if a.State().View().TopicByName("queued") != nil {
 		t.Error("the snapshot changed the state")
 	}
 }
@@ -283,7 +291,7 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 // node disagree with the others.
 func TestCommandOfANewerBuildStopsTheStart(t *testing.T) {
 	n := shardtest.New(t, 1)
-	a := n.Metadata().Admin()
+	a := n.Service()
 	var b proto.BatchBuilder
 	if err := b.Append(&proto.Record{Timestamp: 1, Value: []byte{99, 1, 2, 3}}); err != nil {
 		t.Fatal(err)
