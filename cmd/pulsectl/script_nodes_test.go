@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -28,7 +29,8 @@ import (
 //	nodes force ID            start it with cluster.force-controller at the epoch that it logs
 //	nodes producer ID         take a producer id there, which has to be above the last one taken
 //	nodes late ID             send it a drain with an old metadata epoch, which it has to reject
-//	nodes get ID STATUS PATH  ask its admin port until it responds with the status; stdout is the body
+//	nodes get ID STATUS PATH [TEXT]  ask its admin port until it responds with the status and the
+//	                          text; stdout is the body
 //	soon PATTERN ARG...       run pulsectl until its output matches
 
 // soonWait is generous: the machine may be busy with other things.
@@ -91,7 +93,7 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("a late drain returns %v, want STALE_EPOCH", err)
 		}
 	case "get":
-		awaitPage(ts, "http://"+n.Admin+args[3], args[2])
+		awaitPage(ts, "http://"+n.Admin+args[3], args[2], strings.Join(args[4:], " "))
 	case "wipe":
 		ts.Check(os.RemoveAll(n.Data))
 	default:
@@ -99,19 +101,19 @@ func cmdNodes(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-func awaitPage(ts *testscript.TestScript, url, status string) {
+func awaitPage(ts *testscript.TestScript, url, status, text string) {
 	var body []byte
 	for deadline := time.Now().Add(soonWait); time.Now().Before(deadline); time.Sleep(lookEvery) {
 		response, err := http.Get(url)
 		ts.Check(err)
 		body, err = io.ReadAll(response.Body)
 		ts.Check(errors.Join(err, response.Body.Close()))
-		if strconv.Itoa(response.StatusCode) == status {
+		if strconv.Itoa(response.StatusCode) == status && strings.Contains(string(body), text) {
 			_, _ = ts.Stdout().Write(body)
 			return
 		}
 	}
-	ts.Fatalf("%s does not respond with %s: %s", url, status, body)
+	ts.Fatalf("%s does not respond with %s and %q: %s", url, status, text, body)
 }
 
 // loggedEpoch runs a node until it has told the epoch of its metadata.

@@ -39,7 +39,7 @@ import (
 //	same FILE FILE          both have the same lines, in any order
 //	flip FILE TEXT          flip a bit of the only place in the file that holds the text; FILE may have *
 //	logged COUNT PATTERN    so many lines of the running broker's log match; waits for the first
-//	written FILE PATTERN    wait until a line of the file matches
+//	written FILE PATTERN    wait until a line of the file matches; FILE may have *
 //	letters TOPIC FILE      write dead letters, a JSON object a line, as a broker does
 //	page STATUS PATH        get a page of the operators' port, which has to have the status
 
@@ -248,12 +248,16 @@ func cmdLogged(ts *testscript.TestScript, _ bool, args []string) {
 func cmdWritten(ts *testscript.TestScript, _ bool, args []string) {
 	pattern := regexp.MustCompile("(?m)" + args[1])
 	for deadline := time.Now().Add(soonWait); ; time.Sleep(10 * time.Millisecond) {
-		text, _ := os.ReadFile(ts.MkAbs(args[0])) // it may not be there yet
-		if pattern.Match(text) {
-			return
+		names, err := filepath.Glob(ts.MkAbs(args[0]))
+		ts.Check(err)
+		var text []byte
+		for _, name := range names {
+			if text, _ = os.ReadFile(name); pattern.Match(text) {
+				return
+			}
 		}
 		if time.Now().After(deadline) {
-			ts.Fatalf("no match for %s in:\n%s", args[1], text)
+			ts.Fatalf("no match for %s in %q:\n%.2000q", args[1], names, text)
 		}
 	}
 }
