@@ -106,6 +106,7 @@ func (b *lagBroker) agree(records int64, least float64) {
 // The page follows what `pulsectl group lag` says: when records come, when some are committed,
 // through a kill -9, and when all are.
 func TestLagMetricFollowsTheGroup(t *testing.T) {
+	t.Parallel()
 	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
@@ -148,6 +149,7 @@ func TestLagMetricFollowsTheGroup(t *testing.T) {
 
 // --watch shows the lag again until it is interrupted, also when the broker is away meanwhile.
 func TestLagIsWatched(t *testing.T) {
+	t.Parallel()
 	b := &lagBroker{t, scriptBroker{program: processtest.Broker(t),
 		data: filepath.Join(t.TempDir(), "data")}}
 	t.Cleanup(b.kill)
@@ -165,7 +167,7 @@ func TestLagIsWatched(t *testing.T) {
 	code := -1
 	watching.Go(func() {
 		code = execute(ctx, streams{strings.NewReader(""), in, told},
-			[]string{"--brokers", b.process.Address, "--timeout", "500ms",
+			[]string{"--brokers", b.process.Address, "--timeout", "3s",
 				"group", "lag", "g", "--watch", "--every", "10ms", "-o", "json"})
 		in.Close()
 		told.Close()
@@ -189,15 +191,17 @@ func TestLagIsWatched(t *testing.T) {
 		limit := time.After(20 * time.Second)
 		for {
 			select {
-			case line := <-from:
-				if strings.Contains(line, have) {
+			case line := <-lines:
+				if from == lines && strings.Contains(line, have) {
 					return
 				}
 			case line := <-warnings:
 				if from == lines {
 					t.Fatalf("it is told %s", line)
 				}
-			case <-lines:
+				if strings.Contains(line, have) {
+					return
+				}
 			case <-limit:
 				t.Fatalf("%s was not shown", what)
 			}
@@ -207,7 +211,7 @@ func TestLagIsWatched(t *testing.T) {
 	b.run("2\n", "produce", "t")
 	until("the next lag", lines, `"committed":0,"end":2,"lag":2,`)
 	b.kill()
-	until("a broker that is away", warnings, "pulsectl: ")
+	until("a broker that is away", warnings, "gave up after")
 	interrupt()
 	go func() { // what is shown until it ends
 		for range lines {
