@@ -191,12 +191,16 @@ func TestJobsAreSnoozedListedAndRetriedNow(t *testing.T) {
 
 func TestALateAckCountsUnlessTheJobWasLeasedAgain(t *testing.T) {
 	u := newUser(t)
-	u.expect(`POST /topics {"name":"t","settings":{"queue.ack.timeout.ms":"100ms"}}`, "201")
+	u.expect(`POST /topics {"name":"t"}`, "201")
 	u.produce("t", "a", "b")
-	const lease = `POST /groups/g/lease {"topic":"t","max":2,"wait_seconds":30}`
-	late := decode[List[Job]](u, lease).Items
+	late := u.lease("g", "t", 2)
+	u.expect(fmt.Sprintf(`POST /groups/g/settle {"jobs":[{"receipt":%q,"outcome":"extend","seconds":1},
+		{"receipt":%q,"outcome":"extend","seconds":1}]}`, late[0].Receipt, late[1].Receipt), "204")
 	u.await("GET /groups/g", `200 .*"queue":{"available":2,"leased":0`)
 	again := u.lease("g", "t", 1)[0]
+	if *again.Text != *late[0].Text { // the leases can expire in either order
+		late[0], late[1] = late[1], late[0]
+	}
 	u.expect(settling("g", late[0], "ack"), `409 .*LEASE_LOST`)
 	u.expect(settling("g", late[1], "extend"), `409 .*LEASE_LOST`)
 	u.expect(settling("g", late[1], "ack"), "204")
