@@ -1,6 +1,7 @@
 package native
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -23,9 +24,20 @@ type realClock struct{ start time.Time }
 func (c realClock) Now() int64       { return time.Now().UnixNano() }
 func (c realClock) Monotonic() int64 { return int64(time.Since(c.start)) }
 
+// freezableClock is the machine's clock, unless a test has frozen it.
+type freezableClock struct {
+	realClock
+	frozenAt atomic.Int64 // 0 while it runs
+}
+
+func (c *freezableClock) Monotonic() int64 {
+	return cmp.Or(c.frozenAt.Load(), c.realClock.Monotonic())
+}
+
 // cluster is a server on a free port with fake shards on threads of their own.
 type cluster struct {
 	server *netio.Server
+	clock  freezableClock
 	shards []*fakeShard
 	stop   chan struct{}
 	done   sync.WaitGroup
@@ -130,6 +142,7 @@ func testConfig(t testing.TB) *core.Config {
 func newCluster(t testing.TB, config *core.Config, reactors, shards int) *cluster {
 	t.Helper()
 	c := &cluster{stop: make(chan struct{}), paused: make([]sync.Mutex, shards)}
+	c.clock.start = time.Now()
 	links := make([][]*mail.Link, reactors)
 	byShard := make([][]*mail.Link, shards)
 	wakers := make([]chanWaker, shards)
@@ -151,7 +164,7 @@ func newCluster(t testing.TB, config *core.Config, reactors, shards int) *cluste
 		topics: []*core.Topic{testTopic(topicA, "alpha", 8, 16),
 			testTopic(topicB, "beta", 1, 100)}})
 	server, err := netio.NewServer(netio.ServerOptions{
-		Config: config, Links: links, Views: views, Clock: realClock{time.Now()},
+		Config: config, Links: links, Views: views, Clock: &c.clock,
 		Log:       slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Listeners: []netio.Listener{NewListener(config, 1<<30, nil)},
 	})

@@ -74,7 +74,9 @@ func TestServerHandshakeDeadline(t *testing.T) {
 	config := testConfig(t)
 	config.Network.HandshakeTimeout = 150 * time.Millisecond
 	c := newCluster(t, config, 1, 1)
+	c.clock.frozenAt.Store(c.clock.Monotonic()) // so that HELLO is in time on any machine
 	silent, served := c.dial(t), c.connect(t)
+	c.clock.frozenAt.Store(0)
 	wantError(t, silent.wantClosed(), 0, proto.CodeHandshakeRequired)
 	decode(t, []frame{served.ask(&proto.PingRequest{})}, &proto.PingResponse{})
 }
