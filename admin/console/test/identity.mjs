@@ -90,7 +90,10 @@ async function keyRotation(t) {
     renameSync(`${file}.new`, file);
   };
   await renew();
-  const renewing = setInterval(renew, 500);
+  let renewed;
+  const renewing = setInterval(() => {
+    renewed = Promise.all([renewed, renew()]);
+  }, 500);
   const flags = `--brokers=${broker.address} --token-file=${file} -g billing --from=start -n 2`;
   const consumer = start("pulsectl", "consume", "mine", ...flags.split(" "));
   try {
@@ -104,6 +107,7 @@ async function keyRotation(t) {
     assert.deepEqual([consumer.exitCode, output], [0, "before\nafter\n"]);
   } finally {
     clearInterval(renewing);
+    await renewed; // a request in flight would fail when the provider closes
   }
 }
 
