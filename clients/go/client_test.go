@@ -16,10 +16,14 @@ import (
 func TestConnectSaysWhyNot(t *testing.T) {
 	c := fake(t, 1)
 	c.Node(1).Stop()
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	begun := time.Now()
-	_, err := Connect(ctx, c.Addresses(), ClientDialTimeout(2*testTime))
+	ctx, begun := newExpiring(t), time.Now()
+	var failures atomic.Int32
+	_, err := Connect(ctx, c.Addresses(), ClientDialTimeout(2*testTime),
+		ClientOnConnection(func(ConnectionEvent) {
+			if failures.Add(1) == 2 { // by now, Connect has seen the first failure
+				ctx.expire()
+			}
+		}))
 	if !errors.Is(err, ErrUnreachable) || !errors.Is(err, context.DeadlineExceeded) ||
 		!strings.Contains(err.Error(), c.Node(1).Address()) ||
 		!strings.Contains(err.Error(), "refused") {
@@ -239,7 +243,7 @@ func TestSystemKeepaliveIsPunctual(t *testing.T) { testKeepalive(t, 5*time.Secon
 
 func testKeepalive(t *testing.T, limit time.Duration) {
 	c := fake(t, 1)
-	client := connect(t, c, ClientKeepalive(20*time.Millisecond))
+	client := connect(t, c, ClientKeepalive(100*time.Millisecond))
 	until(t, "a PING came", func() bool { return c.Requests(proto.CommandPing) > 2 })
 	c.Node(1).Ping() // an answer that is no answer would end the connection
 	if n := c.Node(1).Sessions(); n != 1 {
@@ -299,10 +303,10 @@ func TestOnConnection(t *testing.T) {
 		t.Errorf("a log would say %s", text)
 	}
 	c.Node(1).Stop()
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-	defer cancel()
+	ctx := newExpiring(t)
 	_, err := Connect(ctx, c.Node(1).Address(), ClientOnConnection(func(e ConnectionEvent) {
 		events <- e
+		ctx.expire()
 	}))
 	if e := <-events; !errors.Is(err, ErrUnreachable) || e.Kind != ConnectionFailed ||
 		e.Err == nil || e.NodeID != 0 {

@@ -86,6 +86,27 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
+// expiring is a context whose deadline passes when the test says so.
+type expiring struct {
+	context.Context
+	expire context.CancelFunc
+}
+
+func newExpiring(t testing.TB) expiring {
+	ctx, cancel := context.WithCancel(within(t))
+	return expiring{ctx, cancel}
+}
+
+func (e expiring) Err() error {
+	if e.Context.Err() != nil {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// Value hides the inner context, so that derived contexts get their error from Err.
+func (expiring) Value(any) any { return nil }
+
 // until waits for a condition.
 func until(t testing.TB, what string, f func() bool) {
 	t.Helper()

@@ -434,14 +434,14 @@ func TestBufferIsBounded(t *testing.T) {
 			}
 			c.Node(1).Stall()
 			fill := func(p *Producer) (taken int, err error) {
-				ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
-				defer cancel()
-				for err == nil && taken < 100 {
-					if err = p.SendAsync(ctx, m, nil); err == nil {
-						taken++
+				for ; taken < 10; taken++ {
+					if err := p.SendAsync(within(t), m, nil); err != nil {
+						return taken, err
 					}
 				}
-				return taken, err
+				ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+				defer cancel()
+				return taken, p.SendAsync(ctx, m, nil)
 			}
 			if taken, err := fill(p); taken != 10 || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("took %d messages, then %v", taken, err)
