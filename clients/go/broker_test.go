@@ -77,10 +77,10 @@ func dataDir(t testing.TB) string {
 	return t.TempDir()
 }
 
-// realBroker starts a broker for a test.
+// realBroker starts a broker for a test. Its port is reserved, so that it can restart there.
 func realBroker(t *testing.T, flags ...string) *broker {
 	t.Helper()
-	b, err := startBroker(dataDir(t), "127.0.0.1:0", flags...)
+	b, err := startBroker(dataDir(t), freeAddress(t), flags...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,6 +26,10 @@ type groupApp struct {
 	calls []string // of the callbacks: "assigned 0@5 1@0"
 }
 
+// findsNewTopics shortens the heartbeat interval to one second. A member learns of a new topic at
+// its next heartbeat.
+var findsNewTopics = pulsemq.GroupSessionTimeout(4 * time.Second)
+
 // openApp joins a group. The options come behind those of every test.
 func openApp(t *testing.T, client *pulsemq.Client, group, topic string,
 	options ...pulsemq.GroupOption) *groupApp {
@@ -44,7 +48,6 @@ func openApp(t *testing.T, client *pulsemq.Client, group, topic string,
 	}
 	options = append([]pulsemq.GroupOption{
 		pulsemq.GroupTopics(topic), pulsemq.GroupAutoCommit(20 * time.Millisecond),
-		pulsemq.GroupSessionTimeout(2 * time.Second),
 		pulsemq.GroupRebalanceTimeout(20 * time.Second),
 		pulsemq.GroupOnAssigned(note("assigned")), pulsemq.GroupOnRevoked(note("revoked")),
 		pulsemq.GroupOnLost(note("lost")),

@@ -64,7 +64,8 @@ func TestRealBrokerGroupLatestGrows(t *testing.T) {
 	client := connect(t, b)
 	groupTopic(t, client, "grows.a", 1, 5)
 	latest := pulsemq.GroupStart(pulsemq.StartLatest())
-	a := openApp(t, client, "g", "grows.named", pulsemq.GroupPattern(`grows\..*`), latest).run(nil)
+	a := openApp(t, client, "g", "grows.named", pulsemq.GroupPattern(`grows\..*`), latest,
+		findsNewTopics).run(nil)
 	if _, err := a.WaitAssigned(within(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -160,13 +161,15 @@ func TestRealBrokerGroupAbsentTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	a := openApp(t, client, "g", "ordres")
+	a := openApp(t, client, "g", "ordres", findsNewTopics)
 	eventually(t, func() bool { return strings.Contains(log.String(), "level=WARN") })
 	if !strings.Contains(log.String(), "ordres") {
 		t.Errorf("the log says %s", log.String())
 	}
-	if _, err := a.WaitAssigned(ended()); !errors.Is(err, context.Canceled) ||
-		!strings.Contains(err.Error(), "ordres") {
+	if !becomes(t, func() bool { // the consumer logs the topic before it records it
+		_, err = a.WaitAssigned(ended())
+		return errors.Is(err, context.Canceled) && strings.Contains(err.Error(), "ordres")
+	}) {
 		t.Errorf("waiting for partitions: %v", err)
 	}
 	pattern := openApp(t, client, "p", "ordres", pulsemq.GroupPattern(`ordres\..*`))

@@ -285,10 +285,8 @@ func TestRealBrokerIdleGroup(t *testing.T) {
 		group := fmt.Sprint("dead-", n)
 		dead := openApp(t, client, group, "t").run(nil)
 		dead.sees("0 1 2")
+		eventually(t, func() bool { return committed(t, client, group, 0) == 3 })
 		dead.stop()
-		if at := committed(t, client, group, 0); at != 3 {
-			t.Fatalf("%s has committed %d", group, at)
-		}
 		eventually(t, func() bool {
 			_, err := client.Admin().DescribeGroup(within(t), group)
 			return errors.Is(err, pulsemq.ErrUnknownGroup)
@@ -381,10 +379,16 @@ func TestRealBrokerManyGroups(t *testing.T) {
 	live(0, lives/3) // so that what grows once has grown
 	before := b.heap(t)
 	live(lives/3, lives)
-	grown := b.heap(t) - before
+	most := int64(512<<10 + 40*(lives-lives/3))
+	var grown int64
+	// One collection leaves pooled buffers on the heap. A leak outlasts any number of them.
+	shrank := becomes(t, func() bool {
+		grown = b.heap(t) - before
+		return grown <= most
+	})
 	t.Logf("%d groups lived and died; the heap has grown by %d bytes from %d", lives-lives/3, grown,
 		before)
-	if most := int64(512<<10 + 40*(lives-lives/3)); grown > most {
+	if !shrank {
 		t.Errorf("the broker's heap has grown by %d bytes for %d groups; allowed are %d", grown,
 			lives-lives/3, most)
 	}

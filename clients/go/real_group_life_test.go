@@ -42,7 +42,7 @@ func TestRealBrokerSlowHandler(t *testing.T) {
 		t.Parallel()
 		groupTopic(t, client, "slow", 1, 3)
 		release := make(chan struct{})
-		a := openApp(t, client, "slow", "slow",
+		a := openApp(t, client, "slow", "slow", pulsemq.GroupSessionTimeout(session),
 			pulsemq.GroupMaxPoll(time.Minute)).run(func(r *pulsemq.Record) {
 			if r.Offset == 1 {
 				<-release

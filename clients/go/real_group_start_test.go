@@ -148,7 +148,8 @@ func TestRealBrokerGroupTellsBetweenRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	busy, release := make(chan struct{}), make(chan struct{})
-	a := openApp(t, client, "g", "t-other", pulsemq.GroupPattern("t-.*"), pulsemq.GroupStartNone())
+	a := openApp(t, client, "g", "t-other", pulsemq.GroupPattern("t-.*"), pulsemq.GroupStartNone(),
+		findsNewTopics)
 	a.run(func(r *pulsemq.Record) {
 		switch r.Offset {
 		case 0:

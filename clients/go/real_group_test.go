@@ -51,8 +51,7 @@ func (r *groupRun) consume(client *pulsemq.Client,
 	options ...pulsemq.GroupOption) (g *pulsemq.GroupConsumer, stop func()) {
 	r.t.Helper()
 	options = append([]pulsemq.GroupOption{pulsemq.GroupTopics("t"),
-		pulsemq.GroupAutoCommit(50 * time.Millisecond),
-		pulsemq.GroupSessionTimeout(5 * time.Second)}, options...)
+		pulsemq.GroupAutoCommit(50 * time.Millisecond)}, options...)
 	g, err := client.NewGroupConsumer("g", options...)
 	if err != nil {
 		r.t.Fatal(err)

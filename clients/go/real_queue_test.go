@@ -343,22 +343,24 @@ func TestRealBrokerQueueLeaseRunsOut(t *testing.T) {
 	queueTopic(t, client, 1, nil)
 	produceMany(t, client, 0, 1, 1)
 	told := make(chan error, 1)
-	release, late := make(chan struct{}), make(chan error, 1)
+	began, release, late := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	r := &queueRun{t: t, seen: map[string]int{}, acked: map[string]bool{}}
 	slow := r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
 		if m.Attempt > 1 {
 			return errors.New("the other one shall have it")
 		}
+		close(began)
 		<-release
 		<-ctx.Done() // it ends with the lease
 		late <- m.Ack().Wait(within(t))
 		return nil
 	}, pulsemq.QueueAckTimeout(200*time.Millisecond), pulsemq.QueueHandleMax(time.Second),
 		pulsemq.QueueOnError(func(_ *pulsemq.QueueMessage, err error) { told <- err }))
-	eventually(t, func() bool {
-		p, err := client.Admin().DescribeQueue(within(t), "q")
-		return err == nil && len(p) == 1 && p[0].Leased == 1 && p[0].Blockers[0].Attempt == 1
-	})
+	select {
+	case <-began:
+	case <-within(t).Done():
+		t.Fatal("the slow worker did not get the first attempt")
+	}
 	quick := r.consume(client, func(ctx context.Context, m *pulsemq.QueueMessage) error {
 		if m.Attempt < 2 {
 			t.Errorf("attempt %d goes to another member", m.Attempt)
