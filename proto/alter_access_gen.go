@@ -32,10 +32,10 @@ const (
 	AccessOpAssign AccessOp = 8
 	// Unassigns a role.
 	AccessOpUnassign AccessOp = 9
-	// Replaces the quota. The principal `default` has the default quota (feature level 5).
+	// Replaces the quota. To set the default quota, use the principal name `default` (feature level 5).
 	AccessOpSetQuota AccessOp = 10
-	// Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept. A verifier with
-	// only a mechanism removes that mechanism. Needs feature level 5.
+	// Sets a user's password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it
+	// is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.
 	AccessOpSetVerifier AccessOp = 11
 )
 
@@ -175,9 +175,8 @@ type AlterAccessRequest struct {
 	Changes []AccessChange
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
-	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
-	// another request has changed one of the principals since then, so a delayed request cannot undo a later one.
-	// Absent or 0 skips the check. (Tag 7; omitted if 0.)
+	// The newest metadata epoch that the client has seen. If another request has changed one of the principals since
+	// then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md. (Tag 7; omitted if 0.)
 	MetadataEpoch uint64
 }
 
@@ -521,7 +520,7 @@ func (m *AccessGrant) decode(r *reader) {
 // AccessSecret is the SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
 // sent.
 type AccessSecret struct {
-	// 16 bytes. Empty if the password has only the verifiers in `verifiers`.
+	// 16 bytes. Empty if all of the password's verifiers are in `verifiers`.
 	Salt []byte
 	// 32 bytes. Empty in responses.
 	StoredKey []byte
@@ -531,8 +530,8 @@ type AccessSecret struct {
 	CreatedMs uint64
 	// When a replaced password expires. Set by the broker. (Tag 1; omitted if 0.)
 	ExpiresMs uint64
-	// Verifiers for another mechanism, salt length or iteration count. They are stored from feature level 5. (Tag 2;
-	// omitted if empty.)
+	// Verifiers that use a different mechanism, salt length or iteration count. Storing them needs feature level 5.
+	// (Tag 2; omitted if empty.)
 	Verifiers []AccessVerifier
 }
 
@@ -676,8 +675,8 @@ func (m *AccessVerifier) decode(r *reader) {
 	r.skipTags("access_verifier")
 }
 
-// AccessQuota is the limits of a principal. 0 means that the default quota applies, or no limit if there is
-// none.
+// AccessQuota is the limits of a principal. A field that is 0 takes its value from the default quota. If that is
+// also 0, there is no limit. The default quota does not apply to principals with the `secure` permission.
 type AccessQuota struct {
 	// Batch bytes produced per second on each broker. At least 1,024.
 	ProduceBytes uint64
@@ -685,11 +684,13 @@ type AccessQuota struct {
 	FetchBytes uint64
 	// Concurrent connections to each broker.
 	Connections uint32
-	// Topics in the cluster that the principal can manage. Needs feature level 5. (Tag 0; omitted if 0.)
+	// Maximum number of topics that the principal can manage, across the cluster. Needs feature level 5. (Tag 0;
+	// omitted if 0.)
 	Topics uint32
-	// Partitions of those topics. Needs feature level 5. (Tag 1; omitted if 0.)
+	// Maximum total number of partitions in those topics. Needs feature level 5. (Tag 1; omitted if 0.)
 	Partitions uint32
-	// Groups in the cluster that the principal can join or manage. Needs feature level 5. (Tag 2; omitted if 0.)
+	// Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.
+	// (Tag 2; omitted if 0.)
 	Groups uint32
 }
 

@@ -21,9 +21,8 @@ type AlterTopicRequest struct {
 	// The new, higher partition count. Absent or 0 keeps the current count. A lower count returns
 	// INVALID_PARTITION_COUNT. (Tag 0; omitted if 0.)
 	Partitions uint32
-	// The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if
-	// another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0
-	// skips the check. (Tag 7; omitted if 0.)
+	// The newest metadata epoch that the client has seen. If another request has changed the topic since then, the
+	// request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md. (Tag 7; omitted if 0.)
 	MetadataEpoch uint64
 }
 

@@ -12,8 +12,8 @@ type CancelScheduledRequest struct {
 	Matches []ScheduledMatch
 	// Timeout in milliseconds. 0 uses the broker's default.
 	TimeoutMs uint32
-	// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty, and feature level
-	// 5. (Tag 0; omitted if 0.)
+	// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature
+	// level 5. (Tag 0; omitted if 0.)
 	All bool
 }
 

@@ -17,7 +17,7 @@ const (
 	NodeStateDraining NodeState = 1
 	// The node is draining and will be removed when it is empty.
 	NodeStateDecommissioning NodeState = 2
-	// The node's data directory is lost, but partitions still list it as a replica.
+	// The node's data directory is lost, but partitions still list the node as a replica.
 	NodeStateReplacing NodeState = 3
 	// The node ID is free. The next node that starts with this ID and an empty data directory takes it over.
 	NodeStateVacant NodeState = 4

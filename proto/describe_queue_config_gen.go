@@ -6,7 +6,7 @@ import "encoding/binary"
 
 // DescribeQueueConfigRequest names the group.
 type DescribeQueueConfigRequest struct {
-	// The group name. Empty returns the defaults and the names of the groups that override them.
+	// The group name. If it is empty, the response contains the defaults and lists the groups with custom settings.
 	Group string
 }
 

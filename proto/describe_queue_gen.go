@@ -63,7 +63,7 @@ const (
 	QueueHoldConcurrency QueueHold = 3
 	// The group has reached max.rate.
 	QueueHoldRate QueueHold = 4
-	// The coordinator, which enforces the group's limits, is new or not responding.
+	// The group's coordinator, which enforces its limits, has just changed or is not responding.
 	QueueHoldCoordinator QueueHold = 5
 )
 
@@ -99,7 +99,7 @@ func (v QueueHold) String() string {
 type DescribeQueueRequest struct {
 	// The group name.
 	Group string
-	// Select every partition that this broker leads and the group has leased from. Requires `items` to be empty.
+	// Select every partition on this leader that the group has leased records from. Requires `items` to be empty.
 	All bool
 	// The partitions to describe.
 	Items []TopicPartition
@@ -266,7 +266,7 @@ type QueuePartition struct {
 	Partition uint32
 	// The error, or code NONE on success.
 	Error Error
-	// All records below this offset are settled. It does not advance past a dead record, although the group keeps
+	// All records below this offset are settled. This offset stops at a dead record, even though the group keeps
 	// processing later records.
 	LowOffset int64
 	// No record at or above this offset has been leased yet.
@@ -288,18 +288,19 @@ type QueuePartition struct {
 	WindowRecords uint64
 	// The limit on window_records. At the limit, no new record is leased until the oldest is settled.
 	WindowRecordsMax uint64
-	// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that are not dead.
+	// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not
+	// dead.
 	Blockers []QueueBlocker
-	// Ranges of dead records that the group has moved past, oldest first, as many as fit in the response. (Tag 0;
-	// omitted if empty.)
+	// Ranges of dead records that the group has moved past, oldest first. The list is limited by the size of the
+	// response. (Tag 0; omitted if empty.)
 	DeadPlaces []QueuePlace
 	// The reason that deliveries from this partition are held back. (Tag 1; omitted if 0.)
 	Hold QueueHold
 	// Records in the window that are waiting for an earlier record with the same key, or for the key's rate limit.
 	// (Tag 2; omitted if 0.)
 	KeyWaiting uint64
-	// Records that are waiting for a retry delay or a snooze, in offset order, as many as were requested and fit in
-	// the response. (Tag 3; omitted if empty.)
+	// Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by
+	// retrying_max and by the size of the response. (Tag 3; omitted if empty.)
 	Retrying []QueueBlocker
 }
 

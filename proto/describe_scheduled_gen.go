@@ -8,8 +8,8 @@ import "encoding/binary"
 type DescribeScheduledRequest struct {
 	// The ID of the schedule topic, from METADATA.
 	TopicID [16]byte
-	// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys, values or headers, even
-	// for schedules.
+	// Maximum number of messages to list, capped at 1,000. With 0, no messages are listed, and recurring schedules
+	// are listed without their keys, values and headers.
 	MessagesMax uint32
 	// The cursor from the previous page, or empty for the first page.
 	Cursor []byte
@@ -196,9 +196,9 @@ func (m *DescribeScheduledResponse) Decode(b []byte) error {
 	return r.finish("DESCRIBE_SCHEDULED response")
 }
 
-// ScheduledTransit is the due times of the messages that are being moved to their topic. To wait for these
-// messages, note to_ms and keep requesting the first page. They have all arrived when from_ms and next_due_ms
-// are each either unset or later than the noted time.
+// ScheduledTransit is the due times of the messages that are being moved to their topic. To wait until they have
+// all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is set and is
+// at or before the saved time.
 type ScheduledTransit struct {
 	// When the earliest message was due, in Unix milliseconds.
 	FromMs int64
@@ -226,7 +226,7 @@ func (m *ScheduledTransit) decode(r *reader) {
 	r.skipTags("scheduled_transit")
 }
 
-// ScheduledNulls identifies the null and empty fields in `messages`, which encodes both with length 0. By
+// ScheduledNulls distinguishes null from empty fields, because `messages` encodes both with length 0. By
 // default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as
 // zero-based indexes in ascending order.
 type ScheduledNulls struct {

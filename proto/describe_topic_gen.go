@@ -264,8 +264,8 @@ func (m *PartitionDescription) decode(r *reader) {
 
 // PartitionStorage is the integrity of a partition's stored records, as known to its leader.
 type PartitionStorage struct {
-	// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed for writing) at
-	// that time has been verified since.
+	// All segments that were sealed (closed for writing) at this time have since been verified. In Unix
+	// milliseconds, or -1 if unknown.
 	VerifiedMs int64
 	// True while a verification requested by VERIFY_TOPIC is pending or running.
 	Verifying bool

@@ -8,8 +8,8 @@ import "encoding/binary"
 type FetchOffsetsRequest struct {
 	// The group name.
 	Group string
-	// Select every partition that this broker leads and the group has committed to or owned. Requires `items` to be
-	// empty.
+	// Select every partition on this leader in which the group has committed an offset or taken ownership. Requires
+	// `items` to be empty.
 	All bool
 	// One item per partition.
 	Items []FetchOffsetsItem

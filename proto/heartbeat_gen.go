@@ -10,7 +10,7 @@ type HeartbeatRequest struct {
 	Group string
 	// As in JOIN_GROUP.
 	MemberID string
-	// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
+	// As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has joined with this instance ID.
 	InstanceID string
 	// From JOIN_GROUP. An older epoch returns STALE_EPOCH.
 	MemberEpoch int64

@@ -327,8 +327,8 @@ func (m *MetadataTopic) decode(r *reader) {
 type MetadataPartition struct {
 	// The leader's node ID, or 0 if there is no leader.
 	Leader uint32
-	// The leader epoch, which increases with each new leader. A standalone broker reports -1. In that case, send -1
-	// or an epoch from one of the leader's responses.
+	// The leader epoch, which increases with each new leader. A standalone broker reports -1. In requests to such a
+	// broker, send either -1 or a leader epoch that it returned in another response.
 	LeaderEpoch int32
 	// Node IDs of the replicas, in ascending order.
 	Replicas []uint32

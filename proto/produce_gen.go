@@ -84,7 +84,7 @@ type ProduceRequest struct {
 	Acks Acks
 	// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.
 	TimeoutMs uint32
-	// Exactly one record batch, to the end of the frame. After decoding, it aliases the input.
+	// Exactly one record batch. After decoding, it aliases the input.
 	Batch []byte
 }
 
@@ -154,7 +154,7 @@ func (m *ProduceRequest) Decode(b []byte) error {
 type ProduceResponse struct {
 	// Offset of the batch's first record. For a duplicate, it is the offset of the original.
 	BaseOffset int64
-	// The timestamp that the broker gave all records, in Unix milliseconds, if message.timestamp.type=append.
+	// With message.timestamp.type=append, the timestamp that the broker gave all records, in Unix milliseconds.
 	// Otherwise -1, and the records keep their own timestamps.
 	AppendTimeMs int64
 	// Offset of the oldest retained record.

@@ -17,13 +17,13 @@ const (
 	SettlementNack Settlement = 1
 	// Dead-letter the record, even if it has attempts left.
 	SettlementReject Settlement = 2
-	// Restart the lease.
+	// Renew the lease, restarting its timeout.
 	SettlementExtend Settlement = 3
 	// Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed
 	// for delay_ms.
 	SettlementRelease Settlement = 4
-	// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not dead are silently
-	// skipped.
+	// Remove a dead record, which is one that failed permanently in a topic without a dead-letter topic. No lease is
+	// needed. Records that are not dead are silently skipped.
 	SettlementDiscard Settlement = 5
 	// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting are silently
 	// skipped.
@@ -240,7 +240,7 @@ func (m *SettledRange) decode(r *reader) {
 
 // SettledResult is the result for one range.
 type SettledResult struct {
-	// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
+	// LEASE_LOST if any record in the range was not leased under the given attempt number. Otherwise code NONE.
 	Error Error
 	// Number of records for which the outcome took effect.
 	Settled uint32

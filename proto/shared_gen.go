@@ -4,8 +4,8 @@ package proto
 
 import "encoding/binary"
 
-// Error is a failure of a whole request, as the payload of an ERROR frame, or of one item in a response. The
-// error table lists the details that each code carries.
+// Error is a failure. It is either the payload of an ERROR frame, or the result of one item in a response. The
+// table of error codes lists the tagged fields that each code carries.
 type Error struct {
 	// The error code.
 	Code Code
@@ -196,7 +196,7 @@ func (m *LeaderHint) decode(r *reader) {
 
 // Truncation is the point where two logs diverge.
 type Truncation struct {
-	// The highest epoch in the log that does not exceed the client's last epoch.
+	// The highest leader epoch in the log that is at or below the request's last_epoch.
 	Epoch int32
 	// The offset after that epoch's last record. Records that the client read from this offset on no longer exist.
 	EndOffset int64
@@ -680,7 +680,7 @@ type RecurringSchedule struct {
 	TimeZone string
 	// The policy for missed runs: 0 latest, 1 all, 2 none.
 	CatchUp CatchUp
-	// The message that the next run delivers. The only reserved header that it may have is mq-priority.
+	// The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.
 	Message ScheduledMessage
 }
 

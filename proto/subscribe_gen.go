@@ -159,8 +159,8 @@ type SubscribePartition struct {
 	// The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which
 	// returns only records that it knows are committed. After any error from a follower, use the leader.
 	LeaderEpoch int32
-	// First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset
-	// or above the log end offset returns OFFSET_OUT_OF_RANGE.
+	// First offset to read. If it is at or above the high watermark, the broker waits for records. An offset below
+	// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
 	Offset int64
 	// Leader epoch of the last record read, or -1 if none.
 	LastEpoch int32

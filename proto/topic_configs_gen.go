@@ -12,10 +12,10 @@ const (
 	TopicConfigFlushBytes = "flush.bytes"
 	// Records older than this may be deleted. With unlimited, they never expire.
 	TopicConfigRetentionMs = "retention.ms"
-	// A partition's oldest segments are deleted while its records exceed this size, or while its total size,
-	// including group state, exceeds twice this size. May be unlimited.
+	// A partition's oldest segments are deleted while its records exceed this size, or while its records and group
+	// state together exceed twice this size. May be unlimited.
 	TopicConfigRetentionBytes = "retention.bytes"
-	// Whether retention.ms keeps or deletes records that a queue group has not settled.
+	// What happens to records that are older than retention.ms if a queue group has not settled them yet.
 	TopicConfigRetentionUnfinished = "retention.unfinished"
 	// The size at which a new segment is started.
 	TopicConfigSegmentBytes = "segment.bytes"
@@ -37,7 +37,8 @@ const (
 	TopicConfigMessageTimestampAheadMaxMs = "message.timestamp.ahead.max.ms"
 	// Whether the broker decompresses batches and validates their records before accepting them.
 	TopicConfigCompressionValidate = "compression.validate"
-	// What the broker does with a batch when memory is full: reject it, delay it, or throttle producers beforehand.
+	// What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows
+	// producers down before memory fills up.
 	TopicConfigProducerOverload = "producer.overload"
 	// Maximum records per partition between a queue group's oldest unsettled record and its newest leased one.
 	TopicConfigQueueWindowMax = "queue.window.max"
@@ -53,12 +54,13 @@ const (
 	TopicConfigQueueAttempts = "queue.attempts"
 	// Number of priority levels for queue groups.
 	TopicConfigQueuePriorities = "queue.priorities"
-	// The topic that receives records that a queue group failed to process. Empty means none.
+	// The topic to which queue groups send records that have failed permanently. Empty means none.
 	TopicConfigDeadLetterTopic = "dead.letter.topic"
-	// Records that were stored longer ago than this are not delivered. May be unlimited.
+	// Records expire this long after they are stored, and are then no longer delivered. May be unlimited.
 	TopicConfigMessageTtlMs = "message.ttl.ms"
 	// Whether a queue group drops or dead-letters an expired record.
 	TopicConfigQueueExpired = "queue.expired"
-	// How long a partition drops duplicates after storing a record with an ID. 0 turns deduplication off.
+	// After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns
+	// deduplication off.
 	TopicConfigDedupWindowMs = "dedup.window.ms"
 )

@@ -7,7 +7,7 @@ access:
   - {command: AUTH, open: true}
   - {command: PING, open: true}
   - {command: CREDIT, login: true}
-  - {command: METADATA, topic: see, doc: 'Topics that the caller lacks `see` on are omitted. With topics.auto-create, a missing topic is created if the caller has `manage` on it.'}
+  - {command: METADATA, topic: see, doc: 'Lists only the topics that the caller may `see`. With topics.auto-create, a missing topic is created if the caller has `manage` on it.'}
   - {command: CREATE_TOPIC, topic: manage, doc: 'If the request sets dead.letter.topic, it also needs `produce` on that topic.'}
   - {command: ALTER_TOPIC, topic: manage, doc: 'If the request sets dead.letter.topic, it also needs `produce` on that topic.'}
   - {command: DELETE_TOPIC, topic: manage}
@@ -18,21 +18,21 @@ access:
   - {command: INIT_PRODUCER, login: true, doc: 'The request names no topic, so the permission is checked on PRODUCE.'}
   - {command: PRODUCE, topic: produce}
   - {command: CANCEL_SCHEDULED, topic: produce, doc: 'Setting `all` also needs `manage`.'}
-  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Needs `consume` if messages_max is not 0.'}
+  - {command: DESCRIBE_SCHEDULED, topic: see, doc: 'Listing the messages themselves (messages_max above 0) needs `consume`.'}
   - {command: ALTER_SCHEDULE, topic: manage, doc: 'Setting a schedule also needs `produce`.'}
   - {command: FETCH, topic: consume}
   - {command: SUBSCRIBE, topic: consume}
-  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'A pattern needs `consume` on a prefix that covers it: the grant `orders.*` covers the pattern `orders\..*`.'}
+  - {command: JOIN_GROUP, group: join, topic: consume, doc: 'With a topic pattern, the caller needs `consume` on a prefix that covers every match. For example, the grant `orders.*` covers the pattern `orders\..*`.'}
   - {command: HEARTBEAT, group: join}
   - {command: LEAVE_GROUP, group: join}
   - {command: COMMIT_OFFSET, group: join, topic: consume, managers: true}
   - {command: FETCH_OFFSETS, group: see, topic: see, doc: 'With an owner_epoch, it needs the same permissions as COMMIT_OFFSET.'}
   - {command: LEASE, group: join, topic: consume}
   - {command: SETTLE, group: join, topic: consume, managers: true}
-  - {command: LIST_GROUPS, group: see, doc: 'Groups that the caller lacks `see` on are omitted.'}
-  - {command: DESCRIBE_GROUP, group: see, doc: 'Topics that the caller lacks `see` on are omitted.'}
+  - {command: LIST_GROUPS, group: see, doc: 'Lists only the groups that the caller may `see`.'}
+  - {command: DESCRIBE_GROUP, group: see, doc: 'Lists only the topics that the caller may `see`.'}
   - {command: DESCRIBE_QUEUE, group: see, topic: see}
-  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Groups that the caller lacks `see` on are omitted from the list.'}
+  - {command: DESCRIBE_QUEUE_CONFIG, group: see, doc: 'Lists only the groups that the caller may `see`.'}
   - {command: ALTER_QUEUE, group: manage}
   - {command: FENCE_GROUP, group: manage}
   - {command: DELETE_GROUP, group: manage}

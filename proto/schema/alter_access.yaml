@@ -6,8 +6,8 @@ errors: [INVALID_NAME, INVALID_REQUEST, STALE_EPOCH, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Changes users, passwords, roles, grants and quotas. The changes are applied atomically and in order, and are durable
   when the response arrives. A principal's name starts with its kind: user:NAME, cert:NAME, token:NAME, group:NAME (a
-  token's group) or role:NAME. A user or role must be created before other changes can refer to it. Principals of the
-  other kinds are created on first use.
+  group of users named in a token) or role:NAME. A user or role must be created before other changes can refer to it.
+  Principals of the other kinds are created on first use.
 enums:
   - name: access_op
     type: u8
@@ -23,8 +23,8 @@ enums:
       - {name: revoke, value: 7, doc: 'Removes the grant that matches exactly.'}
       - {name: assign, value: 8, doc: 'Assigns a role.'}
       - {name: unassign, value: 9, doc: 'Unassigns a role.'}
-      - {name: set_quota, value: 10, doc: 'Replaces the quota. The principal `default` has the default quota (feature level 5).'}
-      - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism, and revokes an older password that was kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.'}
+      - {name: set_quota, value: 10, doc: 'Replaces the quota. To set the default quota, use the principal name `default` (feature level 5).'}
+      - {name: set_verifier, value: 11, doc: 'Sets a user''s password for one SCRAM mechanism. If an old password is still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism` set. Needs feature level 5.'}
   - name: resource
     type: u8
     doc: The type of resource that a permission applies to.
@@ -50,7 +50,7 @@ request:
     - {name: changes, type: '[]access_change', doc: '1 to 1,000 changes.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed one of the principals since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed one of the principals since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
 response:
   doc: Confirms that all changes were applied.
   fields:
@@ -81,13 +81,13 @@ structs:
   - name: access_secret
     doc: The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never sent.
     fields:
-      - {name: salt, type: bytes, doc: '16 bytes. Empty if the password has only the verifiers in `verifiers`.'}
+      - {name: salt, type: bytes, doc: '16 bytes. Empty if all of the password''s verifiers are in `verifiers`.'}
       - {name: stored_key, type: bytes, doc: '32 bytes. Empty in responses.'}
       - {name: server_key, type: bytes, doc: '32 bytes. Empty in responses.'}
     tagged:
       - {tag: 0, name: created_ms, type: u64, doc: 'Creation time in Unix milliseconds. Set by the broker.'}
       - {tag: 1, name: expires_ms, type: u64, doc: 'When a replaced password expires. Set by the broker.'}
-      - {tag: 2, name: verifiers, type: '[]access_verifier', doc: 'Verifiers for another mechanism, salt length or iteration count. They are stored from feature level 5.'}
+      - {tag: 2, name: verifiers, type: '[]access_verifier', doc: 'Verifiers that use a different mechanism, salt length or iteration count. Storing them needs feature level 5.'}
   - name: access_verifier
     doc: The verifier of a password for one SCRAM mechanism.
     fields:
@@ -97,12 +97,12 @@ structs:
       - {name: stored_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
       - {name: server_key, type: bytes, doc: 'As long as the mechanism''s hash. Empty in responses.'}
   - name: access_quota
-    doc: The limits of a principal. 0 means that the default quota applies, or no limit if there is none.
+    doc: The limits of a principal. A field that is 0 takes its value from the default quota. If that is also 0, there is no limit. The default quota does not apply to principals with the `secure` permission.
     fields:
       - {name: produce_bytes, type: u64, doc: 'Batch bytes produced per second on each broker. At least 1,024.'}
       - {name: fetch_bytes, type: u64, doc: 'Batch bytes consumed per second on each broker. At least 1,024.'}
       - {name: connections, type: u32, doc: 'Concurrent connections to each broker.'}
     tagged:
-      - {tag: 0, name: topics, type: u32, doc: 'Topics in the cluster that the principal can manage. Needs feature level 5.'}
-      - {tag: 1, name: partitions, type: u32, doc: 'Partitions of those topics. Needs feature level 5.'}
-      - {tag: 2, name: groups, type: u32, doc: 'Groups in the cluster that the principal can join or manage. Needs feature level 5.'}
+      - {tag: 0, name: topics, type: u32, doc: 'Maximum number of topics that the principal can manage, across the cluster. Needs feature level 5.'}
+      - {tag: 1, name: partitions, type: u32, doc: 'Maximum total number of partitions in those topics. Needs feature level 5.'}
+      - {tag: 2, name: groups, type: u32, doc: 'Maximum number of groups that the principal can join or manage, across the cluster. Needs feature level 5.'}

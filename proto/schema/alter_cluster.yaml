@@ -20,8 +20,8 @@ enums:
       - {name: move_replicas, value: 5, doc: 'Move the given partition to the nodes listed in `replicas`.'}
       - {name: transfer_leader, value: 6, doc: 'Make node_id the leader of the given partition.'}
       - {name: set_factor, value: 7, doc: 'Set the replication factor of the given topic.'}
-      - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Builds that do not support it can no longer start.'}
-      - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The returned moves are the partitions that may lose records.'}
+      - {name: finalize_level, value: 8, doc: 'Finalize a feature level. Releases that do not support that level can no longer start.'}
+      - {name: abandon, value: 9, doc: 'Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority of a partition''s replicas. The response''s `moves` lists the partitions that may lose records.'}
 request:
   doc: Describes the operation. Fields that the action does not use are zero or empty.
   fields:
@@ -35,7 +35,7 @@ request:
     - {name: validate_only, type: bool, doc: 'Validate the request and list the moves without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the same node, topic or partition since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the same node, topic or partition since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
 response:
   doc: Lists the resulting moves.
   fields:

@@ -4,10 +4,10 @@ version: 1
 answered: true
 errors: [INVALID_NAME, INVALID_CONFIG, INVALID_REQUEST, GROUP_FULL, STALE_EPOCH, TIMED_OUT, STORAGE_FULL, STORAGE_ERROR]
 doc: |-
-  Changes the settings of a queue group: its limits, its circuit breaker, whether it orders records by key, and whether
-  it is paused. DESCRIBE_QUEUE_CONFIG lists the names of the settings. The changes are atomic and apply to every
-  delivery that starts after the response. Settings belong to the group name, so they can be set before the group has
-  members and they survive its deletion. The broker enforces them without help from clients. Requires feature level 3.
+  Changes the settings of a queue group. They control its limits, circuit breaker, ordering by key and pausing.
+  DESCRIBE_QUEUE_CONFIG lists the names of the settings. The changes are atomic and apply to every delivery that starts
+  after the response. Settings belong to the group name, so they can be set before the group has members and they
+  survive its deletion. The broker enforces them without help from clients. Requires feature level 3.
 request:
   doc: Names the group and the changes.
   fields:
@@ -17,7 +17,7 @@ request:
     - {name: validate_only, type: bool, doc: 'Validate the request without changing anything.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the group''s settings since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the group''s settings since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
 response:
   doc: Confirms that the change is durable.
   fields: []

@@ -7,9 +7,9 @@ doc: |-
   Changes a topic's settings or adds partitions. The changes are atomic. Adding partitions maps keys to different
   partitions, but existing records are not moved.
 
-  Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. For this
-  reason, the request fails with INVALID_PARTITION_COUNT if the topic overrides `dedup.window.ms` with a value above 0.
-  To add partitions anyway, set or unset `dedup.window.ms` in the same request.
+  Adding partitions also maps deduplication IDs to different partitions, so duplicates could get through. If the topic
+  has its own `dedup.window.ms` above 0, adding partitions therefore fails with INVALID_PARTITION_COUNT. To add
+  partitions anyway, set or unset `dedup.window.ms` in the same request.
 request:
   doc: Names the topic and the changes.
   fields:
@@ -21,7 +21,7 @@ request:
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
     - {tag: 0, name: partitions, type: u32, doc: 'The new, higher partition count. Absent or 0 keeps the current count. A lower count returns INVALID_PARTITION_COUNT.'}
-    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
 response:
   doc: Describes the topic after the change.
   fields:

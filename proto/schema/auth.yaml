@@ -6,9 +6,9 @@ errors: [INVALID_REQUEST]
 examples: The SCRAM frames are the exchange in RFC 7677, section 3, with user name "user" and password "pencil".
 doc: |-
   Authenticates the connection. If the [HELLO](hello.md) response lists authentication mechanisms, a client that has
-  credentials sends AUTH next. If the list is empty, the client continues without authentication. The client chooses the
-  mechanism from its own configuration, never from that list. It sends one AUTH at a time until a response has `done`
-  set. AUTH does not count against the [request window](flow-control.md).
+  credentials sends AUTH next. If the list is empty, the client continues without authentication. The client's
+  configuration determines the mechanism, and the broker's list never does. The client sends one AUTH at a time until a
+  response has `done` set. AUTH does not count against the [request window](flow-control.md).
 
   **TLS.** An `mqs://` address means TLS 1.2 or 1.3 from the first byte, for every broker in the cluster, with no
   fallback. A plaintext client on a TLS port gets one plaintext ERROR frame that explains the problem. A TLS client that
@@ -24,9 +24,9 @@ doc: |-
   4616) and **OAUTHBEARER** (RFC 7628) exist for Kafka clients.
 
   **Before authentication**, the broker accepts only HELLO, AUTH and PING, in frames of at most 16 KiB. Other commands
-  return UNAUTHENTICATED. Every failed attempt returns the same UNAUTHENTICATED error after 200 ms. A client reports it
-  and does not retry immediately. The broker closes the connection after three failures, or if the client has not
-  authenticated within `network.handshake-timeout`.
+  return UNAUTHENTICATED. Every failed attempt to authenticate returns the same UNAUTHENTICATED error after 200 ms. The
+  client reports the error and does not retry immediately. The broker closes the connection after three failures, or if
+  the client has not authenticated within `network.handshake-timeout`.
 
   **Authentication ends** when the token or certificate expires, the password or user is removed, or a consuming
   connection loses a read permission. The broker closes the connection with LOGIN_ENDED, and the client reconnects with

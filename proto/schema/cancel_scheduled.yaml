@@ -14,7 +14,7 @@ request:
     - {name: matches, type: '[]scheduled_match', doc: 'The keys and IDs to cancel.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty, and feature level 5.'}
+    - {tag: 0, name: all, type: bool, doc: 'Cancel every scheduled message. Recurring schedules are not affected. `matches` must be empty. Needs feature level 5.'}
 response:
   doc: Confirms that the cancellation is durable.
   fields: []

@@ -8,9 +8,9 @@ doc: |-
   as the topic's records. A committed offset never moves backward: an older commit, such as a late retry, succeeds and
   has no effect. To lower the offset, set `seek` and use an epoch from FENCE_GROUP.
 
-  Only the partition's owner can commit. To become the owner, a member sends FETCH_OFFSETS with the owner epoch from its
-  assignment, and that request must succeed. After a group is deleted, its commits are rejected as if they came from a
-  former owner.
+  Only the group member that owns a partition can commit its offset. A member takes ownership by sending FETCH_OFFSETS
+  with the owner epoch from its assignment, and owns the partition once that request succeeds. After a group is deleted,
+  commits from its former members are rejected like those of any previous owner.
 request:
   doc: Lists the offsets to commit.
   fields:

@@ -4,9 +4,9 @@ version: 1
 answered: false
 errors: [UNKNOWN_SUBSCRIPTION, INVALID_REQUEST]
 doc: |-
-  Controls flow in both directions and has no response. A client sends it to let a subscription push more record bytes.
-  The broker sends it to change the request window that HELLO granted. In the broker's frame, the top bit of the request
-  ID is set and the response bit is clear.
+  Controls flow in both directions. A client sends CREDIT to let the broker push more record bytes to a subscription.
+  The broker sends CREDIT to change the request window that HELLO granted. Neither frame gets a response. In the
+  broker's frame, the top bit of the request ID is set and the response bit is clear.
 request:
   doc: Adds credit to a subscription. Any request ID can be used. A failure returns an ERROR with that ID.
   fields:

@@ -13,7 +13,7 @@ request:
     - {name: topic_id, type: topic_id, doc: 'The topic ID, or zeros if the name is given. Give exactly one of the two.'}
     - {name: timeout_ms, type: u32, doc: 'Timeout in milliseconds. 0 uses the broker''s default.'}
   tagged:
-    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. From feature level 5, a cluster returns STALE_EPOCH if another request has changed the topic since then, so a delayed request cannot undo a later one. Absent or 0 skips the check.'}
+    - {tag: 7, name: metadata_epoch, type: u64, doc: 'The newest metadata epoch that the client has seen. If another request has changed the topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in errors.md.'}
 response:
   doc: Identifies the deleted topic.
   fields:

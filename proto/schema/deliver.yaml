@@ -4,10 +4,10 @@ version: 1
 answered: false
 errors: [UNKNOWN_TOPIC, NOT_LEADER, LOG_TRUNCATED, OFFSET_OUT_OF_RANGE, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
-  Pushes records to a subscription. The frame has the response bit and the request ID of the SUBSCRIBE that created the
-  subscription, and may arrive before that request's response. If a push reports an error, it has no records and costs
-  no credit, and the broker removes the partition from the subscription. The client then adds the partition again, on
-  another broker or at another offset if necessary.
+  Pushes records to a subscription. The frame has the response bit set, and carries the request ID of the SUBSCRIBE that
+  created the subscription. It may arrive before the response to that SUBSCRIBE. If a push reports an error, it has no
+  records and costs no credit, and the broker removes the partition from the subscription. The client then adds the
+  partition again, on another broker or at another offset if necessary.
 push:
   answer: true
   doc: Carries records of one partition.

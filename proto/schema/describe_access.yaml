@@ -5,7 +5,7 @@ answered: true
 errors: []
 doc: |-
   Identifies the caller and lists principals with their grants. Results are paginated and sorted by name. A caller
-  without the `secure` permission gets only itself, its groups and its roles.
+  without the `secure` permission sees only its own principal, groups and roles.
 request:
   doc: Selects a page.
   fields:

@@ -14,7 +14,7 @@ enums:
       - {name: active, value: 0, doc: 'The node hosts and leads partitions.'}
       - {name: draining, value: 1, doc: 'The node gets no new replicas and moves its replicas to other nodes where possible.'}
       - {name: decommissioning, value: 2, doc: 'The node is draining and will be removed when it is empty.'}
-      - {name: replacing, value: 3, doc: 'The node''s data directory is lost, but partitions still list it as a replica.'}
+      - {name: replacing, value: 3, doc: 'The node''s data directory is lost, but partitions still list the node as a replica.'}
       - {name: vacant, value: 4, doc: 'The node ID is free. The next node that starts with this ID and an empty data directory takes it over.'}
 request:
   doc: Selects the level of detail.

@@ -9,7 +9,7 @@ request:
   doc: Selects the group and partitions.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has leased from. Requires `items` to be empty.'}
+    - {name: all, type: bool, doc: 'Select every partition on this leader that the group has leased records from. Requires `items` to be empty.'}
     - {name: items, type: '[]topic_partition', doc: 'The partitions to describe.'}
   tagged:
     - {tag: 0, name: retrying_max, type: u32, doc: 'Maximum number of records to list in each partition''s `retrying`, capped at 100.'}
@@ -25,7 +25,7 @@ structs:
       - {name: topic_id, type: topic_id, doc: 'The topic ID.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
       - {name: error, type: error, doc: 'The error, or code NONE on success.'}
-      - {name: low_offset, type: i64, doc: 'All records below this offset are settled. It does not advance past a dead record, although the group keeps processing later records.'}
+      - {name: low_offset, type: i64, doc: 'All records below this offset are settled. This offset stops at a dead record, even though the group keeps processing later records.'}
       - {name: high_offset, type: i64, doc: 'No record at or above this offset has been leased yet.'}
       - {name: high_watermark, type: i64, doc: 'The offset after the last record that consumers can read.'}
       - {name: available, type: u64, doc: 'Records that can be leased now.'}
@@ -35,12 +35,12 @@ structs:
       - {name: dead, type: u64, doc: 'Records that failed permanently (out of attempts, or rejected) while the topic had no dead-letter topic.'}
       - {name: window_records, type: u64, doc: 'Number of records in the window, which runs from the oldest unsettled record to high_offset. Dead records do not hold the window back.'}
       - {name: window_records_max, type: u64, doc: 'The limit on window_records. At the limit, no new record is leased until the oldest is settled.'}
-      - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that are not dead.'}
+      - {name: blockers, type: '[]queue_blocker', doc: 'Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for records that are not dead.'}
     tagged:
-      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first, as many as fit in the response.'}
+      - {tag: 0, name: dead_places, type: '[]queue_place', doc: 'Ranges of dead records that the group has moved past, oldest first. The list is limited by the size of the response.'}
       - {tag: 1, name: hold, type: queue_hold, doc: 'The reason that deliveries from this partition are held back.'}
       - {tag: 2, name: key_waiting, type: u64, doc: 'Records in the window that are waiting for an earlier record with the same key, or for the key''s rate limit.'}
-      - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or a snooze, in offset order, as many as were requested and fit in the response.'}
+      - {tag: 3, name: retrying, type: '[]queue_blocker', doc: 'Records that are waiting for a retry delay or snooze to end, in offset order. The list is limited by retrying_max and by the size of the response.'}
   - name: queue_place
     doc: A range of consecutive dead records. They do not block the queue and can still be read from their topic.
     fields:
@@ -76,4 +76,4 @@ enums:
       - {name: breaker, value: 2, doc: 'The circuit breaker is open because too many deliveries failed.'}
       - {name: concurrency, value: 3, doc: 'The group has max.in.flight records leased.'}
       - {name: rate, value: 4, doc: 'The group has reached max.rate.'}
-      - {name: coordinator, value: 5, doc: 'The coordinator, which enforces the group''s limits, is new or not responding.'}
+      - {name: coordinator, value: 5, doc: 'The group''s coordinator, which enforces its limits, has just changed or is not responding.'}

@@ -9,7 +9,7 @@ doc: |-
 request:
   doc: Names the group.
   fields:
-    - {name: group, type: string, doc: 'The group name. Empty returns the defaults and the names of the groups that override them.'}
+    - {name: group, type: string, doc: 'The group name. If it is empty, the response contains the defaults and lists the groups with custom settings.'}
 response:
   doc: Lists the settings.
   fields:

@@ -5,8 +5,8 @@ answered: true
 errors: [OVERLOADED]
 doc: |-
   Lists the replicas of every partition, including those of internal topics. The broker reports follower lag for the
-  partitions that it leads. For a complete view, ask every broker. For each partition, use the entry that has `served`
-  set, which comes from the leader. Pages contain whole topics, sorted by name.
+  partitions that it leads. For a complete view, ask every broker. For each partition, use the leader's entry, which is
+  the one with `served` set. Pages contain whole topics, sorted by name.
 request:
   doc: Selects a page.
   fields:

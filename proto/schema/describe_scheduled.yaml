@@ -7,9 +7,9 @@ doc: |-
   Lists a topic's scheduled messages and recurring schedules. Messages are paginated in delivery order.
 
   Messages and schedules are stored in the topic's *schedule topic*, whose name is `__pulsemq.scheduled.` followed by
-  the topic name. It has one partition and the same permissions as the topic. The schedule topic is created when a
-  caller with the `produce` permission requests it by name in METADATA. To check whether the schedule topic exists
-  without creating it, use DESCRIBE_TOPIC.
+  the topic name. The schedule topic has one partition and shares the topic's permissions. It is created when a caller
+  with the `produce` permission requests it by name in METADATA. To check whether the schedule topic exists without
+  creating it, use DESCRIBE_TOPIC.
 
   To schedule a message, PRODUCE it to the schedule topic with the header `mq-deliver-at` or `mq-delay`, and set the
   batch's [attributes bit](behaviour.md#attributes-of-messages). The header `mq-deliver-partition` selects the target
@@ -18,7 +18,7 @@ request:
   doc: Selects a page.
   fields:
     - {name: topic_id, type: topic_id, doc: 'The ID of the schedule topic, from METADATA.'}
-    - {name: messages_max, type: u32, doc: 'Maximum number of messages to list, capped at 1,000. With 0, the response has no keys, values or headers, even for schedules.'}
+    - {name: messages_max, type: u32, doc: 'Maximum number of messages to list, capped at 1,000. With 0, no messages are listed, and recurring schedules are listed without their keys, values and headers.'}
     - {name: cursor, type: bytes, doc: 'The cursor from the previous page, or empty for the first page.'}
 response:
   doc: One page of results.
@@ -35,12 +35,12 @@ response:
     - {tag: 1, name: nulls, type: scheduled_nulls, doc: 'Distinguishes null from empty in `messages`. Absent if all of its lists are empty.'}
 structs:
   - name: scheduled_transit
-    doc: The due times of the messages that are being moved to their topic. To wait for these messages, note to_ms and keep requesting the first page. They have all arrived when from_ms and next_due_ms are each either unset or later than the noted time.
+    doc: The due times of the messages that are being moved to their topic. To wait until they have all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is set and is at or before the saved time.
     fields:
       - {name: from_ms, type: i64, doc: 'When the earliest message was due, in Unix milliseconds.'}
       - {name: to_ms, type: i64, doc: 'The end of the range, in Unix milliseconds.'}
   - name: scheduled_nulls
-    doc: Identifies the null and empty fields in `messages`, which encodes both with length 0. By default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as zero-based indexes in ascending order.
+    doc: Distinguishes null from empty fields, because `messages` encodes both with length 0. By default, a zero-length key is null and a zero-length value is empty. These lists give the exceptions, as zero-based indexes in ascending order.
     fields:
       - {name: empty_keys, type: '[]u32', doc: 'Indexes of the messages whose key is empty rather than null.'}
       - {name: null_values, type: '[]u32', doc: 'Indexes of the messages whose value is null.'}

@@ -43,7 +43,7 @@ structs:
   - name: partition_storage
     doc: The integrity of a partition's stored records, as known to its leader.
     fields:
-      - {name: verified_ms, type: i64, doc: 'A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed for writing) at that time has been verified since.'}
+      - {name: verified_ms, type: i64, doc: 'All segments that were sealed (closed for writing) at this time have since been verified. In Unix milliseconds, or -1 if unknown.'}
       - {name: verifying, type: bool, doc: 'True while a verification requested by VERIFY_TOPIC is pending or running.'}
       - {name: sealed_bytes, type: u64, doc: 'Bytes that a verification reads.'}
       - {name: damages_total, type: u32, doc: 'Number of known corrupt ranges. It can exceed the number listed.'}

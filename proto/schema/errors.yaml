@@ -1,7 +1,7 @@
 # Numbers are never used again. Families leave room: 1 connection and request, 30 topics, 50 partitions,
 # 70 batches and producers, 90 storage, 110 groups.
 errors:
-  - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used only inside items, never in an ERROR frame.'}
+  - {name: NONE, number: 0, retriable: false, text: 'no error', doc: 'Used only in the list items of a response, never in an ERROR frame.'}
   - {name: INTERNAL, number: 1, retriable: false, text: 'internal broker error', doc: 'This is a bug in the broker. Its log has the details.'}
   - {name: UNKNOWN_COMMAND, number: 2, retriable: false, text: 'the broker does not support this command', doc: 'The connection stays open.'}
   - {name: UNSUPPORTED_VERSION, number: 3, retriable: false, text: 'the broker does not support this version of the command', details: [versions], doc: 'The connection stays open.'}
@@ -46,10 +46,10 @@ errors:
   - {name: STORAGE_FULL, number: 90, retriable: true, text: 'the disk is full', doc: 'Nothing was stored. Reads, trims and deletes still work.'}
   - {name: STORAGE_ERROR, number: 91, retriable: true, text: 'the disk failed', doc: 'Nothing was acknowledged.'}
   - {name: UNKNOWN_GROUP, number: 110, retriable: false, text: 'the group does not exist', doc: 'It was never created, was deleted, or had no members or commits for offsets.retention.'}
-  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that the broker can tell its new requests from delayed old ones.'}
-  - {name: STALE_EPOCH, number: 112, retriable: false, text: 'another consumer has taken over', details: [limit], doc: 'The partition has a newer owner, or another process joined with the same instance ID. For an admin command, another command came after its metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.'}
+  - {name: UNKNOWN_MEMBER, number: 111, retriable: false, text: 'the group has no such member', doc: 'The member missed its session timeout, did not give up partitions in time, or was removed by an operator. It no longer owns its partitions. To rejoin, it must use a new member ID, so that the broker can distinguish its new requests from delayed ones.'}
+  - {name: STALE_EPOCH, number: 112, retriable: false, text: 'another consumer has taken over', details: [limit], doc: 'The partition has a newer owner, or another process joined with the same instance ID. For an admin request, the object has changed since the request''s metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.'}
   - {name: GROUP_NOT_EMPTY, number: 113, retriable: false, text: 'the group has members', doc: 'Nothing was changed. Stop the members first.'}
   - {name: GROUP_KIND_MISMATCH, number: 114, retriable: false, text: 'the group is of a different kind', doc: 'A group is either a consumer group or a queue group for as long as it exists.'}
-  - {name: GROUP_FULL, number: 115, retriable: false, text: 'a limit on groups or members has been reached', details: [limit], doc: 'The text says which: members per group, groups per coordinator, or groups with commits in a partition. The limit is the maximum number.'}
+  - {name: GROUP_FULL, number: 115, retriable: false, text: 'a limit on groups or members has been reached', details: [limit], doc: 'The limit is the maximum number of members per group, groups per coordinator, or groups with commits in a partition. The text says which.'}
   - {name: INVALID_TIMEOUT, number: 116, retriable: false, text: 'a timeout is missing or out of range', details: [limit], doc: 'The text names the timeout and its range in milliseconds. The limit is the closest allowed value.'}
   - {name: LEASE_LOST, number: 117, retriable: false, text: 'the lease for this attempt has ended', doc: 'The lease expired or the records were already settled. The late outcome has no effect.'}

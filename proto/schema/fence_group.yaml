@@ -5,9 +5,10 @@ answered: true
 errors: [INVALID_NAME, GROUP_NOT_EMPTY, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Returns a new epoch for resetting a group's offsets with COMMIT_OFFSET. The epoch is higher than any epoch that the
-  group's members have had. The group must have no members unless `force` is set, which removes them. Removed members
-  can rejoin, but commits with their old epochs are rejected in every partition where the new epoch has been used. The
-  group is created if it does not exist.
+  group's members have had. The group is created if it does not exist.
+
+  The group must be empty, unless you set `force` to remove its members. Removed members can rejoin. Once the new epoch
+  has been used in a partition, that partition rejects commits with their old epochs.
 request:
   doc: Names the group.
   fields:

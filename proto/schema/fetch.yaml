@@ -14,8 +14,8 @@ request:
     - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
     - {name: partition, type: u32, doc: 'The partition number.'}
     - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which returns only records that it knows are committed. After any error from a follower, use the leader.'}
-    - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
-    - {name: last_epoch, type: i32, doc: 'Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED if the log has since diverged.'}
+    - {name: offset, type: i64, doc: 'First offset to read. If it is at or above the high watermark, the broker waits for records. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
+    - {name: last_epoch, type: i32, doc: 'Leader epoch from the header of the last batch read, or -1 if none. The broker returns LOG_TRUNCATED if the log has since diverged from what the client read.'}
     - {name: min_bytes, type: u32, doc: 'Respond as soon as this many record bytes are available. 0 responds immediately.'}
     - {name: max_wait_ms, type: u32, doc: 'Respond after this many milliseconds, even with no records.'}
     - {name: max_bytes, type: u32, doc: 'Maximum record bytes across all frames of the response. 0 uses the broker''s limit.'}

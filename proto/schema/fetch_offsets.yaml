@@ -11,7 +11,7 @@ request:
   doc: Selects the group and partitions.
   fields:
     - {name: group, type: string, doc: 'The group name.'}
-    - {name: all, type: bool, doc: 'Select every partition that this broker leads and the group has committed to or owned. Requires `items` to be empty.'}
+    - {name: all, type: bool, doc: 'Select every partition on this leader in which the group has committed an offset or taken ownership. Requires `items` to be empty.'}
     - {name: items, type: '[]fetch_offsets_item', doc: 'One item per partition.'}
 response:
   doc: Reports the committed offsets.

@@ -16,7 +16,7 @@ request:
   fields:
     - {name: group, type: string, doc: 'The group name.'}
     - {name: member_id, type: string, doc: 'As in JOIN_GROUP.'}
-    - {name: instance_id, type: string, doc: 'As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.'}
+    - {name: instance_id, type: string, doc: 'As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has joined with this instance ID.'}
     - {name: member_epoch, type: i64, doc: 'From JOIN_GROUP. An older epoch returns STALE_EPOCH.'}
     - {name: applied, type: i64, doc: 'Version of the last applied assignment, or -1 if none.'}
     - {name: wait_ms, type: u32, doc: 'Milliseconds to wait for a new assignment, capped at a third of the session timeout.'}

@@ -4,10 +4,10 @@ version: 1
 answered: true
 doc: |-
   Opens a connection. HELLO must be the client's first frame: any other first command returns HANDSHAKE_REQUIRED. The
-  layouts of the request and response never change, except that tagged fields may be added. The broker responds
-  regardless of the version in the frame header, even if it has no command versions in common with the client. The
-  client compares the supported versions with its own and decides whether to continue. A repeated HELLO gets a response
-  and has no other effect.
+  layouts of the request and response never change, except that tagged fields may be added. The broker ignores the
+  version in the frame header, and responds even if it has no command versions in common with the client. The client
+  compares the broker's versions with its own and decides whether to continue. A repeated HELLO gets a response and has
+  no other effect.
 request:
   doc: Introduces the client.
   fields:

@@ -5,8 +5,8 @@ answered: true
 errors: [STORAGE_FULL, STORAGE_ERROR]
 doc: |-
   Allocates a producer ID for idempotent producing. The ID is unique for the lifetime of the cluster. The producer
-  writes the ID, the epoch and a per-partition sequence into each batch, and the broker stores each sequence once.
-  Sequences start at 0, increase by 1 per record and wrap from 2^31-1 to 0.
+  writes the ID, the epoch and a per-partition sequence into each batch, so that the broker can drop batches that it has
+  already stored. Sequences start at 0, increase by 1 per record and wrap from 2^31-1 to 0.
 request:
   doc: Requests a producer ID.
   fields: []

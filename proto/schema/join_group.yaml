@@ -6,9 +6,9 @@ examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC 
 errors: [INVALID_NAME, INVALID_REQUEST, INVALID_TIMEOUT, GROUP_KIND_MISMATCH, GROUP_FULL, NOT_LEADER, PARTITION_UNAVAILABLE, TIMED_OUT, STORAGE_ERROR]
 doc: |-
   Joins a consumer group or queue group. Send it to the group's coordinator. To find the coordinator, request METADATA
-  for the topic `__groups` by name, and apply the [partitioner](partitioner.md) to the group name. The leader of that
-  partition is the coordinator. `__groups` is created with the first group, and until then any broker accepts the
-  command.
+  for the topic `__groups` by name. Use the group name as a key to [select a partition](partitioner.md) of that topic.
+  That partition's leader is the coordinator. `__groups` does not exist until the first group is created, and until then
+  any broker accepts JOIN_GROUP.
 
   To change its topics, a member sends the command again with the same member ID. An identical request has no effect. A
   member that joins with another member's instance ID replaces that member and inherits its partitions.

@@ -6,28 +6,32 @@ errors: [UNKNOWN_SUBSCRIPTION, TOO_MANY_SUBSCRIPTIONS, INVALID_NAME, INVALID_REQ
 doc: |-
   Subscribes a queue group member to records, which the broker pushes as LEASED frames. Each record is leased to the
   member until it is settled or the lease expires. The request ID of the first LEASE identifies the subscription in
-  LEASED frames and later LEASE requests. Credit is counted in records and shared by the whole subscription. The broker
-  never exceeds the credit. Credit is not restored when a record is settled or its lease is lost, so the member must
-  grant more.
+  LEASED frames and later LEASE requests.
+
+  The member grants credit, which is the number of records that the broker may push. All partitions of the subscription
+  share the credit, and the broker never exceeds it. Credit is not restored when a record is settled or its lease is
+  lost, so the member must grant more.
 
   A group's first LEASE for a partition sets the offset where the group starts. Start offsets in later requests are
-  ignored. LEASED frames for a partition may arrive before the response to the request that adds the partition. A few
-  may still arrive after the response to the request that removes it. When the connection closes, its leased records
-  return to the queue, and each delivery counts as an attempt.
+  ignored.
+
+  When you add a partition, its LEASED frames may arrive before the response. When you remove a partition, a few frames
+  may still arrive after the response. When the connection closes, its leased records return to the queue, and each
+  delivery counts as an attempt.
 request:
   doc: Creates or changes a subscription.
   fields:
     - {name: subscription, type: u64, doc: '0 creates a subscription. Otherwise, the request ID of the LEASE that created the subscription.'}
-    - {name: group, type: string, doc: 'The group name. Empty unless subscription is 0.'}
-    - {name: member_id, type: string, doc: 'As in JOIN_GROUP. Empty unless subscription is 0.'}
+    - {name: group, type: string, doc: 'The group name when creating a subscription. Otherwise empty.'}
+    - {name: member_id, type: string, doc: 'The member ID from JOIN_GROUP when creating a subscription. Otherwise empty.'}
     - {name: add, type: '[]lease_partition', doc: 'Partitions to add. A partition that is already subscribed returns INVALID_REQUEST.'}
     - {name: remove, type: '[]topic_partition', doc: 'Partitions to remove. Their leases remain valid until they are settled or expire.'}
     - {name: credit_records, type: u32, doc: 'Records to add to the credit.'}
     - {name: ack_timeout_ms, type: u32, doc: 'Lease duration for the added partitions. 0 uses the topic''s setting. A value outside the broker''s range returns INVALID_TIMEOUT.'}
     - {name: close, type: bool, doc: 'Close the subscription. Its leased records return to the queue, and each delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be empty.'}
   tagged:
-    - {tag: 0, name: workers, type: u32, doc: 'The member''s concurrency for the added partitions, or 0 if unspecified. It limits how many records on their final attempt the member gets at once from each partition, regardless of credit. Those records are thus never prefetched, so a crash cannot dead-letter them unprocessed.'}
-    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, unless a record that the application has started is still unsettled. A 0.2 broker ignores it.'}
+    - {tag: 0, name: workers, type: u32, doc: 'How many records the member can process at once, or 0 if unspecified. Applies to the added partitions. Regardless of credit, each partition leases the member at most this many records that are on their final attempt. Such records therefore never wait in a prefetch buffer, where a crash would dead-letter them unprocessed.'}
+    - {tag: 1, name: release, type: bool, doc: 'With `close`, release the records that are still leased, including those in transit, so that their attempts do not count. Set it in a graceful shutdown, but only if the application has settled every record that it started to process. A 0.2 broker ignores it.'}
 response:
   doc: Lists the partitions that could not be added. All others were added.
   fields:

@@ -4,9 +4,9 @@ version: 1
 answered: false
 errors: [UNKNOWN_GROUP, UNKNOWN_TOPIC, STALE_EPOCH, NOT_LEADER, PARTITION_UNAVAILABLE, CORRUPT_RECORD, STORAGE_ERROR]
 doc: |-
-  Pushes leased records to a LEASE subscription. The frame has the response bit and the request ID of the LEASE that
-  created the subscription. Batches are encoded as in FETCH. From a large batch, the broker may send only the leased
-  records, which leaves gaps in the batch's offsets.
+  Pushes leased records to a LEASE subscription. The frame has the response bit set, and carries the request ID of the
+  LEASE that created the subscription. Batches are encoded as in FETCH. If a batch is large, the broker may strip out
+  the records that are not part of this lease, which leaves gaps in the offsets.
 
   The member must skip records that are not listed in `leases`, because they are settled or leased to other members. If
   a record is listed but missing from the batches, compaction has removed it, and the member must ack it. If a push

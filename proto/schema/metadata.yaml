@@ -5,9 +5,9 @@ answered: true
 errors: [UNKNOWN_TOPIC, INVALID_REQUEST]
 examples: The name zażółć shows how non-ASCII text is encoded. CREATE_TOPIC would reject it.
 doc: |-
-  Returns topics, partition leaders and broker addresses. The addresses belong to the listener that received the
-  request. Large responses are paginated: repeat the request with the returned cursor until the cursor is empty. A page
-  never splits a topic. A request for all topics returns them sorted by name. Otherwise, they come in request order.
+  Returns topics, partition leaders and broker addresses. The addresses are those advertised for the listener that
+  received the request. Large responses are paginated: repeat the request with the returned cursor until the cursor is
+  empty. A page never splits a topic. Topics are returned in request order, or sorted by name if all were requested.
   Internal topics such as __groups appear only when requested by name.
 enums:
   - name: topic_selection
@@ -53,5 +53,5 @@ structs:
     doc: The leader and replicas of a partition.
     fields:
       - {name: leader, type: u32, doc: 'The leader''s node ID, or 0 if there is no leader.'}
-      - {name: leader_epoch, type: i32, doc: 'The leader epoch, which increases with each new leader. A standalone broker reports -1. In that case, send -1 or an epoch from one of the leader''s responses.'}
+      - {name: leader_epoch, type: i32, doc: 'The leader epoch, which increases with each new leader. A standalone broker reports -1. In requests to such a broker, send either -1 or a leader epoch that it returned in another response.'}
       - {name: replicas, type: '[]u32', doc: 'Node IDs of the replicas, in ascending order.'}

@@ -7,10 +7,10 @@ doc: |-
   Appends one record batch to one partition. The fixed fields come first so that the broker can route the request before
   the batch has arrived. With acks 0, success has no response, but a failure still returns an ERROR.
 
-  Requests for one partition on one connection take effect in the order they were sent. If one is rejected, an
-  idempotent producer's later batches are also rejected, with OUT_OF_ORDER_SEQUENCE. Without a producer ID, the later
-  batches are stored, so the retried batch ends up after them. To keep the order in that case, allow only one request in
-  flight per partition.
+  Requests for one partition on one connection take effect in the order they were sent. If an idempotent producer's
+  batch is rejected, its later batches are also rejected, with OUT_OF_ORDER_SEQUENCE, which preserves the order. Without
+  a producer ID, the later batches are stored, so a retried batch ends up after them. A producer that has no ID and
+  needs ordering must keep only one request in flight per partition.
 enums:
   - name: acks
     type: u8
@@ -33,12 +33,12 @@ request:
     - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. An epoch below the broker''s returns FENCED_LEADER_EPOCH, and one above it returns UNKNOWN_LEADER_EPOCH.'}
     - {name: acks, type: acks, doc: '0 none, 1 durable. Other values return INVALID_REQUEST.'}
     - {name: timeout_ms, type: u32, doc: 'Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored after TIMED_OUT.'}
-  bulk: {name: batch, doc: 'Exactly one record batch, to the end of the frame.'}
+  bulk: {name: batch, doc: 'Exactly one record batch.'}
 response:
   doc: Reports where the batch was stored.
   fields:
     - {name: base_offset, type: i64, doc: 'Offset of the batch''s first record. For a duplicate, it is the offset of the original.'}
-    - {name: append_time_ms, type: i64, doc: 'The timestamp that the broker gave all records, in Unix milliseconds, if message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.'}
+    - {name: append_time_ms, type: i64, doc: 'With message.timestamp.type=append, the timestamp that the broker gave all records, in Unix milliseconds. Otherwise -1, and the records keep their own timestamps.'}
     - {name: log_start_offset, type: i64, doc: 'Offset of the oldest retained record.'}
     - {name: durability, type: durability, doc: 'The level that the batch has reached: 0 none, 1 batch, 2 sync.'}
     - {name: duplicate, type: bool, doc: 'True if the batch was already stored and was not stored again.'}

@@ -10,12 +10,12 @@ doc: |-
   leased them.
 
   A lease can be lost through a disconnect, a timeout or a broker restart. The member can still settle the record until
-  the broker leases it again. During that time, `extend` restores the lease if the member has a LEASE subscription to
-  the partition. After reconnecting, a member therefore subscribes with a credit of 0, extends the leases of the records
-  that it is processing, and then grants credit.
+  the broker leases it again. Until then, `extend` also restores the lease, provided that the member has a LEASE
+  subscription to the partition. To keep the records that it is processing after a reconnect, a member subscribes with a
+  credit of 0, extends their leases, and only then grants credit.
 
-  An operator can also send `reject` with an empty member ID and attempt 0. The broker then dead-letters the records
-  that are snoozed or waiting for their retry delay to end, and silently skips all others.
+  An operator can also send `reject` with an empty member ID and attempt 0. This dead-letters the records in the range
+  that are waiting for a snooze or retry delay to end. The broker silently skips the other records.
 enums:
   - name: settlement
     type: u8
@@ -24,9 +24,9 @@ enums:
       - {name: ack, value: 0, doc: 'The record was processed.'}
       - {name: nack, value: 1, doc: 'Retry the record after a delay, or dead-letter it if it has no attempts left.'}
       - {name: reject, value: 2, doc: 'Dead-letter the record, even if it has attempts left.'}
-      - {name: extend, value: 3, doc: 'Restart the lease.'}
+      - {name: extend, value: 3, doc: 'Renew the lease, restarting its timeout.'}
       - {name: release, value: 4, doc: 'Return an unprocessed record. The attempt does not count. The record is available immediately, or is snoozed for delay_ms.'}
-      - {name: discard, value: 5, doc: 'Remove a dead record that was not dead-lettered. No lease is needed. Records that are not dead are silently skipped.'}
+      - {name: discard, value: 5, doc: 'Remove a dead record, which is one that failed permanently in a topic without a dead-letter topic. No lease is needed. Records that are not dead are silently skipped.'}
       - {name: retry, value: 6, doc: 'End a record''s retry delay or snooze now. No lease is needed. Records that are not waiting are silently skipped.'}
 request:
   doc: Carries the outcomes for one partition.
@@ -53,7 +53,7 @@ structs:
   - name: settled_result
     doc: The result for one range.
     fields:
-      - {name: error, type: error, doc: 'LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.'}
+      - {name: error, type: error, doc: 'LEASE_LOST if any record in the range was not leased under the given attempt number. Otherwise code NONE.'}
       - {name: settled, type: u32, doc: 'Number of records for which the outcome took effect.'}
     tagged:
       - {tag: 0, name: dead, type: u32, doc: 'How many of the settled records failed permanently in a topic without a dead-letter topic. They stay in the log and are not delivered again.'}

@@ -1,8 +1,8 @@
 structs:
   - name: error
     doc: |-
-      A failure of a whole request, as the payload of an ERROR frame, or of one item in a response. The error table
-      lists the details that each code carries.
+      A failure. It is either the payload of an ERROR frame, or the result of one item in a response. The
+      table of error codes lists the tagged fields that each code carries.
     fields:
       - {name: code, type: code, doc: 'The error code.'}
       - {name: text, type: string, doc: 'A human-readable description. Never branch on it.'}
@@ -23,7 +23,7 @@ structs:
   - name: truncation
     doc: The point where two logs diverge.
     fields:
-      - {name: epoch, type: i32, doc: 'The highest epoch in the log that does not exceed the client''s last epoch.'}
+      - {name: epoch, type: i32, doc: 'The highest leader epoch in the log that is at or below the request''s last_epoch.'}
       - {name: end_offset, type: i64, doc: 'The offset after that epoch''s last record. Records that the client read from this offset on no longer exist.'}
   - name: offset_range
     doc: The range of offsets in a partition.
@@ -102,4 +102,4 @@ structs:
       - {name: cron, type: string, doc: 'Five fields, or six with seconds first, or a descriptor such as `@daily`.'}
       - {name: time_zone, type: string, doc: 'An IANA time zone name. Empty means UTC.'}
       - {name: catch_up, type: catch_up, doc: 'The policy for missed runs: 0 latest, 1 all, 2 none.'}
-      - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. The only reserved header that it may have is mq-priority.'}
+      - {name: message, type: scheduled_message, doc: 'The message that the next run delivers. Headers that start with mq- are not allowed, except for mq-priority.'}

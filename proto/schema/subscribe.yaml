@@ -4,14 +4,13 @@ version: 1
 answered: true
 errors: [UNKNOWN_SUBSCRIPTION, TOO_MANY_SUBSCRIPTIONS, INVALID_REQUEST, UNKNOWN_TOPIC, INVALID_PARTITION, NOT_LEADER, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, LOG_TRUNCATED, OFFSET_OUT_OF_RANGE, PARTITION_UNAVAILABLE]
 doc: |-
-  Subscribes to partitions, whose records the broker pushes as DELIVER frames. The request ID of the first SUBSCRIBE
+  Subscribes to partitions. The broker pushes their records as DELIVER frames. The request ID of the first SUBSCRIBE
   identifies the subscription in DELIVER, CREDIT and later SUBSCRIBE requests. The broker sends while the subscription
-  has credit. Each DELIVER reduces the credit by the size of its records in bytes, and the last DELIVER may overdraw the
-  credit by one batch.
+  has credit. [Flow control](flow-control.md) explains how credit is counted.
 
-  To seek, send one request that removes the partition and adds it again with a new `cookie`, a number that every
-  DELIVER for the partition echoes. Removals are applied before additions. Responses may overtake queued pushes, so
-  pushes from before the seek can still arrive. Recognize them by their old cookie.
+  To seek, send one request that removes the partition and adds it again with a new `cookie`. Removals are applied
+  before additions. DELIVER frames from before the seek may still arrive after the response. Every DELIVER echoes its
+  partition's cookie, so discard the frames that have the old one.
 request:
   doc: Creates or changes a subscription.
   fields:
@@ -32,6 +31,6 @@ structs:
       - {name: topic_id, type: topic_id, doc: 'The topic ID from METADATA.'}
       - {name: partition, type: u32, doc: 'The partition number.'}
       - {name: leader_epoch, type: i32, doc: 'The leader epoch that the client knows, or -1 if unknown. Send -2 to read from an in-sync follower, which returns only records that it knows are committed. After any error from a follower, use the leader.'}
-      - {name: offset, type: i64, doc: 'First offset to read. At or above the high watermark, the broker waits. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
+      - {name: offset, type: i64, doc: 'First offset to read. If it is at or above the high watermark, the broker waits for records. An offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.'}
       - {name: last_epoch, type: i32, doc: 'Leader epoch of the last record read, or -1 if none.'}
       - {name: cookie, type: u32, doc: 'Any number. Every DELIVER for this partition echoes it.'}

@@ -3,8 +3,8 @@ topic_configs:
   - {key: flush.ms, kind: duration, doc: 'With durability batch, the maximum time between a write and its fsync.'}
   - {key: flush.bytes, kind: size, doc: 'With durability batch, the maximum bytes written between fsyncs.'}
   - {key: retention.ms, kind: duration, doc: 'Records older than this may be deleted. With unlimited, they never expire.'}
-  - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its total size, including group state, exceeds twice this size. May be unlimited.'}
-  - {key: retention.unfinished, kind: choice, values: [keep, delete], doc: 'Whether retention.ms keeps or deletes records that a queue group has not settled.'}
+  - {key: retention.bytes, kind: size, doc: 'A partition''s oldest segments are deleted while its records exceed this size, or while its records and group state together exceed twice this size. May be unlimited.'}
+  - {key: retention.unfinished, kind: choice, values: [keep, delete], doc: 'What happens to records that are older than retention.ms if a queue group has not settled them yet.'}
   - {key: segment.bytes, kind: size, doc: 'The size at which a new segment is started.'}
   - {key: segment.ms, kind: duration, doc: 'The age at which a new segment is started.'}
   - {key: cleanup.policy, kind: choice, values: [delete, compact, 'compact,delete'], doc: 'Delete old segments, keep the newest record for each key, or both.'}
@@ -15,7 +15,7 @@ topic_configs:
   - {key: message.timestamp.type, kind: choice, values: [create, append], doc: 'Whether records keep the producer''s timestamp (create) or get the broker''s (append).'}
   - {key: message.timestamp.ahead.max.ms, kind: duration, doc: 'A batch is rejected if a timestamp is more than this far ahead of the broker''s clock.'}
   - {key: compression.validate, kind: bool, doc: 'Whether the broker decompresses batches and validates their records before accepting them.'}
-  - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What the broker does with a batch when memory is full: reject it, delay it, or throttle producers beforehand.'}
+  - {key: producer.overload, kind: choice, values: [reject, delay, throttle], doc: 'What the broker does with a batch when memory is full: reject it or delay it. With throttle, the broker slows producers down before memory fills up.'}
   - {key: queue.window.max, kind: number, doc: 'Maximum records per partition between a queue group''s oldest unsettled record and its newest leased one.'}
   - {key: queue.ack.timeout.ms, kind: duration, doc: 'The lease duration, unless LEASE overrides it.'}
   - {key: queue.max.deliveries, kind: number, doc: 'Maximum delivery attempts per record and queue group. May be unlimited.'}
@@ -23,7 +23,7 @@ topic_configs:
   - {key: queue.backoff.jitter.percent, kind: number, doc: 'Lengthens the backoff after a nack by a random amount up to this percentage.'}
   - {key: queue.attempts, kind: choice, values: [durable, relaxed], doc: 'Whether an attempt is recorded on disk before delivery (durable) or with its outcome (relaxed).'}
   - {key: queue.priorities, kind: number, doc: 'Number of priority levels for queue groups.'}
-  - {key: dead.letter.topic, kind: text, doc: 'The topic that receives records that a queue group failed to process. Empty means none.'}
-  - {key: message.ttl.ms, kind: duration, doc: 'Records that were stored longer ago than this are not delivered. May be unlimited.'}
+  - {key: dead.letter.topic, kind: text, doc: 'The topic to which queue groups send records that have failed permanently. Empty means none.'}
+  - {key: message.ttl.ms, kind: duration, doc: 'Records expire this long after they are stored, and are then no longer delivered. May be unlimited.'}
   - {key: queue.expired, kind: choice, values: [drop, dead-letter], doc: 'Whether a queue group drops or dead-letters an expired record.'}
-  - {key: dedup.window.ms, kind: duration, doc: 'How long a partition drops duplicates after storing a record with an ID. 0 turns deduplication off.'}
+  - {key: dedup.window.ms, kind: duration, doc: 'After a partition stores a record with an ID, it drops records with the same ID for this long. 0 turns deduplication off.'}

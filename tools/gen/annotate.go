@@ -194,19 +194,11 @@ func (a *annotator) structure(st *structure, depth int) {
 	for _, f := range st.Fields {
 		a.value(f.typ, f.Name, depth)
 	}
-	note := ""
-	if st.Name != "" && depth > 0 {
-		note = "(end of " + st.Name + ")"
-	}
 	byTag := map[int]*field{}
 	for _, f := range st.Tagged {
 		byTag[*f.Tag] = f
 	}
-	n := a.uvarint("tagged fields", depth, "")
-	if n == 0 && note != "" && len(a.lines) > 0 {
-		a.lines[len(a.lines)-1].value = "0 " + note
-	}
-	for range n {
+	for range a.uvarint("tagged fields", depth, "") {
 		tag := a.uvarint("tag", depth+1, "")
 		f := byTag[tag]
 		if f == nil {
@@ -259,11 +251,7 @@ func (a *annotator) value(t *fieldType, name string, depth int) {
 		case "bool":
 			a.take(1, name, fmt.Sprint(a.peek(0) == 1), depth)
 		case "topic_id":
-			if len(a.b)-a.off < 16 {
-				a.fail()
-				return
-			}
-			a.take(16, name, hex.EncodeToString(a.b[a.off:a.off+16]), depth)
+			a.take(16, name, "", depth)
 		case "command":
 			a.number(name, "u8", depth)
 		case "code":

@@ -91,10 +91,7 @@ func (d *docs) page(name string) ([]byte, error) {
 		"rights":     func() string { return part(d.accessTable) },
 		"configs":    func() string { return part(d.configTable) },
 		"structures": func() string { return part(func() { d.structures(d.s.shared) }) },
-		"limits": func() string {
-			return part(func() { d.fieldTable(d.s.structs["limits"].Fields) })
-		},
-		"batch": d.batchExample,
+		"batch":      d.batchExample,
 		"frame": func(file, name string) (string, error) {
 			v, err := d.vectors.frame(file, name)
 			if err != nil {
@@ -154,7 +151,7 @@ func (d *docs) command(c *command) ([]byte, error) {
 		d.prose(c.Doc)
 		return bytes.Clone(d.b.Bytes()), nil
 	}
-	d.p("Command %d (0x%02x; 0x%02x in responses), version %d. [All commands](README.md) · [framing](framing.md) · [types](types.md) · [errors](errors.md)\n",
+	d.p("Command %d (0x%02x; 0x%02x in responses), version %d. [All commands](README.md#commands) · [Encoding](types.md)\n",
 		c.Number, c.Number, c.Number|0x80, c.Version)
 	if c.Unserved {
 		d.p("The layout is final, but this release does not support the command. HELLO does not list it, and a request returns UNKNOWN_COMMAND.\n")
@@ -187,33 +184,52 @@ func (d *docs) command(c *command) ([]byte, error) {
 	}
 	if len(c.Errors) > 0 {
 		d.p("## Errors\n")
-		d.p("In addition to the [common errors](errors.md#any-request):\n")
-		for _, name := range c.Errors {
-			for _, e := range d.s.errors {
-				if e.Name == name {
-					d.p("- %s (%d): %s.", e.Name, e.Number, e.Text)
-				}
-			}
+		d.prose("[Error codes](errors.md#all-codes) besides the [common ones](errors.md#any-request): " +
+			strings.Join(c.Errors, ", ") + ".")
+	}
+	if err := d.examples(c); err != nil {
+		return nil, err
+	}
+	return bytes.Clone(d.b.Bytes()), nil
+}
+
+// chosenExamples names the golden vectors to show for commands whose first vectors say too little.
+var chosenExamples = map[string][]string{
+	"auth": {"scram, the client's first message", "scram, the broker's first message",
+		"scram, the client's proof", "scram, the broker's signature"},
+	"heartbeat": {"heartbeat request", "heartbeat response with an assignment"},
+	"metadata":  {"metadata request by name", "metadata response"},
+}
+
+// examples shows the first golden vector of each message, or those in chosenExamples. It decodes
+// the other vectors too, to check them against the schema.
+func (d *docs) examples(c *command) error {
+	frames, chosen := d.vectors.frames[c.file], chosenExamples[c.file]
+	if len(frames) == 0 {
+		return fmt.Errorf("no golden vectors in %s.json", c.file)
+	}
+	for _, name := range chosen {
+		if _, err := d.vectors.frame(c.file, name); err != nil {
+			return err
 		}
-		d.p("")
 	}
 	d.p("## Examples\n")
-	d.p("Golden vectors from `proto/testdata/vectors/%s.json`, byte by byte.\n", c.file)
+	d.p("From the [golden vectors](../../proto/testdata/vectors/%s.json).\n", c.file)
 	if c.Examples != "" {
 		d.prose(c.Examples)
 	}
-	frames := d.vectors.frames[c.file]
-	if len(frames) == 0 {
-		return nil, fmt.Errorf("no golden vectors in %s.json", c.file)
-	}
+	shown := map[string]bool{}
 	for _, v := range frames {
 		text, err := annotateFrame(d.s, v)
 		if err != nil {
-			return nil, fmt.Errorf("vector %q: %w", v.Name, err)
+			return fmt.Errorf("vector %q: %w", v.Name, err)
 		}
-		d.p("### %s\n\n```text\n%s```\n", strings.ToUpper(v.Name[:1])+v.Name[1:], text)
+		if slices.Contains(chosen, v.Name) || chosen == nil && !shown[v.Message] {
+			shown[v.Message] = true
+			d.p("### %s\n\n```text\n%s```\n", strings.ToUpper(v.Name[:1])+v.Name[1:], text)
+		}
 	}
-	return bytes.Clone(d.b.Bytes()), nil
+	return nil
 }
 
 func messageTitle(m *message) string {
@@ -249,12 +265,10 @@ func (d *docs) structure(st *structure, blk *bulk) {
 	if len(st.Fields) > 0 {
 		d.fieldTable(st.Fields)
 		d.p("")
-	} else {
-		d.p("No fields.\n")
+	} else if len(st.Tagged) == 0 {
+		d.p("No fields, only the [tagged field count](types.md#tagged-fields).\n")
 	}
-	if len(st.Tagged) == 0 {
-		d.p("No tags are defined, but the tagged field count still follows.\n")
-	} else {
+	if len(st.Tagged) > 0 {
 		d.p("Tagged fields:\n\n| tag | field | type | meaning |\n|---|---|---|---|")
 		for _, f := range st.Tagged {
 			d.p("| %d | `%s` | %s | %s |", *f.Tag, f.Name, d.typeLink(f.typ), cell(f.Doc))
@@ -262,7 +276,7 @@ func (d *docs) structure(st *structure, blk *bulk) {
 		d.p("")
 	}
 	if blk != nil {
-		d.p("Bulk bytes, with no length prefix, up to the end of the frame:\n\n| field | type | meaning |\n|---|---|---|")
+		d.p("[Bulk bytes](types.md#bulk-bytes):\n\n| field | type | meaning |\n|---|---|---|")
 		d.p("| `%s` | [record batches](record-batch.md) | %s |\n", blk.Name, cell(blk.Doc))
 	}
 }
@@ -310,14 +324,17 @@ func (d *docs) typeLink(t *fieldType) string {
 func cell(s string) string { return strings.ReplaceAll(s, "|", "\\|") }
 
 func (d *docs) commandTable() {
-	d.p("| number | command | version | description |\n|---|---|---|---|")
+	d.p("| number | command | description |\n|---|---|---|")
 	for _, c := range d.s.commands {
 		first, _, _ := strings.Cut(strings.Join(strings.Fields(c.Doc), " "), ". ")
-		version := fmt.Sprint(c.Version)
-		if c.Reserved || c.Unserved {
-			version = "—"
+		note := ""
+		switch {
+		case c.Reserved || c.Unserved:
+			note = " (not supported)"
+		case c.Version > 1:
+			note = fmt.Sprintf(", version %d", c.Version)
 		}
-		d.p("| %d | [%s](%s.md) | %s | %s. |", c.Number, c.Name, c.file, version,
+		d.p("| %d | [%s](%s.md)%s | %s. |", c.Number, c.Name, c.file, note,
 			strings.TrimSuffix(first, "."))
 	}
 }

@@ -199,6 +199,34 @@ func TestTwoVersionsOfACommand(t *testing.T) {
 	}
 }
 
+// Each message of each command has an example on the command's page.
+func TestEveryMessageHasAnExample(t *testing.T) {
+	s, err := loadSchema("../../proto/schema")
+	if err != nil {
+		t.Fatal(err)
+	}
+	vectors, err := loadVectors("../../proto/testdata/vectors")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &docs{s: s, vectors: vectors}
+	for _, c := range s.commands {
+		page, err := d.command(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shown := map[string]bool{}
+		for _, v := range vectors.frames[c.file] {
+			if text, _ := annotateFrame(s, v); strings.Contains(string(page), text) {
+				shown[v.Message] = true
+			}
+		}
+		if len(shown) != len(c.messages()) {
+			t.Errorf("%s has %d messages, but examples of %v", c.Name, len(c.messages()), shown)
+		}
+	}
+}
+
 // The documents name their links rightly: every link between pages leads to a page and, with #, to
 // a heading of it.
 func TestDocLinks(t *testing.T) {

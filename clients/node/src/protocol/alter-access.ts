@@ -29,11 +29,15 @@ export const AccessOp = {
   assign: 8,
   /** Unassigns a role. */
   unassign: 9,
-  /** Replaces the quota. The principal `default` has the default quota (feature level 5). */
+  /**
+   * Replaces the quota. To set the default quota, use the principal name `default` (feature
+   * level 5).
+   */
   setQuota: 10,
   /**
-   * Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept.
-   * A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+   * Sets a user's password for one SCRAM mechanism. If an old password is still valid because of
+   * keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism`
+   * set. Needs feature level 5.
    */
   setVerifier: 11,
 } as const;
@@ -81,9 +85,9 @@ export interface AlterAccessRequest {
   /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
   /**
-   * The newest metadata epoch that the client has seen. From feature level 5, a cluster returns
-   * STALE_EPOCH if another request has changed one of the principals since then, so a delayed
-   * request cannot undo a later one. Absent or 0 skips the check.
+   * The newest metadata epoch that the client has seen. If another request has changed one of
+   * the principals since then, the request fails with STALE_EPOCH. See "Delayed admin requests"
+   * in errors.md.
    */
   metadataEpoch?: bigint;
 }
@@ -301,7 +305,7 @@ export function writeAccessGrant(w: Writer, m: AccessGrant): void {
  * sent.
  */
 export interface AccessSecret {
-  /** 16 bytes. Empty if the password has only the verifiers in `verifiers`. */
+  /** 16 bytes. Empty if all of the password's verifiers are in `verifiers`. */
   salt: Uint8Array;
   /** 32 bytes. Empty in responses. */
   storedKey: Uint8Array;
@@ -312,7 +316,7 @@ export interface AccessSecret {
   /** When a replaced password expires. Set by the broker. */
   expiresMs?: bigint;
   /**
-   * Verifiers for another mechanism, salt length or iteration count. They are stored from
+   * Verifiers that use a different mechanism, salt length or iteration count. Storing them needs
    * feature level 5.
    */
   verifiers?: AccessVerifier[];
@@ -406,8 +410,9 @@ export function writeAccessVerifier(w: Writer, m: AccessVerifier): void {
 }
 
 /**
- * The limits of a principal. 0 means that the default quota applies, or no limit if there is
- * none.
+ * The limits of a principal. A field that is 0 takes its value from the default quota. If that
+ * is also 0, there is no limit. The default quota does not apply to principals with the `secure`
+ * permission.
  */
 export interface AccessQuota {
   /** Batch bytes produced per second on each broker. At least 1,024. */
@@ -416,11 +421,17 @@ export interface AccessQuota {
   fetchBytes: bigint;
   /** Concurrent connections to each broker. */
   connections: number;
-  /** Topics in the cluster that the principal can manage. Needs feature level 5. */
+  /**
+   * Maximum number of topics that the principal can manage, across the cluster. Needs feature
+   * level 5.
+   */
   topics?: number;
-  /** Partitions of those topics. Needs feature level 5. */
+  /** Maximum total number of partitions in those topics. Needs feature level 5. */
   partitions?: number;
-  /** Groups in the cluster that the principal can join or manage. Needs feature level 5. */
+  /**
+   * Maximum number of groups that the principal can join or manage, across the cluster. Needs
+   * feature level 5.
+   */
   groups?: number;
 }
 

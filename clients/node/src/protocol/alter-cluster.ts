@@ -23,11 +23,12 @@ export const ClusterAction = {
   transferLeader: 6,
   /** Set the replication factor of the given topic. */
   setFactor: 7,
-  /** Finalize a feature level. Builds that do not support it can no longer start. */
+  /** Finalize a feature level. Releases that do not support that level can no longer start. */
   finalizeLevel: 8,
   /**
    * Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
-   * of a partition's replicas. The returned moves are the partitions that may lose records.
+   * of a partition's replicas. The response's `moves` lists the partitions that may lose
+   * records.
    */
   abandon: 9,
 } as const;
@@ -53,9 +54,9 @@ export interface AlterClusterRequest {
   /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
   /**
-   * The newest metadata epoch that the client has seen. From feature level 5, a cluster returns
-   * STALE_EPOCH if another request has changed the same node, topic or partition since then, so
-   * a delayed request cannot undo a later one. Absent or 0 skips the check.
+   * The newest metadata epoch that the client has seen. If another request has changed the same
+   * node, topic or partition since then, the request fails with STALE_EPOCH. See "Delayed admin
+   * requests" in errors.md.
    */
   metadataEpoch?: bigint;
 }

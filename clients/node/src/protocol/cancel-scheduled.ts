@@ -10,8 +10,8 @@ export interface CancelScheduledRequest {
   /** Timeout in milliseconds. 0 uses the broker's default. */
   timeoutMs: number;
   /**
-   * Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty,
-   * and feature level 5.
+   * Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
+   * empty. Needs feature level 5.
    */
   all?: boolean;
 }

@@ -10,7 +10,7 @@ export const NodeState = {
   draining: 1,
   /** The node is draining and will be removed when it is empty. */
   decommissioning: 2,
-  /** The node's data directory is lost, but partitions still list it as a replica. */
+  /** The node's data directory is lost, but partitions still list the node as a replica. */
   replacing: 3,
   /**
    * The node ID is free. The next node that starts with this ID and an empty data directory

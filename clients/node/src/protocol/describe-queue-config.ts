@@ -3,7 +3,10 @@ import type { Reader, Writer } from '../wire.js';
 
 /** Names the group. */
 export interface DescribeQueueConfigRequest {
-  /** The group name. Empty returns the defaults and the names of the groups that override them. */
+  /**
+   * The group name. If it is empty, the response contains the defaults and lists the groups with
+   * custom settings.
+   */
   group: string;
 }
 

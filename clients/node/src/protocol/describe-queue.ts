@@ -31,7 +31,7 @@ export const QueueHold = {
   concurrency: 3,
   /** The group has reached max.rate. */
   rate: 4,
-  /** The coordinator, which enforces the group's limits, is new or not responding. */
+  /** The group's coordinator, which enforces its limits, has just changed or is not responding. */
   coordinator: 5,
 } as const;
 
@@ -40,7 +40,7 @@ export interface DescribeQueueRequest {
   /** The group name. */
   group: string;
   /**
-   * Select every partition that this broker leads and the group has leased from. Requires
+   * Select every partition on this leader that the group has leased records from. Requires
    * `items` to be empty.
    */
   all: boolean;
@@ -128,7 +128,7 @@ export interface QueuePartition {
   /** The error, or code NONE on success. */
   error: Failure;
   /**
-   * All records below this offset are settled. It does not advance past a dead record, although
+   * All records below this offset are settled. This offset stops at a dead record, even though
    * the group keeps processing later records.
    */
   lowOffset: bigint;
@@ -160,13 +160,13 @@ export interface QueuePartition {
    */
   windowRecordsMax: bigint;
   /**
-   * Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
-   * are not dead.
+   * Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
+   * records that are not dead.
    */
   blockers: QueueBlocker[];
   /**
-   * Ranges of dead records that the group has moved past, oldest first, as many as fit in the
-   * response.
+   * Ranges of dead records that the group has moved past, oldest first. The list is limited by
+   * the size of the response.
    */
   deadPlaces?: QueuePlace[];
   /** The reason that deliveries from this partition are held back. */
@@ -177,8 +177,8 @@ export interface QueuePartition {
    */
   keyWaiting?: bigint;
   /**
-   * Records that are waiting for a retry delay or a snooze, in offset order, as many as were
-   * requested and fit in the response.
+   * Records that are waiting for a retry delay or snooze to end, in offset order. The list is
+   * limited by retrying_max and by the size of the response.
    */
   retrying?: QueueBlocker[];
 }

@@ -7,8 +7,8 @@ export interface DescribeScheduledRequest {
   /** The ID of the schedule topic, from METADATA. */
   topicId: string;
   /**
-   * Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
-   * values or headers, even for schedules.
+   * Maximum number of messages to list, capped at 1,000. With 0, no messages are listed, and
+   * recurring schedules are listed without their keys, values and headers.
    */
   messagesMax: number;
   /** The cursor from the previous page, or empty for the first page. */
@@ -114,9 +114,9 @@ export function writeDescribeScheduledResponse(w: Writer, m: DescribeScheduledRe
 }
 
 /**
- * The due times of the messages that are being moved to their topic. To wait for these messages,
- * note to_ms and keep requesting the first page. They have all arrived when from_ms and
- * next_due_ms are each either unset or later than the noted time.
+ * The due times of the messages that are being moved to their topic. To wait until they have all
+ * arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is
+ * set and is at or before the saved time.
  */
 export interface ScheduledTransit {
   /** When the earliest message was due, in Unix milliseconds. */
@@ -141,7 +141,7 @@ export function writeScheduledTransit(w: Writer, m: ScheduledTransit): void {
 }
 
 /**
- * Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+ * Distinguishes null from empty fields, because `messages` encodes both with length 0. By
  * default, a zero-length key is null and a zero-length value is empty. These lists give the
  * exceptions, as zero-based indexes in ascending order.
  */

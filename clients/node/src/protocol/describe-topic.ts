@@ -141,8 +141,8 @@ export function writePartitionDescription(w: Writer, m: PartitionDescription): v
 /** The integrity of a partition's stored records, as known to its leader. */
 export interface PartitionStorage {
   /**
-   * A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed (closed
-   * for writing) at that time has been verified since.
+   * All segments that were sealed (closed for writing) at this time have since been verified. In
+   * Unix milliseconds, or -1 if unknown.
    */
   verifiedMs: bigint;
   /** True while a verification requested by VERIFY_TOPIC is pending or running. */

@@ -7,8 +7,8 @@ export interface FetchOffsetsRequest {
   /** The group name. */
   group: string;
   /**
-   * Select every partition that this broker leads and the group has committed to or owned.
-   * Requires `items` to be empty.
+   * Select every partition on this leader in which the group has committed an offset or taken
+   * ownership. Requires `items` to be empty.
    */
   all: boolean;
   /** One item per partition. */

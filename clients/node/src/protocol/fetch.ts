@@ -14,13 +14,14 @@ export interface FetchRequest {
    */
   leaderEpoch: number;
   /**
-   * First offset to read. At or above the high watermark, the broker waits. An offset below the
-   * log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+   * First offset to read. If it is at or above the high watermark, the broker waits for records.
+   * An offset below the log start offset or above the log end offset returns
+   * OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /**
-   * Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED if
-   * the log has since diverged.
+   * Leader epoch from the header of the last batch read, or -1 if none. The broker returns
+   * LOG_TRUNCATED if the log has since diverged from what the client read.
    */
   lastEpoch: number;
   /** Respond as soon as this many record bytes are available. 0 responds immediately. */

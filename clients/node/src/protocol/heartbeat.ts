@@ -8,7 +8,10 @@ export interface HeartbeatRequest {
   group: string;
   /** As in JOIN_GROUP. */
   memberId: string;
-  /** As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it. */
+  /**
+   * As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has joined with this
+   * instance ID.
+   */
   instanceId: string;
   /** From JOIN_GROUP. An older epoch returns STALE_EPOCH. */
   memberEpoch: bigint;

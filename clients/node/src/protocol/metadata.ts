@@ -180,7 +180,8 @@ export interface MetadataPartition {
   leader: number;
   /**
    * The leader epoch, which increases with each new leader. A standalone broker reports -1. In
-   * that case, send -1 or an epoch from one of the leader's responses.
+   * requests to such a broker, send either -1 or a leader epoch that it returned in another
+   * response.
    */
   leaderEpoch: number;
   /** Node IDs of the replicas, in ascending order. */

@@ -40,7 +40,7 @@ export interface ProduceRequest {
    * TIMED_OUT.
    */
   timeoutMs: number;
-  /** Exactly one record batch, to the end of the frame. */
+  /** Exactly one record batch. */
   batch: Uint8Array;
 }
 
@@ -73,8 +73,8 @@ export interface ProduceResponse {
   /** Offset of the batch's first record. For a duplicate, it is the offset of the original. */
   baseOffset: bigint;
   /**
-   * The timestamp that the broker gave all records, in Unix milliseconds, if
-   * message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
+   * With message.timestamp.type=append, the timestamp that the broker gave all records, in Unix
+   * milliseconds. Otherwise -1, and the records keep their own timestamps.
    */
   appendTimeMs: bigint;
   /** Offset of the oldest retained record. */

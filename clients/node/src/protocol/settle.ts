@@ -10,7 +10,7 @@ export const Settlement = {
   nack: 1,
   /** Dead-letter the record, even if it has attempts left. */
   reject: 2,
-  /** Restart the lease. */
+  /** Renew the lease, restarting its timeout. */
   extend: 3,
   /**
    * Return an unprocessed record. The attempt does not count. The record is available
@@ -18,8 +18,8 @@ export const Settlement = {
    */
   release: 4,
   /**
-   * Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
-   * dead are silently skipped.
+   * Remove a dead record, which is one that failed permanently in a topic without a dead-letter
+   * topic. No lease is needed. Records that are not dead are silently skipped.
    */
   discard: 5,
   /**
@@ -133,7 +133,10 @@ export function writeSettledRange(w: Writer, m: SettledRange): void {
 
 /** The result for one range. */
 export interface SettledResult {
-  /** LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE. */
+  /**
+   * LEASE_LOST if any record in the range was not leased under the given attempt number.
+   * Otherwise code NONE.
+   */
   error: Failure;
   /** Number of records for which the outcome took effect. */
   settled: number;

@@ -2,8 +2,8 @@
 import { type Reader, Tags, type Writer } from '../wire.js';
 
 /**
- * A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
- * The error table lists the details that each code carries.
+ * A failure. It is either the payload of an ERROR frame, or the result of one item in a
+ * response. The table of error codes lists the tagged fields that each code carries.
  */
 export interface Failure {
   /** The error code. */
@@ -139,7 +139,7 @@ export function writeLeaderHint(w: Writer, m: LeaderHint): void {
 
 /** The point where two logs diverge. */
 export interface Truncation {
-  /** The highest epoch in the log that does not exceed the client's last epoch. */
+  /** The highest leader epoch in the log that is at or below the request's last_epoch. */
   epoch: number;
   /**
    * The offset after that epoch's last record. Records that the client read from this offset on
@@ -512,8 +512,8 @@ export interface RecurringSchedule {
   /** The policy for missed runs: 0 latest, 1 all, 2 none. */
   catchUp: number;
   /**
-   * The message that the next run delivers. The only reserved header that it may have is
-   * mq-priority.
+   * The message that the next run delivers. Headers that start with mq- are not allowed, except
+   * for mq-priority.
    */
   message: ScheduledMessage;
 }

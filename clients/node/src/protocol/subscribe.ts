@@ -85,8 +85,9 @@ export interface SubscribePartition {
    */
   leaderEpoch: number;
   /**
-   * First offset to read. At or above the high watermark, the broker waits. An offset below the
-   * log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+   * First offset to read. If it is at or above the high watermark, the broker waits for records.
+   * An offset below the log start offset or above the log end offset returns
+   * OFFSET_OUT_OF_RANGE.
    */
   offset: bigint;
   /** Leader epoch of the last record read, or -1 if none. */

@@ -92,7 +92,7 @@ export const commands = {
 
 /** The error codes. Numbers are never reused. */
 export const codes = {
-  /** Used only inside items, never in an ERROR frame. */
+  /** Used only in the list items of a response, never in an ERROR frame. */
   NONE: { number: 0, retriable: false, text: "no error" },
   /** This is a bug in the broker. Its log has the details. */
   INTERNAL: { number: 1, retriable: false, text: "internal broker error" },
@@ -208,14 +208,14 @@ export const codes = {
   UNKNOWN_GROUP: { number: 110, retriable: false, text: "the group does not exist" },
   /**
    * The member missed its session timeout, did not give up partitions in time, or was removed by
-   * an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that
-   * the broker can tell its new requests from delayed old ones.
+   * an operator. It no longer owns its partitions. To rejoin, it must use a new member ID, so
+   * that the broker can distinguish its new requests from delayed ones.
    */
   UNKNOWN_MEMBER: { number: 111, retriable: false, text: "the group has no such member" },
   /**
    * The partition has a newer owner, or another process joined with the same instance ID. For an
-   * admin command, another command came after its metadata_epoch, and the limit is the epoch to
-   * retry with. Nothing was changed.
+   * admin request, the object has changed since the request's metadata_epoch, and the limit is
+   * the epoch to retry with. Nothing was changed.
    */
   STALE_EPOCH: { number: 112, retriable: false, text: "another consumer has taken over" },
   /** Nothing was changed. Stop the members first. */
@@ -223,8 +223,8 @@ export const codes = {
   /** A group is either a consumer group or a queue group for as long as it exists. */
   GROUP_KIND_MISMATCH: { number: 114, retriable: false, text: "the group is of a different kind" },
   /**
-   * The text says which: members per group, groups per coordinator, or groups with commits in a
-   * partition. The limit is the maximum number.
+   * The limit is the maximum number of members per group, groups per coordinator, or groups with
+   * commits in a partition. The text says which.
    */
   GROUP_FULL: { number: 115, retriable: false, text: "a limit on groups or members has been reached" },
   /**

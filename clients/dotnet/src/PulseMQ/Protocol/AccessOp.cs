@@ -44,13 +44,15 @@ public enum AccessOp : byte
     Unassign = 9,
 
     /// <summary>
-    /// Replaces the quota. The principal `default` has the default quota (feature level 5).
+    /// Replaces the quota. To set the default quota, use the principal name `default` (feature
+    /// level 5).
     /// </summary>
     SetQuota = 10,
 
     /// <summary>
-    /// Sets a user's password for one SCRAM mechanism, and revokes an older password that was
-    /// kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+    /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
+    /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
+    /// `mechanism` set. Needs feature level 5.
     /// </summary>
     SetVerifier = 11,
 }

@@ -5,8 +5,9 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// The limits of a principal. 0 means that the default quota applies, or no limit if there is
-/// none.
+/// The limits of a principal. A field that is 0 takes its value from the default quota. If that
+/// is also 0, there is no limit. The default quota does not apply to principals with the `secure`
+/// permission.
 /// </summary>
 public sealed record AccessQuota : IStructure<AccessQuota>
 {
@@ -20,15 +21,19 @@ public sealed record AccessQuota : IStructure<AccessQuota>
     public required uint Connections { get; init; }
 
     /// <summary>
-    /// Topics in the cluster that the principal can manage. Needs feature level 5.
+    /// Maximum number of topics that the principal can manage, across the cluster. Needs feature
+    /// level 5.
     /// </summary>
     public uint Topics { get; set; }
 
-    /// <summary>Partitions of those topics. Needs feature level 5.</summary>
+    /// <summary>
+    /// Maximum total number of partitions in those topics. Needs feature level 5.
+    /// </summary>
     public uint Partitions { get; set; }
 
     /// <summary>
-    /// Groups in the cluster that the principal can join or manage. Needs feature level 5.
+    /// Maximum number of groups that the principal can join or manage, across the cluster. Needs
+    /// feature level 5.
     /// </summary>
     public uint Groups { get; set; }
 

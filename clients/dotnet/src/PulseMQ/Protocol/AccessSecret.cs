@@ -10,7 +10,7 @@ namespace PulseMQ.Protocol;
 /// </summary>
 public sealed record AccessSecret : IStructure<AccessSecret>
 {
-    /// <summary>16 bytes. Empty if the password has only the verifiers in `verifiers`.</summary>
+    /// <summary>16 bytes. Empty if all of the password's verifiers are in `verifiers`.</summary>
     public required ReadOnlyMemory<byte> Salt { get; init; }
 
     /// <summary>32 bytes. Empty in responses.</summary>
@@ -26,8 +26,8 @@ public sealed record AccessSecret : IStructure<AccessSecret>
     public ulong ExpiresMs { get; set; }
 
     /// <summary>
-    /// Verifiers for another mechanism, salt length or iteration count. They are stored from
-    /// feature level 5.
+    /// Verifiers that use a different mechanism, salt length or iteration count. Storing them
+    /// needs feature level 5.
     /// </summary>
     public IReadOnlyList<AccessVerifier> Verifiers { get; set; } = [];
 

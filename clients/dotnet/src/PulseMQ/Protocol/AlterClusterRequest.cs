@@ -39,9 +39,9 @@ public sealed record AlterClusterRequest : IMessage<AlterClusterRequest>
     public required uint TimeoutMs { get; init; }
 
     /// <summary>
-    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
-    /// returns STALE_EPOCH if another request has changed the same node, topic or partition since
-    /// then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
+    /// The newest metadata epoch that the client has seen. If another request has changed the
+    /// same node, topic or partition since then, the request fails with STALE_EPOCH. See "Delayed
+    /// admin requests" in errors.md.
     /// </summary>
     public ulong MetadataEpoch { get; set; }
 

@@ -36,9 +36,9 @@ public sealed record AlterTopicRequest : IMessage<AlterTopicRequest>
     public uint Partitions { get; set; }
 
     /// <summary>
-    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
-    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
-    /// request cannot undo a later one. Absent or 0 skips the check.
+    /// The newest metadata epoch that the client has seen. If another request has changed the
+    /// topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in
+    /// errors.md.
     /// </summary>
     public ulong MetadataEpoch { get; set; }
 

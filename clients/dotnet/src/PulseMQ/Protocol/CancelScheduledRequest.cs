@@ -17,8 +17,8 @@ public sealed record CancelScheduledRequest : IMessage<CancelScheduledRequest>
     public required uint TimeoutMs { get; init; }
 
     /// <summary>
-    /// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty,
-    /// and feature level 5.
+    /// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
+    /// empty. Needs feature level 5.
     /// </summary>
     public bool All { get; set; }
 

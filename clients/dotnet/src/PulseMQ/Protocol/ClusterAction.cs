@@ -33,13 +33,14 @@ public enum ClusterAction : byte
     SetFactor = 7,
 
     /// <summary>
-    /// Finalize a feature level. Builds that do not support it can no longer start.
+    /// Finalize a feature level. Releases that do not support that level can no longer start.
     /// </summary>
     FinalizeLevel = 8,
 
     /// <summary>
     /// Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
-    /// of a partition's replicas. The returned moves are the partitions that may lose records.
+    /// of a partition's replicas. The response's `moves` lists the partitions that may lose
+    /// records.
     /// </summary>
     Abandon = 9,
 }

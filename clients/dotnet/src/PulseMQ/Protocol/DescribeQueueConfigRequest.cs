@@ -8,7 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record DescribeQueueConfigRequest : IMessage<DescribeQueueConfigRequest>
 {
     /// <summary>
-    /// The group name. Empty returns the defaults and the names of the groups that override them.
+    /// The group name. If it is empty, the response contains the defaults and lists the groups
+    /// with custom settings.
     /// </summary>
     public required string Group { get; init; }
 

@@ -11,7 +11,7 @@ public sealed record DescribeQueueRequest : IMessage<DescribeQueueRequest>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Select every partition that this broker leads and the group has leased from. Requires
+    /// Select every partition on this leader that the group has leased records from. Requires
     /// `items` to be empty.
     /// </summary>
     public required bool All { get; init; }

@@ -11,8 +11,8 @@ public sealed record DescribeScheduledRequest : IMessage<DescribeScheduledReques
     public required Guid TopicId { get; init; }
 
     /// <summary>
-    /// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
-    /// values or headers, even for schedules.
+    /// Maximum number of messages to list, capped at 1,000. With 0, no messages are listed, and
+    /// recurring schedules are listed without their keys, values and headers.
     /// </summary>
     public required uint MessagesMax { get; init; }
 

@@ -5,8 +5,8 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
-/// The error table lists the details that each code carries.
+/// A failure. It is either the payload of an ERROR frame, or the result of one item in a
+/// response. The table of error codes lists the tagged fields that each code carries.
 /// </summary>
 public sealed record Failure : IStructure<Failure>
 {

@@ -11,8 +11,8 @@ public sealed record FetchOffsetsRequest : IMessage<FetchOffsetsRequest>
     public required string Group { get; init; }
 
     /// <summary>
-    /// Select every partition that this broker leads and the group has committed to or owned.
-    /// Requires `items` to be empty.
+    /// Select every partition on this leader in which the group has committed an offset or taken
+    /// ownership. Requires `items` to be empty.
     /// </summary>
     public required bool All { get; init; }
 

@@ -21,14 +21,15 @@ public sealed record FetchRequest : IMessage<FetchRequest>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// First offset to read. At or above the high watermark, the broker waits. An offset below
-    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. If it is at or above the high watermark, the broker waits for
+    /// records. An offset below the log start offset or above the log end offset returns
+    /// OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 
     /// <summary>
-    /// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED
-    /// if the log has since diverged.
+    /// Leader epoch from the header of the last batch read, or -1 if none. The broker returns
+    /// LOG_TRUNCATED if the log has since diverged from what the client read.
     /// </summary>
     public required int LastEpoch { get; init; }
 

@@ -14,7 +14,8 @@ public sealed record HeartbeatRequest : IMessage<HeartbeatRequest>
     public required string MemberId { get; init; }
 
     /// <summary>
-    /// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
+    /// As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has joined with this
+    /// instance ID.
     /// </summary>
     public required string InstanceId { get; init; }
 

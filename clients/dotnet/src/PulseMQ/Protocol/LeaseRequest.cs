@@ -13,10 +13,12 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     /// </summary>
     public required ulong Subscription { get; init; }
 
-    /// <summary>The group name. Empty unless subscription is 0.</summary>
+    /// <summary>The group name when creating a subscription. Otherwise empty.</summary>
     public required string Group { get; init; }
 
-    /// <summary>As in JOIN_GROUP. Empty unless subscription is 0.</summary>
+    /// <summary>
+    /// The member ID from JOIN_GROUP when creating a subscription. Otherwise empty.
+    /// </summary>
     public required string MemberId { get; init; }
 
     /// <summary>
@@ -45,17 +47,17 @@ public sealed record LeaseRequest : IMessage<LeaseRequest>
     public required bool Close { get; init; }
 
     /// <summary>
-    /// The member's concurrency for the added partitions, or 0 if unspecified. It limits how many
-    /// records on their final attempt the member gets at once from each partition, regardless of
-    /// credit. Those records are thus never prefetched, so a crash cannot dead-letter them
-    /// unprocessed.
+    /// How many records the member can process at once, or 0 if unspecified. Applies to the added
+    /// partitions. Regardless of credit, each partition leases the member at most this many
+    /// records that are on their final attempt. Such records therefore never wait in a prefetch
+    /// buffer, where a crash would dead-letter them unprocessed.
     /// </summary>
     public uint Workers { get; set; }
 
     /// <summary>
     /// With `close`, release the records that are still leased, including those in transit, so
-    /// that their attempts do not count. Set it in a graceful shutdown, unless a record that the
-    /// application has started is still unsettled. A 0.2 broker ignores it.
+    /// that their attempts do not count. Set it in a graceful shutdown, but only if the
+    /// application has settled every record that it started to process. A 0.2 broker ignores it.
     /// </summary>
     public bool Release { get; set; }
 

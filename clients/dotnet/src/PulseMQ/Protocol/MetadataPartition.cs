@@ -12,7 +12,8 @@ public sealed record MetadataPartition : IStructure<MetadataPartition>
 
     /// <summary>
     /// The leader epoch, which increases with each new leader. A standalone broker reports -1. In
-    /// that case, send -1 or an epoch from one of the leader's responses.
+    /// requests to such a broker, send either -1 or a leader epoch that it returned in another
+    /// response.
     /// </summary>
     public required int LeaderEpoch { get; init; }
 

@@ -17,7 +17,7 @@ public enum NodeState : byte
     Decommissioning = 2,
 
     /// <summary>
-    /// The node's data directory is lost, but partitions still list it as a replica.
+    /// The node's data directory is lost, but partitions still list the node as a replica.
     /// </summary>
     Replacing = 3,
 

@@ -8,8 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record PartitionStorage : IStructure<PartitionStorage>
 {
     /// <summary>
-    /// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed
-    /// (closed for writing) at that time has been verified since.
+    /// All segments that were sealed (closed for writing) at this time have since been verified.
+    /// In Unix milliseconds, or -1 if unknown.
     /// </summary>
     public required long VerifiedMs { get; init; }
 

@@ -28,7 +28,7 @@ public sealed record ProduceRequest : IMessage<ProduceRequest>
     /// </summary>
     public required uint TimeoutMs { get; init; }
 
-    /// <summary>Exactly one record batch, to the end of the frame.</summary>
+    /// <summary>Exactly one record batch.</summary>
     public ReadOnlyMemory<byte> Batch { get; set; }
 
     /// <inheritdoc/>

@@ -13,8 +13,8 @@ public sealed record ProduceResponse : IMessage<ProduceResponse>
     public required long BaseOffset { get; init; }
 
     /// <summary>
-    /// The timestamp that the broker gave all records, in Unix milliseconds, if
-    /// message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
+    /// With message.timestamp.type=append, the timestamp that the broker gave all records, in
+    /// Unix milliseconds. Otherwise -1, and the records keep their own timestamps.
     /// </summary>
     public required long AppendTimeMs { get; init; }
 

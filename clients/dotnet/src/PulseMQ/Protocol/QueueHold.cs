@@ -23,7 +23,7 @@ public enum QueueHold : byte
     Rate = 4,
 
     /// <summary>
-    /// The coordinator, which enforces the group's limits, is new or not responding.
+    /// The group's coordinator, which enforces its limits, has just changed or is not responding.
     /// </summary>
     Coordinator = 5,
 }

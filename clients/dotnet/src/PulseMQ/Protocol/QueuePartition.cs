@@ -17,8 +17,8 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required Failure Error { get; init; }
 
     /// <summary>
-    /// All records below this offset are settled. It does not advance past a dead record,
-    /// although the group keeps processing later records.
+    /// All records below this offset are settled. This offset stops at a dead record, even though
+    /// the group keeps processing later records.
     /// </summary>
     public required long LowOffset { get; init; }
 
@@ -59,14 +59,14 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public required ulong WindowRecordsMax { get; init; }
 
     /// <summary>
-    /// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
-    /// are not dead.
+    /// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
+    /// records that are not dead.
     /// </summary>
     public required IReadOnlyList<QueueBlocker> Blockers { get; init; }
 
     /// <summary>
-    /// Ranges of dead records that the group has moved past, oldest first, as many as fit in the
-    /// response.
+    /// Ranges of dead records that the group has moved past, oldest first. The list is limited by
+    /// the size of the response.
     /// </summary>
     public IReadOnlyList<QueuePlace> DeadPlaces { get; set; } = [];
 
@@ -80,8 +80,8 @@ public sealed record QueuePartition : IStructure<QueuePartition>
     public ulong KeyWaiting { get; set; }
 
     /// <summary>
-    /// Records that are waiting for a retry delay or a snooze, in offset order, as many as were
-    /// requested and fit in the response.
+    /// Records that are waiting for a retry delay or snooze to end, in offset order. The list is
+    /// limited by retrying_max and by the size of the response.
     /// </summary>
     public IReadOnlyList<QueueBlocker> Retrying { get; set; } = [];
 

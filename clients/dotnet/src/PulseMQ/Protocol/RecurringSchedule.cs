@@ -25,8 +25,8 @@ public sealed record RecurringSchedule : IStructure<RecurringSchedule>
     public required CatchUp CatchUp { get; init; }
 
     /// <summary>
-    /// The message that the next run delivers. The only reserved header that it may have is
-    /// mq-priority.
+    /// The message that the next run delivers. Headers that start with mq- are not allowed,
+    /// except for mq-priority.
     /// </summary>
     public required ScheduledMessage Message { get; init; }
 

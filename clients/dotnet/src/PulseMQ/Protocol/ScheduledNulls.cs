@@ -5,7 +5,7 @@ using PulseMQ.Wire;
 namespace PulseMQ.Protocol;
 
 /// <summary>
-/// Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+/// Distinguishes null from empty fields, because `messages` encodes both with length 0. By
 /// default, a zero-length key is null and a zero-length value is empty. These lists give the
 /// exceptions, as zero-based indexes in ascending order.
 /// </summary>

@@ -8,7 +8,8 @@ namespace PulseMQ.Protocol;
 public sealed record SettledResult : IStructure<SettledResult>
 {
     /// <summary>
-    /// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
+    /// LEASE_LOST if any record in the range was not leased under the given attempt number.
+    /// Otherwise code NONE.
     /// </summary>
     public required Failure Error { get; init; }
 

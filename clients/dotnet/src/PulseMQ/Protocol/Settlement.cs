@@ -16,7 +16,7 @@ public enum Settlement : byte
     /// <summary>Dead-letter the record, even if it has attempts left.</summary>
     Reject = 2,
 
-    /// <summary>Restart the lease.</summary>
+    /// <summary>Renew the lease, restarting its timeout.</summary>
     Extend = 3,
 
     /// <summary>
@@ -26,8 +26,8 @@ public enum Settlement : byte
     Release = 4,
 
     /// <summary>
-    /// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
-    /// dead are silently skipped.
+    /// Remove a dead record, which is one that failed permanently in a topic without a
+    /// dead-letter topic. No lease is needed. Records that are not dead are silently skipped.
     /// </summary>
     Discard = 5,
 

@@ -21,8 +21,9 @@ public sealed record SubscribePartition : IStructure<SubscribePartition>
     public required int LeaderEpoch { get; init; }
 
     /// <summary>
-    /// First offset to read. At or above the high watermark, the broker waits. An offset below
-    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. If it is at or above the high watermark, the broker waits for
+    /// records. An offset below the log start offset or above the log end offset returns
+    /// OFFSET_OUT_OF_RANGE.
     /// </summary>
     public required long Offset { get; init; }
 

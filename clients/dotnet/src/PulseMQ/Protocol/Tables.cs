@@ -7,7 +7,9 @@ namespace PulseMQ.Protocol;
 /// <summary>The error codes. Numbers are never reused.</summary>
 public enum Code : ushort
 {
-    /// <summary>No error. Used only inside items, never in an ERROR frame.</summary>
+    /// <summary>
+    /// No error. Used only in the list items of a response, never in an ERROR frame.
+    /// </summary>
     None = 0,
 
     /// <summary>
@@ -241,16 +243,16 @@ public enum Code : ushort
 
     /// <summary>
     /// The group has no such member. The member missed its session timeout, did not give up
-    /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
-    /// can rejoin with a new member ID, so that the broker can tell its new requests from delayed
-    /// old ones.
+    /// partitions in time, or was removed by an operator. It no longer owns its partitions. To
+    /// rejoin, it must use a new member ID, so that the broker can distinguish its new requests
+    /// from delayed ones.
     /// </summary>
     UnknownMember = 111,
 
     /// <summary>
     /// Another consumer has taken over. The partition has a newer owner, or another process
-    /// joined with the same instance ID. For an admin command, another command came after its
-    /// metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
+    /// joined with the same instance ID. For an admin request, the object has changed since the
+    /// request's metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
     /// </summary>
     StaleEpoch = 112,
 
@@ -264,9 +266,9 @@ public enum Code : ushort
     GroupKindMismatch = 114,
 
     /// <summary>
-    /// A limit on groups or members has been reached. The text says which: members per group,
-    /// groups per coordinator, or groups with commits in a partition. The limit is the maximum
-    /// number.
+    /// A limit on groups or members has been reached. The limit is the maximum number of members
+    /// per group, groups per coordinator, or groups with commits in a partition. The text says
+    /// which.
     /// </summary>
     GroupFull = 115,
 

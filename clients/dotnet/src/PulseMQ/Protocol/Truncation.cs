@@ -8,7 +8,7 @@ namespace PulseMQ.Protocol;
 public sealed record Truncation : IStructure<Truncation>
 {
     /// <summary>
-    /// The highest epoch in the log that does not exceed the client's last epoch.
+    /// The highest leader epoch in the log that is at or below the request's last_epoch.
     /// </summary>
     public required int Epoch { get; init; }
 

@@ -28,11 +28,11 @@ class AccessOp:
     REVOKE: Removes the grant that matches exactly.
     ASSIGN: Assigns a role.
     UNASSIGN: Unassigns a role.
-    SET_QUOTA: Replaces the quota. The principal `default` has the default quota
-        (feature level 5).
-    SET_VERIFIER: Sets a user's password for one SCRAM mechanism, and revokes an older
-        password that was kept. A verifier with only a mechanism removes that mechanism.
-        Needs feature level 5.
+    SET_QUOTA: Replaces the quota. To set the default quota, use the principal name
+        `default` (feature level 5).
+    SET_VERIFIER: Sets a user's password for one SCRAM mechanism. If an old password is
+        still valid because of keep_old_ms, it is revoked. To remove a mechanism, send a
+        verifier with only `mechanism` set. Needs feature level 5.
     """
 
     CREATE = 0
@@ -94,10 +94,9 @@ class AlterAccessRequest(Message):
 
     changes: 1 to 1,000 changes.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
-    metadata_epoch: The newest metadata epoch that the client has seen. From feature
-        level 5, a cluster returns STALE_EPOCH if another request has changed one of the
-        principals since then, so a delayed request cannot undo a later one. Absent or 0
-        skips the check.
+    metadata_epoch: The newest metadata epoch that the client has seen. If another
+        request has changed one of the principals since then, the request fails with
+        STALE_EPOCH. See "Delayed admin requests" in errors.md.
     """
 
     __slots__ = (
@@ -366,13 +365,13 @@ class AccessSecret(Structure):
     """The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is
     never sent.
 
-    salt: 16 bytes. Empty if the password has only the verifiers in `verifiers`.
+    salt: 16 bytes. Empty if all of the password's verifiers are in `verifiers`.
     stored_key: 32 bytes. Empty in responses.
     server_key: 32 bytes. Empty in responses.
     created_ms: Creation time in Unix milliseconds. Set by the broker.
     expires_ms: When a replaced password expires. Set by the broker.
-    verifiers: Verifiers for another mechanism, salt length or iteration count. They are
-        stored from feature level 5.
+    verifiers: Verifiers that use a different mechanism, salt length or iteration count.
+        Storing them needs feature level 5.
     """
 
     __slots__ = (
@@ -506,16 +505,19 @@ class AccessVerifier(Structure):
 
 
 class AccessQuota(Structure):
-    """The limits of a principal. 0 means that the default quota applies, or no limit if there
-    is none.
+    """The limits of a principal. A field that is 0 takes its value from the default quota. If
+    that is also 0, there is no limit. The default quota does not apply to principals with
+    the `secure` permission.
 
     produce_bytes: Batch bytes produced per second on each broker. At least 1,024.
     fetch_bytes: Batch bytes consumed per second on each broker. At least 1,024.
     connections: Concurrent connections to each broker.
-    topics: Topics in the cluster that the principal can manage. Needs feature level 5.
-    partitions: Partitions of those topics. Needs feature level 5.
-    groups: Groups in the cluster that the principal can join or manage. Needs feature
-        level 5.
+    topics: Maximum number of topics that the principal can manage, across the cluster.
+        Needs feature level 5.
+    partitions: Maximum total number of partitions in those topics. Needs feature level
+        5.
+    groups: Maximum number of groups that the principal can join or manage, across the
+        cluster. Needs feature level 5.
     """
 
     __slots__ = (

@@ -24,11 +24,11 @@ class ClusterAction:
     MOVE_REPLICAS: Move the given partition to the nodes listed in `replicas`.
     TRANSFER_LEADER: Make node_id the leader of the given partition.
     SET_FACTOR: Set the replication factor of the given topic.
-    FINALIZE_LEVEL: Finalize a feature level. Builds that do not support it can no
-        longer start.
+    FINALIZE_LEVEL: Finalize a feature level. Releases that do not support that level
+        can no longer start.
     ABANDON: Declare the nodes listed in `replicas` lost, as with replace, even if they
-        hold a majority of a partition's replicas. The returned moves are the partitions
-        that may lose records.
+        hold a majority of a partition's replicas. The response's `moves` lists the
+        partitions that may lose records.
     """
 
     BALANCE = 0
@@ -56,10 +56,9 @@ class AlterClusterRequest(Message):
     level: The feature level.
     validate_only: Validate the request and list the moves without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
-    metadata_epoch: The newest metadata epoch that the client has seen. From feature
-        level 5, a cluster returns STALE_EPOCH if another request has changed the same node,
-        topic or partition since then, so a delayed request cannot undo a later one. Absent
-        or 0 skips the check.
+    metadata_epoch: The newest metadata epoch that the client has seen. If another
+        request has changed the same node, topic or partition since then, the request fails
+        with STALE_EPOCH. See "Delayed admin requests" in errors.md.
     """
 
     __slots__ = (

@@ -19,10 +19,9 @@ class AlterQueueRequest(Message):
     unset: Keys to reset to their defaults.
     validate_only: Validate the request without changing anything.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
-    metadata_epoch: The newest metadata epoch that the client has seen. From feature
-        level 5, a cluster returns STALE_EPOCH if another request has changed the group's
-        settings since then, so a delayed request cannot undo a later one. Absent or 0 skips
-        the check.
+    metadata_epoch: The newest metadata epoch that the client has seen. If another
+        request has changed the group's settings since then, the request fails with
+        STALE_EPOCH. See "Delayed admin requests" in errors.md.
     """
 
     __slots__ = (

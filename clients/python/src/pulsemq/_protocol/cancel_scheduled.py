@@ -15,8 +15,8 @@ class CancelScheduledRequest(Message):
     topic_id: The ID of the schedule topic, from METADATA.
     matches: The keys and IDs to cancel.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
-    all: Cancel every scheduled message, but no recurring schedule. Requires `matches`
-        to be empty, and feature level 5.
+    all: Cancel every scheduled message. Recurring schedules are not affected. `matches`
+        must be empty. Needs feature level 5.
     """
 
     __slots__ = (

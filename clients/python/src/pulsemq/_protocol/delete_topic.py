@@ -16,10 +16,9 @@ class DeleteTopicRequest(Message):
     name: The topic name, or empty if the ID is given.
     topic_id: The topic ID, or zeros if the name is given. Give exactly one of the two.
     timeout_ms: Timeout in milliseconds. 0 uses the broker's default.
-    metadata_epoch: The newest metadata epoch that the client has seen. From feature
-        level 5, a cluster returns STALE_EPOCH if another request has changed the topic
-        since then, so a delayed request cannot undo a later one. Absent or 0 skips the
-        check.
+    metadata_epoch: The newest metadata epoch that the client has seen. If another
+        request has changed the topic since then, the request fails with STALE_EPOCH. See
+        "Delayed admin requests" in errors.md.
     """
 
     __slots__ = (

@@ -18,8 +18,8 @@ class NodeState:
     DRAINING: The node gets no new replicas and moves its replicas to other nodes where
         possible.
     DECOMMISSIONING: The node is draining and will be removed when it is empty.
-    REPLACING: The node's data directory is lost, but partitions still list it as a
-        replica.
+    REPLACING: The node's data directory is lost, but partitions still list the node as
+        a replica.
     VACANT: The node ID is free. The next node that starts with this ID and an empty
         data directory takes it over.
     """

@@ -42,8 +42,8 @@ class QueueHold:
     BREAKER: The circuit breaker is open because too many deliveries failed.
     CONCURRENCY: The group has max.in.flight records leased.
     RATE: The group has reached max.rate.
-    COORDINATOR: The coordinator, which enforces the group's limits, is new or not
-        responding.
+    COORDINATOR: The group's coordinator, which enforces its limits, has just changed or
+        is not responding.
     """
 
     NONE = 0
@@ -58,7 +58,7 @@ class DescribeQueueRequest(Message):
     """Selects the group and partitions.
 
     group: The group name.
-    all: Select every partition that this broker leads and the group has leased from.
+    all: Select every partition on this leader that the group has leased records from.
         Requires `items` to be empty.
     items: The partitions to describe.
     retrying_max: Maximum number of records to list in each partition's `retrying`,
@@ -170,8 +170,8 @@ class QueuePartition(Structure):
     topic_id: The topic ID.
     partition: The partition number.
     error: The error, or code NONE on success.
-    low_offset: All records below this offset are settled. It does not advance past a
-        dead record, although the group keeps processing later records.
+    low_offset: All records below this offset are settled. This offset stops at a dead
+        record, even though the group keeps processing later records.
     high_offset: No record at or above this offset has been leased yet.
     high_watermark: The offset after the last record that consumers can read.
     available: Records that can be leased now.
@@ -184,15 +184,15 @@ class QueuePartition(Structure):
         unsettled record to high_offset. Dead records do not hold the window back.
     window_records_max: The limit on window_records. At the limit, no new record is
         leased until the oldest is settled.
-    blockers: Up to 10 of the oldest unsettled records. At least 5 entries are reserved
-        for records that are not dead.
-    dead_places: Ranges of dead records that the group has moved past, oldest first, as
-        many as fit in the response.
+    blockers: Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
+        reserved for records that are not dead.
+    dead_places: Ranges of dead records that the group has moved past, oldest first. The
+        list is limited by the size of the response.
     hold: The reason that deliveries from this partition are held back.
     key_waiting: Records in the window that are waiting for an earlier record with the
         same key, or for the key's rate limit.
-    retrying: Records that are waiting for a retry delay or a snooze, in offset order,
-        as many as were requested and fit in the response.
+    retrying: Records that are waiting for a retry delay or snooze to end, in offset
+        order. The list is limited by retrying_max and by the size of the response.
     """
 
     __slots__ = (

@@ -7,8 +7,8 @@ from pulsemq._wire import Message, Reader, Structure, put_bytes, put_uvarint
 class DescribeQueueConfigRequest(Message):
     """Names the group.
 
-    group: The group name. Empty returns the defaults and the names of the groups that
-        override them.
+    group: The group name. If it is empty, the response contains the defaults and lists
+        the groups with custom settings.
     """
 
     __slots__ = (

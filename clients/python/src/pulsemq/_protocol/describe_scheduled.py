@@ -16,8 +16,9 @@ class DescribeScheduledRequest(Message):
     """Selects a page.
 
     topic_id: The ID of the schedule topic, from METADATA.
-    messages_max: Maximum number of messages to list, capped at 1,000. With 0, the
-        response has no keys, values or headers, even for schedules.
+    messages_max: Maximum number of messages to list, capped at 1,000. With 0, no
+        messages are listed, and recurring schedules are listed without their keys, values
+        and headers.
     cursor: The cursor from the previous page, or empty for the first page.
     """
 
@@ -163,9 +164,9 @@ class DescribeScheduledResponse(Message):
 
 
 class ScheduledTransit(Structure):
-    """The due times of the messages that are being moved to their topic. To wait for these
-    messages, note to_ms and keep requesting the first page. They have all arrived when
-    from_ms and next_due_ms are each either unset or later than the noted time.
+    """The due times of the messages that are being moved to their topic. To wait until they
+    have all arrived, save to_ms and poll the first page. Keep polling as long as from_ms or
+    next_due_ms is set and is at or before the saved time.
 
     from_ms: When the earliest message was due, in Unix milliseconds.
     to_ms: The end of the range, in Unix milliseconds.
@@ -196,7 +197,7 @@ class ScheduledTransit(Structure):
 
 
 class ScheduledNulls(Structure):
-    """Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+    """Distinguishes null from empty fields, because `messages` encodes both with length 0. By
     default, a zero-length key is null and a zero-length value is empty. These lists give
     the exceptions, as zero-based indexes in ascending order.
 

@@ -223,8 +223,8 @@ class PartitionDescription(Structure):
 class PartitionStorage(Structure):
     """The integrity of a partition's stored records, as known to its leader.
 
-    verified_ms: A time in Unix milliseconds, or -1 if unknown. Every segment that was
-        already sealed (closed for writing) at that time has been verified since.
+    verified_ms: All segments that were sealed (closed for writing) at this time have
+        since been verified. In Unix milliseconds, or -1 if unknown.
     verifying: True while a verification requested by VERIFY_TOPIC is pending or
         running.
     sealed_bytes: Bytes that a verification reads.

@@ -17,11 +17,12 @@ class FetchRequest(Message):
     leader_epoch: The leader epoch that the client knows, or -1 if unknown. Send -2 to
         read from an in-sync follower, which returns only records that it knows are
         committed. After any error from a follower, use the leader.
-    offset: First offset to read. At or above the high watermark, the broker waits. An
-        offset below the log start offset or above the log end offset returns
-        OFFSET_OUT_OF_RANGE.
-    last_epoch: Leader epoch from the header of the last batch read, or -1 if none.
-        Returns LOG_TRUNCATED if the log has since diverged.
+    offset: First offset to read. If it is at or above the high watermark, the broker
+        waits for records. An offset below the log start offset or above the log end offset
+        returns OFFSET_OUT_OF_RANGE.
+    last_epoch: Leader epoch from the header of the last batch read, or -1 if none. The
+        broker returns LOG_TRUNCATED if the log has since diverged from what the client
+        read.
     min_bytes: Respond as soon as this many record bytes are available. 0 responds
         immediately.
     max_wait_ms: Respond after this many milliseconds, even with no records.

@@ -16,8 +16,8 @@ class FetchOffsetsRequest(Message):
     """Selects the group and partitions.
 
     group: The group name.
-    all: Select every partition that this broker leads and the group has committed to or
-        owned. Requires `items` to be empty.
+    all: Select every partition on this leader in which the group has committed an
+        offset or taken ownership. Requires `items` to be empty.
     items: One item per partition.
     """
 

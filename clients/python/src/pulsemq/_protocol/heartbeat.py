@@ -15,8 +15,8 @@ class HeartbeatRequest(Message):
 
     group: The group name.
     member_id: As in JOIN_GROUP.
-    instance_id: As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined
-        with it.
+    instance_id: As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has
+        joined with this instance ID.
     member_epoch: From JOIN_GROUP. An older epoch returns STALE_EPOCH.
     applied: Version of the last applied assignment, or -1 if none.
     wait_ms: Milliseconds to wait for a new assignment, capped at a third of the session

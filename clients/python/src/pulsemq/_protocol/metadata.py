@@ -274,8 +274,8 @@ class MetadataPartition(Structure):
 
     leader: The leader's node ID, or 0 if there is no leader.
     leader_epoch: The leader epoch, which increases with each new leader. A standalone
-        broker reports -1. In that case, send -1 or an epoch from one of the leader's
-        responses.
+        broker reports -1. In requests to such a broker, send either -1 or a leader epoch
+        that it returned in another response.
     replicas: Node IDs of the replicas, in ascending order.
     """
 

@@ -46,7 +46,7 @@ class ProduceRequest(Message):
     acks: 0 none, 1 durable. Other values return INVALID_REQUEST.
     timeout_ms: Milliseconds to wait for durability. 0 means 30 seconds. The batch may
         still be stored after TIMED_OUT.
-    batch: Exactly one record batch, to the end of the frame.
+    batch: Exactly one record batch.
     """
 
     __slots__ = (
@@ -108,9 +108,9 @@ class ProduceResponse(Message):
 
     base_offset: Offset of the batch's first record. For a duplicate, it is the offset
         of the original.
-    append_time_ms: The timestamp that the broker gave all records, in Unix
-        milliseconds, if message.timestamp.type=append. Otherwise -1, and the records keep
-        their own timestamps.
+    append_time_ms: With message.timestamp.type=append, the timestamp that the broker
+        gave all records, in Unix milliseconds. Otherwise -1, and the records keep their own
+        timestamps.
     log_start_offset: Offset of the oldest retained record.
     durability: The level that the batch has reached: 0 none, 1 batch, 2 sync.
     duplicate: True if the batch was already stored and was not stored again.

@@ -17,11 +17,12 @@ class Settlement:
     ACK: The record was processed.
     NACK: Retry the record after a delay, or dead-letter it if it has no attempts left.
     REJECT: Dead-letter the record, even if it has attempts left.
-    EXTEND: Restart the lease.
+    EXTEND: Renew the lease, restarting its timeout.
     RELEASE: Return an unprocessed record. The attempt does not count. The record is
         available immediately, or is snoozed for delay_ms.
-    DISCARD: Remove a dead record that was not dead-lettered. No lease is needed.
-        Records that are not dead are silently skipped.
+    DISCARD: Remove a dead record, which is one that failed permanently in a topic
+        without a dead-letter topic. No lease is needed. Records that are not dead are
+        silently skipped.
     RETRY: End a record's retry delay or snooze now. No lease is needed. Records that
         are not waiting are silently skipped.
     """
@@ -197,8 +198,8 @@ class SettledRange(Structure):
 class SettledResult(Structure):
     """The result for one range.
 
-    error: LEASE_LOST if any record was not leased for that attempt. Otherwise code
-        NONE.
+    error: LEASE_LOST if any record in the range was not leased under the given attempt
+        number. Otherwise code NONE.
     settled: Number of records for which the outcome took effect.
     dead: How many of the settled records failed permanently in a topic without a
         dead-letter topic. They stay in the log and are not delivered again.

@@ -22,8 +22,8 @@ _L13 = Struct(">B")
 
 
 class Failure(Message):
-    """A failure of a whole request, as the payload of an ERROR frame, or of one item in a
-    response. The error table lists the details that each code carries.
+    """A failure. It is either the payload of an ERROR frame, or the result of one item in a
+    response. The table of error codes lists the tagged fields that each code carries.
 
     code: The error code.
     text: A human-readable description. Never branch on it.
@@ -189,7 +189,8 @@ class LeaderHint(Structure):
 class Truncation(Structure):
     """The point where two logs diverge.
 
-    epoch: The highest epoch in the log that does not exceed the client's last epoch.
+    epoch: The highest leader epoch in the log that is at or below the request's
+        last_epoch.
     end_offset: The offset after that epoch's last record. Records that the client read
         from this offset on no longer exist.
     """
@@ -690,8 +691,8 @@ class RecurringSchedule(Structure):
     cron: Five fields, or six with seconds first, or a descriptor such as `@daily`.
     time_zone: An IANA time zone name. Empty means UTC.
     catch_up: The policy for missed runs: 0 latest, 1 all, 2 none.
-    message: The message that the next run delivers. The only reserved header that it
-        may have is mq-priority.
+    message: The message that the next run delivers. Headers that start with mq- are not
+        allowed, except for mq-priority.
     """
 
     __slots__ = (

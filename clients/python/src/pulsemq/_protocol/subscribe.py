@@ -122,9 +122,9 @@ class SubscribePartition(Structure):
     leader_epoch: The leader epoch that the client knows, or -1 if unknown. Send -2 to
         read from an in-sync follower, which returns only records that it knows are
         committed. After any error from a follower, use the leader.
-    offset: First offset to read. At or above the high watermark, the broker waits. An
-        offset below the log start offset or above the log end offset returns
-        OFFSET_OUT_OF_RANGE.
+    offset: First offset to read. If it is at or above the high watermark, the broker
+        waits for records. An offset below the log start offset or above the log end offset
+        returns OFFSET_OUT_OF_RANGE.
     last_epoch: Leader epoch of the last record read, or -1 if none.
     cookie: Any number. Every DELIVER for this partition echoes it.
     """

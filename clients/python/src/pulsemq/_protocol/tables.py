@@ -98,7 +98,7 @@ class Command:
 class Code:
     """The error codes. Numbers are never reused.
 
-    NONE: No error. Used only inside items, never in an ERROR frame.
+    NONE: No error. Used only in the list items of a response, never in an ERROR frame.
     INTERNAL: Internal broker error. This is a bug in the broker. Its log has the
         details.
     UNKNOWN_COMMAND: The broker does not support this command. The connection stays
@@ -188,18 +188,18 @@ class Code:
         no members or commits for offsets.retention.
     UNKNOWN_MEMBER: The group has no such member. The member missed its session timeout,
         did not give up partitions in time, or was removed by an operator. It no longer owns
-        its partitions. It can rejoin with a new member ID, so that the broker can tell its
-        new requests from delayed old ones.
+        its partitions. To rejoin, it must use a new member ID, so that the broker can
+        distinguish its new requests from delayed ones.
     STALE_EPOCH: Another consumer has taken over. The partition has a newer owner, or
-        another process joined with the same instance ID. For an admin command, another
-        command came after its metadata_epoch, and the limit is the epoch to retry with.
-        Nothing was changed.
+        another process joined with the same instance ID. For an admin request, the object
+        has changed since the request's metadata_epoch, and the limit is the epoch to retry
+        with. Nothing was changed.
     GROUP_NOT_EMPTY: The group has members. Nothing was changed. Stop the members first.
     GROUP_KIND_MISMATCH: The group is of a different kind. A group is either a consumer
         group or a queue group for as long as it exists.
-    GROUP_FULL: A limit on groups or members has been reached. The text says which:
-        members per group, groups per coordinator, or groups with commits in a partition.
-        The limit is the maximum number.
+    GROUP_FULL: A limit on groups or members has been reached. The limit is the maximum
+        number of members per group, groups per coordinator, or groups with commits in a
+        partition. The text says which.
     INVALID_TIMEOUT: A timeout is missing or out of range. The text names the timeout
         and its range in milliseconds. The limit is the closest allowed value.
     LEASE_LOST: The lease for this attempt has ended. The lease expired or the records

@@ -33,10 +33,12 @@ impl AccessOp {
     pub const ASSIGN: Self = Self(8);
     /// Unassigns a role.
     pub const UNASSIGN: Self = Self(9);
-    /// Replaces the quota. The principal `default` has the default quota (feature level 5).
+    /// Replaces the quota. To set the default quota, use the principal name `default` (feature
+    /// level 5).
     pub const SET_QUOTA: Self = Self(10);
-    /// Sets a user's password for one SCRAM mechanism, and revokes an older password that was
-    /// kept. A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+    /// Sets a user's password for one SCRAM mechanism. If an old password is still valid because
+    /// of keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only
+    /// `mechanism` set. Needs feature level 5.
     pub const SET_VERIFIER: Self = Self(11);
 }
 
@@ -85,9 +87,9 @@ pub struct AlterAccessRequest {
     pub changes: Vec<AccessChange>,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
-    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
-    /// returns STALE_EPOCH if another request has changed one of the principals since then, so a
-    /// delayed request cannot undo a later one. Absent or 0 skips the check.
+    /// The newest metadata epoch that the client has seen. If another request has changed one of
+    /// the principals since then, the request fails with STALE_EPOCH. See "Delayed admin
+    /// requests" in errors.md.
     pub metadata_epoch: u64,
 }
 
@@ -284,7 +286,7 @@ impl Structure for AccessGrant {
 /// sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessSecret {
-    /// 16 bytes. Empty if the password has only the verifiers in `verifiers`.
+    /// 16 bytes. Empty if all of the password's verifiers are in `verifiers`.
     pub salt: Bytes,
     /// 32 bytes. Empty in responses.
     pub stored_key: Bytes,
@@ -294,8 +296,8 @@ pub struct AccessSecret {
     pub created_ms: u64,
     /// When a replaced password expires. Set by the broker.
     pub expires_ms: u64,
-    /// Verifiers for another mechanism, salt length or iteration count. They are stored from
-    /// feature level 5.
+    /// Verifiers that use a different mechanism, salt length or iteration count. Storing them
+    /// needs feature level 5.
     pub verifiers: Vec<AccessVerifier>,
 }
 
@@ -375,8 +377,9 @@ impl Structure for AccessVerifier {
     }
 }
 
-/// The limits of a principal. 0 means that the default quota applies, or no limit if there is
-/// none.
+/// The limits of a principal. A field that is 0 takes its value from the default quota. If that
+/// is also 0, there is no limit. The default quota does not apply to principals with the `secure`
+/// permission.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccessQuota {
     /// Batch bytes produced per second on each broker. At least 1,024.
@@ -385,11 +388,13 @@ pub struct AccessQuota {
     pub fetch_bytes: u64,
     /// Concurrent connections to each broker.
     pub connections: u32,
-    /// Topics in the cluster that the principal can manage. Needs feature level 5.
+    /// Maximum number of topics that the principal can manage, across the cluster. Needs feature
+    /// level 5.
     pub topics: u32,
-    /// Partitions of those topics. Needs feature level 5.
+    /// Maximum total number of partitions in those topics. Needs feature level 5.
     pub partitions: u32,
-    /// Groups in the cluster that the principal can join or manage. Needs feature level 5.
+    /// Maximum number of groups that the principal can join or manage, across the cluster. Needs
+    /// feature level 5.
     pub groups: u32,
 }
 

@@ -15,8 +15,8 @@ pub struct CancelScheduledRequest {
     pub matches: Vec<ScheduledMatch>,
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
-    /// Cancel every scheduled message, but no recurring schedule. Requires `matches` to be empty,
-    /// and feature level 5.
+    /// Cancel every scheduled message. Recurring schedules are not affected. `matches` must be
+    /// empty. Needs feature level 5.
     pub all: bool,
 }
 

@@ -15,9 +15,9 @@ pub struct DeleteTopicRequest {
     pub topic_id: [u8; 16],
     /// Timeout in milliseconds. 0 uses the broker's default.
     pub timeout_ms: u32,
-    /// The newest metadata epoch that the client has seen. From feature level 5, a cluster
-    /// returns STALE_EPOCH if another request has changed the topic since then, so a delayed
-    /// request cannot undo a later one. Absent or 0 skips the check.
+    /// The newest metadata epoch that the client has seen. If another request has changed the
+    /// topic since then, the request fails with STALE_EPOCH. See "Delayed admin requests" in
+    /// errors.md.
     pub metadata_epoch: u64,
 }
 

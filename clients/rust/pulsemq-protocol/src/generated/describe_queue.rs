@@ -38,7 +38,7 @@ impl QueueHold {
     pub const CONCURRENCY: Self = Self(3);
     /// The group has reached max.rate.
     pub const RATE: Self = Self(4);
-    /// The coordinator, which enforces the group's limits, is new or not responding.
+    /// The group's coordinator, which enforces its limits, has just changed or is not responding.
     pub const COORDINATOR: Self = Self(5);
 }
 
@@ -47,7 +47,7 @@ impl QueueHold {
 pub struct DescribeQueueRequest {
     /// The group name.
     pub group: String,
-    /// Select every partition that this broker leads and the group has leased from. Requires
+    /// Select every partition on this leader that the group has leased records from. Requires
     /// `items` to be empty.
     pub all: bool,
     /// The partitions to describe.
@@ -140,8 +140,8 @@ pub struct QueuePartition {
     pub partition: u32,
     /// The error, or code NONE on success.
     pub error: Failure,
-    /// All records below this offset are settled. It does not advance past a dead record,
-    /// although the group keeps processing later records.
+    /// All records below this offset are settled. This offset stops at a dead record, even though
+    /// the group keeps processing later records.
     pub low_offset: i64,
     /// No record at or above this offset has been leased yet.
     pub high_offset: i64,
@@ -164,19 +164,19 @@ pub struct QueuePartition {
     /// The limit on window_records. At the limit, no new record is leased until the oldest is
     /// settled.
     pub window_records_max: u64,
-    /// Up to 10 of the oldest unsettled records. At least 5 entries are reserved for records that
-    /// are not dead.
+    /// Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are reserved for
+    /// records that are not dead.
     pub blockers: Vec<QueueBlocker>,
-    /// Ranges of dead records that the group has moved past, oldest first, as many as fit in the
-    /// response.
+    /// Ranges of dead records that the group has moved past, oldest first. The list is limited by
+    /// the size of the response.
     pub dead_places: Vec<QueuePlace>,
     /// The reason that deliveries from this partition are held back.
     pub hold: QueueHold,
     /// Records in the window that are waiting for an earlier record with the same key, or for the
     /// key's rate limit.
     pub key_waiting: u64,
-    /// Records that are waiting for a retry delay or a snooze, in offset order, as many as were
-    /// requested and fit in the response.
+    /// Records that are waiting for a retry delay or snooze to end, in offset order. The list is
+    /// limited by retrying_max and by the size of the response.
     pub retrying: Vec<QueueBlocker>,
 }
 

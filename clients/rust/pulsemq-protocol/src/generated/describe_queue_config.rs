@@ -9,7 +9,8 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 /// Names the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DescribeQueueConfigRequest {
-    /// The group name. Empty returns the defaults and the names of the groups that override them.
+    /// The group name. If it is empty, the response contains the defaults and lists the groups
+    /// with custom settings.
     pub group: String,
 }
 

@@ -11,8 +11,8 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct DescribeScheduledRequest {
     /// The ID of the schedule topic, from METADATA.
     pub topic_id: [u8; 16],
-    /// Maximum number of messages to list, capped at 1,000. With 0, the response has no keys,
-    /// values or headers, even for schedules.
+    /// Maximum number of messages to list, capped at 1,000. With 0, no messages are listed, and
+    /// recurring schedules are listed without their keys, values and headers.
     pub messages_max: u32,
     /// The cursor from the previous page, or empty for the first page.
     pub cursor: Bytes,
@@ -120,9 +120,9 @@ impl Message for DescribeScheduledResponse {
     const ANSWER: bool = true;
 }
 
-/// The due times of the messages that are being moved to their topic. To wait for these messages,
-/// note to_ms and keep requesting the first page. They have all arrived when from_ms and
-/// next_due_ms are each either unset or later than the noted time.
+/// The due times of the messages that are being moved to their topic. To wait until they have all
+/// arrived, save to_ms and poll the first page. Keep polling as long as from_ms or next_due_ms is
+/// set and is at or before the saved time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScheduledTransit {
     /// When the earliest message was due, in Unix milliseconds.
@@ -148,7 +148,7 @@ impl Structure for ScheduledTransit {
     }
 }
 
-/// Identifies the null and empty fields in `messages`, which encodes both with length 0. By
+/// Distinguishes null from empty fields, because `messages` encodes both with length 0. By
 /// default, a zero-length key is null and a zero-length value is empty. These lists give the
 /// exceptions, as zero-based indexes in ascending order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

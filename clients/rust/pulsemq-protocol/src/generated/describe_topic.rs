@@ -163,8 +163,8 @@ impl Structure for PartitionDescription {
 /// The integrity of a partition's stored records, as known to its leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionStorage {
-    /// A time in Unix milliseconds, or -1 if unknown. Every segment that was already sealed
-    /// (closed for writing) at that time has been verified since.
+    /// All segments that were sealed (closed for writing) at this time have since been verified.
+    /// In Unix milliseconds, or -1 if unknown.
     pub verified_ms: i64,
     /// True while a verification requested by VERIFY_TOPIC is pending or running.
     pub verifying: bool,

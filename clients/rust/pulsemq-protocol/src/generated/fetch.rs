@@ -17,11 +17,12 @@ pub struct FetchRequest {
     /// follower, which returns only records that it knows are committed. After any error from a
     /// follower, use the leader.
     pub leader_epoch: i32,
-    /// First offset to read. At or above the high watermark, the broker waits. An offset below
-    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. If it is at or above the high watermark, the broker waits for
+    /// records. An offset below the log start offset or above the log end offset returns
+    /// OFFSET_OUT_OF_RANGE.
     pub offset: i64,
-    /// Leader epoch from the header of the last batch read, or -1 if none. Returns LOG_TRUNCATED
-    /// if the log has since diverged.
+    /// Leader epoch from the header of the last batch read, or -1 if none. The broker returns
+    /// LOG_TRUNCATED if the log has since diverged from what the client read.
     pub last_epoch: i32,
     /// Respond as soon as this many record bytes are available. 0 responds immediately.
     pub min_bytes: u32,

@@ -11,8 +11,8 @@ use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 pub struct FetchOffsetsRequest {
     /// The group name.
     pub group: String,
-    /// Select every partition that this broker leads and the group has committed to or owned.
-    /// Requires `items` to be empty.
+    /// Select every partition on this leader in which the group has committed an offset or taken
+    /// ownership. Requires `items` to be empty.
     pub all: bool,
     /// One item per partition.
     pub items: Vec<FetchOffsetsItem>,

@@ -13,7 +13,8 @@ pub struct HeartbeatRequest {
     pub group: String,
     /// As in JOIN_GROUP.
     pub member_id: String,
-    /// As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with it.
+    /// As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has joined with this
+    /// instance ID.
     pub instance_id: String,
     /// From JOIN_GROUP. An older epoch returns STALE_EPOCH.
     pub member_epoch: i64,

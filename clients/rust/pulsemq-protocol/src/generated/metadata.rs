@@ -197,7 +197,8 @@ pub struct MetadataPartition {
     /// The leader's node ID, or 0 if there is no leader.
     pub leader: u32,
     /// The leader epoch, which increases with each new leader. A standalone broker reports -1. In
-    /// that case, send -1 or an epoch from one of the leader's responses.
+    /// requests to such a broker, send either -1 or a leader epoch that it returned in another
+    /// response.
     pub leader_epoch: i32,
     /// Node IDs of the replicas, in ascending order.
     pub replicas: Vec<u32>,

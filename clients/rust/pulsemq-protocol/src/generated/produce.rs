@@ -46,7 +46,7 @@ pub struct ProduceRequest {
     /// Milliseconds to wait for durability. 0 means 30 seconds. The batch may still be stored
     /// after TIMED_OUT.
     pub timeout_ms: u32,
-    /// Exactly one record batch, to the end of the frame.
+    /// Exactly one record batch.
     pub batch: Bytes,
 }
 
@@ -91,8 +91,8 @@ impl crate::Request for ProduceRequest {
 pub struct ProduceResponse {
     /// Offset of the batch's first record. For a duplicate, it is the offset of the original.
     pub base_offset: i64,
-    /// The timestamp that the broker gave all records, in Unix milliseconds, if
-    /// message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
+    /// With message.timestamp.type=append, the timestamp that the broker gave all records, in
+    /// Unix milliseconds. Otherwise -1, and the records keep their own timestamps.
     pub append_time_ms: i64,
     /// Offset of the oldest retained record.
     pub log_start_offset: i64,

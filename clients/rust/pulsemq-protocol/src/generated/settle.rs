@@ -17,13 +17,13 @@ impl Settlement {
     pub const NACK: Self = Self(1);
     /// Dead-letter the record, even if it has attempts left.
     pub const REJECT: Self = Self(2);
-    /// Restart the lease.
+    /// Renew the lease, restarting its timeout.
     pub const EXTEND: Self = Self(3);
     /// Return an unprocessed record. The attempt does not count. The record is available
     /// immediately, or is snoozed for delay_ms.
     pub const RELEASE: Self = Self(4);
-    /// Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
-    /// dead are silently skipped.
+    /// Remove a dead record, which is one that failed permanently in a topic without a
+    /// dead-letter topic. No lease is needed. Records that are not dead are silently skipped.
     pub const DISCARD: Self = Self(5);
     /// End a record's retry delay or snooze now. No lease is needed. Records that are not waiting
     /// are silently skipped.
@@ -155,7 +155,8 @@ impl Structure for SettledRange {
 /// The result for one range.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettledResult {
-    /// LEASE_LOST if any record was not leased for that attempt. Otherwise code NONE.
+    /// LEASE_LOST if any record in the range was not leased under the given attempt number.
+    /// Otherwise code NONE.
     pub error: Failure,
     /// Number of records for which the outcome took effect.
     pub settled: u32,

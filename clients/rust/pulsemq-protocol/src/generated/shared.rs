@@ -6,8 +6,8 @@ use super::*;
 #[allow(unused_imports)]
 use crate::wire::{Malformed, Message, Put, Reader, Structure, Tags};
 
-/// A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
-/// The error table lists the details that each code carries.
+/// A failure. It is either the payload of an ERROR frame, or the result of one item in a
+/// response. The table of error codes lists the tagged fields that each code carries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failure {
     /// The error code.
@@ -115,7 +115,7 @@ impl Structure for LeaderHint {
 /// The point where two logs diverge.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Truncation {
-    /// The highest epoch in the log that does not exceed the client's last epoch.
+    /// The highest leader epoch in the log that is at or below the request's last_epoch.
     pub epoch: i32,
     /// The offset after that epoch's last record. Records that the client read from this offset
     /// on no longer exist.
@@ -506,8 +506,8 @@ pub struct RecurringSchedule {
     pub time_zone: String,
     /// The policy for missed runs: 0 latest, 1 all, 2 none.
     pub catch_up: CatchUp,
-    /// The message that the next run delivers. The only reserved header that it may have is
-    /// mq-priority.
+    /// The message that the next run delivers. Headers that start with mq- are not allowed,
+    /// except for mq-priority.
     pub message: ScheduledMessage,
 }
 

@@ -99,8 +99,9 @@ pub struct SubscribePartition {
     /// follower, which returns only records that it knows are committed. After any error from a
     /// follower, use the leader.
     pub leader_epoch: i32,
-    /// First offset to read. At or above the high watermark, the broker waits. An offset below
-    /// the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+    /// First offset to read. If it is at or above the high watermark, the broker waits for
+    /// records. An offset below the log start offset or above the log end offset returns
+    /// OFFSET_OUT_OF_RANGE.
     pub offset: i64,
     /// Leader epoch of the last record read, or -1 if none.
     pub last_epoch: i32,

@@ -69,7 +69,7 @@ pub const COMMANDS: &[Command] = &[
 pub struct Code(pub u16);
 
 impl Code {
-    /// No error. Used only inside items, never in an ERROR frame.
+    /// No error. Used only in the list items of a response, never in an ERROR frame.
     pub const NONE: Self = Self(0);
     /// Internal broker error. This is a bug in the broker. Its log has the details.
     pub const INTERNAL: Self = Self(1);
@@ -187,22 +187,22 @@ impl Code {
     /// for offsets.retention.
     pub const UNKNOWN_GROUP: Self = Self(110);
     /// The group has no such member. The member missed its session timeout, did not give up
-    /// partitions in time, or was removed by an operator. It no longer owns its partitions. It
-    /// can rejoin with a new member ID, so that the broker can tell its new requests from delayed
-    /// old ones.
+    /// partitions in time, or was removed by an operator. It no longer owns its partitions. To
+    /// rejoin, it must use a new member ID, so that the broker can distinguish its new requests
+    /// from delayed ones.
     pub const UNKNOWN_MEMBER: Self = Self(111);
     /// Another consumer has taken over. The partition has a newer owner, or another process
-    /// joined with the same instance ID. For an admin command, another command came after its
-    /// metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
+    /// joined with the same instance ID. For an admin request, the object has changed since the
+    /// request's metadata_epoch, and the limit is the epoch to retry with. Nothing was changed.
     pub const STALE_EPOCH: Self = Self(112);
     /// The group has members. Nothing was changed. Stop the members first.
     pub const GROUP_NOT_EMPTY: Self = Self(113);
     /// The group is of a different kind. A group is either a consumer group or a queue group for
     /// as long as it exists.
     pub const GROUP_KIND_MISMATCH: Self = Self(114);
-    /// A limit on groups or members has been reached. The text says which: members per group,
-    /// groups per coordinator, or groups with commits in a partition. The limit is the maximum
-    /// number.
+    /// A limit on groups or members has been reached. The limit is the maximum number of members
+    /// per group, groups per coordinator, or groups with commits in a partition. The text says
+    /// which.
     pub const GROUP_FULL: Self = Self(115);
     /// A timeout is missing or out of range. The text names the timeout and its range in
     /// milliseconds. The limit is the closest allowed value.

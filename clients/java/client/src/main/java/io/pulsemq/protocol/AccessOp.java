@@ -43,12 +43,16 @@ public final class AccessOp {
   /** Unassigns a role. */
   public static final int UNASSIGN = 9;
 
-  /** Replaces the quota. The principal `default` has the default quota (feature level 5). */
+  /**
+   * Replaces the quota. To set the default quota, use the principal name `default` (feature
+   * level 5).
+   */
   public static final int SET_QUOTA = 10;
 
   /**
-   * Sets a user's password for one SCRAM mechanism, and revokes an older password that was kept.
-   * A verifier with only a mechanism removes that mechanism. Needs feature level 5.
+   * Sets a user's password for one SCRAM mechanism. If an old password is still valid because of
+   * keep_old_ms, it is revoked. To remove a mechanism, send a verifier with only `mechanism`
+   * set. Needs feature level 5.
    */
   public static final int SET_VERIFIER = 11;
 }

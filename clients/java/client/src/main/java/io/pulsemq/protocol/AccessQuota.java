@@ -6,16 +6,19 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * The limits of a principal. 0 means that the default quota applies, or no limit if there is
- * none.
+ * The limits of a principal. A field that is 0 takes its value from the default quota. If that
+ * is also 0, there is no limit. The default quota does not apply to principals with the `secure`
+ * permission.
  *
  * @param produceBytes Batch bytes produced per second on each broker. At least 1,024.
  * @param fetchBytes Batch bytes consumed per second on each broker. At least 1,024.
  * @param connections Concurrent connections to each broker.
- * @param topics Topics in the cluster that the principal can manage. Needs feature level 5.
- * @param partitions Partitions of those topics. Needs feature level 5.
- * @param groups Groups in the cluster that the principal can join or manage. Needs feature
- *     level 5.
+ * @param topics Maximum number of topics that the principal can manage, across the cluster.
+ *     Needs feature level 5.
+ * @param partitions Maximum total number of partitions in those topics. Needs feature level
+ *     5.
+ * @param groups Maximum number of groups that the principal can join or manage, across the
+ *     cluster. Needs feature level 5.
  */
 public record AccessQuota(
     long produceBytes,

@@ -11,13 +11,13 @@ import java.util.List;
  * The SCRAM-SHA-256 verifier of a password, with 4,096 iterations. The password itself is never
  * sent.
  *
- * @param salt 16 bytes. Empty if the password has only the verifiers in `verifiers`.
+ * @param salt 16 bytes. Empty if all of the password's verifiers are in `verifiers`.
  * @param storedKey 32 bytes. Empty in responses.
  * @param serverKey 32 bytes. Empty in responses.
  * @param createdMs Creation time in Unix milliseconds. Set by the broker.
  * @param expiresMs When a replaced password expires. Set by the broker.
- * @param verifiers Verifiers for another mechanism, salt length or iteration count. They are
- *     stored from feature level 5.
+ * @param verifiers Verifiers that use a different mechanism, salt length or iteration count.
+ *     Storing them needs feature level 5.
  */
 public record AccessSecret(
     ByteBuffer salt,

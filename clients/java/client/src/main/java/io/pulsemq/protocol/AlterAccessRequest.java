@@ -11,10 +11,9 @@ import java.util.List;
  *
  * @param changes 1 to 1,000 changes.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
- * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
- *     level 5, a cluster returns STALE_EPOCH if another request has changed one of the
- *     principals since then, so a delayed request cannot undo a later one. Absent or 0 skips the
- *     check.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. If another
+ *     request has changed one of the principals since then, the request fails with STALE_EPOCH.
+ *     See "Delayed admin requests" in errors.md.
  */
 public record AlterAccessRequest(
     List<AccessChange> changes,

@@ -19,10 +19,9 @@ import java.util.List;
  * @param level The feature level.
  * @param validateOnly Validate the request and list the moves without changing anything.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
- * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
- *     level 5, a cluster returns STALE_EPOCH if another request has changed the same node, topic
- *     or partition since then, so a delayed request cannot undo a later one. Absent or 0 skips
- *     the check.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. If another
+ *     request has changed the same node, topic or partition since then, the request fails with
+ *     STALE_EPOCH. See "Delayed admin requests" in errors.md.
  */
 public record AlterClusterRequest(
     int action,

@@ -19,9 +19,9 @@ import java.util.UUID;
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
  * @param partitions The new, higher partition count. Absent or 0 keeps the current count. A
  *     lower count returns INVALID_PARTITION_COUNT.
- * @param metadataEpoch The newest metadata epoch that the client has seen. From feature
- *     level 5, a cluster returns STALE_EPOCH if another request has changed the topic since
- *     then, so a delayed request cannot undo a later one. Absent or 0 skips the check.
+ * @param metadataEpoch The newest metadata epoch that the client has seen. If another
+ *     request has changed the topic since then, the request fails with STALE_EPOCH. See "Delayed
+ *     admin requests" in errors.md.
  */
 public record AlterTopicRequest(
     String name,

@@ -13,8 +13,8 @@ import java.util.UUID;
  * @param topicId The ID of the schedule topic, from METADATA.
  * @param matches The keys and IDs to cancel.
  * @param timeoutMs Timeout in milliseconds. 0 uses the broker's default.
- * @param all Cancel every scheduled message, but no recurring schedule. Requires `matches`
- *     to be empty, and feature level 5.
+ * @param all Cancel every scheduled message. Recurring schedules are not affected. `matches`
+ *     must be empty. Needs feature level 5.
  */
 public record CancelScheduledRequest(
     UUID topicId,

@@ -32,12 +32,13 @@ public final class ClusterAction {
   /** Set the replication factor of the given topic. */
   public static final int SET_FACTOR = 7;
 
-  /** Finalize a feature level. Builds that do not support it can no longer start. */
+  /** Finalize a feature level. Releases that do not support that level can no longer start. */
   public static final int FINALIZE_LEVEL = 8;
 
   /**
    * Declare the nodes listed in `replicas` lost, as with replace, even if they hold a majority
-   * of a partition's replicas. The returned moves are the partitions that may lose records.
+   * of a partition's replicas. The response's `moves` lists the partitions that may lose
+   * records.
    */
   public static final int ABANDON = 9;
 }

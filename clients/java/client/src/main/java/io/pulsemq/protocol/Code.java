@@ -3,7 +3,7 @@ package io.pulsemq.protocol;
 
 /** The error codes. Numbers are never reused. */
 public enum Code {
-  /** Used only inside items, never in an ERROR frame. */
+  /** Used only in the list items of a response, never in an ERROR frame. */
   NONE(0, false, "no error"),
 
   /** This is a bug in the broker. Its log has the details. */
@@ -166,15 +166,15 @@ public enum Code {
 
   /**
    * The member missed its session timeout, did not give up partitions in time, or was removed by
-   * an operator. It no longer owns its partitions. It can rejoin with a new member ID, so that
-   * the broker can tell its new requests from delayed old ones.
+   * an operator. It no longer owns its partitions. To rejoin, it must use a new member ID, so
+   * that the broker can distinguish its new requests from delayed ones.
    */
   UNKNOWN_MEMBER(111, false, "the group has no such member"),
 
   /**
    * The partition has a newer owner, or another process joined with the same instance ID. For an
-   * admin command, another command came after its metadata_epoch, and the limit is the epoch to
-   * retry with. Nothing was changed.
+   * admin request, the object has changed since the request's metadata_epoch, and the limit is
+   * the epoch to retry with. Nothing was changed.
    */
   STALE_EPOCH(112, false, "another consumer has taken over"),
 
@@ -185,8 +185,8 @@ public enum Code {
   GROUP_KIND_MISMATCH(114, false, "the group is of a different kind"),
 
   /**
-   * The text says which: members per group, groups per coordinator, or groups with commits in a
-   * partition. The limit is the maximum number.
+   * The limit is the maximum number of members per group, groups per coordinator, or groups with
+   * commits in a partition. The text says which.
    */
   GROUP_FULL(115, false, "a limit on groups or members has been reached"),
 

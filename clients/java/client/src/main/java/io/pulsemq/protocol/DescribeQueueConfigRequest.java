@@ -7,8 +7,8 @@ import io.pulsemq.wire.Writer;
 /**
  * Names the group.
  *
- * @param group The group name. Empty returns the defaults and the names of the groups that
- *     override them.
+ * @param group The group name. If it is empty, the response contains the defaults and lists
+ *     the groups with custom settings.
  */
 public record DescribeQueueConfigRequest(
     String group) {

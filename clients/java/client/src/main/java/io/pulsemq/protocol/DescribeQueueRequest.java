@@ -10,7 +10,7 @@ import java.util.List;
  * Selects the group and partitions.
  *
  * @param group The group name.
- * @param all Select every partition that this broker leads and the group has leased from.
+ * @param all Select every partition on this leader that the group has leased records from.
  *     Requires `items` to be empty.
  * @param items The partitions to describe.
  * @param retryingMax Maximum number of records to list in each partition's `retrying`,

@@ -10,8 +10,9 @@ import java.util.UUID;
  * Selects a page.
  *
  * @param topicId The ID of the schedule topic, from METADATA.
- * @param messagesMax Maximum number of messages to list, capped at 1,000. With 0, the
- *     response has no keys, values or headers, even for schedules.
+ * @param messagesMax Maximum number of messages to list, capped at 1,000. With 0, no
+ *     messages are listed, and recurring schedules are listed without their keys, values and
+ *     headers.
  * @param cursor The cursor from the previous page, or empty for the first page.
  */
 public record DescribeScheduledRequest(

@@ -6,8 +6,8 @@ import io.pulsemq.wire.Tags;
 import io.pulsemq.wire.Writer;
 
 /**
- * A failure of a whole request, as the payload of an ERROR frame, or of one item in a response.
- * The error table lists the details that each code carries.
+ * A failure. It is either the payload of an ERROR frame, or the result of one item in a
+ * response. The table of error codes lists the tagged fields that each code carries.
  *
  * @param code The error code.
  * @param text A human-readable description. Never branch on it.

@@ -9,8 +9,8 @@ import java.util.List;
  * Selects the group and partitions.
  *
  * @param group The group name.
- * @param all Select every partition that this broker leads and the group has committed to or
- *     owned. Requires `items` to be empty.
+ * @param all Select every partition on this leader in which the group has committed an
+ *     offset or taken ownership. Requires `items` to be empty.
  * @param items One item per partition.
  */
 public record FetchOffsetsRequest(

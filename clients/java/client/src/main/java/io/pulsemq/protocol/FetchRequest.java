@@ -13,10 +13,11 @@ import java.util.UUID;
  * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. Send -2 to
  *     read from an in-sync follower, which returns only records that it knows are committed.
  *     After any error from a follower, use the leader.
- * @param offset First offset to read. At or above the high watermark, the broker waits. An
- *     offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
- * @param lastEpoch Leader epoch from the header of the last batch read, or -1 if none.
- *     Returns LOG_TRUNCATED if the log has since diverged.
+ * @param offset First offset to read. If it is at or above the high watermark, the broker
+ *     waits for records. An offset below the log start offset or above the log end offset
+ *     returns OFFSET_OUT_OF_RANGE.
+ * @param lastEpoch Leader epoch from the header of the last batch read, or -1 if none. The
+ *     broker returns LOG_TRUNCATED if the log has since diverged from what the client read.
  * @param minBytes Respond as soon as this many record bytes are available. 0 responds
  *     immediately.
  * @param maxWaitMs Respond after this many milliseconds, even with no records.

@@ -9,8 +9,8 @@ import io.pulsemq.wire.Writer;
  *
  * @param group The group name.
  * @param memberId As in JOIN_GROUP.
- * @param instanceId As in JOIN_GROUP. Returns STALE_EPOCH if another process has joined with
- *     it.
+ * @param instanceId As in JOIN_GROUP. The broker returns STALE_EPOCH if another process has
+ *     joined with this instance ID.
  * @param memberEpoch From JOIN_GROUP. An older epoch returns STALE_EPOCH.
  * @param applied Version of the last applied assignment, or -1 if none.
  * @param waitMs Milliseconds to wait for a new assignment, capped at a third of the session

@@ -11,8 +11,9 @@ import java.util.List;
  *
  * @param subscription 0 creates a subscription. Otherwise, the request ID of the LEASE that
  *     created the subscription.
- * @param group The group name. Empty unless subscription is 0.
- * @param memberId As in JOIN_GROUP. Empty unless subscription is 0.
+ * @param group The group name when creating a subscription. Otherwise empty.
+ * @param memberId The member ID from JOIN_GROUP when creating a subscription. Otherwise
+ *     empty.
  * @param add Partitions to add. A partition that is already subscribed returns
  *     INVALID_REQUEST.
  * @param remove Partitions to remove. Their leases remain valid until they are settled or
@@ -23,13 +24,14 @@ import java.util.List;
  * @param close Close the subscription. Its leased records return to the queue, and each
  *     delivery counts as an attempt unless `release` is set. Requires `add` and `remove` to be
  *     empty.
- * @param workers The member's concurrency for the added partitions, or 0 if unspecified. It
- *     limits how many records on their final attempt the member gets at once from each
- *     partition, regardless of credit. Those records are thus never prefetched, so a crash
- *     cannot dead-letter them unprocessed.
+ * @param workers How many records the member can process at once, or 0 if unspecified.
+ *     Applies to the added partitions. Regardless of credit, each partition leases the member at
+ *     most this many records that are on their final attempt. Such records therefore never wait
+ *     in a prefetch buffer, where a crash would dead-letter them unprocessed.
  * @param release With `close`, release the records that are still leased, including those in
- *     transit, so that their attempts do not count. Set it in a graceful shutdown, unless a
- *     record that the application has started is still unsettled. A 0.2 broker ignores it.
+ *     transit, so that their attempts do not count. Set it in a graceful shutdown, but only if
+ *     the application has settled every record that it started to process. A 0.2 broker ignores
+ *     it.
  */
 public record LeaseRequest(
     long subscription,

@@ -14,7 +14,7 @@ public final class NodeState {
   /** The node is draining and will be removed when it is empty. */
   public static final int DECOMMISSIONING = 2;
 
-  /** The node's data directory is lost, but partitions still list it as a replica. */
+  /** The node's data directory is lost, but partitions still list the node as a replica. */
   public static final int REPLACING = 3;
 
   /**

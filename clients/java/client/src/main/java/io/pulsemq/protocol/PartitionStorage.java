@@ -9,8 +9,8 @@ import java.util.List;
 /**
  * The integrity of a partition's stored records, as known to its leader.
  *
- * @param verifiedMs A time in Unix milliseconds, or -1 if unknown. Every segment that was
- *     already sealed (closed for writing) at that time has been verified since.
+ * @param verifiedMs All segments that were sealed (closed for writing) at this time have
+ *     since been verified. In Unix milliseconds, or -1 if unknown.
  * @param verifying True while a verification requested by VERIFY_TOPIC is pending or
  *     running.
  * @param sealedBytes Bytes that a verification reads.

@@ -17,7 +17,7 @@ import java.util.UUID;
  * @param acks 0 none, 1 durable. Other values return INVALID_REQUEST.
  * @param timeoutMs Milliseconds to wait for durability. 0 means 30 seconds. The batch may
  *     still be stored after TIMED_OUT.
- * @param batch Exactly one record batch, to the end of the frame.
+ * @param batch Exactly one record batch.
  */
 public record ProduceRequest(
     UUID topicId,

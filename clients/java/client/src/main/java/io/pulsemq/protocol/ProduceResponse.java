@@ -10,8 +10,9 @@ import io.pulsemq.wire.Writer;
  *
  * @param baseOffset Offset of the batch's first record. For a duplicate, it is the offset of
  *     the original.
- * @param appendTimeMs The timestamp that the broker gave all records, in Unix milliseconds,
- *     if message.timestamp.type=append. Otherwise -1, and the records keep their own timestamps.
+ * @param appendTimeMs With message.timestamp.type=append, the timestamp that the broker gave
+ *     all records, in Unix milliseconds. Otherwise -1, and the records keep their own
+ *     timestamps.
  * @param logStartOffset Offset of the oldest retained record.
  * @param durability The level that the batch has reached: 0 none, 1 batch, 2 sync.
  * @param duplicate True if the batch was already stored and was not stored again.

@@ -23,6 +23,8 @@ public final class QueueHold {
   /** The group has reached max.rate. */
   public static final int RATE = 4;
 
-  /** The coordinator, which enforces the group's limits, is new or not responding. */
+  /**
+   * The group's coordinator, which enforces its limits, has just changed or is not responding.
+   */
   public static final int COORDINATOR = 5;
 }

@@ -13,8 +13,8 @@ import java.util.UUID;
  * @param topicId The topic ID.
  * @param partition The partition number.
  * @param error The error, or code NONE on success.
- * @param lowOffset All records below this offset are settled. It does not advance past a
- *     dead record, although the group keeps processing later records.
+ * @param lowOffset All records below this offset are settled. This offset stops at a dead
+ *     record, even though the group keeps processing later records.
  * @param highOffset No record at or above this offset has been leased yet.
  * @param highWatermark The offset after the last record that consumers can read.
  * @param available Records that can be leased now.
@@ -27,15 +27,15 @@ import java.util.UUID;
  *     record to high_offset. Dead records do not hold the window back.
  * @param windowRecordsMax The limit on window_records. At the limit, no new record is leased
  *     until the oldest is settled.
- * @param blockers Up to 10 of the oldest unsettled records. At least 5 entries are reserved
- *     for records that are not dead.
- * @param deadPlaces Ranges of dead records that the group has moved past, oldest first, as
- *     many as fit in the response.
+ * @param blockers Up to 10 of the oldest unsettled records. At least 5 of the 10 entries are
+ *     reserved for records that are not dead.
+ * @param deadPlaces Ranges of dead records that the group has moved past, oldest first. The
+ *     list is limited by the size of the response.
  * @param hold The reason that deliveries from this partition are held back.
  * @param keyWaiting Records in the window that are waiting for an earlier record with the
  *     same key, or for the key's rate limit.
- * @param retrying Records that are waiting for a retry delay or a snooze, in offset order,
- *     as many as were requested and fit in the response.
+ * @param retrying Records that are waiting for a retry delay or snooze to end, in offset
+ *     order. The list is limited by retrying_max and by the size of the response.
  */
 public record QueuePartition(
     UUID topicId,

@@ -12,8 +12,8 @@ import io.pulsemq.wire.Writer;
  * @param cron Five fields, or six with seconds first, or a descriptor such as `&#64;daily`.
  * @param timeZone An IANA time zone name. Empty means UTC.
  * @param catchUp The policy for missed runs: 0 latest, 1 all, 2 none.
- * @param message The message that the next run delivers. The only reserved header that it
- *     may have is mq-priority.
+ * @param message The message that the next run delivers. Headers that start with mq- are not
+ *     allowed, except for mq-priority.
  */
 public record RecurringSchedule(
     String name,

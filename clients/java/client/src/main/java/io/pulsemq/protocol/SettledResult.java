@@ -8,8 +8,8 @@ import io.pulsemq.wire.Writer;
 /**
  * The result for one range.
  *
- * @param error LEASE_LOST if any record was not leased for that attempt. Otherwise code
- *     NONE.
+ * @param error LEASE_LOST if any record in the range was not leased under the given attempt
+ *     number. Otherwise code NONE.
  * @param settled Number of records for which the outcome took effect.
  * @param dead How many of the settled records failed permanently in a topic without a
  *     dead-letter topic. They stay in the log and are not delivered again.

@@ -14,7 +14,7 @@ public final class Settlement {
   /** Dead-letter the record, even if it has attempts left. */
   public static final int REJECT = 2;
 
-  /** Restart the lease. */
+  /** Renew the lease, restarting its timeout. */
   public static final int EXTEND = 3;
 
   /**
@@ -24,8 +24,8 @@ public final class Settlement {
   public static final int RELEASE = 4;
 
   /**
-   * Remove a dead record that was not dead-lettered. No lease is needed. Records that are not
-   * dead are silently skipped.
+   * Remove a dead record, which is one that failed permanently in a topic without a dead-letter
+   * topic. No lease is needed. Records that are not dead are silently skipped.
    */
   public static final int DISCARD = 5;
 

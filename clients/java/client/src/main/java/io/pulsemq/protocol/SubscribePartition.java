@@ -13,8 +13,9 @@ import java.util.UUID;
  * @param leaderEpoch The leader epoch that the client knows, or -1 if unknown. Send -2 to
  *     read from an in-sync follower, which returns only records that it knows are committed.
  *     After any error from a follower, use the leader.
- * @param offset First offset to read. At or above the high watermark, the broker waits. An
- *     offset below the log start offset or above the log end offset returns OFFSET_OUT_OF_RANGE.
+ * @param offset First offset to read. If it is at or above the high watermark, the broker
+ *     waits for records. An offset below the log start offset or above the log end offset
+ *     returns OFFSET_OUT_OF_RANGE.
  * @param lastEpoch Leader epoch of the last record read, or -1 if none.
  * @param cookie Any number. Every DELIVER for this partition echoes it.
  */

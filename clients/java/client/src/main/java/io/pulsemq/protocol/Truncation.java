@@ -7,7 +7,8 @@ import io.pulsemq.wire.Writer;
 /**
  * The point where two logs diverge.
  *
- * @param epoch The highest epoch in the log that does not exceed the client's last epoch.
+ * @param epoch The highest leader epoch in the log that is at or below the request's
+ *     last_epoch.
  * @param endOffset The offset after that epoch's last record. Records that the client read
  *     from this offset on no longer exist.
  */
