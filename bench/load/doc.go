@@ -3,7 +3,7 @@
 //	topic.go      what a run sends to: the partitions, who leads them, where their logs end
 //	schedule.go   when requests are due: at a rate, or at once
 //	sender.go     one connection that sends PRODUCE, many at a time
-//	pacer.go      wakes senders when something is due
+//	pacer.go      signals senders when a request is due; one goroutine and one timer for a run
 //	fetcher.go    one connection that reads partitions with FETCH
 //	reader.go     what a fetcher's batches mean: marks for the ledger, times for the histogram
 //	produce.go    a run of senders; readback.go the verification behind it
@@ -17,5 +17,6 @@
 //
 // A sender has one lock and at most two goroutines that take it: the one that reads answers sends
 // what they make room for, because handing that to another goroutine costs more than the sending;
-// at a rate a pacer sends what has become due meanwhile. Neither allocates for a request.
+// at a fixed rate, the other sends the requests that the pacer signals. Neither allocates for a
+// request.
 package load

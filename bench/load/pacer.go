@@ -1,56 +1,73 @@
 package load
 
 import (
-	"runtime"
+	"context"
 	"time"
+
+	"github.com/pulsemq/pulsemq/proto"
 )
 
-// paceSleepMax bounds one sleep, so that a run that is called off ends soon.
+// paceSleepMax limits one sleep, so that a canceled run ends soon.
 const paceSleepMax = int64(50 * time.Millisecond)
 
-// pace wakes a sender whenever something becomes due, until its schedule ends.
-//
-// It sleeps in a system call on a thread of its own. The runtime's timers are late by up to a
-// millisecond when the program is otherwise idle, and that would be measured as the broker's.
-func pace(s *Sender) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	sharpenSleep()
-	for {
-		s.mu.Lock()
-		now := s.spec.Clock()
-		at, more := s.spec.Schedule.Wake(now)
-		done := s.err != nil || s.over(now)
-		s.mu.Unlock()
-		if done {
-			s.tend()
-			return
-		}
-		if !more {
-			at = s.spec.Schedule.end
-		}
-		if wait := at - now; wait > 0 {
-			sleep(min(wait, paceSleepMax))
-		}
-		s.tend()
-	}
+// timer lets the pacer sleep. Only one goroutine may use it.
+type timer interface {
+	sleep(time.Duration) error
+	close()
 }
 
-// pump keeps a sender sending that has no answers to wait for. What slows it down is the broker
-// that stops reading.
-func pump(s *Sender) {
+// pacer signals each sender of a run when its next request is due. It never takes a sender's lock
+// or writes to a socket, so a blocked connection does not delay the others.
+type pacer struct {
+	clock     Clock
+	timer     timer
+	schedules []Schedule // a copy of each sender's; their requests are due in round-robin order
+	signals   []chan<- struct{}
+}
+
+// run signals the senders until their schedules end or ctx is done.
+func (p *pacer) run(ctx context.Context) error {
+	for i := 0; ctx.Err() == nil; {
+		s, now := &p.schedules[i], p.clock()
+		due, ready := s.Next(now)
+		switch {
+		case s.Over(now) || s.Over(due):
+			return nil
+		case !ready:
+			if err := p.timer.sleep(time.Duration(min(due-now, paceSleepMax))); err != nil {
+				return err
+			}
+		default:
+			select {
+			case p.signals[i] <- struct{}{}:
+			default: // a signal is pending, and the sender sends everything that is due
+			}
+			s.Sent()
+			i = (i + 1) % len(p.schedules)
+		}
+	}
+	return nil
+}
+
+// pump sends the requests that no response triggers, until stop is closed: those that the pacer
+// signals, and all requests that get no acknowledgment.
+func pump(s *Sender, stop <-chan struct{}) {
 	for {
 		s.tend()
 		s.mu.Lock()
 		now := s.spec.Clock()
-		done, pause := s.err != nil || s.over(now), s.paused-now
+		_, ready := s.spec.Schedule.Next(now)
+		more := ready && s.spec.Acks == proto.AcksNone && s.err == nil && !s.over(now)
+		pause := s.paused - now
 		s.mu.Unlock()
-		if done {
-			s.tend()
-			return
-		}
-		if pause > 0 {
+		if more {
 			time.Sleep(time.Duration(pause))
+			continue
+		}
+		select {
+		case <-s.due:
+		case <-stop:
+			return
 		}
 	}
 }

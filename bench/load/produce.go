@@ -44,6 +44,8 @@ type Sending struct {
 	senders []*Sender
 	tallies []*Tally
 	start   int64
+
+	newTimer func() (timer, error)
 }
 
 // OpenSending connects and checks that the broker takes such batches.
@@ -61,7 +63,7 @@ func OpenSending(ctx context.Context, spec SendingSpec) (*Sending, error) {
 		return nil, fmt.Errorf("batches of %d records: the broker accepts at most %d; lower --batch-records",
 			n, limits.BatchRecordsMax)
 	}
-	s := &Sending{spec: spec, shares: shares}
+	s := &Sending{spec: spec, shares: shares, newTimer: newTimer}
 	for _, share := range shares {
 		l, err := dial(ctx, share.Leader, spec.Version)
 		if err != nil {
@@ -118,6 +120,13 @@ func (s *Sending) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.schedule()
+	if s.spec.Rate > 0 {
+		stop, err := s.startPacer(ctx, cancel)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	var running sync.WaitGroup
 	for _, sender := range s.senders {
 		running.Go(func() {
@@ -131,6 +140,30 @@ func (s *Sending) Run(ctx context.Context) error {
 		sender.finish()
 	}
 	return context.Cause(ctx)
+}
+
+// startPacer starts the pacer for the senders' schedules. It calls fail if the pacer fails.
+func (s *Sending) startPacer(ctx context.Context, fail func(error)) (stop func(), err error) {
+	p := &pacer{clock: s.spec.Clock}
+	if p.timer, err = s.newTimer(); err != nil {
+		return nil, err
+	}
+	for _, sender := range s.senders {
+		p.schedules = append(p.schedules, sender.spec.Schedule)
+		p.signals = append(p.signals, sender.due)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var pacing sync.WaitGroup
+	pacing.Go(func() {
+		defer p.timer.close()
+		if err := p.run(ctx); err != nil {
+			fail(err)
+		}
+	})
+	return func() {
+		cancel()
+		pacing.Wait()
+	}, nil
 }
 
 // Close closes the connections.

@@ -73,6 +73,7 @@ type Sender struct {
 	tally *Tally
 	// time.AfterFunc, but for tests whose clock stands still
 	later func(wait time.Duration, do func())
+	due   chan struct{} // the pacer's signal
 
 	mu       sync.Mutex // around everything below, and the link but for Fill
 	slots    []slot
@@ -98,7 +99,7 @@ type Sender struct {
 // NewSender makes a sender; Run runs it.
 func NewSender(spec SenderSpec) *Sender {
 	s := &Sender{spec: spec, tally: NewTally(), slots: make([]slot, spec.InFlight),
-		turn: spec.Producer}
+		turn: spec.Producer, due: make(chan struct{}, 1)}
 	s.later = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
 	for i := spec.InFlight - 1; i >= 0; i-- {
 		s.free = append(s.free, uint16(i))
@@ -111,19 +112,19 @@ func NewSender(spec SenderSpec) *Sender {
 // Tally is what the sender has done.
 func (s *Sender) Tally() *Tally { return s.tally }
 
-// Run sends until the schedule or the budget ends and everything is answered.
+// Run sends until the schedule or the budget ends and everything is answered. At a fixed rate, it
+// needs a pacer.
 func (s *Sender) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.fail(context.Cause(ctx)) })()
 	end := time.AfterFunc(time.Duration(s.spec.Schedule.end-s.spec.Clock()), s.tend)
 	defer end.Stop()
 
-	var pacing sync.WaitGroup
-	defer pacing.Wait()
-	switch {
-	case s.spec.Schedule.interval > 0:
-		pacing.Go(func() { pace(s) })
-	case s.spec.Acks == proto.AcksNone:
-		pacing.Go(func() { pump(s) })
+	if s.spec.Schedule.interval > 0 || s.spec.Acks == proto.AcksNone {
+		var pumping sync.WaitGroup
+		defer pumping.Wait()
+		stop := make(chan struct{})
+		defer close(stop)
+		pumping.Go(func() { pump(s, stop) })
 	}
 	s.tend()
 	for {

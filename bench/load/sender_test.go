@@ -55,6 +55,12 @@ func newBench(t *testing.T, inFlight int, rate float64) *bench {
 
 // helloThenSilence shakes hands and reads what comes after it without a word.
 func helloThenSilence(conn net.Conn) {
+	hello(conn)
+	io.Copy(io.Discard, conn)
+}
+
+// hello responds to the handshake.
+func hello(conn net.Conn) {
 	header := make([]byte, proto.FrameHeaderBytes)
 	if _, err := io.ReadFull(conn, header); err != nil {
 		return
@@ -69,7 +75,6 @@ func helloThenSilence(conn net.Conn) {
 				VersionMax: c.VersionMax})
 	}
 	conn.Write(proto.AppendFrame(nil, h.RequestID, &answer))
-	io.Copy(io.Discard, conn)
 }
 
 // sendDue sends what is due now.
