@@ -10,6 +10,7 @@ import (
 	"github.com/panjf2000/gnet/v2"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 // readBufferBytes is the maximum size of one socket read.
@@ -24,10 +25,9 @@ type network struct {
 
 // start starts the gnet loops and binds each to its reactor. The wake-up descriptors are enrolled
 // as the first connections, so gnet gives one to each loop.
-func (n *network) start(loops []*loop, pin bool) error {
+func (n *network) start(loops []*loop) error {
 	client, err := gnet.NewClient(n,
 		gnet.WithNumEventLoop(len(loops)),
-		gnet.WithLockOSThread(pin),
 		gnet.WithReadBufferCap(readBufferBytes),
 		gnet.WithLogger(gnetLog{n.log}),
 	)
@@ -82,6 +82,7 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 	switch at := c.Context().(type) {
 	case *loop:
 		at.events = c.EventLoop()
+		thread.Own(thread.Reactor, int(at.reactor.index))
 		if at.cpu >= 0 {
 			if err := pinThread(at.cpu); err != nil {
 				n.log.Warn("a reactor stays unpinned", "reactor", at.reactor.index, "cpu",

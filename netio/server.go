@@ -37,7 +37,6 @@ const (
 // Server owns the listeners and the reactors.
 type Server struct {
 	log       *slog.Logger
-	pin       bool
 	loops     []*loop
 	listeners []Listener
 	sockets   []*net.TCPListener
@@ -79,7 +78,6 @@ func NewServer(o ServerOptions) (*Server, error) {
 		o.Config.Network.MaxConnectionsPerIP)
 	s := &Server{
 		log:       o.Log,
-		pin:       o.Config.Broker.PinThreads,
 		listeners: o.Listeners,
 		limits:    limits,
 		lobby:     newLobby(o.Config),
@@ -137,7 +135,7 @@ func (s *Server) Start() error {
 			s.owners = append(s.owners, i)
 		}
 	}
-	if err := s.network.start(s.loops, s.pin); err != nil {
+	if err := s.network.start(s.loops); err != nil {
 		closeAll(s.sockets)
 		_ = s.network.stop()
 		s.closeWakes()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 )
@@ -44,4 +45,17 @@ func parseStat(text []byte) (Usage, error) {
 		Processor: time.Duration(numbers[0]+numbers[1]) * (time.Second / ticksPerSecond),
 		Resident:  numbers[2] * int64(os.Getpagesize()),
 	}, nil
+}
+
+func threadTimesOf(pid int) ThreadTimes {
+	times := make(ThreadTimes)
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // empty if the thread has just exited
+		from, to := bytes.IndexByte(text, '(')+1, bytes.LastIndexByte(text, ')')
+		if u, err := parseStat(text); err == nil && from <= to {
+			times[string(text[from:to])] += u.Processor
+		}
+	}
+	return times
 }

@@ -8,3 +8,5 @@ import "errors"
 func UsageOf(int) (Usage, error) {
 	return Usage{}, errors.New("reading a process's resource use requires Linux")
 }
+
+func threadTimesOf(int) ThreadTimes { return nil }

@@ -36,6 +36,7 @@ const (
 	UnitRecords    = "records/s"
 	UnitBytes      = "MB/s"
 	UnitMillis     = "ms"
+	UnitMicros     = "µs"
 	UnitSeconds    = "s"
 	UnitCores      = "cores"
 	UnitShare      = "x" // one figure divided by another

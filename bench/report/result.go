@@ -72,6 +72,8 @@ type Usage struct {
 	ResidentPeak     int64      `json:"resident_peak_bytes"` // of pulsebench itself
 	BrokerResources  *Resources `json:"broker_resources,omitempty"`
 	Timeline         Timeline   `json:"records_by_second,omitempty"`
+	// the broker's CPU time by thread name, if pulsebench started the broker
+	BrokerThreadSeconds map[string]float64 `json:"broker_thread_cpu_seconds,omitempty"`
 }
 
 // ReadBack is how fast the log was read to verify it.

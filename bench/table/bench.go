@@ -77,9 +77,10 @@ func (b *Bench) newTopic() string {
 // side is one run against one server.
 type side struct {
 	server *host.Server
-	args   []string // of pulsebench, but for --brokers
-	blind  bool     // an echo: nothing can be read back
-	keep   bool     // leave the topic
+	nodes  host.Nodes // whose CPU time is measured; nil for the server alone
+	args   []string   // of pulsebench, but for --brokers
+	blind  bool       // an echo: nothing can be read back
+	keep   bool       // leave the topic
 	// nothing may go through: that is a finding, as in a sweep, or does not matter, as in a warm-up
 	stall bool
 }
@@ -97,7 +98,11 @@ func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.Blind, w.ServerTime, w.Admin = s.blind, s.server.ProcessorTime, s.server.Admin
+	if s.nodes == nil {
+		s.nodes = host.Nodes{s.server}
+	}
+	w.Blind, w.Admin = s.blind, s.server.Admin
+	w.ServerTime, w.ServerThreads = s.nodes.ProcessorTime, s.nodes.ThreadTimes
 	debug.FreeOSMemory() // what the last run has left is no burden of this one
 	if s.server.Data != "" {
 		if err := host.Quiet(ctx, s.server.Data); err != nil { // nor what was deleted behind it

@@ -90,6 +90,14 @@ func (c *cluster) server(node int) *host.Server {
 	return host.NodeServer(c.Nodes[node])
 }
 
+// servers returns all nodes.
+func (c *cluster) servers() (all host.Nodes) {
+	for i := range c.Nodes {
+		all = append(all, c.server(i))
+	}
+	return all
+}
+
 // factors is a row of factor 1 and factor 3 in turns, on the same nodes, and of a broker alone.
 func factors(args []string, partitions uint32) measureFunc {
 	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
@@ -132,6 +140,7 @@ func factors(args []string, partitions uint32) measureFunc {
 		row.Add("factor 1 on the same nodes", report.UnitRecords, each(one, rate), nil)
 		row.Add("one broker without a cluster", report.UnitRecords, each(alone, rate), nil)
 		latencies(row, three)
+		brokerCPU(row, three)
 		return nil
 	})
 }
@@ -146,7 +155,7 @@ func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint
 	if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
 		return nil, err
 	}
-	s.server, s.args = c.server(0), with(s.args, "--topic="+topic.Name)
+	s.server, s.nodes, s.args = c.server(0), c.servers(), with(s.args, "--topic="+topic.Name)
 	result, err := t.measure(ctx, s)
 	if err == nil {
 		_, err = c.client.Admin().DeleteTopic(ctx, topic.Name)
@@ -155,7 +164,7 @@ func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint
 }
 
 func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-	return t.againstRaw(ctx, row, c.server(0), with(oneArgs, "--replicas=3"))
+	return t.againstRaw(ctx, row, c.servers(), with(oneArgs, "--replicas=3"))
 }
 
 // measureClusterIdle looks at one node in each run, at each in its turn.

@@ -84,6 +84,7 @@ func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("raw reads of 1 MiB, 4 in flight", report.UnitBytes, raw, nil)
 	row.Add("of the raw reads", report.UnitShare, shares, nil)
 	readers(row, results)
+	brokerCPU(row, results)
 	return broker.Stop()
 }
 
@@ -248,5 +249,6 @@ func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("bytes", report.UnitBytes,
 		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
 	readers(row, results)
+	brokerCPU(row, results)
 	return errors.Join(t.forget(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
 }

@@ -26,6 +26,8 @@ const (
 	figureLeft    = "heap above what it was before"
 	figureAnswers = "until every partition answers"
 
+	figureCPUPerMessage = "broker CPU per message"
+
 	figureFactor   = "of factor 1"
 	figureAbove99  = "broker's p99 above the raw p99"
 	figureKill     = "kill -9"

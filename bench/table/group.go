@@ -74,6 +74,7 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add("bytes", report.UnitBytes,
 		each(members, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
 	readers(row, members)
+	brokerCPU(row, members)
 	row.Notes = append(row.Notes,
 		"timed from the first JOIN_GROUP to the last record, including rebalances; members commit every second")
 	return errors.Join(t.forget(ctx, broker, groupTopic), broker.Stop())

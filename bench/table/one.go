@@ -22,11 +22,12 @@ func measureOne(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	defer broker.Destroy()
-	return errors.Join(t.againstRaw(ctx, row, broker, oneArgs), broker.Stop())
+	return errors.Join(t.againstRaw(ctx, row, host.Nodes{broker}, oneArgs), broker.Stop())
 }
 
-func (t *Table) againstRaw(ctx context.Context, row *report.Row, broker *host.Server,
+func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Nodes,
 	args []string) error {
+	broker := nodes[0]
 	file, err := (ceiling.Disk{Folder: t.Folder, FileBytes: t.FileBytes,
 		Duration: t.Duration}).Open(ctx)
 	if err != nil {
@@ -49,7 +50,7 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, broker *host.Se
 		if err != nil {
 			return err
 		}
-		result, err := t.measure(ctx, side{server: broker,
+		result, err := t.measure(ctx, side{server: broker, nodes: nodes,
 			args: with(args, lasting(t.Duration)...)})
 		if err != nil {
 			return err
@@ -70,5 +71,6 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, broker *host.Se
 	latencies(row, results)
 	row.Add("broker", report.UnitRecords,
 		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
+	brokerCPU(row, results)
 	return nil
 }

@@ -82,5 +82,6 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 		floorOf(row.Name, figureP999))
 	row.Add("p99.99", report.UnitMillis,
 		each(results, func(r *report.Result) float64 { return r.Latency.P9999 }), nil)
+	brokerCPU(row, results)
 	return broker.Stop()
 }

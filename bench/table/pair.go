@@ -99,6 +99,7 @@ func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
 		each(ceiling, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
 	row.Add("client's processors beside the echo", report.UnitCores,
 		each(ceiling, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
+	brokerCPU(row, broker)
 }
 
 // latencies adds the broker's, which flat out say how deep the queue is that the run keeps full.

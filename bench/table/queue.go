@@ -80,6 +80,7 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	readers(row, live)
 	row.Add("catching up", report.UnitRecords,
 		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
+	brokerCPU(row, live)
 	row.Notes = append(row.Notes,
 		fmt.Sprintf("%d records/s were offered; the end-to-end rate is measured from the first send to the last ack on disk, "+
 			"and latency from a record's scheduled send time until a worker received it",

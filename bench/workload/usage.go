@@ -22,6 +22,7 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	}
 	defer report.StartProgress(report.Terminal(r.progress), what, count).Stop()
 	metricsBefore := r.metrics(ctx)
+	threadsBefore := r.threadsNow()
 	before, serverBefore := report.ProcessorTime(), r.serverNow()
 	seconds := time.NewTicker(time.Second)
 	defer seconds.Stop()
@@ -32,8 +33,12 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	r.began = r.Clock()
 	err := do()
 	r.usage = report.Usage{Timeline: timeline(), ResidentPeak: report.ResidentPeak(),
-		CPUSeconds:       (report.ProcessorTime() - before).Seconds(),
-		BrokerCPUSeconds: (r.serverNow() - serverBefore).Seconds()}
+		CPUSeconds:          (report.ProcessorTime() - before).Seconds(),
+		BrokerCPUSeconds:    (r.serverNow() - serverBefore).Seconds(),
+		BrokerThreadSeconds: make(map[string]float64)}
+	for name, used := range r.threadsNow() {
+		r.usage.BrokerThreadSeconds[name] = max(used-threadsBefore[name], 0).Seconds()
+	}
 	if after := r.metrics(ctx); metricsBefore != nil && after != nil {
 		r.usage.BrokerResources = report.ResourcesBetween(metricsBefore, after)
 	}
@@ -50,6 +55,14 @@ func (r *Run) metrics(ctx context.Context) host.Page {
 		return nil
 	}
 	return page
+}
+
+// threadsNow returns the CPU time of the server's threads so far, or nil if it is unknown.
+func (r *Run) threadsNow() host.ThreadTimes {
+	if r.ServerThreads == nil {
+		return nil
+	}
+	return r.ServerThreads()
 }
 
 // serverNow is the processor time of the other side so far; 0 when it is not known.

@@ -14,6 +14,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -66,6 +67,8 @@ type Workload struct {
 	// processor time of the other side, asked for right before and after what is measured; nil when
 	// nobody can say
 	ServerTime func() time.Duration
+	// the same by thread
+	ServerThreads func() host.ThreadTimes
 }
 
 // Begin gives the workload an identity that no other run has, and a clock. The report names the

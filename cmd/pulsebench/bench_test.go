@@ -216,6 +216,13 @@ func TestEveryRowMeasures(t *testing.T) {
 			t.Errorf("%+v", row)
 		}
 	}
+	threeNodes := c.Rows[slices.Index(rows, "cluster-single")]
+	for _, what := range []string{"broker CPU per message", "shard threads", "reactor threads",
+		"replication threads"} {
+		if threeNodes.Figure(what) == nil {
+			t.Errorf("cluster-single has no figure %q", what)
+		}
+	}
 	host, _ := os.Hostname()
 	for _, name := range []string{"table.md", "table.json", "shares.svg", "open-loop.svg",
 		"open-loop.json"} {

@@ -226,7 +226,7 @@ func (b *broker) metrics(perTopic bool, wait time.Duration) *admin.Metrics {
 	}
 	return admin.NewMetrics(admin.MetricsOptions{
 		Server: b.server, Shards: shards, PerTopic: perTopic, Security: b.security.sample,
-		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS()},
+		Node: nodeSamples{config: b.config, node: b.node, files: b.folder.FS(), nodes: b.nodes},
 	})
 }
 

@@ -6,7 +6,12 @@ package main
 
 import (
 	"os"
+	"runtime"
 )
+
+// The main thread's name is the process's name. Keeping the main goroutine on that thread means
+// that no shard or reactor runs there, so all of them can be named.
+func init() { runtime.LockOSThread() }
 
 func main() {
 	crashBySignal()

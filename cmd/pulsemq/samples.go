@@ -7,6 +7,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin"
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/segment/disk"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/reactor"
@@ -70,6 +71,7 @@ type nodeSamples struct {
 	config *core.Config
 	node   *reactor.Node
 	files  core.FS
+	nodes  *peer.Nodes // nil without a cluster
 }
 
 // NodeSample asks the file system, which may take a while on a stalled disk; the
@@ -83,6 +85,9 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level
+	if s.nodes != nil {
+		sample.ReplicationNanos = int64(s.nodes.Busy())
+	}
 	if total, free, err := s.files.Space(); err == nil {
 		sample.DiskTotalBytes, sample.DiskFreeBytes = total, free
 	}

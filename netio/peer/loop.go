@@ -16,6 +16,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
 	"github.com/pulsemq/pulsemq/netio/wake"
+	"github.com/pulsemq/pulsemq/ring/thread"
 )
 
 // readBufferBytes is the maximum size of one socket read.
@@ -48,6 +49,7 @@ type Loop struct {
 	wake    *wake.Wake
 	tickDue atomic.Bool
 	tasks   atomic.Int32 // submitted to gnet and not yet run
+	busy    atomic.Int64 // nanoseconds spent handling events
 	recent  int          // recent events, halved on each tick; loop thread only
 
 	current *conn // whose event is being handled; loop thread only
@@ -109,6 +111,7 @@ func (l *Loop) Do(f func()) { _ = l.run(f) }
 func (l *Loop) run(f func()) error {
 	l.tasks.Add(1)
 	return l.events.Execute(l.stopping, gnet.RunnableFunc(func(context.Context) error {
+		defer l.busySince(l.options.Clock.Monotonic())
 		l.tasks.Add(-1)
 		f()
 		l.flush()
@@ -118,6 +121,11 @@ func (l *Loop) run(f func()) error {
 
 // Kick makes the loop call Kicked. Any thread may call it. Unlike Do, it does not allocate.
 func (l *Loop) Kick() { l.wake.Kick() }
+
+// Busy returns the time that the loop has spent handling events. Any thread may call it.
+func (l *Loop) Busy() time.Duration { return time.Duration(l.busy.Load()) }
+
+func (l *Loop) busySince(began int64) { l.busy.Add(l.options.Clock.Monotonic() - began) }
 
 // flush ends an event.
 func (l *Loop) flush() {
@@ -165,6 +173,7 @@ func (l *Loop) tick() {
 
 // kicked handles the event that Kick triggers.
 func (l *Loop) kicked() {
+	defer l.busySince(l.options.Clock.Monotonic())
 	call(l.options.Kicked)
 	if l.tickDue.Swap(false) {
 		l.recent /= 2
@@ -267,6 +276,7 @@ func (e *events) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 	c, ok := socket.Context().(*conn)
 	if !ok {
 		e.loop.events = socket.EventLoop()
+		thread.Own(thread.Replication, 0)
 		return nil, gnet.None
 	}
 	return nil, e.during(c, func() {
@@ -293,6 +303,7 @@ func (e *events) OnTraffic(socket gnet.Conn) gnet.Action {
 
 // during runs a connection's event, and tells gnet to close the connection if the event closed it.
 func (e *events) during(c *conn, do func()) gnet.Action {
+	defer e.loop.busySince(e.loop.options.Clock.Monotonic())
 	e.loop.current = c
 	do()
 	e.loop.current = nil

@@ -222,6 +222,17 @@ func TestStranger(t *testing.T) {
 	}
 }
 
+func TestBusyTimeCountsEvents(t *testing.T) {
+	const work = 2 * time.Millisecond
+	n := newNode(t, 1, nil)
+	before := n.loop.Busy()
+	n.do(func() { time.Sleep(work) })
+	n.do(func() {}) // the first event has been counted once the next one runs
+	if busy := n.loop.Busy() - before; busy < work {
+		t.Errorf("an event of %v added %v to the busy time", work, busy)
+	}
+}
+
 func TestPortInUse(t *testing.T) {
 	n := newNode(t, 1, nil)
 	_, err := Start(Options{Peers: link.NewPeers(link.Self{}, n), Clock: n.clock,

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
@@ -41,6 +42,9 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 
 // Address is where other nodes connect.
 func (n *Nodes) Address() string { return n.loop.Address().String() }
+
+// Busy returns the time that the replication thread has spent working.
+func (n *Nodes) Busy() time.Duration { return n.loop.Busy() }
 
 // Stop sends the shards' staged messages and closes every connection.
 func (n *Nodes) Stop() error { return n.loop.Stop() }

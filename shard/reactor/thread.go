@@ -14,6 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring"
 	"github.com/pulsemq/pulsemq/ring/arena"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/ring/thread"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -22,7 +23,7 @@ import (
 // thread runs one shard from recovery to shutdown.
 func (n *Node) thread(id core.ShardID, steps *steps) {
 	defer n.threads.Done()
-	runtime.LockOSThread() // and never unlocked: the thread ends with its goroutine
+	thread.Own(thread.Shard, int(id))
 	if cpus := n.options.CPUs; int(id) < len(cpus) {
 		if err := pinThread(cpus[id]); err != nil {
 			n.options.Log.Warn("cannot pin a shard to a CPU", "shard", int(id), "error", err)

@@ -1,0 +1,24 @@
+// Package thread names the broker's threads, so that top -H, perf and pulsebench can attribute CPU
+// time to them.
+package thread
+
+import (
+	"runtime"
+	"strconv"
+)
+
+// The kinds of named threads. A name is a kind and a number, such as shard-3, and Linux keeps only
+// its first 15 bytes.
+const (
+	Shard       = "shard"
+	Reactor     = "reactor"
+	Replication = "replication"
+)
+
+// Own locks the calling goroutine to its thread and names the thread. The lock is never released,
+// so the thread ends with the goroutine and no other goroutine runs under its name. New threads do
+// not inherit the name, because the Go runtime never clones a locked thread.
+func Own(kind string, number int) {
+	runtime.LockOSThread()
+	setName(kind + "-" + strconv.Itoa(number))
+}
