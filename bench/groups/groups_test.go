@@ -1,43 +1,79 @@
-package main
+package groups
 
 import (
-	"bytes"
 	"context"
+	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/tools/process"
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// The measurements run in a short form, with bounds that say that it works at all.
-func TestMeasurements(t *testing.T) {
-	measureAll(t, processtest.Broker(t))
+// expectLog runs a measurement on a new broker, and matches its log against a pattern.
+func expectLog(t *testing.T, arguments []string, want string,
+	measure func(context.Context, *Broker, Logf) error) {
+	t.Helper()
+	broker, err := host.StartBroker(processtest.Broker(t), t.TempDir(),
+		slices.Concat(process.Small, arguments)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Destroy()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var log strings.Builder
+	err = measure(ctx, &Broker{Address: broker.Address, Admin: broker.Admin},
+		func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) })
+	if err != nil || !regexp.MustCompile(want).MatchString(log.String()) {
+		t.Errorf("want no error and a log that matches %s; got %v and\n%s", want, err, &log)
+	}
+	if err := broker.Stop(); err != nil {
+		t.Error(err)
+	}
 }
 
-func measureAll(t *testing.T, program string) {
-	for _, c := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"rebalance", "-members", "8", "-partitions", "40", "-rounds", "1", "-every",
-			"50ms", "-quiet", "200ms", "-settle-max", "20s", "-pause-max", "20s"},
-			`8 members join at once, 40 partitions: stable after (?s:.*)one joins .* stay: +3[56], .* move: +[45],(?s:.*)one leaves .* stay: +3[56], .* move: +[45],`},
-		{[]string{"lives", "-groups", "300", "-warm", "50"},
-			`before: .* 0 groups\n300 groups were created and used .* 300 groups\nall groups are deleted .* 0 groups\n`},
-		{[]string{"scrape", "-partitions", "50", "-groups", "20", "-each", "10", "-pages", "2",
-			"-time-max", "20s"}, `MB of metrics, .* \(20 for lag\), total lag 200 records`},
-	} {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-		var out bytes.Buffer
-		err := run(ctx, &out, program, c.args)
-		cancel()
-		if err != nil || !regexp.MustCompile(c.want).Match(out.Bytes()) {
-			t.Errorf("groups %q (%v):\n%s", c.args, err, out.String())
-		}
-	}
-	if err := run(context.Background(), new(bytes.Buffer), program,
-		[]string{"nothing"}); err == nil {
-		t.Error("a command that there is not is run")
-	}
+func TestRebalance(t *testing.T) {
+	r := Rebalance{Members: 8, Partitions: 40, Rounds: 1, Every: 50 * time.Millisecond,
+		Quiet: 200 * time.Millisecond}
+	expectLog(t, nil,
+		`8 members join at once, 40 partitions: stable after (?s:.*)one joins .* stay: +3[56], .* move: +[45],(?s:.*)one leaves .* stay: +3[56], .* move: +[45],`,
+		func(ctx context.Context, b *Broker, logf Logf) error {
+			changes, err := r.Run(ctx, b, logf)
+			for _, c := range changes {
+				if max(c.Settled, c.Stayed) > 20*time.Second {
+					t.Errorf("a rebalance took more than 20 s: %+v", c)
+				}
+			}
+			return err
+		})
+}
+
+func TestLives(t *testing.T) {
+	l := Lives{Groups: 300, Warm: 50, Concurrent: 64}
+	expectLog(t, l.BrokerArguments(),
+		`before: .* 0 groups\n300 groups were created and used .* 300 groups\nall groups are deleted .* 0 groups\n`,
+		func(ctx context.Context, b *Broker, logf Logf) error {
+			m, err := l.Run(ctx, b, logf)
+			if err == nil && m.After.Heap-m.Base.Heap > 4<<20 {
+				t.Errorf("the heap grew by more than 4 MiB: %+v", m)
+			}
+			return err
+		})
+}
+
+func TestScrape(t *testing.T) {
+	s := Scrape{Partitions: 50, Groups: 20, Each: 10, Pages: 2}
+	expectLog(t, nil, `MB of metrics, .* \(20 for lag\), total lag 200 records`,
+		func(ctx context.Context, b *Broker, logf Logf) error {
+			slowest, err := s.Run(ctx, b, logf)
+			if slowest > 20*time.Second {
+				t.Errorf("a scrape took %v", slowest)
+			}
+			return err
+		})
 }

@@ -1,34 +1,118 @@
-package main
+package groups
 
 import (
 	"context"
-	"flag"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/groups/measure"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// scrape holds the slowest page of metrics against a bound.
-type scrape struct {
-	measure.Scrape
-	timeMax time.Duration
+// Scrape has many groups commit to many partitions, and measures the page of metrics.
+type Scrape struct {
+	Partitions, Groups int
+	Each               int // partitions that a group has committed to
+	Pages              int // to fetch, one a second
 }
 
-func (s *scrape) flags(set *flag.FlagSet) {
-	set.IntVar(&s.Partitions, "partitions", 10_000, "partitions of the topic")
-	set.IntVar(&s.Groups, "groups", 1_000, "groups that read the topic")
-	set.IntVar(&s.Each, "each", 100, "partitions that each group commits to")
-	set.IntVar(&s.Pages, "pages", 10, "number of scrapes, one per second")
-	set.DurationVar(&s.timeMax, "time-max", time.Second, "fail if a scrape takes longer than this")
-}
+const (
+	scrapeTopic      = "t"
+	scrapeConcurrent = 16 // groups that commit at one time
+)
 
-func (s *scrape) settings() []string { return nil }
-
-func (s *scrape) measure(ctx context.Context, b *measure.Broker, say measure.Say) error {
-	worst, err := s.Run(ctx, b, say)
-	if err == nil && worst > s.timeMax {
-		err = fmt.Errorf("a scrape took %v; the limit is %v", worst, s.timeMax)
+// Run measures on a broker that has no topic yet. It returns how long the slowest page took.
+func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Duration, err error) {
+	client, err := b.connect(ctx)
+	if err != nil {
+		return 0, err
 	}
-	return err
+	defer client.Close()
+	if _, err := client.Admin().CreateTopic(ctx,
+		pulsemq.TopicSpec{Name: scrapeTopic, Partitions: uint32(s.Partitions)}); err != nil {
+		return 0, err
+	}
+	if err := s.fill(ctx, client); err != nil {
+		return 0, err
+	}
+	err = each(ctx, scrapeConcurrent, s.Groups, func(i int) error {
+		offsets := make(map[uint32]int64, s.Each)
+		for k := range s.Each {
+			offsets[uint32((i*s.Each+k)%s.Partitions)] = 0
+		}
+		return client.Admin().SeekGroup(ctx, fmt.Sprintf("group-%05d", i), scrapeTopic, offsets,
+			false)
+	})
+	if err != nil {
+		return 0, err
+	}
+	var took []time.Duration
+	var bytes, series, groups int
+	lag := 0.0
+	for i := range s.Pages {
+		began := time.Now()
+		page, err := b.Page(ctx, "/metrics")
+		if err != nil {
+			return 0, err
+		}
+		took = append(took, time.Since(began))
+		bytes, series, groups = len(page), 0, 0
+		for line := range strings.Lines(string(page)) {
+			if !strings.HasPrefix(line, "#") {
+				series++
+			}
+			if strings.HasPrefix(line, "pulsemq_group_lag_records{") {
+				groups++
+			}
+		}
+		lag = page.sum("pulsemq_group_lag_records")
+		if i == s.Pages-1 {
+			break
+		}
+		select {
+		case <-time.After(1100 * time.Millisecond):
+			// a page a second is made anew; earlier it is the same
+		case <-ctx.Done():
+			return 0, ctx.Err()
+		}
+	}
+	slices.Sort(took)
+	logf("%d partitions, %d groups with commits in %d partitions each: %.1f MB of metrics, %d series (%d for lag), total lag %.0f records; scrape time p50 %v max %v",
+		s.Partitions, s.Groups, s.Each, float64(bytes)/1e6, series, groups, lag,
+		took[len(took)/2].Round(100*time.Microsecond),
+		took[len(took)-1].Round(100*time.Microsecond))
+	if want := float64(s.Groups * s.Each); lag != want {
+		return 0, fmt.Errorf("the lag is %.0f records, want %.0f", lag, want)
+	}
+	return took[len(took)-1], nil
+}
+
+// fill sends one record to each partition.
+func (s *Scrape) fill(ctx context.Context, client *pulsemq.Client) error {
+	producer, err := client.NewProducer()
+	if err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	var failed error
+	for i := range s.Partitions {
+		message := &pulsemq.Message{Topic: scrapeTopic,
+			Partition: pulsemq.PartitionNumber(uint32(i)), Value: []byte("x")}
+		err := producer.SendAsync(ctx, message, func(_ pulsemq.Result, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				failed = err
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := producer.Close(ctx); err != nil {
+		return err
+	}
+	return failed
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// peer is the other end of a link, played by the test.
+// peer is the other end of a link, which the test controls.
 type peer struct {
 	t    *testing.T
 	conn net.Conn

@@ -1,86 +1,118 @@
-package main
+// Package scheduled measures scheduled messages, for the scheduled-... rows of pulsebench table. A
+// measurement fails if a message is early, missing or duplicated.
+package scheduled
 
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/load"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-func waiting(ctx context.Context, out io.Writer, b *broker, count int) error {
+// Backlog is what a large number of pending messages costs.
+type Backlog struct {
+	Sending       time.Duration
+	ResidentBytes int64
+	DiskBytes     int64
+	Restart       time.Duration // from kill -9 until a message is delivered again
+}
+
+// MeasureBacklog schedules messages over a day on a new broker, and then kills and restarts it.
+func MeasureBacklog(ctx context.Context, broker *host.Server, count int) (b Backlog, err error) {
+	client, err := connectAndCreate(ctx, broker.Address)
+	if err != nil {
+		return b, err
+	}
+	defer client.Close()
 	began := time.Now()
-	err := load{count, began.Add(time.Hour), 24 * time.Hour}.send(ctx, b.client)
+	if err := (workload{count, began.Add(time.Hour), 24 * time.Hour}).send(ctx, client); err != nil {
+		return b, err
+	}
+	b.Sending = time.Since(began)
+	stored, err := client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
+	if err != nil {
+		return b, err
+	}
+	usage, _ := broker.Usage(ctx)
+	b.ResidentBytes, b.DiskBytes = usage.Resident, int64(stored.Partitions[0].SizeBytes)
+	client.Close()
+	b.Restart, err = restart(ctx, broker, count)
+	return b, err
+}
+
+// restart returns the time from kill -9 until a new message is delivered, which requires the broker
+// to have loaded its schedule. It checks that count messages are still pending.
+func restart(ctx context.Context, broker *host.Server, count int) (time.Duration, error) {
+	if err := broker.Kill(); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if err := broker.Start(); err != nil {
+		return 0, err
+	}
+	client, err := pulsemq.Connect(ctx, broker.Address)
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	probe := workload{count: 1, from: time.Now()}
+	if err := probe.send(ctx, client); err != nil {
+		return 0, err
+	}
+	if _, err := probe.receive(ctx, client, func(int) {}); err != nil {
+		return 0, err
+	}
 	took := time.Since(began)
-	if err != nil {
-		return err
+	left, err := client.Admin().DescribeScheduled(ctx, topic, 0, nil)
+	if err == nil && left.Waiting != int64(count) {
+		err = fmt.Errorf("%d of %d messages are pending after the restart", left.Waiting, count)
 	}
-	stored, err := b.client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "%d messages scheduled in %.1f s: %s, %d MB on disk\n",
-		count, took.Seconds(), memory(b.process.PID()), stored.Partitions[0].SizeBytes/1e6)
-
-	b.kill()
-	began = time.Now()
-	if err := b.start(ctx); err != nil {
-		return err
-	}
-	// The start counts until a message is delivered, for which every run has to be looked at.
-	probe := load{count: 1, from: time.Now()}
-	if err := probe.send(ctx, b.client); err != nil {
-		return err
-	}
-	if _, err := probe.receive(ctx, b.client, func(int) {}); err != nil {
-		return err
-	}
-	took = time.Since(began)
-	left, err := b.client.Admin().DescribeScheduled(ctx, topic, 0, nil)
-	if err != nil || left.Waiting != int64(count) {
-		return fmt.Errorf("%d of %d messages are pending after the restart (%v)", left.Waiting,
-			count, err)
-	}
-	fmt.Fprintf(out, "delivery resumed %.2f s after kill -9 with all messages pending, %s\n",
-		took.Seconds(), memory(b.process.PID()))
-	return nil
+	return took, err
 }
 
-// memory is what Linux says of a process.
-func memory(pid int) string {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return "memory unknown"
-	}
-	mb := func(name string) (kib int64) {
-		_, rest, _ := strings.Cut(string(status), name)
-		fmt.Sscan(rest, &kib)
-		return kib << 10 / 1e6
-	}
-	return fmt.Sprintf("%d MB resident, %d MB at the peak", mb("VmRSS:"), mb("VmHWM:"))
+// Accuracy is how late a consumer receives scheduled messages.
+type Accuracy struct {
+	Delays *hdrhistogram.Histogram // in microseconds
+	// SentLate is true if the first message was due before all were sent, which inflates Delays.
+	SentLate bool
 }
 
-func accuracy(ctx context.Context, out io.Writer, b *broker, l load) error {
-	if err := l.send(ctx, b.client); err != nil {
-		return err
-	}
-	if over := time.Since(l.from); over > 0 {
-		fmt.Fprintf(out, "sending took %v longer than allowed, which inflates the delays: raise -lead\n", over)
-	}
-	late, err := l.receive(ctx, b.client, func(int) {})
+// MeasureAccuracy schedules messages on a new broker and receives them. They become due evenly
+// over a period, which starts after a lead time for sending them.
+func MeasureAccuracy(ctx context.Context, address string, count int,
+	lead, period time.Duration) (a Accuracy, err error) {
+	client, err := connectAndCreate(ctx, address)
 	if err != nil {
-		return err
+		return a, err
 	}
-	slices.Sort(late)
-	ms := func(share float64) float64 {
-		return late[int(share*float64(len(late)-1))].Seconds() * 1e3
+	defer client.Close()
+	w := workload{count, time.Now().Add(lead), period}
+	if err := w.send(ctx, client); err != nil {
+		return a, err
 	}
-	fmt.Fprintf(out,
-		"%d messages due in %v, delay at the consumer: p50 %.1f ms, p99 %.1f ms, max %.1f ms\n",
-		l.count, l.over, ms(.5), ms(.99), ms(1))
-	return nil
+	a = Accuracy{Delays: load.NewLatency(), SentLate: time.Now().After(w.from)}
+	delays, err := w.receive(ctx, client, func(int) {})
+	for _, delay := range delays {
+		load.Record(a.Delays, int64(delay))
+	}
+	return a, err
+}
+
+func connectAndCreate(ctx context.Context, address string) (*pulsemq.Client, error) {
+	client, err := pulsemq.Connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	spec := pulsemq.TopicSpec{Name: topic, Partitions: partitions}
+	if _, err := client.Admin().CreateTopic(ctx, spec); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return client, nil
 }

@@ -1,11 +1,10 @@
-package main
+package scheduled
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/tools/process"
@@ -19,22 +18,34 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func TestScheduledMessagesOnRealBrokers(t *testing.T) {
-	program := processtest.Broker(t)
-	for args, want := range map[string]string{"waiting -messages 60000": "all messages pending",
-		"accuracy -rate 1000 -duration 200ms -lead 200ms": "200 messages due"} {
-		var out strings.Builder
-		check(t, run(t.Context(), &out,
-			slices.Concat(strings.Fields(args), []string{"-broker", program, "--"}, process.Small)))
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("%s says %s", args, &out)
-		}
-	}
-	t.Run("failover", func(t *testing.T) { killTheScheduler(t, program) })
+func startBroker(t *testing.T) *host.Server {
+	broker, err := host.StartBroker(processtest.Broker(t), t.TempDir(), process.Small...)
+	check(t, err)
+	t.Cleanup(broker.Destroy)
+	return broker
 }
 
-// killTheScheduler ends the leader of the schedule topic for good while it delivers.
-func killTheScheduler(t *testing.T, program string) {
+func TestBacklogSurvivesARestart(t *testing.T) {
+	const count = 60_000
+	b, err := MeasureBacklog(t.Context(), startBroker(t), count)
+	check(t, err)
+	if b.DiskBytes < count || b.Restart <= 0 {
+		t.Errorf("want disk space for %d messages and a restart time, got %+v", count, b)
+	}
+}
+
+func TestEveryMessageHasADelay(t *testing.T) {
+	const period = 200 * time.Millisecond
+	a, err := MeasureAccuracy(t.Context(), startBroker(t).Address, 200, period, period)
+	check(t, err)
+	if got := a.Delays.TotalCount(); got != 200 {
+		t.Errorf("%d delays were measured, want 200", got)
+	}
+}
+
+// The leader of the schedule topic is killed while it delivers, and is not restarted.
+func TestFailover(t *testing.T) {
+	program := processtest.Broker(t)
 	ctx := t.Context()
 	cluster, err := process.NewCluster(program, t.TempDir(), 3, process.Small...)
 	check(t, err)
@@ -46,13 +57,13 @@ func killTheScheduler(t *testing.T, program string) {
 	_, err = client.Admin().CreateTopic(ctx,
 		pulsemq.TopicSpec{Name: topic, Partitions: partitions, Replicas: 3})
 	check(t, err)
-	l := load{count: 40_000, from: time.Now().Add(time.Second), over: 2 * time.Second}
-	check(t, l.send(ctx, client))
+	w := workload{count: 40_000, from: time.Now().Add(time.Second), over: 2 * time.Second}
+	check(t, w.send(ctx, client))
 	described, err := client.Admin().DescribeTopic(ctx, proto.ScheduleTopic(topic))
 	check(t, err)
 	leader := cluster.Nodes[described.Partitions[0].Leader-1]
-	_, err = l.receive(ctx, client, func(received int) {
-		if leader != nil && received > l.count/4 {
+	_, err = w.receive(ctx, client, func(received int) {
+		if leader != nil && received > w.count/4 {
 			check(t, leader.Kill())
 			leader = nil
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
-	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -34,7 +33,7 @@ func batched(durability string) func(context.Context, *Table, *report.Row) error
 		}
 		var raw []float64
 		for i := range t.Runs {
-			if err := host.Quiet(ctx, t.Folder); err != nil {
+			if err := t.awaitQuietDisk(ctx, t.Folder); err != nil {
 				return err
 			}
 			m, err := (ceiling.NewFiles{Folder: t.Folder, Files: newFiles,

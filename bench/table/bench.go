@@ -104,10 +104,8 @@ func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
 	w.Blind, w.Admin = s.blind, s.server.Admin
 	w.ServerTime, w.ServerThreads = s.nodes.ProcessorTime, s.nodes.ThreadTimes
 	debug.FreeOSMemory() // what the last run has left is no burden of this one
-	if s.server.Data != "" {
-		if err := host.Quiet(ctx, s.server.Data); err != nil { // nor what was deleted behind it
-			return nil, err
-		}
+	if err := b.awaitQuietDisk(ctx, s.server.Data); err != nil {
+		return nil, err
 	}
 	r, err := w.Open(ctx, b.Log)
 	if err != nil {
@@ -130,6 +128,18 @@ func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
 		return nil, fmt.Errorf("pulsebench %s: %w", strings.Join(s.args, " "), err)
 	}
 	return result, nil
+}
+
+// quietRunMin is the shortest --duration for which the disk must be quiet before each run. Shorter
+// runs only show that a row works.
+const quietRunMin = 500 * time.Millisecond
+
+// awaitQuietDisk waits until earlier deletions no longer keep a directory's disk busy.
+func (b *Bench) awaitQuietDisk(ctx context.Context, dir string) error {
+	if dir == "" || b.Duration > 0 && b.Duration < quietRunMin {
+		return nil
+	}
+	return host.Quiet(ctx, dir)
 }
 
 // cores is how many processors a time is of a run's.

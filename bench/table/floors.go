@@ -26,6 +26,8 @@ const (
 	figureLeft    = "heap above what it was before"
 	figureAnswers = "until every partition answers"
 
+	figureScrape        = "slowest scrape"
+	figureResumed       = "time until delivery resumes"
 	figureCPUPerMessage = "broker CPU per message"
 
 	figureFactor   = "of factor 1"
@@ -62,8 +64,12 @@ var floors = []floor{
 	{"group-change", figurePause, report.AtMost(100)},
 	// the heap of a broker at rest differs by as much
 	{"group-lives", figureLeft, report.AtMost(4)},
+	{"group-expiry", figureLeft, report.AtMost(4)},
+	{"group-scrape", figureScrape, report.AtMost(1000)},
 	{"queue", figureQueue, report.AtLeast(100e3)},
 	{"queue-order", figureOrdered, report.AtLeast(0.70)},
+	{"scheduled-backlog", figureResumed, report.AtMost(5)},
+	{"scheduled-accuracy", figureP99, report.AtMost(50)},
 	{"open-loop", figureP99, report.AtMost(5)},
 	{"open-loop", figureP999, report.AtMost(15)},
 	{"objects", figureSingles, report.AtMost(0.01)},

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/groups/measure"
+	"github.com/pulsemq/pulsemq/bench/groups"
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
@@ -17,15 +17,16 @@ const (
 	groupMembers    = 16
 
 	// The change of a large group: how often one joins and one leaves, how often each partition
-	// gets a record, and how long the group is watched at rest first.
+	// gets a record, and how long the group is watched at rest first. A short --duration shortens
+	// both times.
 	rebalanceRounds = 5
 	rebalanceEvery  = 200 * time.Millisecond
 	rebalanceQuiet  = 2 * time.Second
 
 	// Groups that live side by side, and as a share of all those that do so before the first look
 	// at memory.
-	livesSide      = 64
-	livesWarmShare = 50
+	livesConcurrent = 64
+	livesWarmShare  = 50
 )
 
 // groupArgs are consumers of the Go client that share the partitions. They keep no record beyond
@@ -86,11 +87,12 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 		t.GroupMembers, number(int64(t.GroupPartitions)), rebalanceRounds)
 	var settled, stayed, moved []float64
 	for i := range t.Runs {
-		load := measure.Rebalance{Members: t.GroupMembers, Partitions: t.GroupPartitions,
-			Rounds: rebalanceRounds, Every: rebalanceEvery, Quiet: rebalanceQuiet}
-		var worst measure.Change
-		err := t.onOwnBroker(nil, func(b *measure.Broker) error {
-			changes, err := load.Run(ctx, b, t.say)
+		load := groups.Rebalance{Members: t.GroupMembers, Partitions: t.GroupPartitions,
+			Rounds: rebalanceRounds, Every: min(rebalanceEvery, t.Duration/5),
+			Quiet: min(rebalanceQuiet, t.Duration)}
+		var worst groups.Change
+		err := t.onOwnBroker(nil, func(broker *host.Server) error {
+			changes, err := load.Run(ctx, groupsBroker(broker), t.say)
 			for _, c := range changes {
 				worst.Settled, worst.Stayed, worst.Moved = max(worst.Settled, c.Settled),
 					max(worst.Stayed, c.Stayed), max(worst.Moved, c.Moved)
@@ -116,21 +118,28 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 	return nil
 }
 
-// measureLives has many groups live and be deleted, and looks at what is left of them.
+// measureLives measures the memory that many deleted groups leave behind.
 func measureLives(ctx context.Context, t *Table, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%s consumer groups that join, read, commit, leave and are deleted",
-		number(int64(t.GroupLives)))
+	return t.lives(ctx, row, "are deleted", 0)
+}
+
+// measureExpiry measures the memory that many expired groups leave behind.
+func measureExpiry(ctx context.Context, t *Table, row *report.Row) error {
+	return t.lives(ctx, row, "expire", time.Second)
+}
+
+func (t *Table) lives(ctx context.Context, row *report.Row, end string, expire time.Duration) error {
+	row.Workload = fmt.Sprintf("%d consumer groups that join, read, commit, leave and %s",
+		t.GroupLives, end)
 	var left, living, base, resident []float64
 	for i := range t.Runs {
-		load := measure.Lives{Groups: t.GroupLives, Warm: max(t.GroupLives/livesWarmShare, 1),
-			Side: livesSide}
-		var m *measure.Memories
-		// Profiles are what has the broker collect its garbage before it is looked at.
-		err := t.onOwnBroker([]string{"--set", "admin.pprof=true"},
-			func(b *measure.Broker) (err error) {
-				m, err = load.Run(ctx, b, t.say)
-				return err
-			})
+		load := groups.Lives{Groups: t.GroupLives, Warm: max(t.GroupLives/livesWarmShare, 1),
+			Concurrent: livesConcurrent, Expire: expire}
+		var m *groups.Memories
+		err := t.onOwnBroker(load.BrokerArguments(), func(broker *host.Server) (err error) {
+			m, err = load.Run(ctx, groupsBroker(broker), t.say)
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -150,15 +159,36 @@ func measureLives(ctx context.Context, t *Table, row *report.Row) error {
 	return nil
 }
 
-// onOwnBroker measures on a broker that is started with more settings and ends with it.
-func (t *Table) onOwnBroker(more []string, do func(*measure.Broker) error) error {
+// measureScrape measures /metrics with many partitions and groups. Each run is one scrape.
+func measureScrape(ctx context.Context, t *Table, row *report.Row) error {
+	load := groups.Scrape{Partitions: t.IdlePartitions, Groups: max(t.IdlePartitions/10, 1),
+		Each: min(t.IdlePartitions, 100), Pages: t.Runs}
+	row.Workload = fmt.Sprintf("/metrics with %d partitions, and %d groups with offsets in %d each",
+		load.Partitions, load.Groups, load.Each)
+	row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name,
+		fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))
+	return t.onOwnBroker(nil, func(broker *host.Server) error {
+		slowest, err := load.Run(ctx, groupsBroker(broker), t.say)
+		if err == nil {
+			row.Add(figureScrape, report.UnitMillis, []float64{millis(slowest)},
+				floorOf(row.Name, figureScrape))
+		}
+		return err
+	})
+}
+
+func groupsBroker(s *host.Server) *groups.Broker {
+	return &groups.Broker{Address: s.Address, Admin: s.Admin}
+}
+
+// onOwnBroker calls do with a new broker that has additional arguments, and then stops the broker.
+func (t *Table) onOwnBroker(more []string, do func(*host.Server) error) error {
 	broker, err := host.StartBroker(t.Program, t.Folder, append(t.BrokerArguments(), more...)...)
 	if err != nil {
 		return err
 	}
 	defer broker.Destroy()
-	return errors.Join(do(&measure.Broker{Address: broker.Address, Admin: broker.Admin}),
-		broker.Stop())
+	return errors.Join(do(broker), broker.Stop())
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

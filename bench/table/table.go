@@ -33,6 +33,7 @@ type Table struct {
 	GroupMembers      int // of group-change
 	GroupPartitions   int
 	GroupLives        int
+	ScheduledMessages int
 	Sweeper           Sweeper       // of open-loop
 	Settle            time.Duration // that idle rows look at a broker
 

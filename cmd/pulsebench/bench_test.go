@@ -172,13 +172,14 @@ func TestEveryRowMeasures(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
-			"cluster-batch", "cluster-wide"}, name)
+			"cluster-batch", "cluster-wide", "group-expiry"}, name)
 	})
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",
 		"--rows", strings.Join(rows, ","), "--fetch-size", "2MiB", "--tail-size", "2MiB",
 		"--restart-size", "1MiB", "--restart-partitions", "5", "--restart-journal", "500",
-		"--idle-partitions", "10",
+		"--idle-partitions", "10", "--scheduled-messages", "1000",
+		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
 		"--group-members", "4", "--group-partitions", "10", "--group-lives", "100",
 		"--file-size", "16MiB", "--step-duration", "200ms", "--settle", "10ms", "--from", "100",
 		"--p99-max", "1h", "--achieved", "0.001", "--steps", "2", "--scout-duration", "0s")
@@ -253,6 +254,7 @@ func TestBenchRefusesWhatCannotBe(t *testing.T) {
 		{[]string{"compare"}, "--program"},
 		{[]string{"table", "--rows", "none", "--brokers", b.address()}, "batch-sync"},
 		{[]string{"table", "--fetch-size", "x", "--brokers", b.address()}, "--fetch-size"},
+		{[]string{"table", "--scheduled-messages", "0"}, "--scheduled-messages"},
 		{[]string{"ceiling", "--file-size", "1KiB"}, "--file-size"},
 		{[]string{"sweep", "--from", "0"}, "--from"},
 		{[]string{"sweep", "--p99-max", "0s"}, "--p99-max"},

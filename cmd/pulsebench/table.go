@@ -26,6 +26,8 @@ const (
 	groupMembersDefault   = 200
 	groupPartsDefault     = 1_000
 	groupLivesDefault     = 100_000
+	scheduledDefault      = 10_000_000
+	scheduledMax          = 100_000_000 // the load generator needs 8 bytes for each
 	stepDurationDefault   = 60 * time.Second
 	settleDefault         = 5 * time.Second
 
@@ -99,12 +101,15 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.Int64Var(&t.RestartJournal, "restart-journal", restartJournal,
 		"number of unbatched records that the restart row sends to fill the journal just before it kills the broker")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
-		"partitions for the idle-partitions row")
+		"partitions for the idle-partitions, cluster-idle and group-scrape rows")
 	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault,
 		"members for the group-change row")
 	flags.IntVar(&t.GroupPartitions, "group-partitions", groupPartsDefault,
 		"partitions for the group-change row")
-	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault, "groups for the group-lives row")
+	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault,
+		"groups for the group-lives and group-expiry rows")
+	flags.IntVar(&t.ScheduledMessages, "scheduled-messages", scheduledDefault,
+		"messages for the scheduled-backlog row")
 	flags.StringVar(&t.fileSize, "file-size", fileSizeDefault,
 		"`size` of the test file for disk baselines")
 	addSweeper(cmd, &t.Sweeper)
@@ -151,6 +156,9 @@ func (t *tableFlags) validate() ([]table.Row, error) {
 	if t.GroupMembers < 2 || t.GroupPartitions < 2 || t.GroupLives < 1 {
 		fault(usagef("--group-members %d and --group-partitions %d must be at least 2, and --group-lives %d at least 1",
 			t.GroupMembers, t.GroupPartitions, t.GroupLives))
+	}
+	if t.ScheduledMessages < 1 || t.ScheduledMessages > scheduledMax {
+		fault(usagef("--scheduled-messages %d: must be 1 to %d", t.ScheduledMessages, scheduledMax))
 	}
 	fault(validateSweeper(&t.Sweeper))
 	if t.Settle <= 0 {

@@ -8,7 +8,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn main() -> Result<(), Box<dyn Error>> {
     let [_, brokers, topic, count, size] = &std::env::args().collect::<Vec<_>>()[..] else {
@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 Err((e, _)) => return Err(e),
             }
         }
-        producer.flush(PATIENCE)
+        producer.flush(TIMEOUT)
     };
     send(1)?; // its producer id comes by a timer, which is not measured
     let began = Instant::now();
@@ -46,7 +46,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut start = TopicPartitionList::new();
     start.add_partition_offset(topic, 0, Offset::Offset(0))?;
     consumer.assign(&start)?;
-    consumer.poll(PATIENCE).ok_or("no record arrived")??;
+    consumer.poll(TIMEOUT).ok_or("no record arrived")??;
     let began = Instant::now();
     for record in consumer.iter().take(count - 1) {
         assert_eq!(record?.payload().map(<[u8]>::len), Some(value.len()));

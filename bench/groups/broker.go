@@ -1,4 +1,4 @@
-package measure
+package groups
 
 import (
 	"bufio"
@@ -21,18 +21,18 @@ type Broker struct {
 	Admin   string // for metrics and profiles
 }
 
-// Say tells how far a measurement is, a line at a time.
-type Say func(format string, args ...any)
+// Logf reports the progress of a measurement, one line per call.
+type Logf func(format string, args ...any)
 
 func (b *Broker) connect(ctx context.Context) (*pulsemq.Client, error) {
 	return pulsemq.Connect(ctx, b.Address, pulsemq.ClientName("groups"))
 }
 
-// each does something for each number, some side by side, up to the first failure.
-func each(ctx context.Context, side, count int, do func(i int) error) error {
+// each calls do for the numbers below count, from several goroutines, until the first failure.
+func each(ctx context.Context, workers, count int, do func(i int) error) error {
 	var all sync.WaitGroup
-	numbers, failures := make(chan int), make(chan error, side)
-	for range side {
+	numbers, failures := make(chan int), make(chan error, workers)
+	for range workers {
 		all.Go(func() {
 			for i := range numbers {
 				if err := do(i); err != nil {

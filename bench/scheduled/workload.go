@@ -1,4 +1,4 @@
-package main
+package scheduled
 
 import (
 	"cmp"
@@ -17,24 +17,19 @@ const (
 	valueBytes = 100
 )
 
-func createTopic(ctx context.Context, c *pulsemq.Client) error {
-	_, err := c.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: topic, Partitions: partitions})
-	return err
-}
-
-// load is messages whose times are spread evenly. Each has its number as its key.
-type load struct {
+// workload is a set of messages whose delivery times are spread evenly. Each has its number as its key.
+type workload struct {
 	count int
 	from  time.Time
 	over  time.Duration
 }
 
-func (l load) due(number int) time.Time {
-	return l.from.Round(0).Add(l.over / time.Duration(l.count) * time.Duration(number))
+func (w workload) due(number int) time.Time {
+	return w.from.Round(0).Add(w.over / time.Duration(w.count) * time.Duration(number))
 }
 
 // send schedules them in random order, and waits until all are acknowledged.
-func (l load) send(ctx context.Context, c *pulsemq.Client) error {
+func (w workload) send(ctx context.Context, c *pulsemq.Client) error {
 	producer, err := c.NewProducer()
 	if err != nil {
 		return err
@@ -42,9 +37,9 @@ func (l load) send(ctx context.Context, c *pulsemq.Client) error {
 	var failed error
 	done := func(_ pulsemq.Result, err error) { failed = cmp.Or(failed, err) }
 	m := pulsemq.Message{Topic: topic, Key: make([]byte, 8), Value: make([]byte, valueBytes)}
-	for _, number := range rand.New(rand.NewPCG(1, 2)).Perm(l.count) {
+	for _, number := range rand.New(rand.NewPCG(1, 2)).Perm(w.count) {
 		binary.BigEndian.PutUint64(m.Key, uint64(number))
-		m.DeliverAt = l.due(number)
+		m.DeliverAt = w.due(number)
 		if err := producer.SendAsync(ctx, &m, done); err != nil {
 			return err
 		}
@@ -55,10 +50,11 @@ func (l load) send(ctx context.Context, c *pulsemq.Client) error {
 	return failed
 }
 
-// receive reads the topic until each has come, and says how late. progress is told how many have.
-func (l load) receive(ctx context.Context, c *pulsemq.Client,
+// receive reads the topic until every message has arrived, and returns their delays. It calls
+// progress with the number received so far.
+func (w workload) receive(ctx context.Context, c *pulsemq.Client,
 	progress func(int)) ([]time.Duration, error) {
-	ctx, cancel := context.WithDeadline(ctx, l.from.Add(l.over+3*time.Minute))
+	ctx, cancel := context.WithDeadline(ctx, w.from.Add(w.over+3*time.Minute))
 	defer cancel()
 	consumer, err := c.NewConsumer()
 	if err != nil {
@@ -68,16 +64,16 @@ func (l load) receive(ctx context.Context, c *pulsemq.Client,
 	if err := consumer.AssignTopic(ctx, topic, pulsemq.StartEarliest()); err != nil {
 		return nil, err
 	}
-	late, seen := make([]time.Duration, 0, l.count), make([]bool, l.count)
-	for ; len(late) < l.count; progress(len(late)) {
+	late, seen := make([]time.Duration, 0, w.count), make([]bool, w.count)
+	for ; len(late) < w.count; progress(len(late)) {
 		records, err := consumer.Poll(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("%d of %d messages arrived: %w", len(late), l.count, err)
+			return nil, fmt.Errorf("%d of %d messages arrived: %w", len(late), w.count, err)
 		}
 		now := time.Now()
 		for i := range records {
 			number := int(binary.BigEndian.Uint64(records[i].Key))
-			by := now.Sub(l.due(number))
+			by := now.Sub(w.due(number))
 			if by < 0 || seen[number] {
 				return nil, fmt.Errorf("message %d arrived early or twice (time since it was due: %v, duplicate: %v)",
 					number, by, seen[number])
