@@ -14,7 +14,7 @@ func Align(bytes int) int { return (bytes + sectorBytes - 1) / sectorBytes * sec
 
 // Disk says what is measured of a disk.
 type Disk struct {
-	Folder string
+	Dir string
 	// of the file that is written round and round; it is written once before, as the broker's
 	// journal is
 	FileBytes int64
@@ -41,7 +41,7 @@ type Access struct {
 // NewFiles says how files are written that nothing has been written to: their room is reserved, and
 // the drive may have to find it only now. So are the broker's segments.
 type NewFiles struct {
-	Folder    string
+	Dir       string
 	Files     int   // written to in turns, from their beginnings on
 	FileBytes int64 // of each; when all are full the measurement ends
 }

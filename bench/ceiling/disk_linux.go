@@ -28,8 +28,8 @@ type File struct {
 }
 
 // create makes a file without a name.
-func create(folder string, number int) (*File, error) {
-	name := filepath.Join(folder, fmt.Sprintf(".pulsebench-ceiling-%d-%d", os.Getpid(), number))
+func create(dir string, number int) (*File, error) {
+	name := filepath.Join(dir, fmt.Sprintf(".pulsebench-ceiling-%d-%d", os.Getpid(), number))
 	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_DIRECT|unix.O_CLOEXEC,
 		0o600)
 	if err != nil {
@@ -45,7 +45,7 @@ func create(folder string, number int) (*File, error) {
 
 // Open makes the file.
 func (d Disk) Open(ctx context.Context) (*File, error) {
-	f, err := create(d.Folder, 0)
+	f, err := create(d.Dir, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 func TestDiskIsMeasuredAndLeftClean(t *testing.T) {
-	folder := t.TempDir()
-	file, err := Disk{Folder: folder, FileBytes: 4 << 20}.Open(t.Context())
+	dir := t.TempDir()
+	file, err := Disk{Dir: dir, FileBytes: 4 << 20}.Open(t.Context())
 	if errors.Is(err, unix.EINVAL) {
 		t.Skip("this file system has no direct I/O")
 	}
@@ -22,7 +22,7 @@ func TestDiskIsMeasuredAndLeftClean(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("while it is measured there is %v, %v", left, err)
 	}
 	for _, a := range []Access{{Write, 64 << 10, 4}, {WriteSync, 4096, 1}, {Read, 1 << 20, 2}} {
@@ -50,8 +50,8 @@ func TestDiskIsMeasuredAndLeftClean(t *testing.T) {
 }
 
 func TestNewFilesAreWrittenOnce(t *testing.T) {
-	folder := t.TempDir()
-	files := NewFiles{Folder: folder, Files: 3, FileBytes: 64 << 10}
+	dir := t.TempDir()
+	files := NewFiles{Dir: dir, Files: 3, FileBytes: 64 << 10}
 	for _, operation := range []Operation{Write, WriteSync} {
 		m, err := files.Measure(t.Context(), Access{operation, 16 << 10, 2}, time.Hour)
 		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
@@ -63,7 +63,7 @@ func TestNewFilesAreWrittenOnce(t *testing.T) {
 		if m.Operations != 12 || m.Bytes != 3*64<<10 {
 			t.Errorf("%d writes of %d bytes to three files of four blocks", m.Operations, m.Bytes)
 		}
-		if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("there is still %v, %v", left, err)
 		}
 	}
@@ -74,7 +74,7 @@ func TestNewFilesAreWrittenOnce(t *testing.T) {
 
 // The disk holds what a broker under retention would, however long it is written to.
 func TestRetainedFilesAreBounded(t *testing.T) {
-	r := Retained{NewFiles{Folder: t.TempDir(), Files: 2, FileBytes: 64 << 10}, 2}
+	r := Retained{NewFiles{Dir: t.TempDir(), Files: 2, FileBytes: 64 << 10}, 2}
 	s := fileSets{Retained: r}
 	defer s.close()
 	for set := range int64(6) {

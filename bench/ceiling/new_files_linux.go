@@ -40,7 +40,7 @@ func (n NewFiles) blocks(a Access) (int64, error) {
 // reserve makes the files. Those that it returns are to be closed, also after an error.
 func (n NewFiles) reserve() (files []*File, _ error) {
 	for i := range n.Files {
-		f, err := create(n.Folder, i)
+		f, err := create(n.Dir, i)
 		if err != nil {
 			return files, err
 		}

@@ -12,7 +12,7 @@ import (
 
 func TestUsageOfAProcess(t *testing.T) {
 	u, err := parseStat([]byte("42 (a) b) c) S 1 2 3 4 5 6 7 8 9 10 250 50 0 0 20 0 9 0 100 123456 1000 18446744073709551615 1\n"))
-	if err != nil || u.Processor != 3*time.Second || u.Resident != 1000*int64(os.Getpagesize()) {
+	if err != nil || u.CPU != 3*time.Second || u.Resident != 1000*int64(os.Getpagesize()) {
 		t.Errorf("%+v, %v", u, err)
 	}
 	if _, err := parseStat([]byte("42 (x) S 1")); err == nil {
@@ -50,7 +50,7 @@ func TestSettingsOfABroker(t *testing.T) {
 func TestPageIsSummedByName(t *testing.T) {
 	page, err := parsePage(strings.NewReader("# HELP a text\n# TYPE a counter\na{shard=\"0\"} 1.5\na{shard=\"1 2\"} 2\nprocess_cpu_seconds_total 1.25\nprocess_resident_memory_bytes 4096\n"))
 	if err != nil || page["a"] != 3.5 ||
-		page.Usage() != (Usage{Processor: 1250 * time.Millisecond, Resident: 4096}) {
+		page.Usage() != (Usage{CPU: 1250 * time.Millisecond, Resident: 4096}) {
 		t.Errorf("%v, %v", page, err)
 	}
 	if _, err := parsePage(strings.NewReader("a x\n")); err == nil {

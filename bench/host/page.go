@@ -88,7 +88,7 @@ func parsePage(r io.Reader) (Page, error) {
 // Usage is what the broker says that it has taken.
 func (p Page) Usage() Usage {
 	return Usage{
-		Processor: time.Duration(p["process_cpu_seconds_total"] * float64(time.Second)),
-		Resident:  int64(p["process_resident_memory_bytes"]),
+		CPU:      time.Duration(p["process_cpu_seconds_total"] * float64(time.Second)),
+		Resident: int64(p["process_resident_memory_bytes"]),
 	}
 }

@@ -27,8 +27,8 @@ const (
 // Quiet waits until the disk of a folder is done with what was removed from it: gigabytes that a
 // broker, or the file system, gives back in the background keep the drive busy for seconds. After
 // quietMost it goes on anyway.
-func Quiet(ctx context.Context, folder string) error {
-	file, err := os.CreateTemp(folder, ".pulsebench-quiet-")
+func Quiet(ctx context.Context, dir string) error {
+	file, err := os.CreateTemp(dir, ".pulsebench-quiet-")
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func Quiet(ctx context.Context, folder string) error {
 	if err := os.Remove(file.Name()); err != nil {
 		return err
 	}
-	before, err := FreeBytes(folder)
+	before, err := FreeBytes(dir)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func Quiet(ctx context.Context, folder string) error {
 			return context.Cause(ctx)
 		case <-time.After(quietLook):
 		}
-		free, err := FreeBytes(folder)
+		free, err := FreeBytes(dir)
 		if err != nil {
 			return err
 		}

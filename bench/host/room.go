@@ -7,10 +7,10 @@ import (
 )
 
 // FreeBytes is how much room the disk of a folder has for programs without privileges.
-func FreeBytes(folder string) (uint64, error) {
+func FreeBytes(dir string) (uint64, error) {
 	var stat unix.Statfs_t
-	if err := unix.Statfs(folder, &stat); err != nil {
-		return 0, fmt.Errorf("read the free space of %s: %w", folder, err)
+	if err := unix.Statfs(dir, &stat); err != nil {
+		return 0, fmt.Errorf("read the free space of %s: %w", dir, err)
 	}
 	return uint64(stat.Bavail) * blockUnit(&stat), nil
 }

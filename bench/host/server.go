@@ -20,18 +20,18 @@ type Server struct {
 
 	program   string
 	arguments []string
-	folder    string // of its own, removed with it
+	dir       string // of its own, removed with it
 	process   *process.Process
 }
 
 // StartBroker starts a broker on free ports, with new data in a folder of its own under folder.
-func StartBroker(program, folder string, more ...string) (*Server, error) {
-	own, err := os.MkdirTemp(folder, "pulsebench-broker-")
+func StartBroker(program, dir string, more ...string) (*Server, error) {
+	own, err := os.MkdirTemp(dir, "pulsebench-broker-")
 	if err != nil {
 		return nil, err
 	}
 	data := filepath.Join(own, "data")
-	s := &Server{Data: data, program: program, folder: own,
+	s := &Server{Data: data, program: program, dir: own,
 		arguments: append([]string{"--data-dir", data, "--listen", "127.0.0.1:0", "--admin",
 			"127.0.0.1:0"}, more...)}
 	if err := s.Start(); err != nil {
@@ -46,16 +46,16 @@ func NodeServer(n *process.Node) *Server {
 }
 
 // StartEcho starts this program as an echo server.
-func StartEcho(folder string, arguments ...string) (*Server, error) {
+func StartEcho(dir string, arguments ...string) (*Server, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	own, err := os.MkdirTemp(folder, "pulsebench-echo-")
+	own, err := os.MkdirTemp(dir, "pulsebench-echo-")
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{program: program, folder: own,
+	s := &Server{program: program, dir: own,
 		arguments: append([]string{"echo", "--listen", "127.0.0.1:0"}, arguments...)}
 	if err := s.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(own))
@@ -68,7 +68,7 @@ func (s *Server) Started() bool { return s.process != nil }
 
 // Start starts the process, again after Kill or Terminate. The ports are other ones then.
 func (s *Server) Start() error {
-	p, err := process.Start(s.program, filepath.Join(s.folder, "log"), s.arguments...)
+	p, err := process.Start(s.program, filepath.Join(s.dir, "log"), s.arguments...)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *Server) Stop() error {
 	if s.process.Alive() == nil {
 		err = s.process.Terminate()
 	}
-	return errors.Join(err, os.RemoveAll(s.folder))
+	return errors.Join(err, os.RemoveAll(s.dir))
 }
 
 // Destroy ends it whatever state it is in, and removes its files.
@@ -100,7 +100,7 @@ func (s *Server) Destroy() {
 		return
 	}
 	s.process.Destroy()
-	os.RemoveAll(s.folder)
+	os.RemoveAll(s.dir)
 }
 
 // Usage is what the server has taken so far; false when nobody can say.
@@ -117,10 +117,10 @@ func (s *Server) Usage(ctx context.Context) (Usage, bool) {
 	return page.Usage(), err == nil
 }
 
-// ProcessorTime is that of Usage, or 0.
-func (s *Server) ProcessorTime() time.Duration {
+// CPUTime is that of Usage, or 0.
+func (s *Server) CPUTime() time.Duration {
 	u, _ := s.Usage(context.Background())
-	return u.Processor
+	return u.CPU
 }
 
 // DropCaches has the kernel forget what it keeps in memory of the broker's files, so that they are

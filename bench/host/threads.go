@@ -16,10 +16,10 @@ func (s *Server) ThreadTimes() ThreadTimes {
 // Nodes is a set of servers whose CPU time is reported as the mean per server.
 type Nodes []*Server
 
-// ProcessorTime returns the mean CPU time.
-func (nodes Nodes) ProcessorTime() (mean time.Duration) {
+// CPUTime returns the mean CPU time.
+func (nodes Nodes) CPUTime() (mean time.Duration) {
 	for _, s := range nodes {
-		mean += s.ProcessorTime() / time.Duration(len(nodes))
+		mean += s.CPUTime() / time.Duration(len(nodes))
 	}
 	return mean
 }

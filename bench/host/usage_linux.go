@@ -42,8 +42,8 @@ func parseStat(text []byte) (Usage, error) {
 		numbers[i] = n
 	}
 	return Usage{
-		Processor: time.Duration(numbers[0]+numbers[1]) * (time.Second / ticksPerSecond),
-		Resident:  numbers[2] * int64(os.Getpagesize()),
+		CPU:      time.Duration(numbers[0]+numbers[1]) * (time.Second / ticksPerSecond),
+		Resident: numbers[2] * int64(os.Getpagesize()),
 	}, nil
 }
 
@@ -54,7 +54,7 @@ func threadTimesOf(pid int) ThreadTimes {
 		text, _ := os.ReadFile(file) // empty if the thread has just exited
 		from, to := bytes.IndexByte(text, '(')+1, bytes.LastIndexByte(text, ')')
 		if u, err := parseStat(text); err == nil && from <= to {
-			times[string(text[from:to])] += u.Processor
+			times[string(text[from:to])] += u.CPU
 		}
 	}
 	return times

@@ -123,8 +123,8 @@ func (l *Link) Admits(payloadBytes int) bool { return l.window.admits(payloadByt
 // Take counts a request that is being sent against the window.
 func (l *Link) Take(payloadBytes int) { l.window.take(payloadBytes) }
 
-// GiveBack counts the last frame of its answer.
-func (l *Link) GiveBack(payloadBytes int) { l.window.giveBack(payloadBytes) }
+// Release counts the last frame of its answer.
+func (l *Link) Release(payloadBytes int) { l.window.release(payloadBytes) }
 
 // Out is where heads of frames are appended to; SetOut hands the longer slice back.
 func (l *Link) Out() []byte { return l.out }

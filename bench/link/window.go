@@ -26,7 +26,7 @@ func (w *window) take(payloadBytes int) {
 	w.requests++
 }
 
-func (w *window) giveBack(payloadBytes int) {
+func (w *window) release(payloadBytes int) {
 	w.bytes -= uint64(payloadBytes)
 	w.requests--
 }

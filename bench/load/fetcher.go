@@ -223,7 +223,7 @@ func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 func (f *Fetcher) answered(index int) {
 	delete(f.partial, index)
 	f.inFlight--
-	f.spec.Link.GiveBack(f.payload)
+	f.spec.Link.Release(f.payload)
 }
 
 // refused takes a refusal. Damaged records are what a run wants to know of, and reading goes on

@@ -53,7 +53,7 @@ func (p *pacer) run(ctx context.Context) error {
 // signals, and all requests that get no acknowledgment.
 func pump(s *Sender, stop <-chan struct{}) {
 	for {
-		s.tend()
+		s.trySend()
 		s.mu.Lock()
 		now := s.spec.Clock()
 		_, ready := s.spec.Schedule.Next(now)

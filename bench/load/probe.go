@@ -155,7 +155,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 		last, err := p.answered(&f)
 		if last {
 			delete(waiting, f.RequestID)
-			l.GiveBack(p.bytes)
+			l.Release(p.bytes)
 		}
 		if err != nil {
 			refused = err

@@ -72,8 +72,8 @@ type Sender struct {
 	spec  SenderSpec
 	tally *Tally
 	// time.AfterFunc, but for tests whose clock stands still
-	later func(wait time.Duration, do func())
-	due   chan struct{} // the pacer's signal
+	afterFunc func(wait time.Duration, do func())
+	due       chan struct{} // the pacer's signal
 
 	mu       sync.Mutex // around everything below, and the link but for Fill
 	slots    []slot
@@ -100,7 +100,7 @@ type Sender struct {
 func NewSender(spec SenderSpec) *Sender {
 	s := &Sender{spec: spec, tally: NewTally(), slots: make([]slot, spec.InFlight),
 		turn: spec.Producer, due: make(chan struct{}, 1)}
-	s.later = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
+	s.afterFunc = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
 	for i := spec.InFlight - 1; i >= 0; i-- {
 		s.free = append(s.free, uint16(i))
 	}
@@ -116,7 +116,7 @@ func (s *Sender) Tally() *Tally { return s.tally }
 // needs a pacer.
 func (s *Sender) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.fail(context.Cause(ctx)) })()
-	end := time.AfterFunc(time.Duration(s.spec.Schedule.end-s.spec.Clock()), s.tend)
+	end := time.AfterFunc(time.Duration(s.spec.Schedule.end-s.spec.Clock()), s.trySend)
 	defer end.Stop()
 
 	if s.spec.Schedule.interval > 0 || s.spec.Acks == proto.AcksNone {
@@ -126,9 +126,9 @@ func (s *Sender) Run(ctx context.Context) error {
 		defer close(stop)
 		pumping.Go(func() { pump(s, stop) })
 	}
-	s.tend()
+	s.trySend()
 	for {
-		if done, err := s.settle(); done || err != nil {
+		if done, err := s.checkDone(); done || err != nil {
 			return err
 		}
 		err := s.spec.Link.Fill()
@@ -148,16 +148,15 @@ func (s *Sender) fail(err error) {
 	s.wake()
 }
 
-// wake makes a Fill that waits return. When it turns out that there is more to wait for, settle
-// sets the deadline anew.
+// wake interrupts a blocked Fill. If the run is not over, checkDone sets a new deadline.
 func (s *Sender) wake() {
 	s.deadlineAt = 0
 	_ = s.spec.Link.SetReadDeadline(time.Unix(1, 0))
 }
 
-// settle reports whether the sender is done. When it is not it moves the deadline for the next
+// checkDone reports whether the sender is done. When it is not it moves the deadline for the next
 // answer.
-func (s *Sender) settle() (done bool, err error) {
+func (s *Sender) checkDone() (done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.spec.Clock()
@@ -184,9 +183,9 @@ func (s *Sender) finished(now int64) bool {
 	return s.spec.Acks != proto.AcksNone || s.passed
 }
 
-// tend sends what is due. It is for whoever is not in Run's loop, which therefore may have to be
-// woken.
-func (s *Sender) tend() {
+// trySend sends the requests that are due, from outside Run's loop. It wakes that loop if the run is
+// over.
+func (s *Sender) trySend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.spec.Clock()
@@ -337,7 +336,7 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	waiting.used = false
 	s.free = append(s.free, uint16(index))
 	s.inFlight--
-	s.spec.Link.GiveBack(s.payload)
+	s.spec.Link.Release(s.payload)
 	if f.Command == proto.CommandError {
 		return s.refused(f, waiting.due, now)
 	}
@@ -380,7 +379,7 @@ func (s *Sender) refused(f *link.Frame, due, now int64) error {
 	}
 	wait := max(time.Duration(refusal.WaitMs)*time.Millisecond, overloadedWaitMin)
 	s.paused = now + int64(wait)
-	s.later(wait, s.tend)
+	s.afterFunc(wait, s.trySend)
 	return nil
 }
 

@@ -49,7 +49,7 @@ func newBench(t *testing.T, inFlight int, rate float64) *bench {
 		Schedule: Pace{Duration: time.Second, Rate: rate, Records: 10,
 			Connections: 1}.Schedule(0),
 	})
-	b.later = func(time.Duration, func()) {} // the test sends when it has moved the clock
+	b.afterFunc = func(time.Duration, func()) {} // the test sends when it has moved the clock
 	return b
 }
 

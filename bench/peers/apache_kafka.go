@@ -19,7 +19,7 @@ type kafkaJVMs struct {
 	clients string        // folder that tools/kafka/install has filled
 	warmup  time.Duration // once for each size of batch
 
-	folder   string
+	dir      string
 	broker   *server
 	load     *exec.Cmd
 	loadLog  bytes.Buffer
@@ -30,14 +30,14 @@ type kafkaJVMs struct {
 }
 
 func (k *kafkaJVMs) start(ctx context.Context, parent string) (err error) {
-	if k.folder, err = os.MkdirTemp(parent, "pulsemq-peers-"); err != nil {
+	if k.dir, err = os.MkdirTemp(parent, "pulsemq-peers-"); err != nil {
 		return err
 	}
 	ports, err := freePorts(2)
 	if err != nil {
 		return err
 	}
-	k.broker, err = startServer(ctx, "tools/kafka/run-kafka", k.clients, k.folder, ports[0],
+	k.broker, err = startServer(ctx, "tools/kafka/run-kafka", k.clients, k.dir, ports[0],
 		ports[1], "metadata.max.idle.interval.ms=0", // no writes during the turns of others
 		"log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=200",
 		"log.initial.task.delay.ms=0", "auto.create.topics.enable=false")
@@ -87,7 +87,7 @@ func (k *kafkaJVMs) awaitDeletion(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopWait)
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		if left, err := filepath.Glob(filepath.Join(k.folder, "log", "peers-*")); len(left) == 0 {
+		if left, err := filepath.Glob(filepath.Join(k.dir, "log", "peers-*")); len(left) == 0 {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (k *kafkaJVMs) stop() error {
 	}
 	err := k.broker.kill()
 	k.load, k.broker = nil, nil
-	return errors.Join(err, os.RemoveAll(k.folder))
+	return errors.Join(err, os.RemoveAll(k.dir))
 }
 
 // apacheKafka is Kafka with its Java producer.
@@ -111,9 +111,9 @@ type apacheKafka struct {
 	flushMessages int // 0: its default, which leaves it to the kernel
 }
 
-func (k *apacheKafka) Start(ctx context.Context, folder string) error {
+func (k *apacheKafka) Start(ctx context.Context, dir string) error {
 	if k.jvms.load == nil {
-		if err := k.jvms.start(ctx, filepath.Dir(folder)); err != nil {
+		if err := k.jvms.start(ctx, filepath.Dir(dir)); err != nil {
 			return errors.Join(err, k.jvms.stop())
 		}
 	}

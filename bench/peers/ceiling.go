@@ -26,20 +26,20 @@ const (
 type disk struct {
 	selfChecked
 	operation ceiling.Operation
-	folder    string
+	dir       string
 }
 
-func (d *disk) Start(_ context.Context, folder string) error {
-	d.folder = folder
+func (d *disk) Start(_ context.Context, dir string) error {
+	d.dir = dir
 	return nil
 }
 
 func (d *disk) Publish(ctx context.Context, w Workload) (o Outcome, _ error) {
 	measure := ceiling.Retained{Kept: int(w.RetentionBytes / segmentBytes),
-		NewFiles: ceiling.NewFiles{Folder: d.folder, Files: w.Partitions,
+		NewFiles: ceiling.NewFiles{Dir: d.dir, Files: w.Partitions,
 			FileBytes: segmentBytes}}.Measure
 	if w.BatchRecords == 1 {
-		file, err := ceiling.Disk{Folder: d.folder, FileBytes: journalBytes}.Open(ctx)
+		file, err := ceiling.Disk{Dir: d.dir, FileBytes: journalBytes}.Open(ctx)
 		if err != nil {
 			return Outcome{}, err
 		}
@@ -76,7 +76,7 @@ func (e *echo) Start(ctx context.Context, _ string) (err error) {
 }
 
 func (e *echo) Publish(ctx context.Context, w Workload) (Outcome, error) {
-	spec := workload.Workload{Brokers: e.server.address, TopicName: "peers", Blind: true,
+	spec := workload.Workload{Brokers: e.server.address, TopicName: "peers", NoReadBack: true,
 		Acks: proto.AcksDurable, RecordBytes: w.RecordBytes, BatchRecords: w.BatchRecords,
 		Connections: w.Connections, InFlight: w.InFlight, Duration: w.Duration}
 	spec.Begin("")

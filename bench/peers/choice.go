@@ -17,7 +17,7 @@ type choice struct{ contests, peers, streams, burst, keepFree string }
 
 // choose validates what was asked for, every fault at once.
 func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
-	faults := s.complete(c)
+	errs := s.complete(c)
 	all := contests(*s)
 	var names []string
 	for _, contest := range all {
@@ -30,28 +30,28 @@ func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 		}
 	}
 	common, err := s.choosePeers(c.peers)
-	faults = append(faults, err)
+	errs = append(errs, err)
 	for item := range strings.SplitSeq(c.contests, ",") {
 		name, own, hasOwn := strings.Cut(strings.TrimSpace(item), ":")
 		at, keys := slices.Index(names, name), common
 		if at < 0 {
-			faults = append(faults, fmt.Errorf("-contests %s: must be one of %s", name,
+			errs = append(errs, fmt.Errorf("-contests %s: must be one of %s", name,
 				strings.Join(names, ", ")))
 			continue
 		}
 		if hasOwn {
 			keys, err = s.choosePeers(strings.ReplaceAll(own, "+", ","))
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 		contest := all[at]
 		contest.Contestants = slices.DeleteFunc(slices.Clone(contest.Contestants),
 			func(one Contestant) bool { return !slices.Contains(keys, one.Key) })
 		if len(contest.Contestants) == 0 {
-			faults = append(faults, fmt.Errorf("-contests %s: includes none of %v", name, keys))
+			errs = append(errs, fmt.Errorf("-contests %s: includes none of %v", name, keys))
 		}
 		chosen = append(chosen, contest)
 	}
-	return chosen, errors.Join(faults...)
+	return chosen, errors.Join(errs...)
 }
 
 // choosePeers reads a list of keys. An empty one is all whose programs were given.
@@ -77,9 +77,9 @@ func (s *Settings) choosePeers(list string) (keys []string, err error) {
 }
 
 // complete checks the settings, and fills in those that flags give as text.
-func (s *Settings) complete(c choice) (faults []error) {
+func (s *Settings) complete(c choice) (errs []error) {
 	fault := func(format string, args ...any) {
-		faults = append(faults, fmt.Errorf(format, args...))
+		errs = append(errs, fmt.Errorf(format, args...))
 	}
 	if s.Runs < 1 || s.Runs > runsMax {
 		fault("-runs %d: must be 1 to %d", s.Runs, runsMax)
@@ -107,9 +107,9 @@ func (s *Settings) complete(c choice) (faults []error) {
 		}
 		s.Streams = append(s.Streams, n)
 	}
-	need := func(flag, folder, advice string, names ...string) {
+	need := func(flag, dir, advice string, names ...string) {
 		for _, name := range names {
-			if _, err := os.Stat(filepath.Join(folder, name)); err != nil {
+			if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 				fault("%s: %w; %s", flag, err, advice)
 			}
 		}
@@ -117,7 +117,7 @@ func (s *Settings) complete(c choice) (faults []error) {
 	need("-programs", s.Programs, "make build builds them", "pulsemq", "pulsebench")
 	if s.Iggy != "" {
 		s.Iggy, err = filepath.Abs(s.Iggy)
-		faults = append(faults, err)
+		errs = append(errs, err)
 		need("-iggy", s.Iggy, "give the directory with Iggy's binaries", "iggy-server",
 			"iggy-bench")
 	}
@@ -125,5 +125,5 @@ func (s *Settings) complete(c choice) (faults []error) {
 		need("-kafka", s.Kafka.clients, "tools/kafka/install DIR java installs it", "kafka")
 		need("-kafka", ".", "run this from the root of the repository", "tools/kafka/run-kafka")
 	}
-	return faults
+	return errs
 }

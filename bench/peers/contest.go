@@ -41,14 +41,14 @@ func (c Contest) run(ctx context.Context, s Settings) ([]Standing, error) {
 			switch {
 			case err == nil:
 				standing.add(o)
-				s.Say("%s: %s: %.0f messages/s, p50 %.3f ms, measured for %.1f s (%.1f s including setup and cleanup)", c.Name,
+				s.Logf("%s: %s: %.0f messages/s, p50 %.3f ms, measured for %.1f s (%.1f s including setup and cleanup)", c.Name,
 					who, o.PerSecond(), millis(o.P50), o.Took.Seconds(),
 					time.Since(began).Seconds())
 			case ctx.Err() != nil || i == 0 || errors.Is(err, errDiskShort):
 				return nil, fmt.Errorf("%s: %w", who, err)
 			default: // what a peer cannot do in one setting is a result too, and the others go on
 				standing.Failed = err.Error()
-				s.Say("%s: %s: %v", c.Name, who, err)
+				s.Logf("%s: %s: %v", c.Name, who, err)
 			}
 		}
 	}

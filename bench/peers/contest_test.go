@@ -48,8 +48,8 @@ func (s *scripted) Verify(context.Context, Outcome) error { return s.call("verif
 func (s *scripted) Stop() error                           { return s.call("stop") }
 
 func settings(t *testing.T) Settings {
-	return Settings{Folder: t.TempDir(), Runs: 1, Duration: time.Second, Streams: []int{2},
-		Say: t.Logf}
+	return Settings{Dir: t.TempDir(), Runs: 1, Duration: time.Second, Streams: []int{2},
+		Logf: t.Logf}
 }
 
 func TestTurnStopsWhatItStarted(t *testing.T) {
@@ -74,7 +74,7 @@ func TestTurnStopsWhatItStarted(t *testing.T) {
 	if _, err := turn(t.Context(), s, &scripted{}, Workload{Duration: time.Second}); err == nil {
 		t.Error("a run that acknowledges nothing is one")
 	}
-	if left, err := os.ReadDir(s.Folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(s.Dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }

@@ -37,7 +37,7 @@ func (s Settings) peer(key string, nodes, streams int) (name string, _ Peer) {
 	case "none", "batch", "sync":
 		return "PulseMQ, " + key,
 			&pulsemq{programs: s.Programs, set: s.Set, durability: key, nodes: nodes,
-				spare: s.spareFolder()}
+				spare: s.spareDir()}
 	case "iggy":
 		return "Apache Iggy, unsynced", &iggy{programs: s.Iggy}
 	case "kafka":

@@ -35,21 +35,21 @@ type iggy struct {
 	selfChecked
 	programs string // absolute folder of iggy-server and iggy-bench
 
-	folder, address, password string
-	server                    *server
-	rate                      float64 // messages a second in the last call of iggy-bench
-	stored                    int64   // by the server's count after it
+	dir, address, password string
+	server                 *server
+	rate                   float64 // messages a second in the last call of iggy-bench
+	stored                 int64   // by the server's count after it
 }
 
-func (g *iggy) Start(ctx context.Context, folder string) error {
+func (g *iggy) Start(ctx context.Context, dir string) error {
 	addresses, err := freeAddresses(1)
 	if err != nil {
 		return err
 	}
-	g.folder, g.address, g.password = folder, addresses[0], rand.Text()
+	g.dir, g.address, g.password = dir, addresses[0], rand.Text()
 	command := exec.Command(filepath.Join(g.programs, "iggy-server"))
 	// Neither the caller's environment nor a file of settings gets a say.
-	command.Dir = folder
+	command.Dir = dir
 	command.Env = []string{"IGGY_ENV_PATH=" + os.DevNull, "IGGY_SYSTEM_PATH=data",
 		"IGGY_ROOT_USERNAME=peers", "IGGY_ROOT_PASSWORD=" + g.password,
 		"IGGY_TCP_ADDRESS=" + g.address, "IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false",
@@ -90,10 +90,10 @@ func (g *iggy) Publish(ctx context.Context, w Workload) (sum Outcome, _ error) {
 func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, error) {
 	command := exec.CommandContext(ctx, filepath.Join(g.programs, "iggy-bench"),
 		g.arguments(w, records)...)
-	command.Dir, command.Env = g.folder, []string{"RUST_LOG=warn"}
-	defer os.RemoveAll(filepath.Join(g.folder, "reports"))
+	command.Dir, command.Env = g.dir, []string{"RUST_LOG=warn"}
+	defer os.RemoveAll(filepath.Join(g.dir, "reports"))
 	said, err := command.CombinedOutput()
-	reports, _ := filepath.Glob(filepath.Join(g.folder, "reports", "*", "report.json"))
+	reports, _ := filepath.Glob(filepath.Join(g.dir, "reports", "*", "report.json"))
 	if err != nil || len(reports) != 1 {
 		return Outcome{}, fmt.Errorf("iggy-bench wrote %d reports (%v):\n%s", len(reports), err,
 			said)

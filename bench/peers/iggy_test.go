@@ -21,18 +21,18 @@ const iggySample = `{"server_stats": {"messages_count": 1200, "iggy_server_versi
 
 // fakeIggy has scripts for programs, which write down in their folder how they were called.
 func fakeIggy(t *testing.T, report string) *iggy {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for name, script := range map[string]string{
 		"iggy-server": `env >"$0.called"; echo listeners started; exec sleep 600`,
 		"iggy-bench": fmt.Sprintf(`echo "$@" >>"$0.called"; mkdir -p reports/a
 			echo '%s' >reports/a/report.json`, report),
 	} {
-		err := os.WriteFile(filepath.Join(folder, name), []byte("#!/bin/sh\n"+script), 0o700)
+		err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o700)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	return &iggy{programs: folder}
+	return &iggy{programs: dir}
 }
 
 func (g *iggy) called(program string) string {

@@ -24,7 +24,7 @@ type jetstream struct {
 	published nats.Published
 }
 
-func (j *jetstream) Start(ctx context.Context, folder string) error {
+func (j *jetstream) Start(ctx context.Context, dir string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
@@ -32,7 +32,7 @@ func (j *jetstream) Start(ctx context.Context, folder string) error {
 	j.servers, err = startServers(ctx, program, j.nodes,
 		func(node int, routes, _ []string) []string {
 			return slices.Concat([]string{"serve-nats",
-				filepath.Join(folder, nats.ServerName(node)),
+				filepath.Join(dir, nats.ServerName(node)),
 				j.sync},
 				routes[node:], routes[:node])
 		})

@@ -27,9 +27,9 @@ var kafkaSides = [...]string{"PulseMQ, sync", "Kafka", "Kafka, flush at each mes
 
 // kafkaOptions are the flags of `peers kafka`.
 type kafkaOptions struct {
-	programs, clients, folder string
-	runs, records, idle       int
-	idleTime                  time.Duration
+	programs, clients, dir string
+	runs, records, idle    int
+	idleTime               time.Duration
 }
 
 // runKafka is the command `peers kafka`.
@@ -38,7 +38,7 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 	flags.SetOutput(log)
 	var o kafkaOptions
 	flags.StringVar(&o.programs, "programs", "bin", "`directory` with pulsemq")
-	flags.StringVar(&o.folder, "dir", ".", "`directory` on the disk to measure")
+	flags.StringVar(&o.dir, "dir", ".", "`directory` on the disk to measure")
 	flags.StringVar(&o.clients, "clients", "bin/kafka",
 		"`directory` created by tools/kafka/install")
 	flags.IntVar(&o.runs, "runs", 5, "runs per broker; the median is reported")
@@ -53,10 +53,10 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 		return fmt.Errorf("-runs %d, -records %d, -idle %d, -idle-time %v: all must be positive, and -runs at most %d",
 			o.runs, o.records, o.idle, o.idleTime, runsMax)
 	}
-	if o.folder, err = os.MkdirTemp(o.folder, "peers-"); err != nil {
+	if o.dir, err = os.MkdirTemp(o.dir, "peers-"); err != nil {
 		return err
 	}
-	defer os.RemoveAll(o.folder)
+	defer os.RemoveAll(o.dir)
 	table := &kafkaTable{log: log}
 	if err := o.measure(ctx, table); err != nil {
 		return err
@@ -95,14 +95,14 @@ func (o *kafkaOptions) measure(ctx context.Context, table *kafkaTable) (err erro
 }
 
 func (o *kafkaOptions) start(ctx context.Context, side int) (*server, error) {
-	folder := filepath.Join(o.folder, fmt.Sprint(side))
+	dir := filepath.Join(o.dir, fmt.Sprint(side))
 	switch side {
 	case sideOurs:
-		return startForKafka(ctx, o.programs, folder)
+		return startForKafka(ctx, o.programs, dir)
 	case sideKafka:
-		return startKafka(ctx, o.clients, folder)
+		return startKafka(ctx, o.clients, dir)
 	}
-	return startKafka(ctx, o.clients, folder, "log.flush.interval.messages=1")
+	return startKafka(ctx, o.clients, dir, "log.flush.interval.messages=1")
 }
 
 // kafkaTable has a row for each figure, in the order in which they were first measured.

@@ -59,9 +59,9 @@ func (l *kafkaLoad) create(ctx context.Context, topic string, partitions int) st
 // client or the broker was the limit.
 func (l *kafkaLoad) rate(name, summary string, command *exec.Cmd) {
 	syscall.Sync() // what Kafka has left in the page cache would be written during another's turn
-	before := l.processorTime()
+	before := l.cpuTime()
 	numbers := l.numbers(command, summary)
-	broker := l.processorTime() - before
+	broker := l.cpuTime() - before
 	if l.err != nil {
 		return
 	}
@@ -86,13 +86,13 @@ func (l *kafkaLoad) idleShare(ctx context.Context) {
 	}
 	l.awaitIdleGroup(ctx, 30)
 	for run := 0; run < l.runs && l.err == nil; run++ {
-		before := l.processorTime()
+		before := l.cpuTime()
 		select {
 		case <-time.After(l.idleTime):
 		case <-ctx.Done():
 		}
 		l.table.add("idle consumers, % of a core", l.side,
-			100*float64(l.processorTime()-before)/float64(l.idleTime))
+			100*float64(l.cpuTime()-before)/float64(l.idleTime))
 	}
 	l.awaitIdleGroup(ctx, 1)
 }
@@ -146,8 +146,8 @@ func (l *kafkaLoad) numbers(command *exec.Cmd, pattern string) []float64 {
 	return numbers
 }
 
-// processorTime is what the broker has used so far: utime and stime of proc_pid_stat(5).
-func (l *kafkaLoad) processorTime() time.Duration {
+// cpuTime is what the broker has used so far: utime and stime of proc_pid_stat(5).
+func (l *kafkaLoad) cpuTime() time.Duration {
 	var stat []byte
 	var user, system time.Duration
 	if l.err == nil {

@@ -9,13 +9,13 @@ import (
 // startKafka starts one node of Apache Kafka with its data in folder and some KEY=VALUE beside its
 // defaults. clients is what tools/kafka/install has filled; the working directory is the
 // repository's root.
-func startKafka(ctx context.Context, clients, folder string, settings ...string) (*server, error) {
+func startKafka(ctx context.Context, clients, dir string, settings ...string) (*server, error) {
 	ports, err := freePorts(2)
 	if err != nil {
 		return nil, err
 	}
 	s, err := startServer(ctx, "tools/kafka/run-kafka",
-		append([]string{clients, folder, ports[0], ports[1]}, settings...)...)
+		append([]string{clients, dir, ports[0], ports[1]}, settings...)...)
 	if err == nil {
 		s.address = "127.0.0.1:" + ports[0]
 	}
@@ -23,12 +23,12 @@ func startKafka(ctx context.Context, clients, folder string, settings ...string)
 }
 
 // startForKafka starts PulseMQ. The server's address is that for clients of Kafka.
-func startForKafka(ctx context.Context, programs, folder string) (*server, error) {
+func startForKafka(ctx context.Context, programs, dir string) (*server, error) {
 	ports, err := freePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	s, err := startServer(ctx, filepath.Join(programs, "pulsemq"), "--data-dir", folder,
+	s, err := startServer(ctx, filepath.Join(programs, "pulsemq"), "--data-dir", dir,
 		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port="+ports[0])
 	if err == nil {
 		s.address = "127.0.0.1:" + ports[0]

@@ -44,9 +44,9 @@ func exit(err error) {
 func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(log)
-	s := Settings{Say: func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }}
+	s := Settings{Logf: func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }}
 	flags.StringVar(&s.Programs, "programs", "bin", "`directory` with pulsemq and pulsebench")
-	flags.StringVar(&s.Folder, "dir", ".",
+	flags.StringVar(&s.Dir, "dir", ".",
 		"`directory` on the disk to measure; test data is removed afterward")
 	flags.IntVar(&s.Runs, "runs", 5, "runs per broker; the median is reported")
 	flags.DurationVar(&s.Duration, "duration", 6*time.Second, "duration of each run")
@@ -68,13 +68,13 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags.DurationVar(&s.Sustained, "sustained", 5*time.Minute, "duration of the sustained contest")
 	flags.StringVar(&s.Iggy, "iggy", "", "`directory` with iggy-server and iggy-bench")
 	s.Kafka = new(kafkaJVMs)
-	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareFolder())) }()
+	defer func() { err = errors.Join(err, s.Kafka.stop(), os.RemoveAll(s.spareDir())) }()
 	flags.StringVar(&s.Kafka.clients, "kafka", "", "`directory` created by tools/kafka/install")
 	flags.DurationVar(&s.Kafka.warmup, "jvm-warmup", 20*time.Second,
 		"JVM warmup for Kafka and its client, once per batch size")
 	set := flags.String("set", "", "`KEY=VALUE,...` for PulseMQ's brokers")
 	markdown := flags.Bool("markdown", false, "print peers.md instead of plain tables")
-	folder := flags.String("out", "", "`directory` for peers.md and peers.json")
+	dir := flags.String("out", "", "`directory` for peers.md and peers.json")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -90,8 +90,8 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 			return fmt.Errorf("%s: %w", contest.Name, err)
 		}
 		result.add(Table{Name: contest.Name, Workload: contest.Workload, Standings: standings})
-		if *folder != "" { // after each, so that what was measured is there when a later one fails
-			if err := result.save(*folder); err != nil {
+		if *dir != "" { // after each, so that what was measured is there when a later one fails
+			if err := result.save(*dir); err != nil {
 				return err
 			}
 		}
@@ -127,13 +127,13 @@ func again(flags *flag.FlagSet) string {
 }
 
 // save writes the page and its data.
-func (r *Result) save(folder string) error {
-	if err := os.MkdirAll(folder, 0o777); err != nil {
+func (r *Result) save(dir string) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
 	for name, write := range map[string]func(io.Writer) error{"peers.md": r.WriteMarkdown,
 		"peers.json": r.WriteJSON} {
-		file, err := os.Create(filepath.Join(folder, name))
+		file, err := os.Create(filepath.Join(dir, name))
 		if err != nil {
 			return err
 		}

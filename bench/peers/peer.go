@@ -66,7 +66,7 @@ func (o Outcome) PerSecond() float64 { return float64(o.Acked) / max(o.Took.Seco
 type Peer interface {
 	// Start starts the broker as a process of its own with new data in a folder, and returns when
 	// it serves.
-	Start(ctx context.Context, folder string) error
+	Start(ctx context.Context, dir string) error
 
 	// Prepare makes what a run publishes into.
 	Prepare(ctx context.Context, w Workload) error

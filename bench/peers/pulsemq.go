@@ -33,8 +33,8 @@ type pulsemq struct {
 	light   bool   // the load has written so little that the folder can be emptied at once
 }
 
-func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
-	if p.data = filepath.Join(folder, "data-0"); p.nodes == 1 {
+func (p *pulsemq) Start(ctx context.Context, dir string) (err error) {
+	if p.data = filepath.Join(dir, "data-0"); p.nodes == 1 {
 		_ = os.Rename(p.spare, p.data) // without one the broker makes a new one
 	}
 	// The nodes share what one broker takes by default: half of the machine.
@@ -47,7 +47,7 @@ func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
 					"cluster.listen="+peers[node], "cluster.seeds="+strings.Join(peers, ","),
 					"broker.pin-threads=false", fmt.Sprintf("memory.limit=%dMiB", memory>>20))
 			}
-			arguments := []string{"--data-dir", filepath.Join(folder, fmt.Sprint("data-", node)),
+			arguments := []string{"--data-dir", filepath.Join(dir, fmt.Sprint("data-", node)),
 				"--listen", clients[node], "--admin", "127.0.0.1:0"}
 			for _, setting := range append(set, p.set...) {
 				arguments = append(arguments, "--set", setting)
@@ -55,18 +55,18 @@ func (p *pulsemq) Start(ctx context.Context, folder string) (err error) {
 			return arguments
 		})
 	if err == nil {
-		awaitJournals(ctx, folder)
+		awaitJournals(ctx, dir)
 	}
 	return err
 }
 
 // awaitJournals returns when a folder grows no more. A new broker serves while it still fills its
 // journal with zeros, and every sync of a short run would wait behind those writes.
-func awaitJournals(ctx context.Context, folder string) {
+func awaitJournals(ctx context.Context, dir string) {
 	const pauseMax = 300 * time.Millisecond // between two of its writes
 	for before := int64(0); ctx.Err() == nil; time.Sleep(pauseMax) {
 		var size int64
-		_ = filepath.Walk(folder, func(_ string, info fs.FileInfo, err error) error {
+		_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 			if err == nil { // files are renamed meanwhile
 				size += info.Size()
 			}

@@ -15,7 +15,7 @@ type Settings struct {
 	Iggy     string     // folder of iggy-server and iggy-bench
 	Kafka    *kafkaJVMs // shared by all of Kafka's turns
 	Set      []string   // KEY=VALUE for our brokers
-	Folder   string     // on the disk that is measured
+	Dir      string     // on the disk that is measured
 	KeepFree core.Size  // of that disk
 
 	Runs      int
@@ -26,10 +26,10 @@ type Settings struct {
 	// before each turn: the drive may still be told of what the one before has left
 	Rest    time.Duration
 	Streams []int // of JetStream; the best of them counts
-	Say     func(format string, args ...any)
+	Logf    func(format string, args ...any)
 }
 
-// spareFolder is where a data folder of ours lies between turns.
-func (s Settings) spareFolder() string {
-	return filepath.Join(s.Folder, fmt.Sprint("pulsemq-peers-spare-", os.Getpid()))
+// spareDir is where a data folder of ours lies between turns.
+func (s Settings) spareDir() string {
+	return filepath.Join(s.Dir, fmt.Sprint("pulsemq-peers-spare-", os.Getpid()))
 }

@@ -35,7 +35,7 @@ type Table struct {
 
 func newResult(s Settings, command string) *Result {
 	return &Result{Time: time.Now().UTC().Truncate(time.Second), Machine: machine(),
-		Files: fileSystem(s.Folder), Versions: versions(), Command: command,
+		Files: fileSystem(s.Dir), Versions: versions(), Command: command,
 		Runs: s.Runs, Seconds: s.Duration.Seconds()}
 }
 
@@ -60,8 +60,8 @@ func machine() string {
 
 // fileSystem is the kind of what a folder lies on: that of the mount with the longest name above
 // it.
-func fileSystem(folder string) string {
-	folder, err := filepath.Abs(folder)
+func fileSystem(dir string) string {
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return unknown
 	}
@@ -73,7 +73,7 @@ func fileSystem(folder string) string {
 			continue
 		}
 		point := fields[1]
-		inside := folder == point || point == "/" || strings.HasPrefix(folder, point+"/")
+		inside := dir == point || point == "/" || strings.HasPrefix(dir, point+"/")
 		if inside && len(point) >= longest {
 			longest, kind = len(point), fields[2]
 		}

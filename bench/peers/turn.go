@@ -27,11 +27,11 @@ func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err e
 		return Outcome{}, context.Cause(ctx)
 	case <-time.After(s.Rest):
 	}
-	folder, err := os.MkdirTemp(s.Folder, "pulsemq-peers-")
+	dir, err := os.MkdirTemp(s.Dir, "pulsemq-peers-")
 	if err != nil {
 		return Outcome{}, err
 	}
-	defer func() { err = errors.Join(err, p.Stop(), os.RemoveAll(folder)) }()
+	defer func() { err = errors.Join(err, p.Stop(), os.RemoveAll(dir)) }()
 	ctx, cancel := context.WithCancelCause(ctx)
 	used := make(chan uint64)
 	go func() { used <- watchDisk(ctx, s, cancel) }()
@@ -42,7 +42,7 @@ func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err e
 		cancel(nil)
 		o.DiskBytes = <-used
 	}()
-	if err := p.Start(ctx, folder); err != nil {
+	if err := p.Start(ctx, dir); err != nil {
 		return Outcome{}, err
 	}
 	own, may := p.(interface{ warmsItself(Workload) bool })
@@ -64,7 +64,7 @@ func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, erro
 		return Outcome{}, fmt.Errorf("prepare: %w", err)
 	}
 	if s.Rest > 0 && w.BatchRecords != 1 { // the turn before has removed gigabytes
-		if err := host.Quiet(ctx, s.Folder); err != nil {
+		if err := host.Quiet(ctx, s.Dir); err != nil {
 			return Outcome{}, err
 		}
 	}
@@ -84,7 +84,7 @@ func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, erro
 // watchDisk ends a turn that leaves too little room. It returns the most that the room has shrunk.
 func watchDisk(ctx context.Context, s Settings, cancel context.CancelCauseFunc) (used uint64) {
 	for most := uint64(0); ; {
-		free, err := host.FreeBytes(s.Folder)
+		free, err := host.FreeBytes(s.Dir)
 		if err == nil && free < uint64(s.KeepFree) {
 			err = fmt.Errorf("%w: %.1f GB are free, -keep-free is %v; free some space or use another -dir",
 				errDiskShort, float64(free)/1e9, s.KeepFree)

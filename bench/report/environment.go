@@ -66,7 +66,7 @@ type Broker struct {
 
 // NewEnvironment looks at this machine. dataFolder is the broker's, when it is on this machine;
 // else it is empty.
-func NewEnvironment(version, dataFolder string) Environment {
+func NewEnvironment(version, dataDir string) Environment {
 	return Environment{
 		Time:       time.Now().UTC().Truncate(time.Second),
 		CPUModel:   cpuModel(),
@@ -75,8 +75,8 @@ func NewEnvironment(version, dataFolder string) Environment {
 		OS:         runtime.GOOS,
 		Arch:       runtime.GOARCH,
 		Kernel:     kernel(),
-		FileSystem: fileSystem(dataFolder),
-		DataFolder: dataFolder,
+		FileSystem: fileSystem(dataDir),
+		DataFolder: dataDir,
 		Go:         runtime.Version(),
 		Version:    version,
 		Command:    CommandLine(os.Args),

@@ -27,9 +27,9 @@ func kernel() string {
 }
 
 // fileSystem names the file system of a folder; empty when that cannot be known.
-func fileSystem(folder string) string {
+func fileSystem(dir string) string {
 	var stat unix.Statfs_t
-	if folder == "" || unix.Statfs(folder, &stat) != nil {
+	if dir == "" || unix.Statfs(dir, &stat) != nil {
 		return ""
 	}
 	return unix.ByteSliceToString(stat.Fstypename[:]) + " on " +

@@ -44,28 +44,28 @@ func kernel() string {
 
 // fileSystem names the file system of a folder and what it is on: "ext4 on /dev/vda1". It is empty
 // when that cannot be known.
-func fileSystem(folder string) string {
-	if folder == "" {
+func fileSystem(dir string) string {
+	if dir == "" {
 		return ""
 	}
-	folder, err := filepath.Abs(folder)
+	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return ""
 	}
-	if real, err := filepath.EvalSymlinks(folder); err == nil {
-		folder = real
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = real
 	}
 	mounts, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return ""
 	}
-	return mountOf(mounts, folder)
+	return mountOf(mounts, dir)
 }
 
 // mountOf finds the mount that a folder lies on: the last of those with the longest mount point.
 //
 //	36 35 98:0 /root /mount/point rw,noatime master:1 - ext4 /dev/vda1 rw
-func mountOf(mountinfo []byte, folder string) string {
+func mountOf(mountinfo []byte, dir string) string {
 	var longest int
 	var found string
 	lines := bufio.NewScanner(bytes.NewReader(mountinfo))
@@ -76,7 +76,7 @@ func mountOf(mountinfo []byte, folder string) string {
 			continue
 		}
 		point := strings.ReplaceAll(fields[4], `\040`, " ")
-		inside := folder == point || point == "/" || strings.HasPrefix(folder, point+"/")
+		inside := dir == point || point == "/" || strings.HasPrefix(dir, point+"/")
 		if inside && len(point) >= longest {
 			longest, found = len(point), kind[0]+" on "+kind[1]
 		}

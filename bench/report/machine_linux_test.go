@@ -8,15 +8,15 @@ func TestMountOfFolder(t *testing.T) {
 31 22 254:16 / /mnt/my\040disk rw shared:1 - xfs /dev/vdb rw
 32 30 0:30 / /tmp rw - overlay over rw
 `)
-	for folder, want := range map[string]string{
+	for dir, want := range map[string]string{
 		"/home/x":       "ext4 on /dev/vda",
 		"/tmp":          "overlay on over", // the later mount hides the earlier one
 		"/tmp/a":        "overlay on over",
 		"/tmpfile":      "ext4 on /dev/vda",
 		"/mnt/my disk/": "xfs on /dev/vdb",
 	} {
-		if got := mountOf(mounts, folder); got != want {
-			t.Errorf("%s is on %q, want %q", folder, got, want)
+		if got := mountOf(mounts, dir); got != want {
+			t.Errorf("%s is on %q, want %q", dir, got, want)
 		}
 	}
 	if fileSystem("") != "" || fileSystem("/proc") != "proc on proc" {

@@ -33,10 +33,10 @@ func batched(durability string) func(context.Context, *Table, *report.Row) error
 		}
 		var raw []float64
 		for i := range t.Runs {
-			if err := t.awaitQuietDisk(ctx, t.Folder); err != nil {
+			if err := t.awaitQuietDisk(ctx, t.Dir); err != nil {
 				return err
 			}
-			m, err := (ceiling.NewFiles{Folder: t.Folder, Files: newFiles,
+			m, err := (ceiling.NewFiles{Dir: t.Dir, Files: newFiles,
 				FileBytes: newFileBytes}).Measure(ctx, access, t.Duration)
 			if err != nil {
 				if ctx.Err() == nil {

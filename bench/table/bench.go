@@ -2,7 +2,7 @@
 // disk or a no-op server.
 //
 //	rows.go      the workloads, one after the other; each row that is more than its arguments has a file
-//	floors.go    their regression thresholds
+//	thresholds.go  their regression thresholds
 //	table.go     measures rows and writes the page
 //	bench.go     one run of one side; pair.go echo and broker in turns
 //	ceiling.go   what the machine does without a broker
@@ -31,7 +31,7 @@ import (
 // Bench is what is said of everything that measures several runs of several sides.
 type Bench struct {
 	Log      io.Writer // for people: how far the work is
-	Folder   string    // for data of brokers that are started, and for files of the ceiling
+	Dir      string    // for data of brokers that are started, and for files of the ceiling
 	Program  string    // the broker's
 	Brokers  string    // of a broker that runs already; none is started then
 	Admin    string    // its metrics port
@@ -53,7 +53,7 @@ func (b *Bench) broker() (*host.Server, error) {
 	if b.Brokers != "" {
 		return &host.Server{Address: b.Brokers, Admin: b.Admin}, nil
 	}
-	return host.StartBroker(b.Program, b.Folder, b.BrokerArguments()...)
+	return host.StartBroker(b.Program, b.Dir, b.BrokerArguments()...)
 }
 
 // BrokerArguments are those of a broker that is started, beside its addresses and its data folder.
@@ -65,8 +65,8 @@ func (b *Bench) BrokerArguments() []string {
 	return arguments
 }
 
-// say tells how far the work is.
-func (b *Bench) say(format string, args ...any) { fmt.Fprintf(b.Log, format+"\n", args...) }
+// logf reports progress.
+func (b *Bench) logf(format string, args ...any) { fmt.Fprintf(b.Log, format+"\n", args...) }
 
 // newTopic is a name that no other run has.
 func (b *Bench) newTopic() string {
@@ -74,20 +74,20 @@ func (b *Bench) newTopic() string {
 	return fmt.Sprintf("pulsebench-%d-%d", os.Getpid(), b.topics)
 }
 
-// side is one run against one server.
-type side struct {
+// runSpec is one run against one server.
+type runSpec struct {
 	server *host.Server
 	nodes  host.Nodes // whose CPU time is measured; nil for the server alone
 	args   []string   // of pulsebench, but for --brokers
-	blind  bool       // an echo: nothing can be read back
+	noOp   bool       // an echo: nothing can be read back
 	keep   bool       // leave the topic
 	// nothing may go through: that is a finding, as in a sweep, or does not matter, as in a warm-up
-	stall bool
+	allowEmpty bool
 }
 
 // measure does one run. One that does not verify, or moves nothing, is an error: its figures mean
 // nothing.
-func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
+func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) {
 	args := append(slices.Clone(s.args), "--brokers", s.server.Address)
 	if !slices.ContainsFunc(args, func(arg string) bool {
 		return strings.HasPrefix(arg, "--topic")
@@ -101,8 +101,8 @@ func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
 	if s.nodes == nil {
 		s.nodes = host.Nodes{s.server}
 	}
-	w.Blind, w.Admin = s.blind, s.server.Admin
-	w.ServerTime, w.ServerThreads = s.nodes.ProcessorTime, s.nodes.ThreadTimes
+	w.NoReadBack, w.Admin = s.noOp, s.server.Admin
+	w.ServerCPUTime, w.ServerThreads = s.nodes.CPUTime, s.nodes.ThreadTimes
 	debug.FreeOSMemory() // what the last run has left is no burden of this one
 	if err := b.awaitQuietDisk(ctx, s.server.Data); err != nil {
 		return nil, err
@@ -114,14 +114,14 @@ func (b *Bench) measure(ctx context.Context, s side) (*report.Result, error) {
 	measure := map[string]func(context.Context) (*report.Result, *hdrhistogram.Histogram,
 		error){"produce": r.Produce, "consume": r.Consume, "e2e": r.EndToEnd}[args[0]]
 	result, _, err := measure(ctx)
-	if err == nil && !s.blind {
+	if err == nil && !s.noOp {
 		b.seen = &result.Environment.Broker
 	}
-	if !s.blind && !s.keep {
+	if !s.noOp && !s.keep {
 		// Also after a failure, and when ctx has ended: the broker may be somebody else's.
 		err = errors.Join(err, r.Delete(context.WithoutCancel(ctx)))
 	}
-	if err == nil && !(s.stall && result.Records == 0) {
+	if err == nil && !(s.allowEmpty && result.Records == 0) {
 		err = workload.Judge(result)
 	}
 	if err != nil {
@@ -147,8 +147,8 @@ func cores(cpuSeconds float64, result *report.Result) float64 {
 	return cpuSeconds / max(result.Seconds, 1e-9)
 }
 
-// lasting is the duration as an argument.
-func lasting(d time.Duration) []string { return []string{"--duration", d.String()} }
+// durationArgs returns the arguments that set the duration of a run.
+func durationArgs(d time.Duration) []string { return []string{"--duration", d.String()} }
 
 // number is a number as an argument.
 func number(n int64) string { return strconv.FormatInt(n, 10) }

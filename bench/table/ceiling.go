@@ -34,7 +34,7 @@ type Ceiling struct {
 // Measure measures the echo, then the disk.
 func (c *Ceiling) Measure(ctx context.Context) (*report.Comparison, error) {
 	out := report.NewComparison("Hardware limits", c.Runs, c.Duration,
-		report.NewEnvironment(core.Version, c.Folder))
+		report.NewEnvironment(core.Version, c.Dir))
 	if !c.DiskOnly {
 		row := report.Row{Name: "echo",
 			Workload: "frames over loopback to a no-op server"}
@@ -44,14 +44,14 @@ func (c *Ceiling) Measure(ctx context.Context) (*report.Comparison, error) {
 		out.Rows = append(out.Rows, row)
 	}
 	if err := c.disk(ctx, out); err != nil {
-		return nil, fmt.Errorf("disk of %s: %w", c.Folder, err)
+		return nil, fmt.Errorf("disk of %s: %w", c.Dir, err)
 	}
 	return out, nil
 }
 
 // echo measures loopback.
 func (c *Ceiling) echo(ctx context.Context, row *report.Row) error {
-	server, err := host.StartEcho(c.Folder, "--loops", number(int64(c.Loops)), "--partitions",
+	server, err := host.StartEcho(c.Dir, "--loops", number(int64(c.Loops)), "--partitions",
 		number(int64(c.Partitions)))
 	if err != nil {
 		return err
@@ -59,8 +59,8 @@ func (c *Ceiling) echo(ctx context.Context, row *report.Row) error {
 	defer server.Destroy()
 	var results []*report.Result
 	for range c.Runs {
-		result, err := c.measure(ctx, side{server: server,
-			args: with(c.Frames, lasting(c.Duration)...), blind: true})
+		result, err := c.measure(ctx, runSpec{server: server,
+			args: with(c.Frames, durationArgs(c.Duration)...), noOp: true})
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 		return fmt.Errorf("a batch of %d bytes does not fit in --file-size %s", frame,
 			core.Size(c.FileBytes))
 	}
-	file, err := (ceiling.Disk{Folder: c.Folder, FileBytes: c.FileBytes,
+	file, err := (ceiling.Disk{Dir: c.Dir, FileBytes: c.FileBytes,
 		Duration: c.Duration}).Open(ctx)
 	if err != nil {
 		return err

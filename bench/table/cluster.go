@@ -26,11 +26,11 @@ func clusterRows() []Row {
 	rows := []Row{
 		{Name: "cluster-batch",
 			workload: "256 B x 1000 per batch, 128 partitions, `sync`, factor 3",
-			measure:  factors(batchArgs, 128)},
+			measure:  replicationFactors(batchArgs, 128)},
 		{Name: "cluster-single", workload: singles + ", 128 partitions, `sync`, factor 3",
-			measure: factors(singleArgs, 128)},
+			measure: replicationFactors(singleArgs, 128)},
 		{Name: "cluster-wide", workload: singles + ", 1,000 partitions, `sync`, factor 3",
-			measure: factors(singleArgs, 1000)},
+			measure: replicationFactors(singleArgs, 1000)},
 		{Name: "cluster-one",
 			workload: "1 in flight, 256 B, `sync`, factor 3, compared with a raw write+fdatasync",
 			measure:  onCluster(measureClusterOne)},
@@ -41,7 +41,7 @@ func clusterRows() []Row {
 			measure: onCluster(measureClusterIdle)},
 	}
 	for i := range rows {
-		rows[i].alone = true
+		rows[i].ownBroker = true
 	}
 	return rows
 }
@@ -58,13 +58,13 @@ type measureFunc = func(context.Context, *Table, *report.Row) error
 // processors.
 func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) error) measureFunc {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
-		folder, err := os.MkdirTemp(t.Folder, "pulsebench-cluster-")
+		dir, err := os.MkdirTemp(t.Dir, "pulsebench-cluster-")
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(folder)
+		defer os.RemoveAll(dir)
 		c := &cluster{}
-		c.Cluster, err = process.NewCluster(t.Program, folder, clusterNodes,
+		c.Cluster, err = process.NewCluster(t.Program, dir, clusterNodes,
 			slices.Concat([]string{"--set", "broker.pin-threads=false"}, t.BrokerArguments())...)
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) erro
 		if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
 			return err
 		}
-		row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name}))
+		row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
 		return measure(ctx, t, c, row)
 	}
 }
@@ -98,8 +98,9 @@ func (c *cluster) servers() (all host.Nodes) {
 	return all
 }
 
-// factors is a row of factor 1 and factor 3 in turns, on the same nodes, and of a broker alone.
-func factors(args []string, partitions uint32) measureFunc {
+// replicationFactors returns a row that alternates between a standalone broker, and one and three
+// replicas on the same cluster.
+func replicationFactors(args []string, partitions uint32) measureFunc {
 	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
 	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 		single, err := t.broker()
@@ -108,7 +109,7 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		defer single.Destroy()
 		if t.Warmup > 0 {
-			warm := side{server: single, args: with(args, lasting(t.Warmup)...), stall: true}
+			warm := runSpec{server: single, args: with(args, durationArgs(t.Warmup)...), allowEmpty: true}
 			if _, err = t.measure(ctx, warm); err == nil {
 				_, err = c.measure(ctx, t, warm, partitions, clusterNodes)
 			}
@@ -118,7 +119,7 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		var alone, one, three []*report.Result
 		var shares []float64
-		run := side{server: single, args: with(args, lasting(t.Duration)...)}
+		run := runSpec{server: single, args: with(args, durationArgs(t.Duration)...)}
 		for i := range t.Runs {
 			alone, one, three = append(alone, nil), append(one, nil), append(three, nil)
 			if alone[i], err = t.measure(ctx, run); err != nil {
@@ -136,7 +137,7 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		rate := func(r *report.Result) float64 { return r.RecordsPerSecond }
 		row.Add("factor 3", report.UnitRecords, each(three, rate), nil)
-		row.Add(figureFactor, report.UnitShare, shares, floorOf(row.Name, figureFactor))
+		row.Add(figureFactor, report.UnitShare, shares, thresholdOf(row.Name, figureFactor))
 		row.Add("factor 1 on the same nodes", report.UnitRecords, each(one, rate), nil)
 		row.Add("one broker without a cluster", report.UnitRecords, each(alone, rate), nil)
 		latencies(row, three)
@@ -146,7 +147,7 @@ func factors(args []string, partitions uint32) measureFunc {
 }
 
 // measure does a run on a new topic whose leaders have all opened their epochs.
-func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint32,
+func (c *cluster) measure(ctx context.Context, t *Table, s runSpec, partitions uint32,
 	replicas uint16) (*report.Result, error) {
 	topic := pulsemq.TopicSpec{Name: t.newTopic(), Partitions: partitions, Replicas: replicas}
 	if _, err := c.client.Admin().CreateTopic(ctx, topic); err != nil {
@@ -187,7 +188,7 @@ func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.R
 		busy, resident = append(busy, cores), append(resident, megabytes)
 		t.progress(row, i, "%.3f cores, %.1f MB", cores, megabytes)
 	}
-	row.Add(figureProcessor, report.UnitCores, busy, floorOf(row.Name, figureProcessor))
-	row.Add(figureResident, report.UnitMemory, resident, floorOf(row.Name, figureResident))
+	row.Add(figureCPU, report.UnitCores, busy, thresholdOf(row.Name, figureCPU))
+	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
 	return nil
 }

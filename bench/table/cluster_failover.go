@@ -62,7 +62,7 @@ func measureFailover(ctx context.Context, t *Table, c *cluster, row *report.Row)
 			waits = append(waits, outage.Seconds()*1000)
 			t.progress(row, i, "%s: %v", fault.figure, outage.Round(time.Millisecond))
 		}
-		row.Add(fault.figure, report.UnitMillis, waits, floorOf(row.Name, fault.figure))
+		row.Add(fault.figure, report.UnitMillis, waits, thresholdOf(row.Name, fault.figure))
 	}
 	_, err = canary.Verify(ctx)
 	return err

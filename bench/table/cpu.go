@@ -20,7 +20,7 @@ func brokerCPU(row *report.Row, results []*report.Result) {
 	}
 	row.Add(figureCPUPerMessage, report.UnitMicros, each(results, func(r *report.Result) float64 {
 		return perMessage(r.BrokerCPUSeconds, r)
-	}), floorOf(row.Name, figureCPUPerMessage))
+	}), thresholdOf(row.Name, figureCPUPerMessage))
 	named := false
 	for _, kind := range threadKinds {
 		count := len(threadSeconds(results[0], kind))

@@ -26,7 +26,7 @@ const (
 // fill produces what is to be read.
 func (t *Table) fill(ctx context.Context, broker *host.Server, bytes int64,
 	batchRecords int) error {
-	_, err := t.measure(ctx, side{server: broker, keep: true,
+	_, err := t.measure(ctx, runSpec{server: broker, keep: true,
 		args: []string{"produce", "--topic=" + fetchTopic,
 			fmt.Sprintf("--partitions=%d", fetchPartitions), "--durability=batch",
 			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
@@ -38,7 +38,7 @@ func (t *Table) fill(ctx context.Context, broker *host.Server, bytes int64,
 // measureFetchCold reads a log whose bytes are on the disk alone: the broker has just started, and
 // the kernel has dropped what it kept of the files.
 func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
-	file, err := (ceiling.Disk{Folder: t.Folder, FileBytes: t.FileBytes,
+	file, err := (ceiling.Disk{Dir: t.Dir, FileBytes: t.FileBytes,
 		Duration: t.Duration}).Open(ctx)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
 		return fmt.Errorf("fill the log: %w", err)
 	}
 	args := []string{"consume", "--topic=" + fetchTopic, "--connections=1"}
-	row.Commands = append(row.Commands, again(args))
+	row.Commands = append(row.Commands, commandLine(args))
 	var raw, shares []float64
 	var results []*report.Result
 	for i := range t.Runs {
@@ -68,7 +68,7 @@ func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
 		if err := broker.Start(); err != nil {
 			return err
 		}
-		result, err := t.measure(ctx, side{server: broker, args: args, keep: true})
+		result, err := t.measure(ctx, runSpec{server: broker, args: args, keep: true})
 		if err != nil {
 			return err
 		}
@@ -80,16 +80,16 @@ func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add(figureBroker, report.UnitBytes,
 		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }),
-		floorOf(row.Name, figureBroker))
+		thresholdOf(row.Name, figureBroker))
 	row.Add("raw reads of 1 MiB, 4 in flight", report.UnitBytes, raw, nil)
 	row.Add("of the raw reads", report.UnitShare, shares, nil)
-	readers(row, results)
+	cpuUse(row, results)
 	brokerCPU(row, results)
 	return broker.Stop()
 }
 
-// readers adds who has kept the processors busy.
-func readers(row *report.Row, results []*report.Result) {
+// cpuUse adds the CPU use of the broker and the client.
+func cpuUse(row *report.Row, results []*report.Result) {
 	row.Add("broker's processors", report.UnitCores,
 		each(results, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
 	row.Add("client's processors", report.UnitCores,
@@ -108,7 +108,7 @@ func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	defer echo.Destroy()
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=fetch-tail"}))
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=fetch-tail"}))
 	var values, ceilings, shares, broke, mine []float64
 	for i := range t.Runs {
 		memory, memoryTook, err := t.readTail(ctx, echo)
@@ -119,30 +119,30 @@ func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 		if err := t.fill(ctx, broker, t.TailBytes, fillBatchRecords); err != nil {
 			return fmt.Errorf("fill the log: %w", err)
 		}
-		before, busy := broker.ProcessorTime(), report.ProcessorTime()
+		before, busy := broker.CPUTime(), report.CPUTime()
 		bytes, took, err := t.readTail(ctx, broker)
 		if err != nil {
 			return err
 		}
 		values = append(values, float64(bytes)/1e6/took.Seconds())
-		broke = append(broke, (broker.ProcessorTime()-before).Seconds()/took.Seconds())
-		mine = append(mine, (report.ProcessorTime()-busy).Seconds()/took.Seconds())
+		broke = append(broke, (broker.CPUTime()-before).Seconds()/took.Seconds())
+		mine = append(mine, (report.CPUTime()-busy).Seconds()/took.Seconds())
 		shares = append(shares, values[i]/ceilings[i])
 		t.progress(row, i, "%.1f MB/s from the no-op server, %.1f MB/s from the broker",
 			ceilings[i],
 			values[i])
 	}
-	row.Add(figureBroker, report.UnitBytes, values, floorOf(row.Name, figureBroker))
+	row.Add(figureBroker, report.UnitBytes, values, thresholdOf(row.Name, figureBroker))
 	row.Add("echo ceiling", report.UnitBytes, ceilings, nil)
 	row.Add(figureShare, report.UnitShare, shares, nil)
 	row.Add("broker's processors", report.UnitCores, broke, nil)
 	row.Add("client's processors", report.UnitCores, mine, nil)
-	return errors.Join(t.forget(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
 }
 
 // echoLog starts an echo server that shows as many bytes as the broker's topic has, out of memory.
 func (t *Table) echoLog(bytes int64) (*host.Server, error) {
-	return host.StartEcho(t.Folder, fmt.Sprintf("--partitions=%d", fetchPartitions),
+	return host.StartEcho(t.Dir, fmt.Sprintf("--partitions=%d", fetchPartitions),
 		"--records="+number(bytes/fetchRecordBytes/fetchPartitions))
 }
 
@@ -191,8 +191,8 @@ func (t *Table) readTail(ctx context.Context, broker *host.Server) (bytes int64,
 	return bytes, took, nil
 }
 
-// forget deletes what a row has kept for all of its runs, on a broker that is somebody else's.
-func (t *Table) forget(ctx context.Context, broker *host.Server, name string) error {
+// deleteTopic deletes a topic that a row kept for all its runs. This matters with --brokers.
+func (t *Table) deleteTopic(ctx context.Context, broker *host.Server, name string) error {
 	topic, err := load.OpenTopic(ctx, broker.Address, core.Version, load.TopicSpec{Name: name})
 	if err != nil {
 		return err
@@ -218,19 +218,19 @@ func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 	defer echo.Destroy()
 	keeping := []string{"consume", "--sdk", "--topic=" + fetchTopic}
 	args := with(keeping, "--reuse")
-	row.Commands = append(row.Commands, again(args))
+	row.Commands = append(row.Commands, commandLine(args))
 	var ceilings, shares, kept []float64
 	var results []*report.Result
 	for i := range t.Runs {
-		memory, err := t.measure(ctx, side{server: echo, args: args, keep: true})
+		memory, err := t.measure(ctx, runSpec{server: echo, args: args, keep: true})
 		if err != nil {
 			return fmt.Errorf("echo: %w", err)
 		}
-		result, err := t.measure(ctx, side{server: broker, args: args, keep: true})
+		result, err := t.measure(ctx, runSpec{server: broker, args: args, keep: true})
 		if err != nil {
 			return err
 		}
-		keeper, err := t.measure(ctx, side{server: broker, args: keeping, keep: true})
+		keeper, err := t.measure(ctx, runSpec{server: broker, args: keeping, keep: true})
 		if err != nil {
 			return err
 		}
@@ -242,13 +242,13 @@ func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add(figureClient, report.UnitRecords,
 		each(results, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		floorOf(row.Name, figureClient))
+		thresholdOf(row.Name, figureClient))
 	row.Add("echo ceiling and client", report.UnitRecords, ceilings, nil)
 	row.Add(figureShare, report.UnitShare, shares, nil)
 	row.Add("records that may be kept", report.UnitRecords, kept, nil)
 	row.Add("bytes", report.UnitBytes,
 		each(results, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	readers(row, results)
+	cpuUse(row, results)
 	brokerCPU(row, results)
-	return errors.Join(t.forget(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
 }

@@ -42,7 +42,7 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	defer broker.Destroy()
-	_, err = t.measure(ctx, side{server: broker, keep: true,
+	_, err = t.measure(ctx, runSpec{server: broker, keep: true,
 		args: []string{"produce", "--topic=" + groupTopic,
 			fmt.Sprintf("--partitions=%d", groupPartitions), "--durability=batch",
 			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
@@ -51,14 +51,14 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 		return fmt.Errorf("fill the log: %w", err)
 	}
 	args := with(groupArgs, "--group=pulsebench")
-	row.Commands = append(row.Commands, again(args))
+	row.Commands = append(row.Commands, commandLine(args))
 	var alone, members []*report.Result
 	for i := range t.Runs {
 		for _, s := range []struct {
 			args []string
 			to   *[]*report.Result
 		}{{groupArgs, &alone}, {args, &members}} {
-			result, err := t.measure(ctx, side{server: broker, args: s.args, keep: true})
+			result, err := t.measure(ctx, runSpec{server: broker, args: s.args, keep: true})
 			if err != nil {
 				return err
 			}
@@ -69,16 +69,16 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add(figureMembers, report.UnitRecords,
 		each(members, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		floorOf(row.Name, figureMembers))
+		thresholdOf(row.Name, figureMembers))
 	row.Add("the same consumers without a group", report.UnitRecords,
 		each(alone, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	row.Add("bytes", report.UnitBytes,
 		each(members, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	readers(row, members)
+	cpuUse(row, members)
 	brokerCPU(row, members)
 	row.Notes = append(row.Notes,
 		"timed from the first JOIN_GROUP to the last record, including rebalances; members commit every second")
-	return errors.Join(t.forget(ctx, broker, groupTopic), broker.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, groupTopic), broker.Stop())
 }
 
 // measureRebalance has one member join and leave a large group again and again.
@@ -92,7 +92,7 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 			Quiet: min(rebalanceQuiet, t.Duration)}
 		var worst groups.Change
 		err := t.onOwnBroker(nil, func(broker *host.Server) error {
-			changes, err := load.Run(ctx, groupsBroker(broker), t.say)
+			changes, err := load.Run(ctx, groupsBroker(broker), t.logf)
 			for _, c := range changes {
 				worst.Settled, worst.Stayed, worst.Moved = max(worst.Settled, c.Settled),
 					max(worst.Stayed, c.Stayed), max(worst.Moved, c.Moved)
@@ -108,11 +108,11 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 			worst.Settled, worst.Stayed)
 	}
 	row.Commands = append(row.Commands,
-		again([]string{"table", "--rows=" + row.Name,
+		commandLine([]string{"table", "--rows=" + row.Name,
 			fmt.Sprintf("--group-members=%d", t.GroupMembers),
 			fmt.Sprintf("--group-partitions=%d", t.GroupPartitions)}))
-	row.Add(figureSettled, report.UnitSeconds, settled, floorOf(row.Name, figureSettled))
-	row.Add(figurePause, report.UnitMillis, stayed, floorOf(row.Name, figurePause))
+	row.Add(figureSettled, report.UnitSeconds, settled, thresholdOf(row.Name, figureSettled))
+	row.Add(figurePause, report.UnitMillis, stayed, thresholdOf(row.Name, figurePause))
 	row.Add("latest record of a partition that moves", report.UnitMillis, moved, nil)
 	row.Notes = append(row.Notes, "each figure is the worst of a run")
 	return nil
@@ -137,7 +137,7 @@ func (t *Table) lives(ctx context.Context, row *report.Row, end string, expire t
 			Concurrent: livesConcurrent, Expire: expire}
 		var m *groups.Memories
 		err := t.onOwnBroker(load.BrokerArguments(), func(broker *host.Server) (err error) {
-			m, err = load.Run(ctx, groupsBroker(broker), t.say)
+			m, err = load.Run(ctx, groupsBroker(broker), t.logf)
 			return err
 		})
 		if err != nil {
@@ -150,9 +150,9 @@ func (t *Table) lives(ctx context.Context, row *report.Row, end string, expire t
 		t.progress(row, i, "the heap grew by %.1f MB from %.1f MB", left[i], base[i])
 	}
 	row.Commands = append(row.Commands,
-		again([]string{"table", "--rows=" + row.Name,
+		commandLine([]string{"table", "--rows=" + row.Name,
 			fmt.Sprintf("--group-lives=%d", t.GroupLives)}))
-	row.Add(figureLeft, report.UnitMemory, left, floorOf(row.Name, figureLeft))
+	row.Add(figureLeft, report.UnitMemory, left, thresholdOf(row.Name, figureLeft))
 	row.Add("heap before", report.UnitMemory, base, nil)
 	row.Add("heap with all of them", report.UnitMemory, living, nil)
 	row.Add("resident memory at the end", report.UnitMemory, resident, nil)
@@ -165,13 +165,13 @@ func measureScrape(ctx context.Context, t *Table, row *report.Row) error {
 		Each: min(t.IdlePartitions, 100), Pages: t.Runs}
 	row.Workload = fmt.Sprintf("/metrics with %d partitions, and %d groups with offsets in %d each",
 		load.Partitions, load.Groups, load.Each)
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name,
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name,
 		fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))
 	return t.onOwnBroker(nil, func(broker *host.Server) error {
-		slowest, err := load.Run(ctx, groupsBroker(broker), t.say)
+		slowest, err := load.Run(ctx, groupsBroker(broker), t.logf)
 		if err == nil {
 			row.Add(figureScrape, report.UnitMillis, []float64{millis(slowest)},
-				floorOf(row.Name, figureScrape))
+				thresholdOf(row.Name, figureScrape))
 		}
 		return err
 	})
@@ -183,7 +183,7 @@ func groupsBroker(s *host.Server) *groups.Broker {
 
 // onOwnBroker calls do with a new broker that has additional arguments, and then stops the broker.
 func (t *Table) onOwnBroker(more []string, do func(*host.Server) error) error {
-	broker, err := host.StartBroker(t.Program, t.Folder, append(t.BrokerArguments(), more...)...)
+	broker, err := host.StartBroker(t.Program, t.Dir, append(t.BrokerArguments(), more...)...)
 	if err != nil {
 		return err
 	}

@@ -31,9 +31,9 @@ func measureIdle(ctx context.Context, t *Table, row *report.Row) error {
 		busy, resident = append(busy, c), append(resident, m)
 		t.progress(row, i, "%.3f cores, %.1f MB", c, m)
 	}
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=idle"}))
-	row.Add(figureProcessor, report.UnitCores, busy, floorOf(row.Name, figureProcessor))
-	row.Add(figureResident, report.UnitMemory, resident, floorOf(row.Name, figureResident))
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=idle"}))
+	row.Add(figureCPU, report.UnitCores, busy, thresholdOf(row.Name, figureCPU))
+	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
 	return nil
 }
 
@@ -41,7 +41,7 @@ func measureIdle(ctx context.Context, t *Table, row *report.Row) error {
 func (t *Table) watchIdle(ctx context.Context, broker *host.Server) (cores, megabytes float64,
 	err error) {
 	// What a start leaves to be done is not what idling costs.
-	if err := t.letBe(ctx); err != nil {
+	if err := t.waitSettleTime(ctx); err != nil {
 		return 0, 0, err
 	}
 	before, known := broker.Usage(ctx)
@@ -49,16 +49,16 @@ func (t *Table) watchIdle(ctx context.Context, broker *host.Server) (cores, mega
 		return 0, 0, errors.New("the broker's resource use is unavailable")
 	}
 	start := time.Now()
-	if err := t.letBe(ctx); err != nil {
+	if err := t.waitSettleTime(ctx); err != nil {
 		return 0, 0, err
 	}
 	after, _ := broker.Usage(ctx)
-	return (after.Processor - before.Processor).Seconds() /
+	return (after.CPU - before.CPU).Seconds() /
 		time.Since(start).Seconds(), float64(after.Resident) / 1e6, nil
 }
 
-// letBe waits for the settle time.
-func (t *Table) letBe(ctx context.Context) error {
+// waitSettleTime waits for the settle time.
+func (t *Table) waitSettleTime(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -88,10 +88,10 @@ func measureIdlePartitions(ctx context.Context, t *Table, row *report.Row) error
 		t.progress(row, i, "%.3f cores, %.1f MB", c, m)
 	}
 	row.Commands = append(row.Commands,
-		again([]string{"table", "--rows=idle-partitions",
+		commandLine([]string{"table", "--rows=idle-partitions",
 			fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))
-	row.Add(figureResident, report.UnitMemory, resident, floorOf(row.Name, figureResident))
-	row.Add(figureProcessor, report.UnitCores, busy, nil)
+	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
+	row.Add(figureCPU, report.UnitCores, busy, nil)
 	return nil
 }
 

@@ -53,7 +53,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	topics := []string{t.newTopic(), t.newTopic(), fetchTopic}
 	for i, s := range sides {
-		row.Commands = append(row.Commands, again(s.args))
+		row.Commands = append(row.Commands, commandLine(s.args))
 		if _, err := t.allocated(ctx, broker, with(s.warm, "--topic="+topics[i])); err != nil {
 			return fmt.Errorf("%s: warm up: %w", s.name, err)
 		}
@@ -72,11 +72,11 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 			t.progress(row, run, "%s: %.0f objects for %.0f requests", s.name, a.objects,
 				a.requests)
 		}
-		row.Add(s.name, report.UnitObjects, values, floorOf(row.Name, s.name))
+		row.Add(s.name, report.UnitObjects, values, thresholdOf(row.Name, s.name))
 	}
 	// Only now: deleting goes on in the background, and its objects are no request's.
 	for _, topic := range topics {
-		if err := t.forget(ctx, broker, topic); err != nil {
+		if err := t.deleteTopic(ctx, broker, topic); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (t *Table) allocated(ctx context.Context, broker *host.Server, args []strin
 	var before, after host.Page // the next ones are those of reading back
 	var cost float64
 	var failed error
-	w.ServerTime = func() time.Duration {
+	w.ServerCPUTime = func() time.Duration {
 		var err error
 		switch {
 		case before == nil:

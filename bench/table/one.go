@@ -28,17 +28,17 @@ func measureOne(ctx context.Context, t *Table, row *report.Row) error {
 func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Nodes,
 	args []string) error {
 	broker := nodes[0]
-	file, err := (ceiling.Disk{Folder: t.Folder, FileBytes: t.FileBytes,
+	file, err := (ceiling.Disk{Dir: t.Dir, FileBytes: t.FileBytes,
 		Duration: t.Duration}).Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	row.Commands = append(row.Commands,
-		again(with(args, lasting(t.Duration)...)))
+		commandLine(with(args, durationArgs(t.Duration)...)))
 	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, side{server: broker, args: with(args, lasting(t.Warmup)...),
-			stall: true}); err != nil {
+		if _, err := t.measure(ctx, runSpec{server: broker, args: with(args, durationArgs(t.Warmup)...),
+			allowEmpty: true}); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
 	}
@@ -50,8 +50,8 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Node
 		if err != nil {
 			return err
 		}
-		result, err := t.measure(ctx, side{server: broker, nodes: nodes,
-			args: with(args, lasting(t.Duration)...)})
+		result, err := t.measure(ctx, runSpec{server: broker, nodes: nodes,
+			args: with(args, durationArgs(t.Duration)...)})
 		if err != nil {
 			return err
 		}
@@ -65,8 +65,8 @@ func (t *Table) againstRaw(ctx context.Context, row *report.Row, nodes host.Node
 		t.progress(row, i, "p50 %.3f ms raw, %.3f ms at the broker", rawLatency.P50,
 			result.Latency.P50)
 	}
-	row.Add(figureAbove, report.UnitMillis, above, floorOf(row.Name, figureAbove))
-	row.Add(figureAbove99, report.UnitMillis, above99, floorOf(row.Name, figureAbove99))
+	row.Add(figureAbove, report.UnitMillis, above, thresholdOf(row.Name, figureAbove))
+	row.Add(figureAbove99, report.UnitMillis, above99, thresholdOf(row.Name, figureAbove99))
 	row.Add("raw write+fdatasync, p50", report.UnitMillis, raw, nil)
 	latencies(row, results)
 	row.Add("broker", report.UnitRecords,

@@ -27,12 +27,12 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	defer broker.Destroy()
 	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, side{server: broker, args: with(openArgs, lasting(t.Warmup)...),
-			stall: true}); err != nil {
+		if _, err := t.measure(ctx, runSpec{server: broker, args: with(openArgs, durationArgs(t.Warmup)...),
+			allowEmpty: true}); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
 	}
-	sweep, err := t.Sweeper.Run(ctx, &t.Bench, broker, openArgs, t.Folder)
+	sweep, err := t.Sweeper.Run(ctx, &t.Bench, broker, openArgs, t.Dir)
 	if err != nil {
 		return fmt.Errorf("find the saturation point: %w", err)
 	}
@@ -49,10 +49,10 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	args := with(openArgs, fmt.Sprintf("--rate=%.0f", sweep.Knee/2),
 		"--duration="+(openTimes*t.Duration).String())
-	row.Commands = append(row.Commands, sweepAgain, again(args))
+	row.Commands = append(row.Commands, sweepAgain, commandLine(args))
 	var results []*report.Result
 	for i := range t.Runs {
-		result, err := t.measure(ctx, side{server: broker, args: args})
+		result, err := t.measure(ctx, runSpec{server: broker, args: args})
 		if err != nil {
 			return err
 		}
@@ -76,10 +76,10 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 		each(results, func(r *report.Result) float64 { return r.Latency.P50 }), nil)
 	row.Add(figureP99, report.UnitMillis,
 		each(results, func(r *report.Result) float64 { return r.Latency.P99 }),
-		floorOf(row.Name, figureP99))
+		thresholdOf(row.Name, figureP99))
 	row.Add(figureP999, report.UnitMillis,
 		each(results, func(r *report.Result) float64 { return r.Latency.P999 }),
-		floorOf(row.Name, figureP999))
+		thresholdOf(row.Name, figureP999))
 	row.Add("p99.99", report.UnitMillis,
 		each(results, func(r *report.Result) float64 { return r.Latency.P9999 }), nil)
 	brokerCPU(row, results)

@@ -16,7 +16,7 @@ import (
 func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*report.Comparison,
 	error) {
 	out := report.NewComparison("Broker compared with a no-op server", b.Runs, b.Duration,
-		report.NewEnvironment(core.Version, b.Folder))
+		report.NewEnvironment(core.Version, b.Dir))
 	out.BrokerArguments = b.BrokerArguments()
 	row := report.Row{Name: "produce", Workload: report.CommandLine(args)}
 	if err := b.pairs(ctx, &row, args, partitions); err != nil {
@@ -31,7 +31,7 @@ func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*re
 
 // pairs measures an echo and a broker in turns with the same client, and fills in the row.
 func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, partitions int) error {
-	echo, err := host.StartEcho(b.Folder, "--partitions", number(int64(partitions)))
+	echo, err := host.StartEcho(b.Dir, "--partitions", number(int64(partitions)))
 	if err != nil {
 		return err
 	}
@@ -41,13 +41,13 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 		return err
 	}
 	defer broker.Destroy()
-	ceiling := side{server: echo, args: withoutTopic(args), blind: true}
-	ours := side{server: broker, args: args}
-	row.Commands = append(row.Commands, again(append(slices.Clone(args), lasting(b.Duration)...)))
+	ceiling := runSpec{server: echo, args: withoutTopic(args), noOp: true}
+	ours := runSpec{server: broker, args: args}
+	row.Commands = append(row.Commands, commandLine(append(slices.Clone(args), durationArgs(b.Duration)...)))
 	if b.Warmup > 0 {
-		for _, s := range []side{ceiling, ours} {
+		for _, s := range []runSpec{ceiling, ours} {
 			// it proves nothing
-			s.args, s.stall = append(slices.Clone(s.args), lasting(b.Warmup)...), true
+			s.args, s.allowEmpty = append(slices.Clone(s.args), durationArgs(b.Warmup)...), true
 			if _, err := b.measure(ctx, s); err != nil {
 				return fmt.Errorf("warm up: %w", err)
 			}
@@ -55,20 +55,20 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 	}
 	var a, o []*report.Result
 	for i := range b.Runs {
-		for _, s := range []side{ceiling, ours} {
-			s.args = append(slices.Clone(s.args), lasting(b.Duration)...)
+		for _, s := range []runSpec{ceiling, ours} {
+			s.args = append(slices.Clone(s.args), durationArgs(b.Duration)...)
 			result, err := b.measure(ctx, s)
 			if err != nil {
 				return err
 			}
 			name := "broker"
-			if s.blind {
+			if s.noOp {
 				name = "no-op server"
 				a = append(a, result)
 			} else {
 				o = append(o, result)
 			}
-			b.say("%s: run %d of %d, %s: %.0f records/s, %.1f MB/s", row.Name, i+1, b.Runs, name,
+			b.logf("%s: run %d of %d, %s: %.0f records/s, %.1f MB/s", row.Name, i+1, b.Runs, name,
 				result.RecordsPerSecond, result.MegabytesPerSecond)
 		}
 	}
@@ -80,7 +80,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
 	row.Add(figureBroker, report.UnitRecords,
 		each(broker, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		floorOf(row.Name, figureBroker))
+		thresholdOf(row.Name, figureBroker))
 	row.Add("broker, bytes", report.UnitBytes,
 		each(broker, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
 	row.Add("echo ceiling", report.UnitRecords,
@@ -89,7 +89,7 @@ func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
 	for i := range broker {
 		shares = append(shares, broker[i].RecordsPerSecond/ceiling[i].RecordsPerSecond)
 	}
-	row.Add(figureShare, report.UnitShare, shares, floorOf(row.Name, figureShare))
+	row.Add(figureShare, report.UnitShare, shares, thresholdOf(row.Name, figureShare))
 	latencies(row, broker)
 	row.Add("broker's processors", report.UnitCores,
 		each(broker, func(r *report.Result) float64 { return cores(r.BrokerCPUSeconds, r) }), nil)
@@ -124,8 +124,8 @@ func each(results []*report.Result, value func(*report.Result) float64) []float6
 	return values
 }
 
-// again is the command that repeats a side, for people.
-func again(args []string) string {
+// commandLine returns the command that repeats a run.
+func commandLine(args []string) string {
 	return "bin/pulsebench " + report.CommandLine(args)
 }
 

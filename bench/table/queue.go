@@ -45,7 +45,7 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	defer broker.Destroy()
 	filled := "--topic=" + queueTopic
-	_, err = t.measure(ctx, side{server: broker, keep: true,
+	_, err = t.measure(ctx, runSpec{server: broker, keep: true,
 		args: []string{"produce", filled, fmt.Sprintf("--partitions=%d", queuePartitions),
 			"--durability=sync",
 			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
@@ -57,15 +57,15 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	endToEnd := append(with([]string{"e2e"}, queueArgs...), fmt.Sprintf("--rate=%d", queueRate),
 		"--duration="+t.Duration.String())
 	catchUp := append(with([]string{"consume"}, queueArgs...), filled)
-	row.Commands = append(row.Commands, again(endToEnd), again(catchUp))
+	row.Commands = append(row.Commands, commandLine(endToEnd), commandLine(catchUp))
 	var live, late []*report.Result
 	for i := range t.Runs {
-		result, err := t.measure(ctx, side{server: broker, args: endToEnd})
+		result, err := t.measure(ctx, runSpec{server: broker, args: endToEnd})
 		if err != nil {
 			return err
 		}
 		live = append(live, result)
-		if result, err = t.measure(ctx, side{server: broker, args: catchUp,
+		if result, err = t.measure(ctx, runSpec{server: broker, args: catchUp,
 			keep: true}); err != nil {
 			return err
 		}
@@ -75,9 +75,9 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add(figureQueue, report.UnitRecords,
 		each(live, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		floorOf(row.Name, figureQueue))
+		thresholdOf(row.Name, figureQueue))
 	latencies(row, live)
-	readers(row, live)
+	cpuUse(row, live)
 	row.Add("catching up", report.UnitRecords,
 		each(late, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	brokerCPU(row, live)
@@ -85,5 +85,5 @@ func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 		fmt.Sprintf("%d records/s were offered; the end-to-end rate is measured from the first send to the last ack on disk, "+
 			"and latency from a record's scheduled send time until a worker received it",
 			queueRate))
-	return errors.Join(t.forget(ctx, broker, queueTopic), broker.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
 }

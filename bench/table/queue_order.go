@@ -34,7 +34,7 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 		return fmt.Errorf("fill the log: %w", err)
 	}
 	catchUp := append(with([]string{"consume"}, queueArgs...), "--topic="+queueTopic)
-	row.Commands = append(row.Commands, again(catchUp))
+	row.Commands = append(row.Commands, commandLine(catchUp))
 	rates, shares := map[string][]float64{}, []float64(nil)
 	for i := range t.Runs {
 		for _, order := range []string{"none", "key"} {
@@ -42,7 +42,7 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 			if err := client.Admin().AlterQueue(ctx, queueGroup, change); err != nil {
 				return err
 			}
-			result, err := t.measure(ctx, side{server: broker, args: catchUp, keep: true})
+			result, err := t.measure(ctx, runSpec{server: broker, args: catchUp, keep: true})
 			if err != nil {
 				return err
 			}
@@ -54,11 +54,11 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add("ordered by key", report.UnitRecords, rates["key"], nil)
 	row.Add("unordered", report.UnitRecords, rates["none"], nil)
-	row.Add(figureOrdered, report.UnitShare, shares, floorOf(row.Name, figureOrdered))
+	row.Add(figureOrdered, report.UnitShare, shares, thresholdOf(row.Name, figureOrdered))
 	row.Notes = append(row.Notes,
 		fmt.Sprintf("a log of %d records; the group alternates between order=none and order=key",
 			records))
-	return errors.Join(t.forget(ctx, broker, queueTopic), broker.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
 }
 
 // fillWithKeys draws the keys at random: taken in turn, no record would have to wait for another.

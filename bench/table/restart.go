@@ -65,19 +65,19 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	defer broker.Destroy()
 	for _, topic := range topics {
-		if _, err := t.measure(ctx, side{server: broker,
+		if _, err := t.measure(ctx, runSpec{server: broker,
 			args: topic.arguments(topic.batch, topic.bytes/256), keep: true}); err != nil {
 			return fmt.Errorf("fill the log: %w", err)
 		}
-		t.say("%s: %s is filled", row.Name, topic.name)
+		t.logf("%s: %s is filled", row.Name, topic.name)
 	}
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=restart"}))
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=restart"}))
 	var ready, whole []float64
 	for i := range t.Runs {
 		var runs []*workload.Run
 		for _, topic := range topics {
 			// Small requests stay in the journal, and the kill comes right behind them.
-			r, err := t.sendBlind(ctx, broker,
+			r, err := t.sendUnverified(ctx, broker,
 				topic.arguments(1, t.RestartJournal/int64(len(topics)), "--connections=16",
 					"--in-flight=64"))
 			if err != nil {
@@ -107,13 +107,13 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 			}
 		}
 	}
-	row.Add(figureAnswers, report.UnitSeconds, whole, floorOf("restart", figureAnswers))
+	row.Add(figureAnswers, report.UnitSeconds, whole, thresholdOf("restart", figureAnswers))
 	row.Add("until the log says ready", report.UnitSeconds, ready, nil)
 	return broker.Stop()
 }
 
-// sendBlind produces, and leaves reading back for later.
-func (b *Bench) sendBlind(ctx context.Context, server *host.Server, args []string) (*workload.Run,
+// sendUnverified produces, and leaves reading back for later.
+func (b *Bench) sendUnverified(ctx context.Context, server *host.Server, args []string) (*workload.Run,
 	error) {
 	w, err := b.Workload(append(args, "--brokers", server.Address))
 	if err != nil {

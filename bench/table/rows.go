@@ -10,10 +10,10 @@ import (
 
 // Row is a workload of the speed table, and how it is measured.
 type Row struct {
-	Name     string
-	workload string
-	measure  func(context.Context, *Table, *report.Row) error
-	alone    bool // it needs a broker of its own
+	Name      string
+	workload  string
+	measure   func(context.Context, *Table, *report.Row) error
+	ownBroker bool // it needs a broker of its own
 }
 
 // The shapes that rows have in common.
@@ -50,9 +50,9 @@ func rows() []Row {
 			measure:  paired(sdkArgs, "sync")},
 		{Name: "tls",
 			workload: "TLS 1.3 with authentication and permissions, compared with plaintext, 256 B, `none`",
-			measure:  measureTLS, alone: true},
+			measure:  measureTLS, ownBroker: true},
 		{Name: "fetch-cold", workload: "catch-up fetch, one consumer, cold",
-			measure: measureFetchCold, alone: true},
+			measure: measureFetchCold, ownBroker: true},
 		{Name: "fetch-tail", workload: "fetch, one consumer, tailing from cache",
 			measure: measureFetchTail},
 		{Name: "fetch-sdk", workload: "fetch through the Go SDK, one consumer",
@@ -61,13 +61,13 @@ func rows() []Row {
 			workload: "Go SDK consumer group, 16 members, 128 partitions, 256 B, commits every second",
 			measure:  measureGroup},
 		{Name: "group-change", workload: "consumer group rebalance when one member joins or leaves",
-			measure: measureRebalance, alone: true},
+			measure: measureRebalance, ownBroker: true},
 		{Name: "group-lives", workload: "consumer groups that are created and deleted",
-			measure: measureLives, alone: true},
+			measure: measureLives, ownBroker: true},
 		{Name: "group-expiry", workload: "consumer groups that are created and expire",
-			measure: measureExpiry, alone: true},
+			measure: measureExpiry, ownBroker: true},
 		{Name: "group-scrape", workload: "/metrics with many partitions and groups",
-			measure: measureScrape, alone: true},
+			measure: measureScrape, ownBroker: true},
 		{Name: "queue",
 			workload: "Go SDK queue group, 32 workers, 16 partitions, 256 B, individual acks, `sync`",
 			measure:  measureQueue},
@@ -75,21 +75,21 @@ func rows() []Row {
 			workload: "the same queue group ordered by key, 100,000 keys, draining a backlog",
 			measure:  measureQueueOrder},
 		{Name: "scheduled-backlog", workload: "messages scheduled over a day, then kill -9",
-			measure: measureScheduledBacklog, alone: true},
+			measure: measureScheduledBacklog, ownBroker: true},
 		{Name: "scheduled-accuracy",
 			workload: "delay at the consumer when 50,000 scheduled messages are due per second",
-			measure:  measureScheduledAccuracy, alone: true},
+			measure:  measureScheduledAccuracy, ownBroker: true},
 		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
 			measure: measureOpenLoop},
 		{Name: "objects",
 			workload: "heap objects per produce and fetch request in the broker under load",
 			measure:  measureObjects},
-		{Name: "idle", workload: "idle broker", measure: measureIdle, alone: true},
+		{Name: "idle", workload: "idle broker", measure: measureIdle, ownBroker: true},
 		{Name: "idle-partitions", workload: "10,000 idle partitions, each with a record",
-			measure: measureIdlePartitions, alone: true},
+			measure: measureIdlePartitions, ownBroker: true},
 		{Name: "restart",
 			workload: "2,000 partitions with data, kill -9, time until every partition serves produce and fetch",
-			measure:  measureRestart, alone: true},
+			measure:  measureRestart, ownBroker: true},
 	}, clusterRows()...)
 }
 
@@ -142,5 +142,5 @@ func RowNames() []string {
 
 // progress says what a row's run has found.
 func (t *Table) progress(row *report.Row, run int, format string, args ...any) {
-	t.say("%s: run %d of %d: %s", row.Name, run+1, t.Runs, fmt.Sprintf(format, args...))
+	t.logf("%s: run %d of %d: %s", row.Name, run+1, t.Runs, fmt.Sprintf(format, args...))
 }

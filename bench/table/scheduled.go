@@ -31,11 +31,11 @@ func measureScheduledBacklog(ctx context.Context, t *Table, row *report.Row) err
 		rate = append(rate, float64(t.ScheduledMessages)/b.Sending.Seconds())
 		t.progress(row, i, "%.1f MB resident, delivery resumed after %.2f s", resident[i], restart[i])
 	}
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name,
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name,
 		fmt.Sprintf("--scheduled-messages=%d", t.ScheduledMessages)}))
 	row.Add(figureResident, report.UnitMemory, resident, nil)
 	row.Add("disk space", report.UnitMemory, disk, nil)
-	row.Add(figureResumed, report.UnitSeconds, restart, floorOf(row.Name, figureResumed))
+	row.Add(figureResumed, report.UnitSeconds, restart, thresholdOf(row.Name, figureResumed))
 	row.Add("scheduling", report.UnitRecords, rate, nil)
 	return nil
 }
@@ -61,9 +61,9 @@ func measureScheduledAccuracy(ctx context.Context, t *Table, row *report.Row) er
 		p50, p99, longest = append(p50, l.P50), append(p99, l.P99), append(longest, l.Max)
 		t.progress(row, i, "p50 %.1f ms, p99 %.1f ms", l.P50, l.P99)
 	}
-	row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name}))
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
 	row.Add("p50", report.UnitMillis, p50, nil)
-	row.Add(figureP99, report.UnitMillis, p99, floorOf(row.Name, figureP99))
+	row.Add(figureP99, report.UnitMillis, p99, thresholdOf(row.Name, figureP99))
 	row.Add("max", report.UnitMillis, longest, nil)
 	return nil
 }

@@ -39,20 +39,20 @@ type Sweeper struct {
 
 // Run tries rates until the knee is found.
 func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args []string,
-	folder string) (*report.Sweep, error) {
+	dir string) (*report.Sweep, error) {
 	out := &report.Sweep{AchievedMin: sw.Achieved,
 		P99Max: float64(sw.P99) / float64(time.Millisecond), StepSeconds: sw.StepDuration.Seconds(),
-		Environment: report.NewEnvironment(core.Version, folder)}
+		Environment: report.NewEnvironment(core.Version, dir)}
 	try := func(length time.Duration) func(rate float64) (bool, error) {
 		return func(rate float64) (bool, error) {
 			if why, err := sw.checkRoom(ctx, b, server, rate, length, args); err != nil {
 				return false, err
 			} else if why != "" {
 				out.Omit(rate, length.Seconds(), why)
-				b.say("sweep: %.0f records/s for %v skipped: %s", rate, length, why)
+				b.logf("sweep: %.0f records/s for %v skipped: %s", rate, length, why)
 				return false, nil
 			}
-			result, err := b.measure(ctx, side{server: server, stall: true,
+			result, err := b.measure(ctx, runSpec{server: server, allowEmpty: true,
 				args: with(args, fmt.Sprintf("--rate=%.0f", rate), "--duration="+length.String())})
 			if err != nil {
 				return false, fmt.Errorf("at %.0f records/s: %w", rate, err)
@@ -63,7 +63,7 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 			if !step.Good {
 				verdict = step.Why
 			}
-			b.say("sweep: %.0f records/s offered for %v, %.1f%% achieved: %s", rate, length,
+			b.logf("sweep: %.0f records/s offered for %v, %.1f%% achieved: %s", rate, length,
 				100*step.Achieved, verdict)
 			return step.Good, nil
 		}

@@ -19,8 +19,8 @@ import (
 // Table measures the rows of the speed table.
 type Table struct {
 	Bench
-	Out   string // folder for the page and what belongs to it; empty for none
-	Again string // the command that measures the table again
+	Out     string // folder for the page and what belongs to it; empty for none
+	Command string // the command that measures the table again
 
 	// of the log that fetch-cold, fetch-sdk, group and objects read, and queue a sixteenth of
 	FetchBytes        int64
@@ -44,7 +44,7 @@ type Table struct {
 // failed.
 func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error) {
 	page := report.NewComparison("Benchmark results", t.Runs, t.Duration,
-		report.NewEnvironment(core.Version, t.Folder).Public(t.Again))
+		report.NewEnvironment(core.Version, t.Dir).Public(t.Command))
 	page.BrokerArguments = t.BrokerArguments()
 	var failed []error
 	for _, row := range rows {
@@ -52,7 +52,7 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 		began := time.Now()
 		stolen, stolenErr := host.Stolen()
 		var err error
-		if row.alone && t.Brokers != "" {
+		if row.ownBroker && t.Brokers != "" {
 			measured.Skipped = "this row cannot use --brokers"
 		} else {
 			err = row.measure(ctx, t, &measured)
@@ -63,7 +63,7 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 			}
 			measured.Skipped = filePath.ReplaceAllString(err.Error(), "PATH")
 			failed = append(failed, fmt.Errorf("row %s: %w", row.Name, err))
-			t.say("%s: %v", row.Name, err)
+			t.logf("%s: %v", row.Name, err)
 		}
 		measured.Seconds = time.Since(began).Seconds()
 		if after, err := host.Stolen(); err == nil && stolenErr == nil &&
@@ -72,11 +72,11 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 			measured.Figures = append(measured.Figures,
 				report.NewFigure(figureStolen, report.UnitCores, []float64{cores}, nil))
 		}
-		t.say("%s: took %.0f s", row.Name, measured.Seconds)
+		t.logf("%s: took %.0f s", row.Name, measured.Seconds)
 		page.Rows = append(page.Rows, measured)
 		if t.seen != nil {
 			page.Environment.Broker = *t.seen
-			page.Environment = page.Environment.Public(t.Again)
+			page.Environment = page.Environment.Public(t.Command)
 		}
 		if err := t.save(page); err != nil {
 			return nil, err

@@ -24,12 +24,12 @@ const (
 
 // measureTLS loads an open broker, and one with TLS, a login and rights, in turns.
 func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
-	folder, err := os.MkdirTemp(t.Folder, "tls-")
+	dir, err := os.MkdirTemp(t.Dir, "tls-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(folder)
-	settings, security, err := protect(folder)
+	defer os.RemoveAll(dir)
+	settings, security, err := protect(dir)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	defer plain.Destroy()
-	secured, err := host.StartBroker(t.Program, t.Folder, with(t.BrokerArguments(), settings...)...)
+	secured, err := host.StartBroker(t.Program, t.Dir, with(t.BrokerArguments(), settings...)...)
 	if err != nil {
 		return err
 	}
@@ -47,15 +47,15 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 		figure string
 		args   []string
 	}{{figureTLSBatches, batchArgs}, {figureTLSSingles, singleArgs}} {
-		args := with(with(shape.args, "--durability=none"), lasting(t.Duration)...)
-		row.Commands = append(row.Commands, again(args))
+		args := with(with(shape.args, "--durability=none"), durationArgs(t.Duration)...)
+		row.Commands = append(row.Commands, commandLine(args))
 		var shares []float64
 		for i := range t.Runs {
-			a, err := t.measure(ctx, side{server: plain, args: args})
+			a, err := t.measure(ctx, runSpec{server: plain, args: args})
 			if err != nil {
 				return err
 			}
-			b, err := t.measure(link.WithSecurity(ctx, security), side{server: secured, args: args})
+			b, err := t.measure(link.WithSecurity(ctx, security), runSpec{server: secured, args: args})
 			if err != nil {
 				return err
 			}
@@ -63,18 +63,18 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 			t.progress(row, i, "%.0f records/s plain, %.0f with TLS", a.RecordsPerSecond,
 				b.RecordsPerSecond)
 		}
-		row.Add(shape.figure, report.UnitShare, shares, floorOf(row.Name, shape.figure))
+		row.Add(shape.figure, report.UnitShare, shares, thresholdOf(row.Name, shape.figure))
 	}
 	return errors.Join(plain.Stop(), secured.Stop())
 }
 
 // protect writes a certificate and a user into a folder, and says how broker and client use them.
-func protect(folder string) (settings []string, s link.Security, err error) {
-	authority, err := secure.OpenAuthority(folder)
+func protect(dir string) (settings []string, s link.Security, err error) {
+	authority, err := secure.OpenAuthority(dir)
 	if err != nil {
 		return nil, s, err
 	}
-	files, users := secure.FilesOf(folder, "broker"), filepath.Join(folder, "admin")
+	files, users := secure.FilesOf(dir, "broker"), filepath.Join(dir, "admin")
 	secret := pulsemq.NewSecret()
 	s.Login = sasl.Secret("bench", func(context.Context) (string, error) { return secret, nil })
 	s.TLS = &tls.Config{RootCAs: x509.NewCertPool(), DynamicRecordSizingDisabled: true}

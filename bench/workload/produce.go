@@ -55,7 +55,7 @@ func (r *Run) verify(ctx context.Context, result *report.Result) error {
 		result.Verified.Lost = uint64(max(-excess, 0))
 		result.Verified.Duplicated = uint64(max(excess, 0))
 		result.Workload.CountOnly = true
-	} else if !r.Blind {
+	} else if !r.NoReadBack {
 		read, readTook, err := r.readBack(ctx)
 		if err != nil {
 			return fmt.Errorf("%d records were acknowledged; reading them back: %w",

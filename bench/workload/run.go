@@ -59,8 +59,8 @@ func (w *Workload) Open(ctx context.Context, progress io.Writer) (*Run, error) {
 		if r.settings, err = host.ReadSettings(ctx, w.Admin); err != nil {
 			return nil, err
 		}
-		if w.ServerTime == nil {
-			w.ServerTime = (&host.Server{Admin: w.Admin}).ProcessorTime
+		if w.ServerCPUTime == nil {
+			w.ServerCPUTime = (&host.Server{Admin: w.Admin}).CPUTime
 		}
 	}
 	perMark := 1

@@ -23,7 +23,7 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	defer report.StartProgress(report.Terminal(r.progress), what, count).Stop()
 	metricsBefore := r.metrics(ctx)
 	threadsBefore := r.threadsNow()
-	before, serverBefore := report.ProcessorTime(), r.serverNow()
+	before, serverBefore := report.CPUTime(), r.serverCPUTime()
 	seconds := time.NewTicker(time.Second)
 	defer seconds.Stop()
 	timeline := report.RecordTimeline(seconds.C, r.Clock, func() int64 {
@@ -33,8 +33,8 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	r.began = r.Clock()
 	err := do()
 	r.usage = report.Usage{Timeline: timeline(), ResidentPeak: report.ResidentPeak(),
-		CPUSeconds:          (report.ProcessorTime() - before).Seconds(),
-		BrokerCPUSeconds:    (r.serverNow() - serverBefore).Seconds(),
+		CPUSeconds:          (report.CPUTime() - before).Seconds(),
+		BrokerCPUSeconds:    (r.serverCPUTime() - serverBefore).Seconds(),
 		BrokerThreadSeconds: make(map[string]float64)}
 	for name, used := range r.threadsNow() {
 		r.usage.BrokerThreadSeconds[name] = max(used-threadsBefore[name], 0).Seconds()
@@ -65,10 +65,10 @@ func (r *Run) threadsNow() host.ThreadTimes {
 	return r.ServerThreads()
 }
 
-// serverNow is the processor time of the other side so far; 0 when it is not known.
-func (r *Run) serverNow() time.Duration {
-	if r.ServerTime == nil {
+// serverCPUTime is the processor time of the other side so far; 0 when it is not known.
+func (r *Run) serverCPUTime() time.Duration {
+	if r.ServerCPUTime == nil {
 		return 0
 	}
-	return r.ServerTime()
+	return r.ServerCPUTime()
 }

@@ -62,23 +62,23 @@ type Workload struct {
 	Clock       load.Clock
 	Environment report.Environment
 
-	CountOnly bool // what was produced is counted by the offsets instead of being read back
-	Blind     bool // nothing is kept that could be read back
+	CountOnly  bool // what was produced is counted by the offsets instead of being read back
+	NoReadBack bool // nothing is kept that could be read back
 	// processor time of the other side, asked for right before and after what is measured; nil when
 	// nobody can say
-	ServerTime func() time.Duration
+	ServerCPUTime func() time.Duration
 	// the same by thread
 	ServerThreads func() host.ThreadTimes
 }
 
 // Begin gives the workload an identity that no other run has, and a clock. The report names the
 // file system of dataFolder.
-func (w *Workload) Begin(dataFolder string) {
+func (w *Workload) Begin(dataDir string) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // it never fails
 	w.ID = payload.Run(binary.BigEndian.Uint64(id[:]))
 	w.Clock = load.NewClock()
-	w.Environment = report.NewEnvironment(core.Version, dataFolder)
+	w.Environment = report.NewEnvironment(core.Version, dataDir)
 }
 
 // topicSpec is the topic that is asked for.

@@ -45,7 +45,7 @@ func addBench(cmd *cobra.Command, b *table.Bench) {
 // addRuns declares the flags of everything that takes a median.
 func addRuns(cmd *cobra.Command, b *table.Bench) {
 	flags := cmd.Flags()
-	flags.StringVar(&b.Folder, "dir", ".",
+	flags.StringVar(&b.Dir, "dir", ".",
 		"`directory` on the disk to measure; test data is removed afterward")
 	flags.IntVar(&b.Runs, "runs", runsDefault, "number of runs; the median is reported")
 	flags.DurationVar(&b.Duration, "duration", benchDurationDefault, "duration of each run")
@@ -53,32 +53,32 @@ func addRuns(cmd *cobra.Command, b *table.Bench) {
 
 // validateBench reports all invalid flags at once.
 func validateBench(b *table.Bench) error {
-	var faults []error
+	var errs []error
 	if b.Runs < 1 || b.Runs > runsMax {
-		faults = append(faults, fmt.Errorf("--runs %d: must be 1 to %d", b.Runs, runsMax))
+		errs = append(errs, fmt.Errorf("--runs %d: must be 1 to %d", b.Runs, runsMax))
 	}
 	if b.Duration <= 0 {
-		faults = append(faults, fmt.Errorf("--duration %v: must be positive", b.Duration))
+		errs = append(errs, fmt.Errorf("--duration %v: must be positive", b.Duration))
 	}
 	if b.Warmup < 0 {
-		faults = append(faults, fmt.Errorf("--warmup %v: must not be negative", b.Warmup))
+		errs = append(errs, fmt.Errorf("--warmup %v: must not be negative", b.Warmup))
 	}
-	if info, err := os.Stat(b.Folder); err != nil || !info.IsDir() {
-		faults = append(faults, fmt.Errorf("--dir %s: not a directory", b.Folder))
+	if info, err := os.Stat(b.Dir); err != nil || !info.IsDir() {
+		errs = append(errs, fmt.Errorf("--dir %s: not a directory", b.Dir))
 	}
 	if b.Program != "" && b.Brokers != "" {
-		faults = append(faults,
+		errs = append(errs,
 			errors.New("--program starts a new broker, but --brokers selects a running broker: use only one of them"))
 	}
 	if len(b.Settings) > 0 && b.Brokers != "" {
-		faults = append(faults,
+		errs = append(errs,
 			errors.New("--set configures a new broker, but --brokers selects a running broker: use only one of them"))
 	}
 	if b.Admin != "" && b.Brokers == "" {
-		faults = append(faults, errors.New("--admin requires --brokers"))
+		errs = append(errs, errors.New("--admin requires --brokers"))
 	}
-	if len(faults) > 0 {
-		return usageError{errors.Join(faults...)}
+	if len(errs) > 0 {
+		return usageError{errors.Join(errs...)}
 	}
 	return nil
 }

@@ -37,9 +37,9 @@ func comparisonOf(t *testing.T, text string) (c report.Comparison) {
 }
 
 // empty fails when a command has left something in the folder.
-func empty(t *testing.T, folder string) {
+func empty(t *testing.T, dir string) {
 	t.Helper()
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
@@ -204,16 +204,16 @@ func TestEveryRowMeasures(t *testing.T) {
 		}
 		row := &c.Rows[i]
 		t.Logf("%s took %.1f s", name, row.Seconds)
-		floors := 0
+		thresholds := 0
 		for _, f := range row.Figures {
 			if len(f.Values) == 0 {
 				t.Errorf("%s: nothing measured for %q", name, f.What)
 			}
 			if f.Floor != nil {
-				floors++
+				thresholds++
 			}
 		}
-		if row.Skipped != "" || floors == 0 || len(row.Commands) == 0 {
+		if row.Skipped != "" || thresholds == 0 || len(row.Commands) == 0 {
 			t.Errorf("%+v", row)
 		}
 	}

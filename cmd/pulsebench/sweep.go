@@ -74,7 +74,7 @@ for only one. If the topic already exists, it is used and kept.`,
 			return err
 		}
 		out, err := sw.Run(cmd.Context(), &b, &host.Server{Address: w.Brokers, Admin: w.Admin},
-			args, w.dataFolder)
+			args, w.dataDir)
 		if err != nil {
 			return err
 		}

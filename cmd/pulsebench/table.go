@@ -76,7 +76,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 			if err != nil {
 				return err
 			}
-			t.Again = t.command(cmd)
+			t.Command = t.command(cmd)
 			page, err := t.Run(cmd.Context(), rows)
 			if page == nil {
 				return err
@@ -123,10 +123,10 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 }
 
 func (t *tableFlags) validate() ([]table.Row, error) {
-	var faults []error
+	var errs []error
 	fault := func(err error) {
 		if err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
 	fault(validateBench(&t.Bench))
@@ -164,8 +164,8 @@ func (t *tableFlags) validate() ([]table.Row, error) {
 	if t.Settle <= 0 {
 		fault(usagef("--settle %v: must be positive", t.Settle))
 	}
-	if len(faults) > 0 {
-		return nil, usageError{errors.Join(faults...)}
+	if len(errs) > 0 {
+		return nil, usageError{errors.Join(errs...)}
 	}
 	if err := findProgram(&t.Bench); err != nil {
 		return nil, err

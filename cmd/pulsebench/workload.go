@@ -41,9 +41,9 @@ const (
 type runFlags struct {
 	workload.Workload
 
-	dataFolder string
-	jsonFile   string
-	hdrFile    string
+	dataDir  string
+	jsonFile string
+	hdrFile  string
 
 	acks        string
 	recordSize  string
@@ -83,7 +83,7 @@ func (w *runFlags) addShared(cmd *cobra.Command) {
 		"write the result as JSON to `file`; with -, JSON goes to stdout and the table to stderr")
 	flags.StringVar(&w.hdrFile, "hdr", "",
 		"write the latency distribution to `file` in HdrHistogram text format")
-	flags.StringVar(&w.dataFolder, "data-dir", "",
+	flags.StringVar(&w.dataDir, "data-dir", "",
 		"the broker's data `directory`, if local; adds its file system to the report")
 	flags.StringVar(&w.Admin, "admin", "",
 		"the broker's admin port, `HOST:PORT`; adds its settings and resource use to the report")
@@ -140,9 +140,9 @@ func complete(cmd *cobra.Command) {
 // validate reports all invalid flags at once and fills in the remaining fields.
 func (w *runFlags) validate(cmd *cobra.Command) error {
 	w.changed = cmd.Flags().Changed
-	var faults []error
+	var errs []error
 	fault := func(format string, args ...any) {
-		faults = append(faults, fmt.Errorf(format, args...))
+		errs = append(errs, fmt.Errorf(format, args...))
 	}
 
 	if size, err := core.ParseSize(w.recordSize); err != nil {
@@ -205,9 +205,9 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	if strings.TrimPrefix(w.Brokers, "mq://") == "" {
 		fault("--brokers is empty: give HOST:PORT")
 	}
-	faults = append(faults, w.validateClient()...)
-	if len(faults) > 0 {
-		return usageError{errors.Join(faults...)}
+	errs = append(errs, w.validateClient()...)
+	if len(errs) > 0 {
+		return usageError{errors.Join(errs...)}
 	}
 	if w.changed("duration") {
 		w.ReadDuration = w.Duration
@@ -220,15 +220,15 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	if w.changed("in-flight") {
 		w.ClientInFlight = w.InFlight
 	}
-	w.Begin(w.dataFolder)
+	w.Begin(w.dataDir)
 	return nil
 }
 
 // validateClient refuses flags that mean nothing for the client chosen.
-func (w *runFlags) validateClient() (faults []error) {
+func (w *runFlags) validateClient() (errs []error) {
 	refuse := func(flag, why string) {
 		if w.changed(flag) {
-			faults = append(faults, fmt.Errorf("--%s %s", flag, why))
+			errs = append(errs, fmt.Errorf("--%s %s", flag, why))
 		}
 	}
 	if !w.SDK {
@@ -237,7 +237,7 @@ func (w *runFlags) validateClient() (faults []error) {
 		refuse("reuse", "requires --sdk")
 		refuse("queue", "requires --sdk")
 		refuse("group", "requires --sdk")
-		return faults
+		return errs
 	}
 	refuse("fetch-size", "cannot be used with --sdk")
 	refuse("connections", "cannot be used with --sdk; use --producers and --consumers")
@@ -245,7 +245,7 @@ func (w *runFlags) validateClient() (faults []error) {
 		refuse("prefetch", "requires --queue")
 	} else {
 		if w.Prefetch < 0 || w.Prefetch > prefetchMax {
-			faults = append(faults, fmt.Errorf("--prefetch %d: must be 0 to %d", w.Prefetch,
+			errs = append(errs, fmt.Errorf("--prefetch %d: must be 0 to %d", w.Prefetch,
 				prefetchMax))
 		}
 		refuse("group", "selects a consumer group, but --queue selects a queue group: use only one of them")
@@ -253,7 +253,7 @@ func (w *runFlags) validateClient() (faults []error) {
 			"cannot be used with --queue")
 	}
 	if w.Acks == proto.AcksNone {
-		faults = append(faults,
+		errs = append(errs,
 			errors.New("--acks none cannot be used with --sdk, which always waits for acknowledgments"))
 	}
 	for _, n := range []struct {
@@ -261,9 +261,9 @@ func (w *runFlags) validateClient() (faults []error) {
 		value int
 	}{{"producers", w.Producers}, {"consumers", w.Consumers}} {
 		if w.changed(n.flag) && (n.value < 1 || n.value > connectionsMax) {
-			faults = append(faults, fmt.Errorf("--%s %d: must be 1 to %d", n.flag, n.value,
+			errs = append(errs, fmt.Errorf("--%s %d: must be 1 to %d", n.flag, n.value,
 				connectionsMax))
 		}
 	}
-	return faults
+	return errs
 }

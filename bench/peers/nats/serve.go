@@ -27,8 +27,8 @@ const (
 // it listens. The settings go through a file, as those of any server do, so that everything that is
 // not named is its own default. routes are where the nodes of a cluster reach each other, this
 // one's first; it has the name of its folder.
-func Serve(ctx context.Context, log io.Writer, folder, syncInterval string, routes []string) error {
-	if err := os.MkdirAll(folder, 0o777); err != nil {
+func Serve(ctx context.Context, log io.Writer, dir, syncInterval string, routes []string) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
 	setting := ""
@@ -40,12 +40,12 @@ func Serve(ctx context.Context, log io.Writer, folder, syncInterval string, rout
 		return fmt.Errorf("sync interval %q: must be %s or %s", syncInterval, SyncAlways,
 			SyncDefault)
 	}
-	file := filepath.Join(folder, "server.conf")
+	file := filepath.Join(dir, "server.conf")
 	text := fmt.Sprintf("listen: \"127.0.0.1:-1\"\njetstream {\n  store_dir: %q\n%s}\n",
-		filepath.Join(folder, "store"), setting)
+		filepath.Join(dir, "store"), setting)
 	if len(routes) > 1 {
 		text += fmt.Sprintf("server_name: %q\ncluster {\n  name: peers\n  listen: %q\n  routes: [\"nats://%s\"]\n}\n",
-			filepath.Base(folder), routes[0], strings.Join(routes[1:], `", "nats://`))
+			filepath.Base(dir), routes[0], strings.Join(routes[1:], `", "nats://`))
 	}
 	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		return err

@@ -6,17 +6,17 @@ import (
 
 // Figure names. They appear in the JSON output and must not change.
 const (
-	figureBroker    = "broker"
-	figureShare     = "of the echo ceiling"
-	figureAbove     = "broker's p50 above the raw p50"
-	figureClient    = "broker and client"
-	figureP99       = "p99"
-	figureP999      = "p99.9"
-	figureSingles   = "produce, single messages"
-	figureBatches   = "produce, batches of 1000"
-	figureFetch     = "fetch"
-	figureResident  = "resident memory"
-	figureProcessor = "broker's processors"
+	figureBroker   = "broker"
+	figureShare    = "of the echo ceiling"
+	figureAbove    = "broker's p50 above the raw p50"
+	figureClient   = "broker and client"
+	figureP99      = "p99"
+	figureP999     = "p99.9"
+	figureSingles  = "produce, single messages"
+	figureBatches  = "produce, batches of 1000"
+	figureFetch    = "fetch"
+	figureResident = "resident memory"
+	figureCPU      = "broker's processors"
 	// over the whole row, not a figure of the broker
 	figureStolen  = "processors that the host took away"
 	figureMembers = "broker and members"
@@ -37,14 +37,14 @@ const (
 	figureTransfer = "planned transfer"
 )
 
-// floor is a regression threshold for the median of a row's figure.
-type floor struct {
+// threshold is a regression threshold for the median of a row's figure.
+type threshold struct {
 	row, figure string
 	bound       *report.Bound
 }
 
-// floors lists the thresholds in row order. They are not published.
-var floors = []floor{
+// thresholds lists the thresholds in row order. They are not published.
+var thresholds = []threshold{
 	{"batch-none", figureBroker, report.AtLeast(3e6)},
 	{"batch-none", figureShare, report.AtLeast(0.70)},
 	{"batch-batch", figureBroker, report.AtLeast(3e6)},
@@ -76,7 +76,7 @@ var floors = []floor{
 	{"objects", figureBatches, report.AtMost(0.01)},
 	{"objects", figureFetch, report.AtMost(0.01)},
 	// the clock's ticks and the metrics' own sampling
-	{"idle", figureProcessor, report.AtMost(0.02)},
+	{"idle", figureCPU, report.AtMost(0.02)},
 	{"idle", figureResident, report.AtMost(100)},
 	{"idle-partitions", figureResident, report.AtMost(500)},
 	{"restart", figureAnswers, report.AtMost(5)},
@@ -88,13 +88,13 @@ var floors = []floor{
 	{"cluster-failover", figureKill, report.AtMost(1000)},
 	{"cluster-failover", figureSilent, report.AtMost(5000)},
 	{"cluster-failover", figureTransfer, report.AtMost(50)},
-	{"cluster-idle", figureProcessor, report.AtMost(0.01)},
+	{"cluster-idle", figureCPU, report.AtMost(0.01)},
 	{"cluster-idle", figureResident, report.AtMost(500)},
 }
 
-// floorOf finds one; nil when there is none.
-func floorOf(row, figure string) *report.Bound {
-	for _, f := range floors {
+// thresholdOf finds one; nil when there is none.
+func thresholdOf(row, figure string) *report.Bound {
+	for _, f := range thresholds {
 		if f.row == row && f.figure == figure {
 			return f.bound
 		}

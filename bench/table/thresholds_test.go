@@ -13,14 +13,14 @@ func TestRowsHaveDocsAndThresholds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range floors {
+	for _, f := range thresholds {
 		if !slices.Contains(RowNames(), f.row) {
-			t.Errorf("a floor is for %s, which is no row", f.row)
+			t.Errorf("a threshold names the unknown row %s", f.row)
 		}
 	}
 	for _, row := range RowNames() {
-		if !slices.ContainsFunc(floors, func(f floor) bool { return f.row == row }) {
-			t.Errorf("row %s has no floor", row)
+		if !slices.ContainsFunc(thresholds, func(f threshold) bool { return f.row == row }) {
+			t.Errorf("row %s has no threshold", row)
 		}
 		if !strings.Contains(string(text), "`"+row+"`") {
 			t.Errorf("docs/benchmarks/README.md says nothing of row %s", row)
