@@ -1,6 +1,7 @@
 package load
 
 import (
+	"context"
 	"io"
 	"net"
 	"runtime"
@@ -133,6 +134,22 @@ func TestLatencyIncludesTheWaitForAnOverloadedServer(t *testing.T) {
 			InFlight: 1, Connections: 1, Records: 100, Acks: proto.AcksDurable}, fakeTimer{}.new))
 		expectLatency(t, sum, 15*time.Millisecond, (15+99*5)*time.Millisecond)
 	})
+}
+
+func TestUntilEndsARunEarly(t *testing.T) {
+	for after, want := range map[time.Duration]int64{0: 1, 95 * time.Millisecond: 10} {
+		synctest.Test(t, func(t *testing.T) {
+			until, cancel := context.WithTimeout(t.Context(), after)
+			defer cancel()
+			sum := Merge(slowServer{delay: time.Second}.run(t, SendingSpec{Rate: 100, InFlight: 100,
+				Connections: 1, Duration: time.Hour, Until: until, Acks: proto.AcksDurable},
+				fakeTimer{}.new))
+			if sum.Requests != want || sum.Unsent != 0 {
+				t.Errorf("after %v: %d requests were acknowledged and %d not sent, want %d and 0",
+					after, sum.Requests, sum.Unsent, want)
+			}
+		})
+	}
 }
 
 func TestStalledConnectionDoesNotDelayTheOthers(t *testing.T) {

@@ -34,6 +34,7 @@ type SendingSpec struct {
 	Duration    time.Duration // 0: until Records are stored
 	Records     int64         // rounded up to whole batches; 0: for Duration
 	Clock       Clock
+	Until       context.Context // ends the schedules early; may be nil
 }
 
 // Sending is a set of senders.
@@ -93,6 +94,7 @@ func (s *Sending) prepare() {
 			Acks:     s.spec.Acks,
 			InFlight: s.spec.InFlight,
 			Budget:   budget,
+			Until:    s.spec.Until,
 		})
 		s.senders = append(s.senders, sender)
 		s.tallies = append(s.tallies, sender.Tally())

@@ -52,7 +52,8 @@ type SenderSpec struct {
 	Acks     proto.Acks
 	InFlight int
 	Schedule Schedule
-	Budget   *Budget // nil: until the schedule ends
+	Budget   *Budget         // nil: until the schedule ends
+	Until    context.Context // ends the schedule early; may be nil
 }
 
 // slot waits for the answer to one request.
@@ -127,6 +128,9 @@ func (s *Sender) Run(ctx context.Context) error {
 		pumping.Go(func() { pump(s, stop) })
 	}
 	s.trySend()
+	if s.spec.Until != nil {
+		defer context.AfterFunc(s.spec.Until, s.endSchedule)()
+	}
 	for {
 		if done, err := s.checkDone(); done || err != nil {
 			return err
@@ -136,6 +140,14 @@ func (s *Sender) Run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// endSchedule ends the schedule now. Run still waits for the requests in flight.
+func (s *Sender) endSchedule() {
+	s.mu.Lock()
+	s.spec.Schedule.end = min(s.spec.Schedule.end, s.spec.Clock())
+	s.mu.Unlock()
+	s.trySend()
 }
 
 // fail ends the run with an error.

@@ -32,16 +32,21 @@ type kafkaOptions struct {
 	idleTime               time.Duration
 }
 
-// runKafka is the command `peers kafka`.
-func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error) {
-	flags := flag.NewFlagSet("peers kafka", flag.ContinueOnError)
-	flags.SetOutput(log)
-	var o kafkaOptions
+// addFlags declares the flags that `peers kafka` and `peers kafka-rate` share.
+func (o *kafkaOptions) addFlags(flags *flag.FlagSet) {
 	flags.StringVar(&o.programs, "programs", "bin", "`directory` with pulsemq")
 	flags.StringVar(&o.dir, "dir", ".", "`directory` on the disk to measure")
 	flags.StringVar(&o.clients, "clients", "bin/kafka",
 		"`directory` created by tools/kafka/install")
 	flags.IntVar(&o.runs, "runs", 5, "runs per broker; the median is reported")
+}
+
+// runKafka is the command `peers kafka`.
+func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error) {
+	flags := flag.NewFlagSet("peers kafka", flag.ContinueOnError)
+	flags.SetOutput(log)
+	var o kafkaOptions
+	o.addFlags(flags)
 	flags.IntVar(&o.records, "records", 1_500_000, "records of 256 bytes in each measurement")
 	flags.IntVar(&o.idle, "idle", 100, "idle consumers, with ten partitions each")
 	flags.DurationVar(&o.idleTime, "idle-time", 10*time.Second,
@@ -57,7 +62,7 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 		return err
 	}
 	defer os.RemoveAll(o.dir)
-	table := &kafkaTable{log: log}
+	table := &kafkaTable{log: log, sides: len(kafkaSides)}
 	if err := o.measure(ctx, table); err != nil {
 		return err
 	}
@@ -107,8 +112,9 @@ func (o *kafkaOptions) start(ctx context.Context, side int) (*server, error) {
 
 // kafkaTable has a row for each figure, in the order in which they were first measured.
 type kafkaTable struct {
-	log  io.Writer
-	rows []kafkaRow
+	log   io.Writer
+	sides int // how many of kafkaSides have a column
+	rows  []kafkaRow
 }
 
 type kafkaRow struct {
@@ -128,11 +134,12 @@ func (t *kafkaTable) add(name string, side int, value float64) {
 // String shows medians with their spreads, and ours as a multiple of each other's.
 func (t *kafkaTable) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "| | %s |\n|---|---|---|---|\n", strings.Join(kafkaSides[:], " | "))
+	fmt.Fprintf(&b, "| | %s |\n|%s\n", strings.Join(kafkaSides[:t.sides], " | "),
+		strings.Repeat("---|", 1+t.sides))
 	for _, row := range t.rows {
 		fmt.Fprintf(&b, "| %s |", row.name)
 		var ours float64
-		for side, values := range row.values {
+		for side, values := range row.values[:t.sides] {
 			if slices.Sort(values); len(values) > 0 {
 				middle := (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 				fmt.Fprintf(&b, " %.1f (%.1f to %.1f)", middle, values[0], values[len(values)-1])

@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/pulsemq/pulsemq/bench/host"
 )
 
 // kafkaLoad runs programs against a broker. After the first error it does nothing.
@@ -146,15 +147,11 @@ func (l *kafkaLoad) numbers(command *exec.Cmd, pattern string) []float64 {
 	return numbers
 }
 
-// cpuTime is what the broker has used so far: utime and stime of proc_pid_stat(5).
+// cpuTime is what the broker has used so far.
 func (l *kafkaLoad) cpuTime() time.Duration {
-	var stat []byte
-	var user, system time.Duration
+	var usage host.Usage
 	if l.err == nil {
-		stat, l.err = os.ReadFile(fmt.Sprintf("/proc/%d/stat", l.server.command.Process.Pid))
+		usage, l.err = host.UsageOf(l.server.command.Process.Pid)
 	}
-	if l.err == nil {
-		_, l.err = fmt.Sscan(strings.Join(strings.Fields(string(stat))[13:15], " "), &user, &system)
-	}
-	return (user + system) * 10 * time.Millisecond
+	return usage.CPU
 }

@@ -23,13 +23,14 @@ func startKafka(ctx context.Context, clients, dir string, settings ...string) (*
 }
 
 // startForKafka starts PulseMQ. The server's address is that for clients of Kafka.
-func startForKafka(ctx context.Context, programs, dir string) (*server, error) {
+func startForKafka(ctx context.Context, programs, dir string, more ...string) (*server, error) {
 	ports, err := freePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	s, err := startServer(ctx, filepath.Join(programs, "pulsemq"), "--data-dir", dir,
-		"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--set", "kafka.port="+ports[0])
+	s, err := startServer(ctx, filepath.Join(programs, "pulsemq"),
+		append([]string{"--data-dir", dir, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
+			"--set", "kafka.port=" + ports[0]}, more...)...)
 	if err == nil {
 		s.address = "127.0.0.1:" + ports[0]
 	}

@@ -41,6 +41,7 @@ const (
 	UnitCores      = "cores"
 	UnitShare      = "x" // one figure divided by another
 	UnitMemory     = "MB"
+	UnitRequests   = "requests"
 	UnitObjects    = "objects/request"
 	UnitOperations = "operations/s"
 )
@@ -86,7 +87,7 @@ func amount(v float64, unit string) string {
 	switch {
 	case math.IsNaN(v):
 		return "-"
-	case unit == UnitRecords, unit == UnitOperations:
+	case unit == UnitRecords, unit == UnitOperations, unit == UnitRequests:
 		return grouped(int64(math.Round(v)))
 	case unit == UnitBytes, unit == UnitMemory:
 		return fmt.Sprintf("%.1f", v)

@@ -83,11 +83,28 @@ type runSpec struct {
 	keep   bool       // leave the topic
 	// nothing may go through: that is a finding, as in a sweep, or does not matter, as in a warm-up
 	allowEmpty bool
+	countOnly  bool            // check the end offsets instead of reading the records back
+	until      context.Context // ends the sending early; may be nil
 }
 
 // measure does one run. One that does not verify, or moves nothing, is an error: its figures mean
 // nothing.
 func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) {
+	run, err := b.prepare(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	result, err := run(ctx)
+	if err == nil && !s.noOp {
+		b.seen = &result.Environment.Broker
+	}
+	return result, err
+}
+
+// prepare opens a run's topic and returns the function that measures it. Those functions may run
+// concurrently.
+func (b *Bench) prepare(ctx context.Context,
+	s runSpec) (func(context.Context) (*report.Result, error), error) {
 	args := append(slices.Clone(s.args), "--brokers", s.server.Address)
 	if !slices.ContainsFunc(args, func(arg string) bool {
 		return strings.HasPrefix(arg, "--topic")
@@ -101,7 +118,8 @@ func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) 
 	if s.nodes == nil {
 		s.nodes = host.Nodes{s.server}
 	}
-	w.NoReadBack, w.Admin = s.noOp, s.server.Admin
+	w.NoReadBack, w.Admin, w.Until = s.noOp, s.server.Admin, s.until
+	w.CountOnly = s.countOnly
 	w.ServerCPUTime, w.ServerThreads = s.nodes.CPUTime, s.nodes.ThreadTimes
 	debug.FreeOSMemory() // what the last run has left is no burden of this one
 	if err := b.awaitQuietDisk(ctx, s.server.Data); err != nil {
@@ -111,12 +129,14 @@ func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) 
 	if err != nil {
 		return nil, err
 	}
+	return func(ctx context.Context) (*report.Result, error) { return s.run(ctx, r) }, nil
+}
+
+// run measures and verifies a prepared run.
+func (s *runSpec) run(ctx context.Context, r *workload.Run) (*report.Result, error) {
 	measure := map[string]func(context.Context) (*report.Result, *hdrhistogram.Histogram,
-		error){"produce": r.Produce, "consume": r.Consume, "e2e": r.EndToEnd}[args[0]]
+		error){"produce": r.Produce, "consume": r.Consume, "e2e": r.EndToEnd}[s.args[0]]
 	result, _, err := measure(ctx)
-	if err == nil && !s.noOp {
-		b.seen = &result.Environment.Broker
-	}
 	if !s.noOp && !s.keep {
 		// Also after a failure, and when ctx has ended: the broker may be somebody else's.
 		err = errors.Join(err, r.Delete(context.WithoutCancel(ctx)))

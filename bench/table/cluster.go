@@ -39,6 +39,12 @@ func clusterRows() []Row {
 			measure:  onCluster(measureFailover)},
 		{Name: "cluster-idle", workload: "10,000 idle partitions, factor 3",
 			measure: onCluster(measureClusterIdle)},
+		{Name: "cluster-rebuild", workload: smallProducer + "a replica rebuild, factor 3",
+			measure: onCluster(measureMixedRebuild)},
+		{Name: "cluster-threads", workload: singles + ", 4 shards and 4 reactors, factor 3",
+			measure: withThreads(4, 4, onCluster(measureClusterThreads))},
+		{Name: "cluster-replication", workload: "256 B x 100 per batch, 16 shards, factor 3",
+			measure: withThreads(16, 1, onCluster(measureReplicationThreads))},
 	}
 	for i := range rows {
 		rows[i].ownBroker = true

@@ -15,7 +15,7 @@ const threadReplication = "replication"
 // brokerCPU adds the broker's CPU time per message and per thread, if they are known. For a
 // cluster, they are the mean per node.
 func brokerCPU(row *report.Row, results []*report.Result) {
-	if !slices.ContainsFunc(results, func(r *report.Result) bool { return r.BrokerCPUSeconds > 0 }) {
+	if first := results[0]; first.BrokerCPUSeconds == 0 && len(first.BrokerThreadSeconds) == 0 {
 		return
 	}
 	row.Add(figureCPUPerMessage, report.UnitMicros, each(results, func(r *report.Result) float64 {

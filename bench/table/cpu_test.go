@@ -33,3 +33,18 @@ func TestBrokerCPU(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicationShare(t *testing.T) {
+	share := func(threads map[string]float64) (row report.Row) {
+		replicationShare(&row, []*report.Result{{Records: 1e6,
+			Usage: report.Usage{BrokerThreadSeconds: threads}}})
+		return row
+	}
+	row := share(map[string]float64{"replication-0": 1, "replication-1": 3, "shard-0": 9})
+	if len(row.Figures) != 2 || row.Figures[0].Median != 0.75 || row.Figures[1].Median != 3 {
+		t.Errorf("want a share of 0.75 and 3 µs per message, got %+v", row)
+	}
+	if row := share(map[string]float64{"pulsemq": 1}); len(row.Figures) > 0 || len(row.Notes) == 0 {
+		t.Errorf("want a note and no figures for unnamed threads, got %+v", row)
+	}
+}

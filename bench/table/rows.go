@@ -81,6 +81,16 @@ func rows() []Row {
 			measure:  measureScheduledAccuracy, ownBroker: true},
 		{Name: "open-loop", workload: "open loop at half the saturation point, `sync`, 1 kB",
 			measure: measureOpenLoop},
+		{Name: "light-load", workload: "1,000 single messages a second, one consumer, `sync`",
+			measure: measureLightLoad},
+		{Name: "mixed-bulk", workload: smallProducer + "a bulk writer", measure: measureMixedBulk},
+		{Name: "mixed-cold", workload: smallProducer + "a cold reader", measure: measureMixedCold,
+			ownBroker: true},
+		{Name: "mixed-compaction", workload: smallProducer + "compaction",
+			measure: measureMixedCompaction, ownBroker: true},
+		{Name: "threads",
+			workload: "16 shards and 16 reactors: 20,000 messages, then 1 MB batches to one partition",
+			measure:  withThreads(16, 16, measureManyThreads), ownBroker: true},
 		{Name: "objects",
 			workload: "heap objects per produce and fetch request in the broker under load",
 			measure:  measureObjects},
@@ -143,4 +153,26 @@ func RowNames() []string {
 // progress says what a row's run has found.
 func (t *Table) progress(row *report.Row, run int, format string, args ...any) {
 	t.logf("%s: run %d of %d: %s", row.Name, run+1, t.Runs, fmt.Sprintf(format, args...))
+}
+
+// repeat measures a warmup and then --runs runs of one workload.
+func (t *Table) repeat(row *report.Row, s runSpec,
+	measure func(runSpec) (*report.Result, error)) (results []*report.Result, err error) {
+	if t.Warmup > 0 {
+		warmup := s
+		warmup.args, warmup.allowEmpty = with(s.args, durationArgs(t.Warmup)...), true
+		if _, err := measure(warmup); err != nil {
+			return nil, fmt.Errorf("warm up: %w", err)
+		}
+	}
+	s.args = with(s.args, durationArgs(t.Duration)...)
+	for i := range t.Runs {
+		result, err := measure(s)
+		if err != nil {
+			return nil, err
+		}
+		results = append(results, result)
+		t.progress(row, i, "%.0f records/s", result.RecordsPerSecond)
+	}
+	return results, nil
 }

@@ -28,6 +28,10 @@ const (
 
 	figureScrape        = "slowest scrape"
 	figureResumed       = "time until delivery resumes"
+	figureSlowdown      = "p50, ratio to alone"
+	figureBulkKept      = "bulk writer, ratio to alone"
+	figureRejected      = "rejected"
+	figureBusiestShare  = "busiest replication thread's share"
 	figureCPUPerMessage = "broker CPU per message"
 
 	figureFactor   = "of factor 1"
@@ -52,6 +56,7 @@ var thresholds = []threshold{
 	{"batch-sync", figureBroker, report.AtLeast(2e6)},
 	{"batch-sync", figureShare, report.AtLeast(0.40)},
 	{"single-sync", figureBroker, report.AtLeast(500e3)},
+	{"single-sync", figureCPUPerMessage, report.AtMost(2.8)},
 	{"one-sync", figureAbove, report.AtMost(0.3)},
 	{"sdk-sync", figureBroker, report.AtLeast(1e6)},
 	{"tls", figureTLSBatches, report.AtLeast(0.55)},
@@ -72,6 +77,13 @@ var thresholds = []threshold{
 	{"scheduled-accuracy", figureP99, report.AtMost(50)},
 	{"open-loop", figureP99, report.AtMost(5)},
 	{"open-loop", figureP999, report.AtMost(15)},
+	{"light-load", figureCPU, report.AtMost(0.12)},
+	{"mixed-bulk", figureSlowdown, report.AtMost(4)},
+	{"mixed-bulk", figureBulkKept, report.AtLeast(0.70)},
+	{"mixed-cold", figureSlowdown, report.AtMost(3)},
+	{"mixed-compaction", figureSlowdown, report.AtMost(3)},
+	{"threads", figureResident, report.AtMost(500)},
+	{"threads", figureRejected, report.AtMost(0)},
 	{"objects", figureSingles, report.AtMost(0.01)},
 	{"objects", figureBatches, report.AtMost(0.01)},
 	{"objects", figureFetch, report.AtMost(0.01)},
@@ -83,13 +95,16 @@ var thresholds = []threshold{
 	{"cluster-batch", figureFactor, report.AtLeast(0.33)},
 	{"cluster-single", figureFactor, report.AtLeast(0.45)},
 	{"cluster-wide", figureFactor, report.AtLeast(0.35)},
-	{"cluster-one", figureAbove, report.AtMost(0.5)},
+	{"cluster-one", figureAbove, report.AtMost(0.45)},
 	{"cluster-one", figureAbove99, report.AtMost(2)},
 	{"cluster-failover", figureKill, report.AtMost(1000)},
 	{"cluster-failover", figureSilent, report.AtMost(5000)},
 	{"cluster-failover", figureTransfer, report.AtMost(50)},
 	{"cluster-idle", figureCPU, report.AtMost(0.01)},
 	{"cluster-idle", figureResident, report.AtMost(500)},
+	{"cluster-rebuild", figureSlowdown, report.AtMost(3)},
+	{"cluster-threads", figureCPUPerMessage, report.AtMost(6)},
+	{"cluster-replication", figureBusiestShare, report.AtMost(0.30)},
 }
 
 // thresholdOf finds one; nil when there is none.

@@ -96,6 +96,7 @@ func (r *Run) openSending(ctx context.Context) (sending, error) {
 		InFlight:    r.InFlight, Acks: r.Acks, Rate: r.Rate, Duration: r.Duration,
 		Records: r.Records,
 		Clock:   r.Clock,
+		Until:   r.Until,
 	})
 }
 

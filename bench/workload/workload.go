@@ -10,6 +10,7 @@
 package workload
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"time"
@@ -44,7 +45,8 @@ type Workload struct {
 	Rate         float64       // records a second; 0 is flat out
 	Duration     time.Duration // 0: Records end the run
 	Records      int64
-	ReadDuration time.Duration // bounds reading a topic; 0: its end does
+	Until        context.Context // ends raw sending early, without an error; may be nil
+	ReadDuration time.Duration   // bounds reading a topic; 0: its end does
 
 	Connections int // raw load
 	InFlight    int

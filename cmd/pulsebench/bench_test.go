@@ -172,7 +172,7 @@ func TestEveryRowMeasures(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
-			"cluster-batch", "cluster-wide", "group-expiry"}, name)
+			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry"}, name)
 	})
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",

@@ -1,0 +1,161 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/bench/host"
+	"github.com/pulsemq/pulsemq/bench/link"
+	"github.com/pulsemq/pulsemq/bench/report"
+	"github.com/pulsemq/pulsemq/bench/sdk"
+	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+)
+
+const (
+	// Compaction and a rebuild work on a log of this fraction of --fetch-size.
+	maintenanceShare = 4
+
+	compactionTopic       = "pulsebench-compaction"
+	compactionRecordBytes = 1024
+	compactionSegments    = 8
+
+	// progressPoll is the time between two checks on the progress of compaction or a rebuild.
+	progressPoll = 50 * time.Millisecond
+)
+
+// measureMixedCompaction measures the small producer while the broker compacts another topic.
+func measureMixedCompaction(ctx context.Context, t *Table, row *report.Row) error {
+	var m mixed
+	arguments := []string{"--set", "storage.compaction-interval=100ms"}
+	for range t.Runs {
+		err := t.onOwnBroker(arguments, func(broker *host.Server) error {
+			client, err := link.Connect(ctx, broker.Address)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			if err := fillForCompaction(ctx, client, t.FetchBytes/maintenanceShare); err != nil {
+				return fmt.Errorf("fill the log: %w", err)
+			}
+			return m.run(ctx, t, row, runSpec{server: broker, args: smallArgs},
+				background{run: func(ctx context.Context) error { return compact(ctx, client.Admin()) }})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	m.addTo(row)
+	return nil
+}
+
+// fillForCompaction fills one partition with random keys. About a third of the records are
+// replaced, so compaction has to rewrite every segment.
+func fillForCompaction(ctx context.Context, client *pulsemq.Client, bytes int64) error {
+	const segmentBytesMin = 2 << 20 // above the largest batch
+	segment := max(bytes/compactionSegments, segmentBytesMin)
+	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: compactionTopic,
+		Partitions: 1, Config: map[string]string{"segment.bytes": number(segment)}})
+	if err != nil {
+		return err
+	}
+	producer, err := client.NewProducer()
+	if err != nil {
+		return err
+	}
+	records := compactionSegments * segment / compactionRecordBytes
+	random, value := rand.New(rand.NewPCG(1, 1)), make([]byte, compactionRecordBytes)
+	for i := int64(0); i < records && err == nil; i++ {
+		err = producer.SendAsync(ctx, &pulsemq.Message{Topic: compactionTopic, Value: value,
+			Key: fmt.Append(nil, "key-", random.Int64N(records))}, nil)
+	}
+	return errors.Join(err, producer.Close(ctx))
+}
+
+// compact turns on compaction, and waits until the log has shrunk by a fifth. It does not use the
+// metrics, because they can be a second old.
+func compact(ctx context.Context, admin *pulsemq.Admin) error {
+	before, err := admin.DescribeTopic(ctx, compactionTopic)
+	if err != nil {
+		return err
+	}
+	change := pulsemq.TopicChange{Set: map[string]string{"cleanup.policy": "compact"}}
+	if _, err := admin.AlterTopic(ctx, compactionTopic, change); err != nil {
+		return err
+	}
+	for ; ; time.Sleep(progressPoll) {
+		now, err := admin.DescribeTopic(ctx, compactionTopic)
+		if err != nil {
+			return fmt.Errorf("wait for compaction: %w", err)
+		}
+		if now.Partitions[0].SizeBytes < before.Partitions[0].SizeBytes/5*4 {
+			return nil
+		}
+	}
+}
+
+// measureMixedRebuild measures the small producer, with three replicas, while another topic grows
+// from two replicas to three.
+func measureMixedRebuild(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
+	var m mixed
+	admin := c.client.Admin()
+	for range t.Runs {
+		topic := t.newTopic()
+		_, err := t.measure(ctx, runSpec{server: c.server(0), keep: true, args: []string{"produce",
+			"--topic=" + topic, "--partitions=1", "--replicas=2", "--record-size=256",
+			"--records=" + number(t.FetchBytes/maintenanceShare/256)}})
+		if err != nil {
+			return fmt.Errorf("fill the log: %w", err)
+		}
+		small := runSpec{server: c.server(0), args: with(smallArgs, "--replicas=3")}
+		err = m.run(ctx, t, row, small, rebuild(admin, topic))
+		if err == nil {
+			_, err = sdk.Settled(ctx, admin)
+		}
+		if err = errors.Join(err, t.deleteTopic(ctx, c.server(0), topic)); err != nil {
+			return err
+		}
+	}
+	row.Commands = nil // addTo adds the same command as onCluster
+	m.addTo(row)
+	return nil
+}
+
+// rebuild adds a third replica to a topic's only partition. It covers only the time in which the
+// new replica lags, because the cluster is idle while the controller adds and promotes it.
+func rebuild(admin *pulsemq.Admin, topic string) background {
+	lags := func(p *pulsemq.PartitionReplicas) bool {
+		return slices.ContainsFunc(p.Followers, func(f pulsemq.Follower) bool {
+			return f.LagRecords > 0
+		})
+	}
+	await := func(ctx context.Context, reached func(*pulsemq.PartitionReplicas) bool) error {
+		for ; ; time.Sleep(progressPoll) {
+			partitions, err := admin.DescribeReplicas(ctx)
+			if err != nil {
+				return fmt.Errorf("wait for the rebuild: %w", err)
+			}
+			if slices.ContainsFunc(partitions, func(p pulsemq.PartitionReplicas) bool {
+				return p.Topic == topic && len(p.Followers) == clusterNodes-1 && reached(&p)
+			}) {
+				return nil
+			}
+		}
+	}
+	return background{
+		begin: func(ctx context.Context) error {
+			if _, err := admin.AlterCluster(ctx, pulsemq.SetReplicas(topic, clusterNodes)); err != nil {
+				return err
+			}
+			return await(ctx, func(p *pulsemq.PartitionReplicas) bool {
+				return lags(p) || len(p.InSync()) == clusterNodes
+			})
+		},
+		run: func(ctx context.Context) error {
+			return await(ctx, func(p *pulsemq.PartitionReplicas) bool { return !lags(p) })
+		},
+	}
+}
