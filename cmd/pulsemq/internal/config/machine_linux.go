@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func memoryBytes() (core.Size, error) { return memoryBytesOf(os.DirFS("/")) }
+func memoryBytes() (core.Size, error) { return MemoryBytes(os.DirFS("/")) }
 
-// memoryBytesOf is the machine's memory, or the least limit of the control groups
-// that this process is in. root holds /proc and /sys.
-func memoryBytesOf(root fs.FS) (core.Size, error) {
+// MemoryBytes returns the machine's memory, or the smallest limit of this process's cgroups. root
+// holds /proc and /sys.
+func MemoryBytes(root fs.FS) (core.Size, error) {
 	text, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
 		return 0, fmt.Errorf("cannot determine the machine's memory size: %w", err)
@@ -36,7 +36,7 @@ func memoryBytesOf(root fs.FS) (core.Size, error) {
 	}
 	for _, g := range controlGroups(root, "memory") {
 		// "max" is no limit, and version 1 writes a number near 2^63.
-		g.each(root, "memory.max", "memory.limit_in_bytes", func(text string) {
+		g.each(root, "memory.max", "memory.limit_in_bytes", func(_, text string) {
 			if bytes, err := strconv.ParseInt(text, 10, 64); err == nil && bytes > 0 {
 				memory = min(memory, core.Size(bytes))
 			}
@@ -49,28 +49,33 @@ func memoryBytesOf(root fs.FS) (core.Size, error) {
 func Processors() (allowed []int, quota bool) {
 	var set unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &set); err != nil { // more processors than a set holds
-		return nil, quotaIn(os.DirFS("/"))
+		return nil, CPUQuota(os.DirFS("/")) > 0
 	}
 	for cpu := range len(set) * 64 {
 		if set.IsSet(cpu) {
 			allowed = append(allowed, cpu)
 		}
 	}
-	return allowed, quotaIn(os.DirFS("/"))
+	return allowed, CPUQuota(os.DirFS("/")) > 0
 }
 
-// quotaIn reports whether any cgroup of this process has a CPU quota.
-func quotaIn(root fs.FS) bool {
-	quota := false
+// CPUQuota returns the smallest CPU quota of this process's cgroups, in CPUs, or 0 if there is none.
+func CPUQuota(root fs.FS) (cpus float64) {
 	for _, g := range controlGroups(root, "cpu") {
 		// "50000 100000" is half a processor, "max 100000" and -1 are no quota.
-		g.each(root, "cpu.max", "cpu.cfs_quota_us", func(text string) {
-			first, _, _ := strings.Cut(text, " ")
-			micros, err := strconv.ParseInt(first, 10, 64)
-			quota = quota || err == nil && micros > 0
+		g.each(root, "cpu.max", "cpu.cfs_quota_us", func(dir, text string) {
+			if !g.unified {
+				period, _ := fs.ReadFile(root, path.Join(dir, "cpu.cfs_period_us"))
+				text += " " + string(period)
+			}
+			quota, period := 0.0, 100_000.0 // the kernel's default period
+			_, _ = fmt.Sscan(text, &quota, &period)
+			if quota > 0 && (cpus == 0 || quota/period < cpus) {
+				cpus = quota / period
+			}
 		})
 	}
-	return quota
+	return cpus
 }
 
 // controlGroup is a cgroup that this process belongs to.
@@ -102,14 +107,15 @@ func controlGroups(root fs.FS, controller string) (list []controlGroup) {
 
 // each reads a file, whose name depends on the cgroup version, at every level up to the root,
 // because each level limits its descendants. In a container, the lower directories may be hidden.
-func (g controlGroup) each(root fs.FS, unified, legacy string, read func(text string)) {
+func (g controlGroup) each(root fs.FS, unified, legacy string, read func(dir, text string)) {
 	file := legacy
 	if g.unified {
 		file = unified
 	}
 	for group := g.path; ; group = path.Dir(group) {
-		if text, err := fs.ReadFile(root, path.Join(g.mount, group, file)); err == nil {
-			read(strings.TrimSpace(string(text)))
+		dir := path.Join(g.mount, group)
+		if text, err := fs.ReadFile(root, path.Join(dir, file)); err == nil {
+			read(dir, strings.TrimSpace(string(text)))
 		}
 		if group == "/" || group == "." || group == "" {
 			return

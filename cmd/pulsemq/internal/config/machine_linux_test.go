@@ -40,11 +40,11 @@ func TestMemoryIsTheLeastLimit(t *testing.T) {
 		}, 4 * core.GiB},
 	} {
 		c.root["proc/meminfo"] = file("MemFree:          100 kB\nMemTotal:        4194304 kB\nHugePages_Total:       0\n")
-		if got, err := memoryBytesOf(c.root); err != nil || got != c.want {
+		if got, err := MemoryBytes(c.root); err != nil || got != c.want {
 			t.Errorf("%s: got %v, %v, want %v", name, got, err, c.want)
 		}
 	}
-	if _, err := memoryBytesOf(fstest.MapFS{"proc/meminfo": file("x\n")}); err == nil {
+	if _, err := MemoryBytes(fstest.MapFS{"proc/meminfo": file("x\n")}); err == nil {
 		t.Error("a meminfo without MemTotal is accepted")
 	}
 	if machine, err := Machine(); err != nil || machine.CPUs < 1 || machine.MemoryBytes < core.MiB {
@@ -71,7 +71,7 @@ func TestQuotaOfProcessorTime(t *testing.T) {
 		"version 1": {fstest.MapFS{"proc/self/cgroup": file("4:cpu,cpuacct:/x\n"),
 			"sys/fs/cgroup/cpu/cpu.cfs_quota_us": file("50000\n")}, true},
 	} {
-		if got := quotaIn(c.root); got != c.want {
+		if got := CPUQuota(c.root) > 0; got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -1,0 +1,150 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/fstest"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// testHost returns a host with a fast disk, 2 shards, 2 reactors, and the /proc and /sys of a file
+// in testdata.
+func testHost(t *testing.T, tree string) *host {
+	t.Helper()
+	archive, err := txtar.ParseFile("testdata/" + tree + ".txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := make(fstest.MapFS)
+	for _, f := range archive.Files {
+		root[f.Name] = &fstest.MapFile{Data: f.Data}
+	}
+	config, faults := core.ParseConfig(nil, core.Machine{CPUs: 4, MemoryBytes: 2 * core.GiB})
+	if faults != nil {
+		t.Fatal(faults)
+	}
+	return &host{config: &config, root: root,
+		disk: disk{dir: "/data/pulsemq", exists: true, free: 100 * core.GiB,
+			speed: &DiskSpeed{FsyncP50Millis: 0.05, FsyncMaxMillis: 1, WriteMegabytesPerSecond: 2000}},
+		connections: func(descriptors int) (int, error) {
+			if descriptors < 100 {
+				return 0, errors.New("too few")
+			}
+			return descriptors / 2, nil
+		}}
+}
+
+func withFile(name, text string) func(*host) {
+	return func(h *host) { h.root.(fstest.MapFS)[name] = &fstest.MapFile{Data: []byte(text)} }
+}
+
+func inDir(dir string) func(*host) { return func(h *host) { h.disk.dir = dir } }
+
+func TestSuitableHostGetsNoAdvice(t *testing.T) {
+	for _, c := range testHost(t, "server").check().Checks {
+		if c.Status != OK || c.Advice != "" {
+			t.Errorf("want ok without advice, got %+v", c)
+		}
+	}
+}
+
+// A sandbox may hide any file in /proc and /sys. That is no reason to give advice.
+func TestMissingFilesAreNoProblem(t *testing.T) {
+	h := testHost(t, "server")
+	h.root = fstest.MapFS{}
+	if r := h.check(); r.Has(Warning) || r.Has(Failed) || !r.Has(Skipped) {
+		t.Errorf("want skipped checks and no problems, got %+v", r.Checks)
+	}
+}
+
+func TestAdvice(t *testing.T) {
+	const status, cgroup = "proc/self/status", "sys/fs/cgroup/system.slice/"
+	refused := func(errno syscall.Errno) func(*host) {
+		return func(h *host) { h.uring = fmt.Errorf("io_uring: %w", errno) }
+	}
+	for _, c := range []struct {
+		tree   string
+		change func(*host)
+		check  string
+		want   Status
+		says   string
+	}{
+		{"container", refused(syscall.EPERM), "io_uring", Warning, "seccomp profile"},
+		{"container", refused(syscall.ENOMEM), "io_uring", Warning, "locked-memory"},
+		{"server", refused(syscall.ENOSYS), "io_uring", Warning, "Linux 5.11"},
+		{"server", refused(syscall.ENOSYS), "direct-io", Skipped, "only with io_uring"},
+		{"container", func(h *host) {
+			refused(syscall.EPERM)(h)
+			withFile("proc/sys/kernel/io_uring_disabled", "2\n")(h)
+			h.config.Storage.Disk = core.DiskUring
+		}, "io_uring", Failed, "sysctl"},
+		{"container", func(h *host) { h.config.Storage.Disk = core.DiskPosix }, "locked-memory",
+			Skipped, "only with io_uring"},
+
+		{"server", func(h *host) { h.disk = disk{err: syscall.EROFS} }, "data-dir", Failed,
+			"read-only"},
+		{"server", func(h *host) { h.disk = disk{err: syscall.EROFS} }, "fsync", Skipped, "unusable"},
+		{"server", func(h *host) { h.disk.free = 100 * core.MiB }, "data-dir", Failed, "min-free"},
+		{"server", func(h *host) { h.disk.free, h.disk.exists = core.GiB, false }, "data-dir",
+			Warning, "Provide 4.0 GiB"},
+		{"server", func(h *host) { h.config.Storage.DataDir = "a\x1b[2J" }, "data-dir", OK,
+			`"a\x1b[2J"`},
+
+		{"server", inDir("/data"), "file-system", OK, "xfs"},
+		{"server", inDir("/database"), "file-system", OK, "ext4"},
+		{"server", inDir("/tmp/mq"), "file-system", Failed, "only in memory"},
+		{"server", inDir("/mnt/old disk/mq"), "file-system", Failed, "nobarrier"},
+		{"server", inDir("/mnt/trim"), "file-system", Warning, "fstrim"},
+		{"server", inDir("/tank"), "file-system", Warning, "copy-on-write"},
+		{"server", inDir("/mnt/nfs"), "file-system", Warning, "nfs4"},
+		{"container", nil, "file-system", Warning, "Mount a volume"},
+
+		{"server", func(h *host) { h.disk.direct = syscall.EINVAL }, "direct-io", Warning,
+			"page cache"},
+		{"server", func(h *host) { h.disk.speed.FsyncP50Millis = 8 }, "fsync", Warning, "p50 8.00 ms"},
+		{"server", func(h *host) { h.disk.speed.WriteMegabytesPerSecond = 125 }, "bandwidth", Warning,
+			"125 MB/s"},
+
+		{"server", nil, "cpus", OK, "4 CPUs on 2 cores and 1 NUMA node, for 2 shards and 2 reactors"},
+		{"container", nil, "cpus", OK, "64 CPUs on 64 cores"},
+		{"server", withFile(status, "Cpus_allowed_list:\t0-2,4\n"), "cpus", Warning, "2 NUMA nodes"},
+		{"server", withFile(status, "Cpus_allowed_list:\t0,4\n"), "cpus", Warning, "at most 2"},
+		{"server", withFile(status, "Cpus_allowed_list:\t5\n"), "cpus", Warning, "at least 2 CPUs"},
+		{"container", nil, "cpu-quota", Warning, "1.5 CPUs"},
+		{"server", withFile(cgroup+"cpu.max", "25000 50000\n"), "cpu-quota", Warning, "0.5 CPUs"},
+		{"server", withFile(cgroup+"cpu.max", "400000 100000\n"), "cpu-quota", OK, "not pinned"},
+
+		{"container", nil, "memory", OK, "1.0 GiB of 2.0 GiB"},
+		{"container", func(h *host) { h.config.Memory.Limit = 2 * core.GiB }, "memory", Warning,
+			"Lower memory.limit"},
+		{"server", withFile(cgroup+"memory.max", "536870912\n"), "memory", Failed, "of 512 MiB"},
+		{"container", nil, "huge-pages", Warning, "Write madvise"},
+		{"server", withFile(status, "THP_enabled:\t0\n"), "huge-pages", Warning, "this process"},
+		{"container", nil, "open-files", Warning, "2048 of 10000 connections"},
+		{"server", withFile("proc/self/limits", "Max open files  64  64  files\n"), "open-files",
+			Failed, "ulimit -n"},
+		{"container", nil, "locked-memory", Warning, "64KiB, but some kernels need 512KiB"},
+		{"server", withFile("proc/self/limits", "Max locked memory  unlimited  unlimited  bytes\n"),
+			"locked-memory", OK, "unlimited"},
+	} {
+		h := testHost(t, c.tree)
+		if c.change != nil {
+			c.change(h)
+		}
+		var got Check
+		for _, check := range h.check().Checks {
+			if check.Name == c.check {
+				got = check
+			}
+		}
+		if got.Status != c.want || !strings.Contains(got.Detail+" "+got.Advice, c.says) {
+			t.Errorf("%s, %s: want %s with %q, got %+v", c.tree, c.check, c.want, c.says, got)
+		}
+	}
+}

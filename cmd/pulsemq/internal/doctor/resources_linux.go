@@ -1,0 +1,162 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"math"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/pulsemq/pulsemq/cmd/pulsemq/internal/config"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// ringBytes is an upper bound for the memory of a shard's io_uring queues.
+const ringBytes = 256 * core.KiB
+
+func (h *host) checkCPUs() Check {
+	cpus := h.allowedCPUs()
+	if len(cpus) == 0 {
+		return skipped("unknown")
+	}
+	cores, nodes := make(map[string]bool), make(map[string]bool)
+	for _, cpu := range cpus {
+		dir := fmt.Sprintf("sys/devices/system/cpu/cpu%d/", cpu)
+		cores[cmp.Or(h.read(dir+"topology/thread_siblings_list"), dir)] = true
+		links, _ := fs.Glob(h.root, dir+"node[0-9]*") // the pattern is valid
+		for _, link := range links {
+			nodes[path.Base(link)] = true
+		}
+	}
+	b := &h.config.Broker
+	detail := fmt.Sprintf("%s on %s and %s, for %s and %s", count(len(cpus), "CPU"),
+		count(len(cores), "core"), count(max(len(nodes), 1), "NUMA node"), count(b.Shards, "shard"),
+		count(b.Reactors, "reactor"))
+	switch threads := b.Shards + b.Reactors; {
+	case len(cpus) == 1:
+		return warning(detail, "Give the broker at least 2 CPUs.")
+	case threads > len(cpus):
+		return warning(detail, fmt.Sprintf(
+			"Lower broker.shards and broker.reactors to a total of at most %d.", len(cpus)))
+	case len(nodes) > 1:
+		return warning(detail,
+			"The broker ignores NUMA. For the lowest latency, confine it to one node with numactl or a cpuset.")
+	}
+	return ok(detail)
+}
+
+// allowedCPUs parses the process's affinity list, such as 0-3,8.
+func (h *host) allowedCPUs() (cpus []int) {
+	for item := range strings.SplitSeq(h.field("proc/self/status", "Cpus_allowed_list:"), ",") {
+		from, to, _ := strings.Cut(item, "-")
+		first, firstErr := strconv.Atoi(from)
+		last, lastErr := strconv.Atoi(cmp.Or(to, from))
+		if firstErr != nil || lastErr != nil {
+			return nil
+		}
+		for cpu := first; cpu <= last; cpu++ {
+			cpus = append(cpus, cpu)
+		}
+	}
+	return cpus
+}
+
+func (h *host) checkCPUQuota() Check {
+	quota := config.CPUQuota(h.root)
+	if quota == 0 {
+		return ok("none")
+	}
+	detail := fmt.Sprintf("%g CPUs", math.Round(quota*100)/100)
+	if cpus := len(h.allowedCPUs()); cpus > 0 && quota >= float64(cpus) {
+		return ok(detail + ", which covers all allowed CPUs; threads are not pinned")
+	}
+	return warning(detail+"; the kernel pauses the broker whenever it has used them up",
+		"Remove the CPU limit, or assign whole CPUs (docker --cpuset-cpus, Kubernetes' static CPU policy).")
+}
+
+func (h *host) checkMemory() Check {
+	available, err := config.MemoryBytes(h.root)
+	if err != nil {
+		return skipped("unknown")
+	}
+	limit := h.config.Memory.Limit
+	detail := fmt.Sprintf("memory.limit is %s of %s", size(limit), size(available))
+	switch advice := "Lower memory.limit to three quarters of the memory or less, or add memory."; {
+	case limit > available:
+		return failed(detail, advice)
+	case limit > available/4*3:
+		return warning(detail, advice)
+	}
+	return ok(detail)
+}
+
+func (h *host) checkHugePages() Check {
+	const file = "sys/kernel/mm/transparent_hugepage/enabled"
+	_, rest, _ := strings.Cut(h.read(file), "[") // always [madvise] never
+	switch mode, _, _ := strings.Cut(rest, "]"); {
+	case mode == "":
+		return skipped("this kernel or sandbox does not report transparent huge pages")
+	case mode == "never":
+		return warning("transparent huge pages are off", "Write madvise to /"+file+".")
+	case h.field("proc/self/status", "THP_enabled:") == "0":
+		return warning("transparent huge pages are off for this process",
+			"Start the broker from a parent process that does not disable them.")
+	default:
+		return ok(mode)
+	}
+}
+
+// limit returns a soft resource limit. The Go runtime has already raised that of open files.
+func (h *host) limit(name string) (value int64, known bool) {
+	text := h.field("proc/self/limits", name)
+	if text == "unlimited" {
+		return math.MaxInt64, true
+	}
+	value, err := strconv.ParseInt(text, 10, 64)
+	return value, err == nil
+}
+
+func (h *host) checkOpenFiles() Check {
+	limit, known := h.limit("Max open files")
+	if !known {
+		return skipped("unknown")
+	}
+	const advice = "Raise the limit with ulimit -n, LimitNOFILE= or docker --ulimit nofile"
+	connections, err := h.connections(int(min(limit, math.MaxInt32)))
+	switch wanted := h.config.Network.MaxConnections; {
+	case err != nil:
+		return failed(fmt.Sprintf("%d, too few to start", limit), advice+".")
+	case connections < wanted:
+		return warning(fmt.Sprintf("%d, enough for %d of %d connections", limit, connections, wanted),
+			advice+", or lower network.max-connections.")
+	}
+	return ok(strconv.FormatInt(limit, 10))
+}
+
+// checkLockedMemory checks the limit that some kernel versions apply to io_uring's queues. The
+// broker itself locks no memory.
+func (h *host) checkLockedMemory() Check {
+	limit, known := h.limit("Max locked memory")
+	need := ringBytes * core.Size(h.config.Broker.Shards)
+	switch {
+	case h.config.Storage.Disk == core.DiskPosix:
+		return skipped("used only with io_uring")
+	case !known:
+		return skipped("unknown")
+	case limit == math.MaxInt64:
+		return ok("unlimited")
+	case core.Size(limit) < need:
+		return warning(fmt.Sprintf("%v, but some kernels need %v for io_uring", core.Size(limit), need),
+			"Raise the limit with ulimit -l, LimitMEMLOCK= or docker --ulimit memlock.")
+	}
+	return ok(core.Size(limit).String())
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

@@ -1,0 +1,169 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/pulsemq/pulsemq/core"
+)
+
+const (
+	// A local SSD is well within both limits.
+	fsyncSlowMillis   = 2
+	writeSlowMBPerSec = 200
+
+	// New journals shrink to a quarter of the free space.
+	journalShare = 4
+)
+
+func (h *host) checkUring() Check {
+	switch {
+	case h.config.Storage.Disk == core.DiskPosix:
+		return skipped("not used with storage.disk=posix")
+	case h.uring == nil:
+		return ok("available")
+	}
+	advice := "Use Linux 5.11 or later, with io_uring enabled"
+	if disabled := h.read("proc/sys/kernel/io_uring_disabled"); disabled != "" && disabled != "0" {
+		advice = "Run sysctl kernel.io_uring_disabled=0 on the host"
+	} else if errors.Is(h.uring, unix.ENOMEM) {
+		advice = "Raise the locked-memory limit"
+	} else if h.field("proc/self/status", "Seccomp:") == "2" {
+		advice = "Allow io_uring in the seccomp profile (see deploy/image/seccomp.json)"
+	}
+	advice += ", or set storage.disk=posix to accept slower I/O."
+	detail := strings.TrimPrefix(h.uring.Error(), "io_uring: ")
+	if h.config.Storage.Disk == core.DiskUring {
+		return failed(detail, advice)
+	}
+	return warning(detail, advice)
+}
+
+func (h *host) checkDataDir() Check {
+	d, storage := &h.disk, &h.config.Storage
+	detail := fmt.Sprintf("%q", storage.DataDir)
+	if err := d.err; err != nil {
+		if inPath := new(fs.PathError); errors.As(err, &inPath) {
+			err = inPath.Err // the path is already in the detail, where it is quoted
+		}
+		return failed(fmt.Sprintf("cannot write to %s: %v", detail, err),
+			"Set --data-dir to a directory on a healthy disk that the broker's user can write to.")
+	}
+	detail += ", " + size(d.free) + " free"
+	if !d.exists {
+		detail += ", not created yet"
+	}
+	journals := storage.JournalSize * core.Size(h.config.Broker.Shards)
+	switch {
+	case d.free <= storage.MinFree:
+		return failed(detail, fmt.Sprintf(
+			"Free up space. The broker rejects writes below storage.min-free (%v).", storage.MinFree))
+	case !d.exists && d.free/journalShare < journals:
+		return warning(detail, fmt.Sprintf(
+			"Provide %s, or the journals will be smaller than storage.journal-size.",
+			size(journalShare*journals)))
+	}
+	return ok(detail)
+}
+
+func (h *host) checkFileSystem() Check {
+	kind, options := h.mountOf(h.disk.dir)
+	const local = "Use a local ext4 or XFS file system."
+	switch {
+	case kind == "":
+		return skipped("unknown")
+	case kind == "tmpfs" || kind == "ramfs":
+		return failed(kind+" keeps data only in memory", local)
+	case slices.Contains(options, "nobarrier") || slices.Contains(options, "barrier=0"):
+		return failed(kind+" is mounted without write barriers, so fsync doesn't flush the drive's cache",
+			"Remove the mount option nobarrier or barrier=0.")
+	case kind == "overlay":
+		return warning("overlay, which is deleted with the container",
+			"Mount a volume at the data directory.")
+	case kind == "btrfs" || kind == "zfs" || kind == "bcachefs":
+		return warning(kind+" is copy-on-write, so the broker can stop when the disk is full", local)
+	case kind != "ext4" && kind != "xfs":
+		return warning(fmt.Sprintf("%q is untested, and may not honor fsync or file locks", kind), local)
+	case slices.Contains(options, "discard"):
+		return warning(kind+" is mounted with discard, which slows writes while files are deleted",
+			"Remove the mount option, and run fstrim at a quiet time.")
+	}
+	return ok(kind)
+}
+
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// mountOf returns the type and options of the file system that holds an absolute path.
+func (h *host) mountOf(path string) (kind string, options []string) {
+	longest := 0
+	for line := range strings.Lines(h.read("proc/self/mounts")) {
+		fields := strings.Fields(line) // device, mount point, type, options
+		if len(fields) < 4 || path == "" {
+			continue
+		}
+		// If two mounts have the same mount point, the later one hides the earlier one.
+		point := strings.TrimSuffix(mountEscapes.Replace(fields[1]), "/") + "/"
+		if strings.HasPrefix(path+"/", point) && len(point) >= longest {
+			longest, kind, options = len(point), fields[2], strings.Split(fields[3], ",")
+		}
+	}
+	return kind, options
+}
+
+func (h *host) checkDirectIO() Check {
+	switch {
+	case !h.usesUring():
+		return skipped("used only with io_uring")
+	case h.disk.speed == nil:
+		return h.notMeasured()
+	case h.disk.direct != nil:
+		return warning(fmt.Sprintf("O_DIRECT was refused (%v), so writes use the page cache",
+			h.disk.direct), "Use ext4 or XFS, on a disk with sectors of at most 4 KiB.")
+	}
+	return ok("supported")
+}
+
+func (h *host) checkFsync() Check {
+	speed := h.disk.speed
+	if speed == nil {
+		return h.notMeasured()
+	}
+	detail := fmt.Sprintf("p50 %.2f ms, max %.2f ms", speed.FsyncP50Millis, speed.FsyncMaxMillis)
+	if speed.FsyncP50Millis > fsyncSlowMillis {
+		return warning(detail,
+			"Every sync ack waits this long. Use a local NVMe drive with power-loss protection.")
+	}
+	return ok(detail)
+}
+
+func (h *host) checkBandwidth() Check {
+	speed := h.disk.speed
+	if speed == nil {
+		return h.notMeasured()
+	}
+	detail := fmt.Sprintf("%.0f MB/s in a short burst of writes", speed.WriteMegabytesPerSecond)
+	if speed.WriteMegabytesPerSecond < writeSlowMBPerSec {
+		return warning(detail, "Small batches get half of this. If you need more, use a faster disk.")
+	}
+	return ok(detail)
+}
+
+func (h *host) notMeasured() Check {
+	if h.disk.err != nil {
+		return skipped("the data directory is unusable")
+	}
+	return skipped("too little free space for a test file")
+}
+
+// size formats a measured size, which is rarely a whole number of any unit.
+func size(bytes core.Size) string {
+	if bytes < core.GiB {
+		return fmt.Sprintf("%d MiB", int64(bytes/core.MiB))
+	}
+	return fmt.Sprintf("%.1f GiB", float64(bytes)/float64(core.GiB))
+}
