@@ -16,15 +16,15 @@ const unpinnedThreads = 2
 //
 // They are also nil under a CPU quota. A quota does not reserve particular CPUs, so two containers
 // could pin themselves to the same ones.
-func processors(b *core.BrokerConfig, allowed []int, quota bool) (shards, reactors []int) {
-	if need := b.Shards + b.Reactors + unpinnedThreads; runtime.GOMAXPROCS(0) < need {
+func processors(broker *core.BrokerConfig, allowed []int, quota bool) (shards, reactors []int) {
+	if need := broker.Shards + broker.Reactors + unpinnedThreads; runtime.GOMAXPROCS(0) < need {
 		runtime.GOMAXPROCS(need)
 	}
-	if !b.PinThreads || quota || b.Shards+b.Reactors > len(allowed) {
+	if !broker.PinThreads || quota || broker.Shards+broker.Reactors > len(allowed) {
 		return nil, nil
 	}
-	for i := range b.Shards {
+	for i := range broker.Shards {
 		shards = append(shards, allowed[len(allowed)-1-i])
 	}
-	return shards, append(reactors, allowed[:b.Reactors]...)
+	return shards, append(reactors, allowed[:broker.Reactors]...)
 }
