@@ -152,7 +152,9 @@ func (r *Rebalance) join(ctx context.Context, b *Broker, to *readers, member int
 		pulsemq.GroupOnRevoked(func(partitions []pulsemq.GroupPartition) {
 			to.release(member, partitions)
 		}),
-		pulsemq.GroupOnLost(func(partitions []pulsemq.GroupPartition) { to.release(member, partitions) }))
+		pulsemq.GroupOnLost(func(partitions []pulsemq.GroupPartition) {
+			to.release(member, partitions)
+		}))
 	if err != nil {
 		client.Close()
 		return nil, err

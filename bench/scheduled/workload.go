@@ -17,7 +17,8 @@ const (
 	valueBytes = 100
 )
 
-// workload is a set of messages whose delivery times are spread evenly. Each has its number as its key.
+// workload is a set of messages whose delivery times are spread evenly. Each message has its
+// number as its key.
 type workload struct {
 	count int
 	from  time.Time

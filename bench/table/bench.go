@@ -1,12 +1,12 @@
 // Package table runs the standard benchmark workloads, each alongside a baseline such as the raw
 // disk or a no-op server.
 //
-//	rows.go      the workloads, one after the other; each row that is more than its arguments has a file
+//	rows.go        the workloads, in order; a row that needs code has its own file
 //	thresholds.go  their regression thresholds
-//	table.go     measures rows and writes the page
-//	bench.go     one run of one side; pair.go echo and broker in turns
-//	ceiling.go   what the machine does without a broker
-//	sweep.go     the highest rate that lasts
+//	table.go       measures rows and writes the page
+//	bench.go       a single run; pair.go alternates the no-op server and the broker
+//	ceiling.go     what the machine does without a broker
+//	sweep.go       the highest rate that lasts
 package table
 
 import (

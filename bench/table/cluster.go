@@ -115,7 +115,8 @@ func replicationFactors(args []string, partitions uint32) measureFunc {
 		}
 		defer single.Destroy()
 		if t.Warmup > 0 {
-			warm := runSpec{server: single, args: with(args, durationArgs(t.Warmup)...), allowEmpty: true}
+			warm := runSpec{server: single, args: with(args, durationArgs(t.Warmup)...),
+				allowEmpty: true}
 			if _, err = t.measure(ctx, warm); err == nil {
 				_, err = c.measure(ctx, t, warm, partitions, clusterNodes)
 			}

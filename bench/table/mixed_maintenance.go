@@ -42,7 +42,9 @@ func measureMixedCompaction(ctx context.Context, t *Table, row *report.Row) erro
 				return fmt.Errorf("fill the log: %w", err)
 			}
 			return m.run(ctx, t, row, runSpec{server: broker, args: smallArgs},
-				background{run: func(ctx context.Context) error { return compact(ctx, client.Admin()) }})
+				background{run: func(ctx context.Context) error {
+					return compact(ctx, client.Admin())
+				}})
 		})
 		if err != nil {
 			return err

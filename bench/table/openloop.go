@@ -27,8 +27,8 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	defer broker.Destroy()
 	if t.Warmup > 0 {
-		if _, err := t.measure(ctx, runSpec{server: broker, args: with(openArgs, durationArgs(t.Warmup)...),
-			allowEmpty: true}); err != nil {
+		if _, err := t.measure(ctx, runSpec{server: broker,
+			args: with(openArgs, durationArgs(t.Warmup)...), allowEmpty: true}); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
 	}

@@ -43,7 +43,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 	defer broker.Destroy()
 	ceiling := runSpec{server: echo, args: withoutTopic(args), noOp: true}
 	ours := runSpec{server: broker, args: args}
-	row.Commands = append(row.Commands, commandLine(append(slices.Clone(args), durationArgs(b.Duration)...)))
+	row.Commands = append(row.Commands, commandLine(with(args, durationArgs(b.Duration)...)))
 	if b.Warmup > 0 {
 		for _, s := range []runSpec{ceiling, ours} {
 			// it proves nothing
