@@ -34,6 +34,7 @@ type SendingSpec struct {
 	Duration    time.Duration // 0: until Records are stored
 	Records     int64         // rounded up to whole batches; 0: for Duration
 	Clock       Clock
+	Until       context.Context // ends the schedules early; may be nil
 }
 
 // Sending is a set of senders.
@@ -44,6 +45,8 @@ type Sending struct {
 	senders []*Sender
 	tallies []*Tally
 	start   int64
+
+	newTimer func() (timer, error)
 }
 
 // OpenSending connects and checks that the broker takes such batches.
@@ -61,7 +64,7 @@ func OpenSending(ctx context.Context, spec SendingSpec) (*Sending, error) {
 		return nil, fmt.Errorf("batches of %d records: the broker accepts at most %d; lower --batch-records",
 			n, limits.BatchRecordsMax)
 	}
-	s := &Sending{spec: spec, shares: shares}
+	s := &Sending{spec: spec, shares: shares, newTimer: newTimer}
 	for _, share := range shares {
 		l, err := dial(ctx, share.Leader, spec.Version)
 		if err != nil {
@@ -91,6 +94,7 @@ func (s *Sending) prepare() {
 			Acks:     s.spec.Acks,
 			InFlight: s.spec.InFlight,
 			Budget:   budget,
+			Until:    s.spec.Until,
 		})
 		s.senders = append(s.senders, sender)
 		s.tallies = append(s.tallies, sender.Tally())
@@ -118,6 +122,13 @@ func (s *Sending) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s.schedule()
+	if s.spec.Rate > 0 {
+		stop, err := s.startPacer(ctx, cancel)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	var running sync.WaitGroup
 	for _, sender := range s.senders {
 		running.Go(func() {
@@ -131,6 +142,30 @@ func (s *Sending) Run(ctx context.Context) error {
 		sender.finish()
 	}
 	return context.Cause(ctx)
+}
+
+// startPacer starts the pacer for the senders' schedules. It calls fail if the pacer fails.
+func (s *Sending) startPacer(ctx context.Context, fail func(error)) (stop func(), err error) {
+	p := &pacer{clock: s.spec.Clock}
+	if p.timer, err = s.newTimer(); err != nil {
+		return nil, err
+	}
+	for _, sender := range s.senders {
+		p.schedules = append(p.schedules, sender.spec.Schedule)
+		p.signals = append(p.signals, sender.due)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var pacing sync.WaitGroup
+	pacing.Go(func() {
+		defer p.timer.close()
+		if err := p.run(ctx); err != nil {
+			fail(err)
+		}
+	})
+	return func() {
+		cancel()
+		pacing.Wait()
+	}, nil
 }
 
 // Close closes the connections.

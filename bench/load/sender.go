@@ -52,7 +52,8 @@ type SenderSpec struct {
 	Acks     proto.Acks
 	InFlight int
 	Schedule Schedule
-	Budget   *Budget // nil: until the schedule ends
+	Budget   *Budget         // nil: until the schedule ends
+	Until    context.Context // ends the schedule early; may be nil
 }
 
 // slot waits for the answer to one request.
@@ -72,7 +73,8 @@ type Sender struct {
 	spec  SenderSpec
 	tally *Tally
 	// time.AfterFunc, but for tests whose clock stands still
-	later func(wait time.Duration, do func())
+	afterFunc func(wait time.Duration, do func())
+	due       chan struct{} // the pacer's signal
 
 	mu       sync.Mutex // around everything below, and the link but for Fill
 	slots    []slot
@@ -98,8 +100,8 @@ type Sender struct {
 // NewSender makes a sender; Run runs it.
 func NewSender(spec SenderSpec) *Sender {
 	s := &Sender{spec: spec, tally: NewTally(), slots: make([]slot, spec.InFlight),
-		turn: spec.Producer}
-	s.later = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
+		turn: spec.Producer, due: make(chan struct{}, 1)}
+	s.afterFunc = func(wait time.Duration, do func()) { time.AfterFunc(wait, do) }
 	for i := spec.InFlight - 1; i >= 0; i-- {
 		s.free = append(s.free, uint16(i))
 	}
@@ -111,23 +113,26 @@ func NewSender(spec SenderSpec) *Sender {
 // Tally is what the sender has done.
 func (s *Sender) Tally() *Tally { return s.tally }
 
-// Run sends until the schedule or the budget ends and everything is answered.
+// Run sends until the schedule or the budget ends and everything is answered. At a fixed rate, it
+// needs a pacer.
 func (s *Sender) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.fail(context.Cause(ctx)) })()
-	end := time.AfterFunc(time.Duration(s.spec.Schedule.end-s.spec.Clock()), s.tend)
+	end := time.AfterFunc(time.Duration(s.spec.Schedule.end-s.spec.Clock()), s.trySend)
 	defer end.Stop()
 
-	var pacing sync.WaitGroup
-	defer pacing.Wait()
-	switch {
-	case s.spec.Schedule.interval > 0:
-		pacing.Go(func() { pace(s) })
-	case s.spec.Acks == proto.AcksNone:
-		pacing.Go(func() { pump(s) })
+	if s.spec.Schedule.interval > 0 || s.spec.Acks == proto.AcksNone {
+		var pumping sync.WaitGroup
+		defer pumping.Wait()
+		stop := make(chan struct{})
+		defer close(stop)
+		pumping.Go(func() { pump(s, stop) })
 	}
-	s.tend()
+	s.trySend()
+	if s.spec.Until != nil {
+		defer context.AfterFunc(s.spec.Until, s.endSchedule)()
+	}
 	for {
-		if done, err := s.settle(); done || err != nil {
+		if done, err := s.checkDone(); done || err != nil {
 			return err
 		}
 		err := s.spec.Link.Fill()
@@ -135,6 +140,14 @@ func (s *Sender) Run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// endSchedule ends the schedule now. Run still waits for the requests in flight.
+func (s *Sender) endSchedule() {
+	s.mu.Lock()
+	s.spec.Schedule.end = min(s.spec.Schedule.end, s.spec.Clock())
+	s.mu.Unlock()
+	s.trySend()
 }
 
 // fail ends the run with an error.
@@ -147,16 +160,15 @@ func (s *Sender) fail(err error) {
 	s.wake()
 }
 
-// wake makes a Fill that waits return. When it turns out that there is more to wait for, settle
-// sets the deadline anew.
+// wake interrupts a blocked Fill. If the run is not over, checkDone sets a new deadline.
 func (s *Sender) wake() {
 	s.deadlineAt = 0
 	_ = s.spec.Link.SetReadDeadline(time.Unix(1, 0))
 }
 
-// settle reports whether the sender is done. When it is not it moves the deadline for the next
+// checkDone reports whether the sender is done. When it is not it moves the deadline for the next
 // answer.
-func (s *Sender) settle() (done bool, err error) {
+func (s *Sender) checkDone() (done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.spec.Clock()
@@ -183,9 +195,9 @@ func (s *Sender) finished(now int64) bool {
 	return s.spec.Acks != proto.AcksNone || s.passed
 }
 
-// tend sends what is due. It is for whoever is not in Run's loop, which therefore may have to be
-// woken.
-func (s *Sender) tend() {
+// trySend sends the requests that are due, from outside Run's loop. It wakes that loop if the run is
+// over.
+func (s *Sender) trySend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.spec.Clock()
@@ -336,7 +348,7 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	waiting.used = false
 	s.free = append(s.free, uint16(index))
 	s.inFlight--
-	s.spec.Link.GiveBack(s.payload)
+	s.spec.Link.Release(s.payload)
 	if f.Command == proto.CommandError {
 		return s.refused(f, waiting.due, now)
 	}
@@ -379,7 +391,7 @@ func (s *Sender) refused(f *link.Frame, due, now int64) error {
 	}
 	wait := max(time.Duration(refusal.WaitMs)*time.Millisecond, overloadedWaitMin)
 	s.paused = now + int64(wait)
-	s.later(wait, s.tend)
+	s.afterFunc(wait, s.trySend)
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/pulsemq/pulsemq/bench/ceiling"
-	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
@@ -34,10 +33,10 @@ func batched(durability string) func(context.Context, *Table, *report.Row) error
 		}
 		var raw []float64
 		for i := range t.Runs {
-			if err := host.Quiet(ctx, t.Folder); err != nil {
+			if err := t.awaitQuietDisk(ctx, t.Dir); err != nil {
 				return err
 			}
-			m, err := (ceiling.NewFiles{Folder: t.Folder, Files: newFiles,
+			m, err := (ceiling.NewFiles{Dir: t.Dir, Files: newFiles,
 				FileBytes: newFileBytes}).Measure(ctx, access, t.Duration)
 			if err != nil {
 				if ctx.Err() == nil {

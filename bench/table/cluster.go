@@ -26,11 +26,11 @@ func clusterRows() []Row {
 	rows := []Row{
 		{Name: "cluster-batch",
 			workload: "256 B x 1000 per batch, 128 partitions, `sync`, factor 3",
-			measure:  factors(batchArgs, 128)},
+			measure:  replicationFactors(batchArgs, 128)},
 		{Name: "cluster-single", workload: singles + ", 128 partitions, `sync`, factor 3",
-			measure: factors(singleArgs, 128)},
+			measure: replicationFactors(singleArgs, 128)},
 		{Name: "cluster-wide", workload: singles + ", 1,000 partitions, `sync`, factor 3",
-			measure: factors(singleArgs, 1000)},
+			measure: replicationFactors(singleArgs, 1000)},
 		{Name: "cluster-one",
 			workload: "1 in flight, 256 B, `sync`, factor 3, compared with a raw write+fdatasync",
 			measure:  onCluster(measureClusterOne)},
@@ -39,9 +39,15 @@ func clusterRows() []Row {
 			measure:  onCluster(measureFailover)},
 		{Name: "cluster-idle", workload: "10,000 idle partitions, factor 3",
 			measure: onCluster(measureClusterIdle)},
+		{Name: "cluster-rebuild", workload: smallProducer + "a replica rebuild, factor 3",
+			measure: onCluster(measureMixedRebuild)},
+		{Name: "cluster-threads", workload: singles + ", 4 shards and 4 reactors, factor 3",
+			measure: withThreads(4, 4, onCluster(measureClusterThreads))},
+		{Name: "cluster-replication", workload: "256 B x 100 per batch, 16 shards, factor 3",
+			measure: withThreads(16, 1, onCluster(measureReplicationThreads))},
 	}
 	for i := range rows {
-		rows[i].alone = true
+		rows[i].ownBroker = true
 	}
 	return rows
 }
@@ -58,13 +64,13 @@ type measureFunc = func(context.Context, *Table, *report.Row) error
 // processors.
 func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) error) measureFunc {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
-		folder, err := os.MkdirTemp(t.Folder, "pulsebench-cluster-")
+		dir, err := os.MkdirTemp(t.Dir, "pulsebench-cluster-")
 		if err != nil {
 			return err
 		}
-		defer os.RemoveAll(folder)
+		defer os.RemoveAll(dir)
 		c := &cluster{}
-		c.Cluster, err = process.NewCluster(t.Program, folder, clusterNodes,
+		c.Cluster, err = process.NewCluster(t.Program, dir, clusterNodes,
 			slices.Concat([]string{"--set", "broker.pin-threads=false"}, t.BrokerArguments())...)
 		if err != nil {
 			return err
@@ -80,7 +86,7 @@ func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) erro
 		if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
 			return err
 		}
-		row.Commands = append(row.Commands, again([]string{"table", "--rows=" + row.Name}))
+		row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name}))
 		return measure(ctx, t, c, row)
 	}
 }
@@ -90,8 +96,17 @@ func (c *cluster) server(node int) *host.Server {
 	return host.NodeServer(c.Nodes[node])
 }
 
-// factors is a row of factor 1 and factor 3 in turns, on the same nodes, and of a broker alone.
-func factors(args []string, partitions uint32) measureFunc {
+// servers returns all nodes.
+func (c *cluster) servers() (all host.Nodes) {
+	for i := range c.Nodes {
+		all = append(all, c.server(i))
+	}
+	return all
+}
+
+// replicationFactors returns a row that alternates between a standalone broker, and one and three
+// replicas on the same cluster.
+func replicationFactors(args []string, partitions uint32) measureFunc {
 	args = with(args, "--durability=sync", "--partitions="+number(int64(partitions)))
 	return onCluster(func(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 		single, err := t.broker()
@@ -100,7 +115,8 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		defer single.Destroy()
 		if t.Warmup > 0 {
-			warm := side{server: single, args: with(args, lasting(t.Warmup)...), stall: true}
+			warm := runSpec{server: single, args: with(args, durationArgs(t.Warmup)...),
+				allowEmpty: true}
 			if _, err = t.measure(ctx, warm); err == nil {
 				_, err = c.measure(ctx, t, warm, partitions, clusterNodes)
 			}
@@ -110,7 +126,7 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		var alone, one, three []*report.Result
 		var shares []float64
-		run := side{server: single, args: with(args, lasting(t.Duration)...)}
+		run := runSpec{server: single, args: with(args, durationArgs(t.Duration)...)}
 		for i := range t.Runs {
 			alone, one, three = append(alone, nil), append(one, nil), append(three, nil)
 			if alone[i], err = t.measure(ctx, run); err != nil {
@@ -128,16 +144,17 @@ func factors(args []string, partitions uint32) measureFunc {
 		}
 		rate := func(r *report.Result) float64 { return r.RecordsPerSecond }
 		row.Add("factor 3", report.UnitRecords, each(three, rate), nil)
-		row.Add(figureFactor, report.UnitShare, shares, floorOf(row.Name, figureFactor))
+		row.Add(figureFactor, report.UnitShare, shares, thresholdOf(row.Name, figureFactor))
 		row.Add("factor 1 on the same nodes", report.UnitRecords, each(one, rate), nil)
 		row.Add("one broker without a cluster", report.UnitRecords, each(alone, rate), nil)
 		latencies(row, three)
+		brokerCPU(row, three)
 		return nil
 	})
 }
 
 // measure does a run on a new topic whose leaders have all opened their epochs.
-func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint32,
+func (c *cluster) measure(ctx context.Context, t *Table, s runSpec, partitions uint32,
 	replicas uint16) (*report.Result, error) {
 	topic := pulsemq.TopicSpec{Name: t.newTopic(), Partitions: partitions, Replicas: replicas}
 	if _, err := c.client.Admin().CreateTopic(ctx, topic); err != nil {
@@ -146,7 +163,7 @@ func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint
 	if _, err := sdk.Settled(ctx, c.client.Admin()); err != nil {
 		return nil, err
 	}
-	s.server, s.args = c.server(0), with(s.args, "--topic="+topic.Name)
+	s.server, s.nodes, s.args = c.server(0), c.servers(), with(s.args, "--topic="+topic.Name)
 	result, err := t.measure(ctx, s)
 	if err == nil {
 		_, err = c.client.Admin().DeleteTopic(ctx, topic.Name)
@@ -155,7 +172,7 @@ func (c *cluster) measure(ctx context.Context, t *Table, s side, partitions uint
 }
 
 func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
-	return t.againstRaw(ctx, row, c.server(0), with(oneArgs, "--replicas=3"))
+	return t.againstRaw(ctx, row, c.servers(), with(oneArgs, "--replicas=3"))
 }
 
 // measureClusterIdle looks at one node in each run, at each in its turn.
@@ -178,7 +195,7 @@ func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.R
 		busy, resident = append(busy, cores), append(resident, megabytes)
 		t.progress(row, i, "%.3f cores, %.1f MB", cores, megabytes)
 	}
-	row.Add(figureProcessor, report.UnitCores, busy, floorOf(row.Name, figureProcessor))
-	row.Add(figureResident, report.UnitMemory, resident, floorOf(row.Name, figureResident))
+	row.Add(figureCPU, report.UnitCores, busy, thresholdOf(row.Name, figureCPU))
+	row.Add(figureResident, report.UnitMemory, resident, thresholdOf(row.Name, figureResident))
 	return nil
 }

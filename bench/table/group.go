@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pulsemq/pulsemq/bench/groups/measure"
+	"github.com/pulsemq/pulsemq/bench/groups"
 	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/report"
 )
@@ -17,15 +17,16 @@ const (
 	groupMembers    = 16
 
 	// The change of a large group: how often one joins and one leaves, how often each partition
-	// gets a record, and how long the group is watched at rest first.
+	// gets a record, and how long the group is watched at rest first. A short --duration shortens
+	// both times.
 	rebalanceRounds = 5
 	rebalanceEvery  = 200 * time.Millisecond
 	rebalanceQuiet  = 2 * time.Second
 
 	// Groups that live side by side, and as a share of all those that do so before the first look
 	// at memory.
-	livesSide      = 64
-	livesWarmShare = 50
+	livesConcurrent = 64
+	livesWarmShare  = 50
 )
 
 // groupArgs are consumers of the Go client that share the partitions. They keep no record beyond
@@ -41,7 +42,7 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	defer broker.Destroy()
-	_, err = t.measure(ctx, side{server: broker, keep: true,
+	_, err = t.measure(ctx, runSpec{server: broker, keep: true,
 		args: []string{"produce", "--topic=" + groupTopic,
 			fmt.Sprintf("--partitions=%d", groupPartitions), "--durability=batch",
 			fmt.Sprintf("--record-size=%d", fetchRecordBytes),
@@ -50,14 +51,14 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 		return fmt.Errorf("fill the log: %w", err)
 	}
 	args := with(groupArgs, "--group=pulsebench")
-	row.Commands = append(row.Commands, again(args))
+	row.Commands = append(row.Commands, commandLine(args))
 	var alone, members []*report.Result
 	for i := range t.Runs {
 		for _, s := range []struct {
 			args []string
 			to   *[]*report.Result
 		}{{groupArgs, &alone}, {args, &members}} {
-			result, err := t.measure(ctx, side{server: broker, args: s.args, keep: true})
+			result, err := t.measure(ctx, runSpec{server: broker, args: s.args, keep: true})
 			if err != nil {
 				return err
 			}
@@ -68,15 +69,16 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 	}
 	row.Add(figureMembers, report.UnitRecords,
 		each(members, func(r *report.Result) float64 { return r.RecordsPerSecond }),
-		floorOf(row.Name, figureMembers))
+		thresholdOf(row.Name, figureMembers))
 	row.Add("the same consumers without a group", report.UnitRecords,
 		each(alone, func(r *report.Result) float64 { return r.RecordsPerSecond }), nil)
 	row.Add("bytes", report.UnitBytes,
 		each(members, func(r *report.Result) float64 { return r.MegabytesPerSecond }), nil)
-	readers(row, members)
+	cpuUse(row, members)
+	brokerCPU(row, members)
 	row.Notes = append(row.Notes,
 		"timed from the first JOIN_GROUP to the last record, including rebalances; members commit every second")
-	return errors.Join(t.forget(ctx, broker, groupTopic), broker.Stop())
+	return errors.Join(t.deleteTopic(ctx, broker, groupTopic), broker.Stop())
 }
 
 // measureRebalance has one member join and leave a large group again and again.
@@ -85,11 +87,12 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 		t.GroupMembers, number(int64(t.GroupPartitions)), rebalanceRounds)
 	var settled, stayed, moved []float64
 	for i := range t.Runs {
-		load := measure.Rebalance{Members: t.GroupMembers, Partitions: t.GroupPartitions,
-			Rounds: rebalanceRounds, Every: rebalanceEvery, Quiet: rebalanceQuiet}
-		var worst measure.Change
-		err := t.onOwnBroker(nil, func(b *measure.Broker) error {
-			changes, err := load.Run(ctx, b, t.say)
+		load := groups.Rebalance{Members: t.GroupMembers, Partitions: t.GroupPartitions,
+			Rounds: rebalanceRounds, Every: min(rebalanceEvery, t.Duration/5),
+			Quiet: min(rebalanceQuiet, t.Duration)}
+		var worst groups.Change
+		err := t.onOwnBroker(nil, func(broker *host.Server) error {
+			changes, err := load.Run(ctx, groupsBroker(broker), t.logf)
 			for _, c := range changes {
 				worst.Settled, worst.Stayed, worst.Moved = max(worst.Settled, c.Settled),
 					max(worst.Stayed, c.Stayed), max(worst.Moved, c.Moved)
@@ -105,31 +108,38 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 			worst.Settled, worst.Stayed)
 	}
 	row.Commands = append(row.Commands,
-		again([]string{"table", "--rows=" + row.Name,
+		commandLine([]string{"table", "--rows=" + row.Name,
 			fmt.Sprintf("--group-members=%d", t.GroupMembers),
 			fmt.Sprintf("--group-partitions=%d", t.GroupPartitions)}))
-	row.Add(figureSettled, report.UnitSeconds, settled, floorOf(row.Name, figureSettled))
-	row.Add(figurePause, report.UnitMillis, stayed, floorOf(row.Name, figurePause))
+	row.Add(figureSettled, report.UnitSeconds, settled, thresholdOf(row.Name, figureSettled))
+	row.Add(figurePause, report.UnitMillis, stayed, thresholdOf(row.Name, figurePause))
 	row.Add("latest record of a partition that moves", report.UnitMillis, moved, nil)
 	row.Notes = append(row.Notes, "each figure is the worst of a run")
 	return nil
 }
 
-// measureLives has many groups live and be deleted, and looks at what is left of them.
+// measureLives measures the memory that many deleted groups leave behind.
 func measureLives(ctx context.Context, t *Table, row *report.Row) error {
-	row.Workload = fmt.Sprintf("%s consumer groups that join, read, commit, leave and are deleted",
-		number(int64(t.GroupLives)))
+	return t.lives(ctx, row, "are deleted", 0)
+}
+
+// measureExpiry measures the memory that many expired groups leave behind.
+func measureExpiry(ctx context.Context, t *Table, row *report.Row) error {
+	return t.lives(ctx, row, "expire", time.Second)
+}
+
+func (t *Table) lives(ctx context.Context, row *report.Row, end string, expire time.Duration) error {
+	row.Workload = fmt.Sprintf("%d consumer groups that join, read, commit, leave and %s",
+		t.GroupLives, end)
 	var left, living, base, resident []float64
 	for i := range t.Runs {
-		load := measure.Lives{Groups: t.GroupLives, Warm: max(t.GroupLives/livesWarmShare, 1),
-			Side: livesSide}
-		var m *measure.Memories
-		// Profiles are what has the broker collect its garbage before it is looked at.
-		err := t.onOwnBroker([]string{"--set", "admin.pprof=true"},
-			func(b *measure.Broker) (err error) {
-				m, err = load.Run(ctx, b, t.say)
-				return err
-			})
+		load := groups.Lives{Groups: t.GroupLives, Warm: max(t.GroupLives/livesWarmShare, 1),
+			Concurrent: livesConcurrent, Expire: expire}
+		var m *groups.Memories
+		err := t.onOwnBroker(load.BrokerArguments(), func(broker *host.Server) (err error) {
+			m, err = load.Run(ctx, groupsBroker(broker), t.logf)
+			return err
+		})
 		if err != nil {
 			return err
 		}
@@ -140,24 +150,45 @@ func measureLives(ctx context.Context, t *Table, row *report.Row) error {
 		t.progress(row, i, "the heap grew by %.1f MB from %.1f MB", left[i], base[i])
 	}
 	row.Commands = append(row.Commands,
-		again([]string{"table", "--rows=" + row.Name,
+		commandLine([]string{"table", "--rows=" + row.Name,
 			fmt.Sprintf("--group-lives=%d", t.GroupLives)}))
-	row.Add(figureLeft, report.UnitMemory, left, floorOf(row.Name, figureLeft))
+	row.Add(figureLeft, report.UnitMemory, left, thresholdOf(row.Name, figureLeft))
 	row.Add("heap before", report.UnitMemory, base, nil)
 	row.Add("heap with all of them", report.UnitMemory, living, nil)
 	row.Add("resident memory at the end", report.UnitMemory, resident, nil)
 	return nil
 }
 
-// onOwnBroker measures on a broker that is started with more settings and ends with it.
-func (t *Table) onOwnBroker(more []string, do func(*measure.Broker) error) error {
-	broker, err := host.StartBroker(t.Program, t.Folder, append(t.BrokerArguments(), more...)...)
+// measureScrape measures /metrics with many partitions and groups. Each run is one scrape.
+func measureScrape(ctx context.Context, t *Table, row *report.Row) error {
+	load := groups.Scrape{Partitions: t.IdlePartitions, Groups: max(t.IdlePartitions/10, 1),
+		Each: min(t.IdlePartitions, 100), Pages: t.Runs}
+	row.Workload = fmt.Sprintf("/metrics with %d partitions, and %d groups with offsets in %d each",
+		load.Partitions, load.Groups, load.Each)
+	row.Commands = append(row.Commands, commandLine([]string{"table", "--rows=" + row.Name,
+		fmt.Sprintf("--idle-partitions=%d", t.IdlePartitions)}))
+	return t.onOwnBroker(nil, func(broker *host.Server) error {
+		slowest, err := load.Run(ctx, groupsBroker(broker), t.logf)
+		if err == nil {
+			row.Add(figureScrape, report.UnitMillis, []float64{millis(slowest)},
+				thresholdOf(row.Name, figureScrape))
+		}
+		return err
+	})
+}
+
+func groupsBroker(s *host.Server) *groups.Broker {
+	return &groups.Broker{Address: s.Address, Admin: s.Admin}
+}
+
+// onOwnBroker calls do with a new broker that has additional arguments, and then stops the broker.
+func (t *Table) onOwnBroker(more []string, do func(*host.Server) error) error {
+	broker, err := host.StartBroker(t.Program, t.Dir, append(t.BrokerArguments(), more...)...)
 	if err != nil {
 		return err
 	}
 	defer broker.Destroy()
-	return errors.Join(do(&measure.Broker{Address: broker.Address, Admin: broker.Admin}),
-		broker.Stop())
+	return errors.Join(do(broker), broker.Stop())
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

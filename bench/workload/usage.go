@@ -22,7 +22,8 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	}
 	defer report.StartProgress(report.Terminal(r.progress), what, count).Stop()
 	metricsBefore := r.metrics(ctx)
-	before, serverBefore := report.ProcessorTime(), r.serverNow()
+	threadsBefore := r.threadsNow()
+	before, serverBefore := report.CPUTime(), r.serverCPUTime()
 	seconds := time.NewTicker(time.Second)
 	defer seconds.Stop()
 	timeline := report.RecordTimeline(seconds.C, r.Clock, func() int64 {
@@ -32,8 +33,12 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	r.began = r.Clock()
 	err := do()
 	r.usage = report.Usage{Timeline: timeline(), ResidentPeak: report.ResidentPeak(),
-		CPUSeconds:       (report.ProcessorTime() - before).Seconds(),
-		BrokerCPUSeconds: (r.serverNow() - serverBefore).Seconds()}
+		CPUSeconds:          (report.CPUTime() - before).Seconds(),
+		BrokerCPUSeconds:    (r.serverCPUTime() - serverBefore).Seconds(),
+		BrokerThreadSeconds: make(map[string]float64)}
+	for name, used := range r.threadsNow() {
+		r.usage.BrokerThreadSeconds[name] = max(used-threadsBefore[name], 0).Seconds()
+	}
 	if after := r.metrics(ctx); metricsBefore != nil && after != nil {
 		r.usage.BrokerResources = report.ResourcesBetween(metricsBefore, after)
 	}
@@ -52,10 +57,18 @@ func (r *Run) metrics(ctx context.Context) host.Page {
 	return page
 }
 
-// serverNow is the processor time of the other side so far; 0 when it is not known.
-func (r *Run) serverNow() time.Duration {
-	if r.ServerTime == nil {
+// threadsNow returns the CPU time of the server's threads so far, or nil if it is unknown.
+func (r *Run) threadsNow() host.ThreadTimes {
+	if r.ServerThreads == nil {
+		return nil
+	}
+	return r.ServerThreads()
+}
+
+// serverCPUTime is the processor time of the other side so far; 0 when it is not known.
+func (r *Run) serverCPUTime() time.Duration {
+	if r.ServerCPUTime == nil {
 		return 0
 	}
-	return r.ServerTime()
+	return r.ServerCPUTime()
 }

@@ -10,10 +10,12 @@
 package workload
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"time"
 
+	"github.com/pulsemq/pulsemq/bench/host"
 	"github.com/pulsemq/pulsemq/bench/load"
 	"github.com/pulsemq/pulsemq/bench/payload"
 	"github.com/pulsemq/pulsemq/bench/report"
@@ -43,7 +45,8 @@ type Workload struct {
 	Rate         float64       // records a second; 0 is flat out
 	Duration     time.Duration // 0: Records end the run
 	Records      int64
-	ReadDuration time.Duration // bounds reading a topic; 0: its end does
+	Until        context.Context // ends raw sending early, without an error; may be nil
+	ReadDuration time.Duration   // bounds reading a topic; 0: its end does
 
 	Connections int // raw load
 	InFlight    int
@@ -61,21 +64,23 @@ type Workload struct {
 	Clock       load.Clock
 	Environment report.Environment
 
-	CountOnly bool // what was produced is counted by the offsets instead of being read back
-	Blind     bool // nothing is kept that could be read back
+	CountOnly  bool // what was produced is counted by the offsets instead of being read back
+	NoReadBack bool // nothing is kept that could be read back
 	// processor time of the other side, asked for right before and after what is measured; nil when
 	// nobody can say
-	ServerTime func() time.Duration
+	ServerCPUTime func() time.Duration
+	// the same by thread
+	ServerThreads func() host.ThreadTimes
 }
 
 // Begin gives the workload an identity that no other run has, and a clock. The report names the
 // file system of dataFolder.
-func (w *Workload) Begin(dataFolder string) {
+func (w *Workload) Begin(dataDir string) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // it never fails
 	w.ID = payload.Run(binary.BigEndian.Uint64(id[:]))
 	w.Clock = load.NewClock()
-	w.Environment = report.NewEnvironment(core.Version, dataFolder)
+	w.Environment = report.NewEnvironment(core.Version, dataDir)
 }
 
 // topicSpec is the topic that is asked for.

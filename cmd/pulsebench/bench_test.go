@@ -37,9 +37,9 @@ func comparisonOf(t *testing.T, text string) (c report.Comparison) {
 }
 
 // empty fails when a command has left something in the folder.
-func empty(t *testing.T, folder string) {
+func empty(t *testing.T, dir string) {
 	t.Helper()
-	if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
@@ -172,13 +172,14 @@ func TestEveryRowMeasures(t *testing.T) {
 	dir, out := t.TempDir(), t.TempDir()
 	rows := slices.DeleteFunc(table.RowNames(), func(name string) bool {
 		return slices.Contains([]string{"batch-none", "batch-batch", "single-sync",
-			"cluster-batch", "cluster-wide"}, name)
+			"cluster-batch", "cluster-wide", "cluster-replication", "group-expiry"}, name)
 	})
 	code, stdout, stderr := call(t, "table", "--program", program, "--dir", dir, "--out", out,
 		"--runs", "1", "--duration", "200ms", "--warmup", "50ms",
 		"--rows", strings.Join(rows, ","), "--fetch-size", "2MiB", "--tail-size", "2MiB",
 		"--restart-size", "1MiB", "--restart-partitions", "5", "--restart-journal", "500",
-		"--idle-partitions", "10",
+		"--idle-partitions", "10", "--scheduled-messages", "1000",
+		"--set", "storage.journal-size=16MiB", "--set", "storage.journal-file-size=4MiB",
 		"--group-members", "4", "--group-partitions", "10", "--group-lives", "100",
 		"--file-size", "16MiB", "--step-duration", "200ms", "--settle", "10ms", "--from", "100",
 		"--p99-max", "1h", "--achieved", "0.001", "--steps", "2", "--scout-duration", "0s")
@@ -203,17 +204,24 @@ func TestEveryRowMeasures(t *testing.T) {
 		}
 		row := &c.Rows[i]
 		t.Logf("%s took %.1f s", name, row.Seconds)
-		floors := 0
+		thresholds := 0
 		for _, f := range row.Figures {
 			if len(f.Values) == 0 {
 				t.Errorf("%s: nothing measured for %q", name, f.What)
 			}
 			if f.Floor != nil {
-				floors++
+				thresholds++
 			}
 		}
-		if row.Skipped != "" || floors == 0 || len(row.Commands) == 0 {
+		if row.Skipped != "" || thresholds == 0 || len(row.Commands) == 0 {
 			t.Errorf("%+v", row)
+		}
+	}
+	threeNodes := c.Rows[slices.Index(rows, "cluster-single")]
+	for _, what := range []string{"broker CPU per message", "shard threads", "reactor threads",
+		"replication threads"} {
+		if threeNodes.Figure(what) == nil {
+			t.Errorf("cluster-single has no figure %q", what)
 		}
 	}
 	host, _ := os.Hostname()
@@ -246,6 +254,7 @@ func TestBenchRefusesWhatCannotBe(t *testing.T) {
 		{[]string{"compare"}, "--program"},
 		{[]string{"table", "--rows", "none", "--brokers", b.address()}, "batch-sync"},
 		{[]string{"table", "--fetch-size", "x", "--brokers", b.address()}, "--fetch-size"},
+		{[]string{"table", "--scheduled-messages", "0"}, "--scheduled-messages"},
 		{[]string{"ceiling", "--file-size", "1KiB"}, "--file-size"},
 		{[]string{"sweep", "--from", "0"}, "--from"},
 		{[]string{"sweep", "--p99-max", "0s"}, "--p99-max"},

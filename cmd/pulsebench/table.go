@@ -26,6 +26,8 @@ const (
 	groupMembersDefault   = 200
 	groupPartsDefault     = 1_000
 	groupLivesDefault     = 100_000
+	scheduledDefault      = 10_000_000
+	scheduledMax          = 100_000_000 // the load generator needs 8 bytes for each
 	stepDurationDefault   = 60 * time.Second
 	settleDefault         = 5 * time.Second
 
@@ -74,7 +76,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 			if err != nil {
 				return err
 			}
-			t.Again = t.command(cmd)
+			t.Command = t.command(cmd)
 			page, err := t.Run(cmd.Context(), rows)
 			if page == nil {
 				return err
@@ -89,7 +91,7 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.StringVar(&t.Out, "out", "",
 		"`directory` for the report files; created if missing")
 	flags.StringVar(&t.fetchSize, "fetch-size", fetchSizeDefault,
-		"log `size` for the fetch-cold, fetch-sdk, group and objects rows; the queue row uses 1/16 of this size")
+		"log `size` for the fetch-cold, fetch-sdk, mixed-cold, group and objects rows; mixed-compaction and cluster-rebuild use 1/4 of it, and queue 1/16")
 	flags.StringVar(&t.tailSize, "tail-size", tailSizeDefault,
 		"`size` that the fetch-tail row rereads; must fit in the broker's tail cache")
 	flags.StringVar(&t.restartSize, "restart-size", restartSizeDefault,
@@ -99,12 +101,15 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 	flags.Int64Var(&t.RestartJournal, "restart-journal", restartJournal,
 		"number of unbatched records that the restart row sends to fill the journal just before it kills the broker")
 	flags.IntVar(&t.IdlePartitions, "idle-partitions", idlePartitionsDefault,
-		"partitions for the idle-partitions row")
+		"partitions for the idle-partitions, cluster-idle and group-scrape rows")
 	flags.IntVar(&t.GroupMembers, "group-members", groupMembersDefault,
 		"members for the group-change row")
 	flags.IntVar(&t.GroupPartitions, "group-partitions", groupPartsDefault,
 		"partitions for the group-change row")
-	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault, "groups for the group-lives row")
+	flags.IntVar(&t.GroupLives, "group-lives", groupLivesDefault,
+		"groups for the group-lives and group-expiry rows")
+	flags.IntVar(&t.ScheduledMessages, "scheduled-messages", scheduledDefault,
+		"messages for the scheduled-backlog row")
 	flags.StringVar(&t.fileSize, "file-size", fileSizeDefault,
 		"`size` of the test file for disk baselines")
 	addSweeper(cmd, &t.Sweeper)
@@ -118,10 +123,10 @@ Rows: ` + strings.Join(table.RowNames(), ", ") + `.`,
 }
 
 func (t *tableFlags) validate() ([]table.Row, error) {
-	var faults []error
+	var errs []error
 	fault := func(err error) {
 		if err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
 	fault(validateBench(&t.Bench))
@@ -152,12 +157,15 @@ func (t *tableFlags) validate() ([]table.Row, error) {
 		fault(usagef("--group-members %d and --group-partitions %d must be at least 2, and --group-lives %d at least 1",
 			t.GroupMembers, t.GroupPartitions, t.GroupLives))
 	}
+	if t.ScheduledMessages < 1 || t.ScheduledMessages > scheduledMax {
+		fault(usagef("--scheduled-messages %d: must be 1 to %d", t.ScheduledMessages, scheduledMax))
+	}
 	fault(validateSweeper(&t.Sweeper))
 	if t.Settle <= 0 {
 		fault(usagef("--settle %v: must be positive", t.Settle))
 	}
-	if len(faults) > 0 {
-		return nil, usageError{errors.Join(faults...)}
+	if len(errs) > 0 {
+		return nil, usageError{errors.Join(errs...)}
 	}
 	if err := findProgram(&t.Bench); err != nil {
 		return nil, err

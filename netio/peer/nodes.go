@@ -2,6 +2,7 @@ package peer
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/secure"
@@ -38,6 +39,9 @@ func ConnectNodes(o NodesOptions) (*Nodes, error) {
 	o.Mail.Kicker = loop
 	return &Nodes{loop}, nil
 }
+
+// Busy returns the time that the replication thread has spent working.
+func (n *Nodes) Busy() time.Duration { return n.loop.Busy() }
 
 // Stop sends the shards' staged messages and closes every connection.
 func (n *Nodes) Stop() error { return n.loop.Stop() }

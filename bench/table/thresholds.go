@@ -6,17 +6,17 @@ import (
 
 // Figure names. They appear in the JSON output and must not change.
 const (
-	figureBroker    = "broker"
-	figureShare     = "of the echo ceiling"
-	figureAbove     = "broker's p50 above the raw p50"
-	figureClient    = "broker and client"
-	figureP99       = "p99"
-	figureP999      = "p99.9"
-	figureSingles   = "produce, single messages"
-	figureBatches   = "produce, batches of 1000"
-	figureFetch     = "fetch"
-	figureResident  = "resident memory"
-	figureProcessor = "broker's processors"
+	figureBroker   = "broker"
+	figureShare    = "of the echo ceiling"
+	figureAbove    = "broker's p50 above the raw p50"
+	figureClient   = "broker and client"
+	figureP99      = "p99"
+	figureP999     = "p99.9"
+	figureSingles  = "produce, single messages"
+	figureBatches  = "produce, batches of 1000"
+	figureFetch    = "fetch"
+	figureResident = "resident memory"
+	figureCPU      = "broker's processors"
 	// over the whole row, not a figure of the broker
 	figureStolen  = "processors that the host took away"
 	figureMembers = "broker and members"
@@ -26,6 +26,14 @@ const (
 	figureLeft    = "heap above what it was before"
 	figureAnswers = "until every partition answers"
 
+	figureScrape        = "slowest scrape"
+	figureResumed       = "time until delivery resumes"
+	figureSlowdown      = "p50, ratio to alone"
+	figureBulkKept      = "bulk writer, ratio to alone"
+	figureRejected      = "rejected"
+	figureBusiestShare  = "busiest replication thread's share"
+	figureCPUPerMessage = "broker CPU per message"
+
 	figureFactor   = "of factor 1"
 	figureAbove99  = "broker's p99 above the raw p99"
 	figureKill     = "kill -9"
@@ -33,14 +41,14 @@ const (
 	figureTransfer = "planned transfer"
 )
 
-// floor is a regression threshold for the median of a row's figure.
-type floor struct {
+// threshold is a regression threshold for the median of a row's figure.
+type threshold struct {
 	row, figure string
 	bound       *report.Bound
 }
 
-// floors lists the thresholds in row order. They are not published.
-var floors = []floor{
+// thresholds lists the thresholds in row order. They are not published.
+var thresholds = []threshold{
 	{"batch-none", figureBroker, report.AtLeast(3e6)},
 	{"batch-none", figureShare, report.AtLeast(0.70)},
 	{"batch-batch", figureBroker, report.AtLeast(3e6)},
@@ -48,6 +56,7 @@ var floors = []floor{
 	{"batch-sync", figureBroker, report.AtLeast(2e6)},
 	{"batch-sync", figureShare, report.AtLeast(0.40)},
 	{"single-sync", figureBroker, report.AtLeast(500e3)},
+	{"single-sync", figureCPUPerMessage, report.AtMost(2.8)},
 	{"one-sync", figureAbove, report.AtMost(0.3)},
 	{"sdk-sync", figureBroker, report.AtLeast(1e6)},
 	{"tls", figureTLSBatches, report.AtLeast(0.55)},
@@ -60,33 +69,47 @@ var floors = []floor{
 	{"group-change", figurePause, report.AtMost(100)},
 	// the heap of a broker at rest differs by as much
 	{"group-lives", figureLeft, report.AtMost(4)},
+	{"group-expiry", figureLeft, report.AtMost(4)},
+	{"group-scrape", figureScrape, report.AtMost(1000)},
 	{"queue", figureQueue, report.AtLeast(100e3)},
 	{"queue-order", figureOrdered, report.AtLeast(0.70)},
+	{"scheduled-backlog", figureResumed, report.AtMost(5)},
+	{"scheduled-accuracy", figureP99, report.AtMost(50)},
 	{"open-loop", figureP99, report.AtMost(5)},
 	{"open-loop", figureP999, report.AtMost(15)},
+	{"light-load", figureCPU, report.AtMost(0.12)},
+	{"mixed-bulk", figureSlowdown, report.AtMost(4)},
+	{"mixed-bulk", figureBulkKept, report.AtLeast(0.70)},
+	{"mixed-cold", figureSlowdown, report.AtMost(3)},
+	{"mixed-compaction", figureSlowdown, report.AtMost(3)},
+	{"threads", figureResident, report.AtMost(500)},
+	{"threads", figureRejected, report.AtMost(0)},
 	{"objects", figureSingles, report.AtMost(0.01)},
 	{"objects", figureBatches, report.AtMost(0.01)},
 	{"objects", figureFetch, report.AtMost(0.01)},
 	// the clock's ticks and the metrics' own sampling
-	{"idle", figureProcessor, report.AtMost(0.02)},
+	{"idle", figureCPU, report.AtMost(0.02)},
 	{"idle", figureResident, report.AtMost(100)},
 	{"idle-partitions", figureResident, report.AtMost(500)},
 	{"restart", figureAnswers, report.AtMost(5)},
 	{"cluster-batch", figureFactor, report.AtLeast(0.33)},
 	{"cluster-single", figureFactor, report.AtLeast(0.45)},
 	{"cluster-wide", figureFactor, report.AtLeast(0.35)},
-	{"cluster-one", figureAbove, report.AtMost(0.5)},
+	{"cluster-one", figureAbove, report.AtMost(0.45)},
 	{"cluster-one", figureAbove99, report.AtMost(2)},
 	{"cluster-failover", figureKill, report.AtMost(1000)},
 	{"cluster-failover", figureSilent, report.AtMost(5000)},
 	{"cluster-failover", figureTransfer, report.AtMost(50)},
-	{"cluster-idle", figureProcessor, report.AtMost(0.01)},
+	{"cluster-idle", figureCPU, report.AtMost(0.01)},
 	{"cluster-idle", figureResident, report.AtMost(500)},
+	{"cluster-rebuild", figureSlowdown, report.AtMost(3)},
+	{"cluster-threads", figureCPUPerMessage, report.AtMost(6)},
+	{"cluster-replication", figureBusiestShare, report.AtMost(0.30)},
 }
 
-// floorOf finds one; nil when there is none.
-func floorOf(row, figure string) *report.Bound {
-	for _, f := range floors {
+// thresholdOf finds one; nil when there is none.
+func thresholdOf(row, figure string) *report.Bound {
+	for _, f := range thresholds {
 		if f.row == row && f.figure == figure {
 			return f.bound
 		}
