@@ -34,7 +34,7 @@ func contains(t *testing.T, text string, parts ...string) {
 func TestDumpEachKindOfFile(t *testing.T) {
 	d := newDataFolder(t)
 	text, r := dumpText(t, d.files, d.stem(0)+format.LogExtension)
-	contains(t, text, "segment, 12288 bytes, incarnation 010203",
+	contains(t, text, "segment, 12288 bytes, directory ID 010203",
 		"partition 3 (id 17), segment 4, base offset 0, base index 1",
 		"4096  write-mark partition id 17 index 0",
 		"data       offsets [0, 2) partition id 17 index 1 term 1 generation 1",
@@ -46,13 +46,13 @@ func TestDumpEachKindOfFile(t *testing.T) {
 	}
 	text, _ = dumpText(t, d.files, d.stem(0)+format.IndexExtension)
 	contains(t, text, "4160  entry      offset 0 index 1 term 1, max timestamp before: none",
-		"1 entries", "next offset 4, last index 3", "max timestamp 30 in the frame at offset 2")
+		"1 entries", "next offset 4, last index 3", "max timestamp 30 in the log entry at offset 2")
 	text, _ = dumpText(t, d.files, d.stem(1)+format.StateExtension)
 	contains(t, text, "at index 5 term 2 generation 2, segment 5",
-		"next offset 6, owner's part 5 bytes", "epoch 2 starts at index 4, offset 4")
+		"next offset 6, partition state 5 bytes", "epoch 2 starts at index 4, offset 4")
 	text, _ = dumpText(t, d.files, format.JournalPath(1, 0, 1))
 	contains(t, text, "journal", "layout 1, shard 0, file 1, generation 1",
-		"group      sequence 8, synced up to 7", "generation 2 begins at index 4", "offsets [4, 5)")
+		"write      sequence 8, synced up to 7", "generation 2 begins at index 4", "offsets [4, 5)")
 	text, _ = dumpText(t, d.files, format.JournalPath(1, 0, 2))
 	contains(t, text, "checkpoint", "1 entries")
 	text, r = dumpText(t, d.files, "meta/identity")
@@ -70,7 +70,7 @@ func TestDumpReportsDamageInPlace(t *testing.T) {
 	b[d.logs[1].Places[1].Position+format.FrameHeaderBytes+20] ^= 1
 	text, r := dumpText(t, d.files, name)
 	contains(t, text,
-		"DAMAGE "+name+" positions [4160, 8192): frame: payload checksum mismatch; partition id 17; indexes [4, 5); offsets [4, 5)",
+		"DAMAGE "+name+" positions [4160, 8192): log entry: payload checksum mismatch; partition id 17; indexes [4, 5); offsets [4, 5)",
 		"offsets [5, 6)")
 	if r.Damages != 1 || strings.Count(text, "\n") != strings.Count(good, "\n")-1 {
 		t.Fatal(text)
@@ -84,7 +84,7 @@ func TestDumpWithoutHeader(t *testing.T) {
 	clear(d.files.Get(t, name)[:format.FileHeaderBytes])
 	text, r := dumpText(t, d.files, name)
 	contains(t, text, "file header: bad magic",
-		"partition id 17 and the salt are taken from the first write mark", "offsets [0, 2)",
+		"using partition id 17 from the segment's first write", "offsets [0, 2)",
 		"offsets [2, 4)")
 	if r.Damages != 1 || r.Warnings != 1 {
 		t.Fatal(text)
@@ -108,7 +108,7 @@ func TestDumpTornTail(t *testing.T) {
 	name = format.JournalPath(1, 0, 2)
 	d.files.Get(t, name)[d.journals[1].Places[1].Position+70] ^= 1
 	text, r = dumpText(t, d.files, name)
-	contains(t, text, "TORN TAIL "+name, "journal group 11 is incomplete")
+	contains(t, text, "TORN TAIL "+name, "journal write 11 is incomplete")
 	if r.Torn != 1 || r.Damages != 0 {
 		t.Fatal(text)
 	}

@@ -29,10 +29,10 @@ var (
 	// frame. The partition stays unavailable instead of starting empty.
 	ErrStateMissing = errors.New("storage: no usable .state file, and the start of the log has been deleted")
 	// ErrFrameNonsense reports frames with valid checksums that cannot belong to the same log.
-	ErrFrameNonsense = errors.New("storage: inconsistent frames")
+	ErrFrameNonsense = errors.New("storage: the log entries are inconsistent")
 	// ErrTermsSpent reports a partition whose files contain the highest possible term or
 	// generation. No broker can have written them.
-	ErrTermsSpent = errors.New("storage: term or generation numbers are exhausted")
+	ErrTermsSpent = errors.New("storage: the log's term or generation number is at its maximum")
 	// ErrJournalFailed reports a failed journal write or fsync. The process must exit.
 	ErrJournalFailed = errors.New("journal: write or sync failed")
 )

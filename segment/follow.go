@@ -86,11 +86,11 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 	if err := s.checkWritable(l); err != nil {
 		return err
 	}
-	core.Assert(l.following, "only a follower's log may append replicated frames")
+	core.Assert(l.following, "only a follower's log may append replicated entries")
 	if h.Partition != l.id.Partition || h.Index != l.index+1 || h.BaseOffset != l.end ||
 		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
 		!format.FrameIndexed(h.Kind) {
-		return fmt.Errorf("%w: a %s frame (partition %d, index %d, term %d, offset %d) cannot follow the end of the log (index %d, term %d, offset %d)",
+		return fmt.Errorf("%w: a %s entry (partition %d, index %d, term %d, offset %d) cannot follow the end of the log (index %d, term %d, offset %d)",
 			ErrFrameNonsense, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
 			l.end)
 	}

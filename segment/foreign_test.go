@@ -92,7 +92,7 @@ func TestForeignFilesAreRefusedByName(t *testing.T) {
 		what, name, reason string
 		do                 func(*rig)
 	}{
-		{"of another data folder", second, "incarnation",
+		{"of another data folder", second, "directory ID",
 			func(r *rig) {
 				r.editHeader(second,
 					func(h *format.FileHeader) { h.Incarnation[3]++ })

@@ -50,7 +50,7 @@ func (s *Store) listHeld() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("cannot scan for journal data set aside by an earlier startup: %w", err)
+		return fmt.Errorf("cannot list the journal data that an earlier startup saved: %w", err)
 	}
 	for _, e := range entries {
 		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.NewSuffix))
@@ -141,7 +141,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 		return damaged("%v", err)
 	}
 	if h != s.heldHeader(identity) && h != s.heldHeader(&LogIdentity{Partition: identity.Partition}) {
-		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, incarnation %x)",
+		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, directory ID %x)",
 			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.Incarnation)
 	}
 	for at := int64(format.FileHeaderBytes); at < end; {
@@ -188,7 +188,7 @@ func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
 // set-aside data of deleted partitions. It blocks and is called after the last OpenLog. If it
 // fails, the store must not start, because the journal would recycle data that was not saved.
 func (s *Store) Hold(known func(core.PartitionID) bool) error {
-	core.Assert(!s.started, "frames must be set aside before the store starts")
+	core.Assert(!s.started, "journal data must be saved before the store starts")
 	for _, id := range s.failedToOpen {
 		if err := s.hold(id); err != nil {
 			return fmt.Errorf("%s could not be opened, and its journal data cannot be saved for a later startup: %w",
@@ -201,7 +201,7 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 				f.read = true
 			}
 			if err := s.releaseHeld(id); err != nil {
-				return fmt.Errorf("cannot remove the journal data that was saved for a partition that has since been deleted: %w",
+				return fmt.Errorf("cannot remove the saved journal data of a deleted partition: %w",
 					err)
 			}
 		}
@@ -236,7 +236,7 @@ func (s *Store) hold(id *LogIdentity) error {
 		return err
 	}
 	if *id != (LogIdentity{Partition: id.Partition}) { // RefuseUnopened's caller logs the reason
-		s.log.Error("set aside the journal data of a partition that cannot be opened; the data will be restored at a later startup, once the partition can be opened",
+		s.log.Error("cannot open a partition, so its journal data was saved to a file; the first startup that can open the partition will restore the data",
 			"partition", id.String(), "file", name, "frames", len(p.Frames))
 	}
 	return s.releaseHeld(id.Partition)
@@ -325,11 +325,11 @@ func (s *Store) removeRestoredHeld(l *Log) {
 		return
 	}
 	if l.chunks.len() > 0 {
-		s.log.Warn("cannot restore set-aside journal data to its segment yet; will retry at the next startup",
+		s.log.Warn("cannot restore a partition's saved journal data yet; will retry at the next startup",
 			"log", l.id.String())
 		return
 	}
-	s.log.Info("restored set-aside journal data to its partition", "log", l.id.String(),
+	s.log.Info("restored a partition's saved journal data", "log", l.id.String(),
 		"files", len(list))
 	if err := s.releaseHeld(l.id.Partition); err != nil {
 		// The next startup will read them again, as duplicates of frames in the log.

@@ -425,7 +425,7 @@ func (g *journalGroup) updateCRC(b []byte, payload uint32) {
 // issue assigns a group its file position and sequence, and builds its disk operations.
 func (j *journal) issue(g *journalGroup) {
 	g.sync = g.sync || j.logs.journalSync
-	core.Assert(!g.sync || j.inFlight == 0, "a journal group with an fsync must wait for earlier groups to complete")
+	core.Assert(!g.sync || j.inFlight == 0, "a journal write with an fsync must wait for earlier writes to complete")
 	j.sequence++
 	j.issuedAt, j.issuedBytes = j.mono, j.stats.AppendBytes
 	g.sequence = j.sequence
@@ -517,7 +517,7 @@ func (g *journalGroup) finish() {
 			j.unsyncedLogs = append(j.unsyncedLogs, l)
 		}
 	}
-	core.Assert(g.sequence > j.written, "journal groups must complete in order")
+	core.Assert(g.sequence > j.written, "journal writes must complete in order")
 	j.written = g.sequence
 	if g.sync {
 		j.synced = max(j.synced, g.sequence)

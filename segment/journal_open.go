@@ -44,7 +44,7 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 	if r.Head != nil {
 		j.current, j.position = j.live[len(j.live)-1], r.HeadEnd
 		core.Assert(j.current.number == r.Head.Listed.Number,
-			"the journal must resume in the file that contains its last group")
+			"the journal must resume in the file that contains its last write")
 	}
 	if err := j.dropSurplus(); err != nil {
 		return nil, err

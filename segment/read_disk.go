@@ -87,7 +87,7 @@ func (s *reads) begin(r *Read, limit core.Offset) bool {
 
 var (
 	errNoSegment = errors.New("no segment contains the offset")
-	errNoFrame   = errors.New("the frame that contained the offset is missing")
+	errNoFrame   = errors.New("the log entry that contained the offset is missing")
 )
 
 // locate finds the starting position, from where an earlier read ended or from the index.

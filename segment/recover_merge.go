@@ -97,7 +97,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 			continue
 		}
 		if f.Base != next {
-			return 0, 0, fmt.Errorf("%w: the frame at index %d begins at offset %d, but the previous frame ends at offset %d",
+			return 0, 0, fmt.Errorf("%w: log entry %d begins at offset %d, but the previous entry ends at offset %d",
 				ErrFrameNonsense, f.Index, f.Base, next)
 		}
 		f.alsoInJournal = f.segment != nil && r.journaled(i)
@@ -182,13 +182,13 @@ func firstIf(a bool) int {
 func (r *recovery) checkRanges() error {
 	for i := range r.frames {
 		if f := &r.frames[i]; f.Index > indexMax || f.Base < 0 || f.Base > offsetMax {
-			return fmt.Errorf("%w: index %d at offset %d is out of range", ErrFrameNonsense, f.Index, f.Base)
+			return fmt.Errorf("%w: log entry %d at offset %d is out of range", ErrFrameNonsense, f.Index, f.Base)
 		}
 	}
 	l := r.log
 	if r.durable > indexMax || l.index > indexMax || r.durableNext < 0 ||
 		r.durableNext > offsetMax || l.end < 0 || l.end > offsetMax {
-		return fmt.Errorf("%w: the durable point (index %d, offset %d) or the saved state (index %d, offset %d) is out of range",
+		return fmt.Errorf("%w: the last durable entry (index %d, offset %d) or the saved state (index %d, offset %d) is out of range",
 			ErrFrameNonsense, r.durable, r.durableNext, l.index, l.end)
 	}
 	return nil

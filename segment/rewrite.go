@@ -30,11 +30,11 @@ func rewriteRange(f core.File, from, to int64) error {
 	for at := from; at < to; {
 		part := b[:min(int64(len(b)), to-at)]
 		if n, err := f.ReadAt(part, at); n < len(part) {
-			return fmt.Errorf("cannot read possibly unsynced data to rewrite it: %w",
+			return fmt.Errorf("cannot read data that must be rewritten because it may not have been fsynced: %w",
 				err)
 		}
 		if _, err := f.WriteAt(part, at); err != nil {
-			return fmt.Errorf("cannot rewrite possibly unsynced data: %w", err)
+			return fmt.Errorf("cannot rewrite data that may not have been fsynced: %w", err)
 		}
 		at += int64(len(part))
 	}

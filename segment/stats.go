@@ -9,7 +9,7 @@ type Stats struct {
 	JournalBytes    uint64 `metric:"pulsemq_journal_bytes_total Bytes written to the journal."`
 	JournalSyncs    uint64 `metric:"pulsemq_journal_syncs_total Journal fsyncs."`
 	JournalRecycles uint64 `metric:"pulsemq_journal_recycles_total Journal files recycled."`
-	JournalCopied   uint64 `metric:"pulsemq_journal_copied_bytes_total Bytes copied forward when journal files were recycled."`
+	JournalCopied   uint64 `metric:"pulsemq_journal_copied_bytes_total Bytes rewritten so that old journal files could be reused."`
 	SegmentBytes    uint64 `metric:"pulsemq_segment_bytes_total Bytes written to segments."`
 	SegmentWrites   uint64
 	SegmentSyncs    uint64 `metric:"pulsemq_segment_syncs_total Segment fsyncs."`
@@ -44,7 +44,7 @@ type Stats struct {
 	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
 	Damages         uint64 // corrupt ranges found
 	JournalDamages  uint64
-	Quarantined     uint64 `metric:"pulsemq_quarantined_total Partitions and files quarantined because they are not in the metadata."`
+	Quarantined     uint64 `metric:"pulsemq_quarantined_total Unknown partitions and files that were moved to quarantine/."`
 
 	Written       uint64  `metric:"pulsemq_disk_written_bytes_total Bytes written to the journal and segments, including padding."`
 	AllDamages    uint64  `metric:"pulsemq_damages_total Corrupt ranges found."`
@@ -57,7 +57,7 @@ type Stats struct {
 	// ReadsUnderWay counts the reads that wait for the disk or for an index.
 	ReadsUnderWay int
 	JournalFree   int   `metric:"pulsemq_journal_files_free Journal files that are free for reuse."`
-	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files that contain data that is still needed."`
+	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files whose data is still needed."`
 	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Accepted bytes that a power loss would lose right now."`
 	RiskSince     int64 // monotonic time of the oldest byte at risk, or 0
 	Full          bool  `metric:"pulsemq_storage_full 1 if producers are being rejected because the disk is too full."`

@@ -128,7 +128,7 @@ func TestVerifyTellsWhatTheJournalLost(t *testing.T) {
 	}
 	r.flip(name, at)
 	sum, text = report()
-	for _, part := range []string{"journal groups [", "; partition id 17; indexes [",
+	for _, part := range []string{"journal writes [", "; partition id 17; indexes [",
 		fmt.Sprintf("; offsets [%d, %d)\n", base, next)} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is missing in\n%s", part, text)

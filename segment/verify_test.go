@@ -143,7 +143,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			j.Header.Put(j.Bytes)
 			j.Group(13, 1)
 			d.files.Put(format.JournalPath(1, 0, 3), j.Bytes)
-		}, true, "journal groups [12, 14) are missing", false},
+		}, true, "journal writes [12, 14) are missing", false},
 		"segment under another name": {func(d *dataFolder) {
 			d.files.Put(d.dir+"/"+format.SegmentName(77, 9)+format.LogExtension, d.logs[0].Bytes)
 		}, true, "foreign file", false},
@@ -158,13 +158,13 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			h.Incarnation[0]++
 			w := formattest.NewSegmentWriter(t, h)
 			d.files.Put(d.dir+"/"+format.SegmentName(400, 9)+format.LogExtension, w.Bytes)
-		}, true, "foreign file: it has incarnation", false},
+		}, true, "foreign file: it has directory ID", false},
 		"offsets that do not follow": {func(d *dataFolder) {
 			w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(9, 100, 7))
 			w.Gen = 2
 			w.Write(6, func() { w.Records(formattest.Record(1, "k", "v")) })
 			d.files.Put(d.dir+"/"+format.SegmentName(100, 9)+format.LogExtension, w.Bytes)
-		}, true, "index 7 is at offset 100", false},
+		}, true, "log entry 7 begins at offset 100", false},
 		"frames missing inside a segment": {func(d *dataFolder) {
 			w := formattest.NewSegmentWriter(t, formattest.SegmentHeader(6, 5, 6))
 			w.Term, w.Gen = 2, 2

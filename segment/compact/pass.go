@@ -118,7 +118,7 @@ var (
 	// ErrStopped reports a job that was aborted. Nothing has changed.
 	ErrStopped = errors.New("compaction: stopped")
 	// ErrGrows reports a frame that recompression made larger than a frame may be.
-	ErrGrows = errors.New("compaction: a recompressed frame exceeds the maximum frame size")
+	ErrGrows = errors.New("compaction: a recompressed log entry exceeds the maximum entry size")
 	// errStopWalk ends a walk early.
 	errStopWalk = errors.New("enough")
 )

@@ -31,7 +31,7 @@ func (d *Folder) changeShards(o *Options) error {
 			if f.Unreadable != nil {
 				// Data that is unreadable now may be readable later. The old journals are removed
 				// after the copy, so anything not copied would be lost.
-				return fmt.Errorf("the number of shards cannot change unless the whole journal is readable; start with %d shards as before: %w",
+				return fmt.Errorf("part of the journal is unreadable, so the number of shards cannot change; start with %d shards as before: %w",
 					d.shards, f.Unreadable)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrBatch reports a data frame whose payload is not whole record batches.
-var ErrBatch = errors.New("data frame: payload does not consist of complete record batches")
+var ErrBatch = errors.New("log entry: the payload has an incomplete or invalid record batch")
 
 // RecordBytesMax limits the decompressed size of a batch that a timestamp lookup or compaction
 // decodes. Larger batches are not decoded.

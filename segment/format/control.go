@@ -24,7 +24,7 @@ func AppendLogStart(b []byte, start core.Offset) []byte {
 // ParseLogStart decodes a payload written by AppendLogStart.
 func ParseLogStart(payload []byte) (core.Offset, error) {
 	if len(payload) != ControlLogStartBytes || ControlKind(payload[0]) != ControlLogStart {
-		return 0, fmt.Errorf("control frame: payload of %d bytes is not a valid log start", len(payload))
+		return 0, fmt.Errorf("control entry: the payload (%d bytes) is not a valid log start offset", len(payload))
 	}
 	return core.Offset(binary.BigEndian.Uint64(payload[1:])), nil
 }

@@ -71,16 +71,16 @@ var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var (
 	// ErrFrameShort reports bytes that end before the frame does.
-	ErrFrameShort = errors.New("frame: truncated")
+	ErrFrameShort = errors.New("log entry: truncated")
 	// ErrFrameMagic reports bytes that are not a frame (zeros, padding or garbage).
-	ErrFrameMagic = errors.New("frame: wrong magic number")
+	ErrFrameMagic = errors.New("log entry: wrong magic number")
 	// ErrFrameHeader reports a header whose checksum does not match.
-	ErrFrameHeader = errors.New("frame: header checksum mismatch")
+	ErrFrameHeader = errors.New("log entry: header checksum mismatch")
 	// ErrFramePayload reports a payload whose checksum does not match.
-	ErrFramePayload = errors.New("frame: payload checksum mismatch")
+	ErrFramePayload = errors.New("log entry: payload checksum mismatch")
 	// ErrFrameUnknown reports a valid header with a version, kind or flag that this build does not
 	// know. Recovery of that partition stops there and reports it.
-	ErrFrameUnknown = errors.New("frame: unknown version, kind or flag")
+	ErrFrameUnknown = errors.New("log entry: unknown version, kind or flag")
 )
 
 // FrameHeader is the decoded header of a frame.

@@ -34,7 +34,7 @@ func HeldFrames(b []byte) ([]byte, error) {
 }
 
 // ErrHeld reports a corrupt file in held/.
-var ErrHeld = errors.New("the journal data that an earlier startup saved for this partition is corrupt")
+var ErrHeld = errors.New("the partition's saved journal data is corrupt")
 
 // ParseHeldName parses a file name produced by HeldPath.
 func ParseHeldName(name string) (id core.PartitionID, number uint64, ok bool) {

@@ -97,7 +97,7 @@ func ParseIndexFile(b []byte) (FileHeader, *Index, error) {
 		AppendTimeLast:     int64(binary.BigEndian.Uint64(p[48:])),
 	}
 	if x.CursorBytes > max(0, x.End) {
-		return h, nil, fmt.Errorf("%w: it records %d bytes of group offsets in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
+		return h, nil, fmt.Errorf("%w: it records %d bytes of committed offsets in a segment of only %d bytes", ErrIndexFile, x.CursorBytes,
 			x.End)
 	}
 	p = p[indexHeadBytes:]

@@ -24,7 +24,7 @@ var (
 	// ErrGroupBody reports a group whose body is cut short or does not match its checksum.
 	ErrGroupBody = errors.New("journal write: body checksum mismatch")
 	// ErrGroupUnknown reports a group of a version that this build does not know.
-	ErrGroupUnknown = errors.New("journal group: unknown version")
+	ErrGroupUnknown = errors.New("journal write: unknown version")
 )
 
 // GroupFlags mark special journal groups.

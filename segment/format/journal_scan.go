@@ -25,7 +25,7 @@ type JournalHole struct {
 }
 
 func (h JournalHole) String() string {
-	return fmt.Sprintf("positions [%d, %d): sequences [%d, %d): %v", h.Start, h.End, h.First,
+	return fmt.Sprintf("positions [%d, %d): journal writes [%d, %d): %v", h.Start, h.End, h.First,
 		h.Next, h.Cause)
 }
 
@@ -90,7 +90,7 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 	if want != nil {
 		switch {
 		case h.Incarnation != want.Incarnation:
-			err = fmt.Errorf("%w: the file has incarnation %x, but the data directory has %x", ErrFileForeign,
+			err = fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", ErrFileForeign,
 				h.Incarnation, want.Incarnation)
 		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
 			err = fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
@@ -121,7 +121,7 @@ func (s *JournalScanner) Salvage(r io.ReaderAt, size int64, want *FileHeader) bo
 
 // Expect sets the sequence at which this file should continue from the previous file.
 func (s *JournalScanner) Expect(sequence uint64) {
-	core.Assert(s.Position == 0, "the first sequence number must be set before the first journal group is read")
+	core.Assert(s.Position == 0, "the first sequence number must be set before the first journal write is read")
 	s.Expected, s.started = sequence, true
 }
 
@@ -263,10 +263,10 @@ func EachFrame(body []byte, each func(position int, h *FrameHeader, payload []by
 	for position := 0; position < len(body); {
 		h, payload, err := ParseFrame(body[position:])
 		if err != nil && !errors.Is(err, ErrFrameUnknown) && !errors.Is(err, ErrFramePayload) {
-			return fmt.Errorf("frame at byte %d of a journal write: %w", position, err)
+			return fmt.Errorf("entry at byte %d of a journal write: %w", position, err)
 		}
 		if int64(position)+FrameHeaderBytes+int64(h.Bytes) > int64(len(body)) {
-			return fmt.Errorf("frame at byte %d of a journal write: %w", position, ErrFrameShort)
+			return fmt.Errorf("entry at byte %d of a journal write: %w", position, ErrFrameShort)
 		}
 		if e := each(position, &h, payload, err); e != nil {
 			return e

@@ -72,9 +72,9 @@ func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 	if err != nil {
 		return l, err
 	}
-	bad := fmt.Errorf("%w: %s: its lists are inconsistent", ErrLayout, LayoutPath)
+	bad := fmt.Errorf("%w: %s: its lists of journal files are inconsistent", ErrLayout, LayoutPath)
 	if h.Incarnation != incarnation {
-		return l, fmt.Errorf("%w: %s has incarnation %x, but the data directory has %x",
+		return l, fmt.Errorf("%w: %s has directory ID %x, but this data directory has %x",
 			ErrFileForeign, LayoutPath,
 			h.Incarnation, incarnation)
 	}

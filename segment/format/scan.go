@@ -28,13 +28,13 @@ var (
 	// ErrFileForeign reports a file from another data directory, partition or segment.
 	ErrFileForeign = errors.New("file belongs to another data directory, partition or segment")
 	// ErrFrameForeign reports a valid frame of another partition inside a segment.
-	ErrFrameForeign = errors.New("frame: belongs to another partition")
+	ErrFrameForeign = errors.New("log entry: belongs to another partition")
 	// ErrFrameBytes reports a header that claims more bytes than any frame has.
-	ErrFrameBytes = errors.New("frame: exceeds the maximum frame size")
+	ErrFrameBytes = errors.New("log entry: exceeds the maximum size")
 	// ErrPadding reports bytes that are not zero between a write's end and the next 4 KiB boundary.
 	ErrPadding = errors.New("padding is not zero")
 	// ErrWriteMissing reports zeros where a write is missing although a later write is present.
-	ErrWriteMissing = errors.New("found zeros where a write is missing")
+	ErrWriteMissing = errors.New("found zeros where data should have been written")
 	// ErrUnreadable reports a block that the device could not read.
 	ErrUnreadable = errors.New("block cannot be read")
 )
@@ -418,7 +418,7 @@ func FrameIndexed(k FrameKind) bool {
 func CheckOwner(got, want *FileHeader) error {
 	switch {
 	case got.Incarnation != want.Incarnation:
-		return fmt.Errorf("%w: the file has incarnation %x, but the data directory has %x", ErrFileForeign,
+		return fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", ErrFileForeign,
 			got.Incarnation, want.Incarnation)
 	case got.Topic != want.Topic:
 		return fmt.Errorf("%w: topic %s, expected %s", ErrFileForeign, got.Topic, want.Topic)

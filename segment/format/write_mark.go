@@ -15,7 +15,7 @@ import (
 // or written to the wrong position does not match.
 
 // ErrMarkSeal reports a write mark that was made for another file or position.
-var ErrMarkSeal = errors.New("the marker at the start of a segment write belongs to another file or position")
+var ErrMarkSeal = errors.New("the header of a segment write belongs to another file or position")
 
 // WriteMark is the decoded form of a FrameWriteMark. It has no payload.
 type WriteMark struct {

@@ -102,12 +102,12 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 		// A write mark supplies the partition and salt when the header is lost.
 		if !s.Salvage(f, size) {
 			r.damaged(name,
-				"the marker that starts a segment write is missing at position %d, so the partition and the file's salt are unknown",
+				"cannot read the segment: its header is lost, and the first write (at position %d) does not identify the partition either",
 				format.FileHeaderBytes)
 			return
 		}
 		r.warn(name,
-			"the header is lost; partition id %d and the salt are taken from the first write mark",
+			"the header is lost; using partition id %d from the segment's first write",
 			s.Header.Partition)
 	} else if err := s.Open(f, size, nil); err != nil {
 		r.damaged(name, "%v", err)
@@ -162,7 +162,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 			h.BaseOffset > l.next {
 			base, next := l.next, h.BaseOffset
 			r.damage(DamageLine{File: name,
-				What:       "frames are missing, or were written only to a segment",
+				What:       "log entries are missing, or were written directly to a segment",
 				Partition:  h.Partition,
 				IndexFirst: l.index + 1, IndexNext: h.Index, OffsetFirst: &base, OffsetNext: &next})
 		}
@@ -202,13 +202,13 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 }
 
 func journalHoleText(h format.JournalHole) string {
-	return fmt.Sprintf("journal groups [%d, %d) are missing, but a later journal write records them as fsynced: %v",
+	return fmt.Sprintf("journal writes [%d, %d) are missing, but a later write shows that they were fsynced: %v",
 		h.First, h.Next, h.Cause)
 }
 
 // journalTail builds the report line for a journal file's torn end.
 func journalTail(name string, size int64, s *format.JournalScanner) DamageLine {
-	what := fmt.Sprintf("journal group %d is incomplete: %v", s.Expected, s.TornCause)
+	what := fmt.Sprintf("journal write %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {
 		what += fmt.Sprintf("; %d complete journal writes follow it, none of them fsynced", s.Beyond)
 	}

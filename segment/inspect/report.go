@@ -114,7 +114,7 @@ func newFileLine(file string, size int64, h *format.FileHeader) *FileLine {
 
 func (l *FileLine) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s, %d bytes, incarnation %s", l.File, l.Kind, l.Bytes, l.Incarnation)
+	fmt.Fprintf(&b, "%s: %s, %d bytes, directory ID %s", l.File, l.Kind, l.Bytes, l.Incarnation)
 	switch l.Kind {
 	case "journal":
 		fmt.Fprintf(&b, ", layout %d, shard %d, file %d, generation %d", l.Layout, l.Shard,
@@ -125,7 +125,7 @@ func (l *FileLine) text() string {
 			", topic %s, partition %d (id %d), segment %d, base offset %d, base index %d",
 			l.Topic, l.Number, l.Partition, l.Segment, l.BaseOffset, l.BaseIndex)
 		if l.ReplacesNext > 0 {
-			fmt.Fprintf(&b, ", compacted: replaces indexes [%d, %d), clean below offset %d",
+			fmt.Fprintf(&b, ", replaces log entries [%d, %d), compacted below offset %d",
 				l.BaseIndex, l.ReplacesNext, l.CleanNext)
 		}
 	}
@@ -221,7 +221,7 @@ func newGroupLine(name string, position int64, h *format.GroupHeader) *GroupLine
 }
 
 func (l *GroupLine) text() string {
-	text := fmt.Sprintf("%10d  group      sequence %d, synced up to %d, %d bytes", l.Position,
+	text := fmt.Sprintf("%10d  write      sequence %d, synced up to %d, %d bytes", l.Position,
 		l.Sequence, l.Synced, l.Bytes)
 	if l.Restart {
 		text += ", first after startup"
@@ -269,9 +269,9 @@ type IndexLine struct {
 func (l *IndexLine) text() string {
 	most := "none"
 	if l.MaxTimestamp != nil {
-		most = fmt.Sprintf("%d in the frame at offset %d", *l.MaxTimestamp, l.MaxTimestampOffset)
+		most = fmt.Sprintf("%d in the log entry at offset %d", *l.MaxTimestamp, l.MaxTimestampOffset)
 	}
-	return fmt.Sprintf("            index      %d entries up to position %d, next offset %d, last index %d, max timestamp %s, last append %s, %d bytes of cursors",
+	return fmt.Sprintf("            index      %d entries up to position %d, next offset %d, last index %d, max timestamp %s, last append %s, %d bytes of committed offsets",
 		l.Entries, l.End, l.NextOffset, l.LastIndex, most, l.AppendTimeLast, l.CursorBytes)
 }
 
@@ -300,7 +300,7 @@ type EpochLine struct {
 func (l *StateLine) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b,
-		"            state      at index %d term %d generation %d, segment %d position %d, log start %d, next offset %d, owner's part %d bytes",
+		"            state      at index %d term %d generation %d, segment %d position %d, log start %d, next offset %d, partition state %d bytes",
 		l.Index, l.Term, l.Generation, l.Segment, l.Position, l.LogStart, l.NextOffset,
 		l.OwnerBytes)
 	for _, e := range l.Epochs {

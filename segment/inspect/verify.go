@@ -44,8 +44,8 @@ func (s *VerifySummary) text() string {
 	if !s.Sound() {
 		verdict = fmt.Sprintf("DAMAGED in %d places", s.Damages)
 	}
-	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only; segments: %d with %d frames, %d batches, %d records, %d indexes, %d states; "+
-		"journal: %d files with %d groups, %d frames of records; %d bytes read, %d frames of void generations, %d torn tails, %d warnings",
+	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only; segments: %d with %d entries, %d batches, %d records, %d index files, %d state files; "+
+		"journal: %d files with %d writes, %d entries with records; %d bytes read, %d superseded entries, %d torn tails, %d warnings",
 		verdict, s.Partitions, s.Unwritten, s.Segments, s.Frames, s.Batches, s.Records, s.Indexes,
 		s.States, s.JournalFiles, s.Groups, s.JournalFrames,
 		s.Bytes, s.Discarded, s.Torn, s.Warnings)
@@ -187,7 +187,7 @@ func (v *verifier) checkHeld() error {
 			continue
 		}
 		if _, _, ok := format.ParseHeldName(e.Name); !ok || e.IsDir {
-			v.report.warn(name, "is unexpected: this directory is only for journal data saved for partitions that could not be opened")
+			v.report.warn(name, "is unexpected: this directory holds only the journal data of partitions that could not be opened")
 			continue
 		}
 		b, err := format.ReadFile(v.files, name, format.HeldWholeBytesMax)
@@ -276,7 +276,7 @@ func (v *verifier) checkMeta() error {
 	}
 	v.checkListedJournals()
 	if !v.incarnationKnown {
-		v.report.damaged(format.MetaDir, "no file records the data directory's unique ID (its incarnation)")
+		v.report.damaged(format.MetaDir, "no file contains the data directory's ID")
 	}
 	return nil
 }
@@ -317,7 +317,7 @@ func (v *verifier) checkIncarnation(name string, h *format.FileHeader) bool {
 		v.incarnation, v.incarnationKnown = h.Incarnation, true
 	}
 	if h.Incarnation != v.incarnation {
-		v.report.damaged(name, "foreign file: it has incarnation %x, but the data directory has %x",
+		v.report.damaged(name, "foreign file: it has directory ID %x, but this data directory has %x",
 			h.Incarnation,
 			v.incarnation)
 		return false
@@ -416,7 +416,7 @@ func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 		case missing && later >= e.expected:
 			v.corruptJournal[shard] = true
 			v.report.damage(DamageLine{File: e.name,
-				What: fmt.Sprintf("journal groups [%d, %d) are missing, but %s records them as fsynced",
+				What: fmt.Sprintf("journal writes [%d, %d) are missing, but %s shows that they were fsynced",
 					e.expected, ends[i+1].first.Sequence, ends[i+1].name)})
 		case e.torn != nil:
 			v.report.damage(*e.torn)

@@ -259,7 +259,7 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 	}
 	v.holes, v.torn, v.tail = slices.Clone(s.Holes), s.Torn, s.Tail
 	if v.header.ReplacesNext > 0 && index+1 != v.header.ReplacesNext {
-		p.report.damaged(v.name, "is compacted up to index %d, but ends at %d",
+		p.report.damaged(v.name, "is compacted up to log entry %d, but ends at entry %d",
 			v.header.ReplacesNext-1,
 			index)
 	}
@@ -301,7 +301,7 @@ func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 		// Compaction may leave gaps between a frame's batches, but never overlaps.
 		if base < next || core.Offset(b.NextOffset()) > h.Next() ||
 			b.LeaderEpoch() != int32(h.Term) {
-			damage("a batch's offsets or epoch do not match its frame")
+			damage("a batch's offsets or epoch do not match its log entry")
 		}
 		next = core.Offset(b.NextOffset())
 		return b.ValidateCRC()
@@ -432,7 +432,7 @@ func (p *partitionVerifier) checkRuns() {
 	p.sum.Discarded += discarded
 	if len(live) == 0 {
 		if p.durable > 0 && len(p.segments) > 0 {
-			p.report.damaged(p.dir, "frames up to index %d were durable, but all are missing",
+			p.report.damaged(p.dir, "log entries up to index %d were durable, but all are missing",
 				p.durable)
 		}
 		return
@@ -451,7 +451,7 @@ func (p *partitionVerifier) checkRuns() {
 		case r.first > next:
 			p.reportGap(next, r.first, end, r.base, r.file)
 		case r.first == next && end >= 0 && r.base != end:
-			p.report.damaged(r.file, "the frame at index %d is at offset %d, but the previous frame ends at offset %d",
+			p.report.damaged(r.file, "log entry %d begins at offset %d, but the previous entry ends at offset %d",
 				r.first, r.base, end)
 		}
 		if r.next > next {
@@ -483,11 +483,11 @@ func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Off
 	lost := p.corruptJournal[p.journaled.shard] && base >= 0 && end > base
 	if first > p.durable && !lost {
 		p.report.warn(file,
-			"indexes [%d, %d) are missing above the durable point %d; the next startup truncates the log there",
+			"log entries [%d, %d) are missing after the last durable entry (%d); the next startup truncates the log there",
 			first, next, p.durable)
 		return
 	}
-	line := DamageLine{File: file, What: "frames are missing", Partition: p.want.Partition,
+	line := DamageLine{File: file, What: "log entries are missing", Partition: p.want.Partition,
 		IndexFirst: first, IndexNext: next}
 	if base >= 0 && end > base {
 		line.OffsetFirst, line.OffsetNext = &base, &end

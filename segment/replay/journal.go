@@ -181,7 +181,7 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 			return nil, fmt.Errorf("%w: %s is not a journal file (its file kind is %d)", format.ErrFileForeign, name, h.Kind)
 		case h.Incarnation != d.Incarnation || h.Layout != d.Layout || h.Shard != d.Shard ||
 			h.FileNumber != listed.Number:
-			return nil, fmt.Errorf("%w: %s is not the journal file that this shard expects (its header has incarnation %x, layout %d, shard %d, file %d)",
+			return nil, fmt.Errorf("%w: %s is not the journal file that this shard expects (its header has directory ID %x, layout %d, shard %d, file %d)",
 				format.ErrFileForeign, name, h.Incarnation, h.Layout, h.Shard, h.FileNumber)
 		}
 	}

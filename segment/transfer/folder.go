@@ -77,7 +77,7 @@ func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 	}
 	if d.Next.Index == 0 || h.Partition != d.Header.Partition || !format.FrameIndexed(h.Kind) ||
 		h.Index < d.Next.Index || h.BaseOffset < max(d.Next.Offset, 0) {
-		return fmt.Errorf("%w: received a %s frame (partition %d, index %d, offset %d), but expected %+v", ErrPiece,
+		return fmt.Errorf("%w: received a %s entry (partition %d, index %d, offset %d), but expected %+v", ErrPiece,
 			h.Kind, h.Partition, h.Index, h.BaseOffset, d.Next)
 	}
 	gap := !d.Next.follows(h, compacted)
