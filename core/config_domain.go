@@ -233,7 +233,7 @@ func (d Domain) Allowed() string {
 			d.Choices[len(d.Choices)-1]
 	case KindRate:
 		words = append(words, fmt.Sprintf(
-			"a whole number per second up to %v, a rate such as 10/m, 5/h or 1/d", Rate(d.Max)))
+			"a whole number per second (up to %v), or a rate such as 10/m, 5/h or 1/d", Rate(d.Max)))
 	case KindText:
 		words = append(words, "a "+d.Noun)
 	case KindBackoff:

@@ -27,7 +27,7 @@ var relations = append([]Relation{
 				c.Broker.Shards, c.Broker.Reactors, least)
 		}},
 	{"storage.tail-cache", []string{"memory.limit"},
-		"must be at most 1/16 of memory.limit, because large cached batches use memory that is needed for incoming batches.",
+		"must be at most 1/16 of memory.limit, because large cached batches take memory from incoming batches.",
 		func(c *Config) string {
 			if c.Storage.TailCache <= c.Memory.Limit/tailCacheShare {
 				return ""

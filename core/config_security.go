@@ -189,7 +189,7 @@ var securityKeys = []Key{
 		"PEM file with the private key for tls.cert-file. `auto` means not set.",
 		func(c *Config) any { return &c.TLS.KeyFile }},
 	{"tls.ca-file", "auto", fileDomain,
-		"PEM file with the CAs that sign the other brokers' tls.cert-file. The HTTP API uses it when it connects to those brokers. `auto` uses the system's CAs.",
+		"PEM file with the CAs that the HTTP API trusts when it connects to other brokers. They must sign those brokers' tls.cert-file. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.TLS.CAFile }},
 	{"tls.min-version", "1.2", choiceOf("1.2", "1.3"),
 		"Minimum TLS version that the broker accepts.",
@@ -205,16 +205,16 @@ var securityKeys = []Key{
 		func(c *Config) any { return &c.TLS.ClientName }},
 
 	{"security.login", "auto", choiceOf("auto", "required", "none"),
-		"Whether clients must authenticate and have permissions. `auto` requires authentication once a user exists, or when tls.client-ca-file, oidc.issuer or security.admin-file is set. `none` declares that an open broker is intentional.",
+		"Whether clients must authenticate and have permissions. `auto` requires authentication once a user exists, or when tls.client-ca-file, oidc.issuer or security.admin-file is set. Set `none` to run without authentication on purpose.",
 		func(c *Config) any { return &c.Security.Login }},
 	{"security.admin-file", "auto", fileDomain,
 		"File that contains NAME:PASSWORD. If there is no administrator at startup, the broker creates one with this name and password. `auto` means not set.",
 		func(c *Config) any { return &c.Security.AdminFile }},
 	{"security.admin-port", "auto", choiceOf("auto", "protected", "open"),
-		"Whether the admin port uses the same TLS and authentication as the client port (`protected`) or has no TLS and no authentication (`open`). `auto` is `protected` unless admin.host is a loopback address.",
+		"How the admin port is secured. `protected` uses the same TLS and authentication as the client port, and `open` uses neither. `auto` is `protected` unless admin.host is a loopback address.",
 		func(c *Config) any { return &c.Security.AdminPort }},
 	{"security.metrics-token-file", "auto", fileDomain,
-		"File with a secret of at least 20 characters. A scraper that sends it as a Bearer token can read /metrics without a user account, but has no other access. The file is reread for each scrape. `auto` means not set.",
+		"File with a Bearer token that lets a scraper read /metrics, and nothing else, without a user account. The token needs at least 20 characters. The file is reread for each scrape. `auto` means not set.",
 		func(c *Config) any { return &c.Security.MetricsTokenFile }},
 
 	{"oidc.issuer", "auto", urlDomain,
@@ -236,14 +236,14 @@ var securityKeys = []Key{
 		"PEM file with the CAs that sign the issuer's TLS certificate. `auto` uses the system's CAs.",
 		func(c *Config) any { return &c.OIDC.CAFile }},
 	{"oidc.name-claim", "sub", claimDomain,
-		"Token claim that provides NAME in the principal token:NAME.",
+		"Token claim that names the user. Its value is the NAME in token:NAME.",
 		func(c *Config) any { return &c.OIDC.NameClaim }},
 	{"oidc.groups-claim", "groups", claimDomain,
-		"Token claim whose values become the principals group:NAME. Use dots for a nested claim, as in realm_access.roles. The claims scope and scp are split on spaces. A token can have up to 256 groups.",
+		"Token claim that lists the user's groups, each of which becomes group:NAME. Use dots for a nested claim, as in realm_access.roles. The claims scope and scp are split on spaces. A token can have up to 256 groups.",
 		func(c *Config) any { return &c.OIDC.GroupsClaim }},
 	{"oidc.required-claims", "auto", Domain{Kind: KindText, Noun: "list of NAME=VALUE", Auto: true,
 		Check: requiredClaimsProblem},
-		"Claims that every token must have, separated by commas, as in token_use=access. If a claim is an array, it must contain the value. `auto` requires none.",
+		"Claims that every token must have, separated by commas, as in token_use=access. An array claim must contain the given value. `auto` requires none.",
 		func(c *Config) any { return &c.OIDC.RequiredClaims }},
 	{"oidc.extra-issuers-file", "auto", fileDomain,
 		"YAML file with [more issuers](operations/identity-providers.md#several-issuers). Their principals are named token:ISSUER:NAME and group:ISSUER:NAME. The file is read at startup. `auto` means not set.",
@@ -284,7 +284,7 @@ var securityRelations = []Relation{
 	needs("cluster.ca-file", "cluster.cert-file"),
 	needs("cluster.crl-file", "cluster.ca-file"),
 	{"cluster.listen", []string{"tls.cert-file", "cluster.cert-file", "network.plaintext"},
-		"requires cluster.cert-file, a loopback address or network.plaintext when tls.cert-file is set.",
+		"must be a loopback address if tls.cert-file is set, unless you set cluster.cert-file or network.plaintext.",
 		func(c *Config) string {
 			if !c.TLS.Enabled() || !c.NodesExposed() {
 				return ""
@@ -306,7 +306,7 @@ var securityRelations = []Relation{
 				ListsAudience(o.Audience, o.ConsoleClientID) {
 				return ""
 			}
-			return "an ID token's audience is the client ID: add it to oidc.audience, or set oidc.console-token=access"
+			return "ID tokens have this client ID as their audience: add it to oidc.audience, or set oidc.console-token=access"
 		}},
 	{"oidc.keys-file", []string{"oidc.keys-url"}, "cannot be combined with oidc.keys-url.",
 		func(c *Config) string {

@@ -38,8 +38,8 @@ var levels = [...]struct{ brings, since string }{
 	LevelFirst:      {"standalone broker, consumer groups and queue groups", "0.1"},
 	LevelCluster:    {"clusters, authentication, Kafka groups", "0.2"},
 	LevelQueues:     {"schedules, TTL, deduplication, ordering by key", "0.2"},
-	LevelWindows:    {"compacted queue windows, stored circuit breakers", "0.2"},
-	LevelSafeguards: {"safeguards against lost history and lost jobs, more topic settings", "0.3"},
+	LevelWindows:    {"more compact queue state, persistent circuit breakers", "0.2"},
+	LevelSafeguards: {"safeguards against lost messages and jobs, more topic settings", "0.3"},
 }
 
 // This fails to compile if the newest level has no description.

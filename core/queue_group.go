@@ -93,7 +93,7 @@ var (
 
 var queueGroupKeys = []QueueGroupKey{
 	{"order", Domain{Kind: KindChoice, Choices: []string{"none", "key"}},
-		"With `key`, a job is delivered only after all earlier jobs with the same key have been acked or have failed permanently.",
+		"Delivery order. With `key`, a job waits until all earlier jobs with its key are acked or have failed permanently.",
 		func(c *QueueGroupConfig) any { return &c.Order }},
 	{"max.in.flight", queueLimitDomain,
 		"Maximum number of jobs in flight across all workers.",
@@ -114,7 +114,7 @@ var queueGroupKeys = []QueueGroupKey{
 		"Percentage of deliveries that must fail for the circuit breaker to open and stop deliveries.",
 		func(c *QueueGroupConfig) any { return &c.BreakerPercent }},
 	{"breaker.deliveries", Domain{Kind: KindCount, Min: 1, Max: QueueLimitMax},
-		"Minimum number of finished deliveries that the circuit breaker needs before it can open.",
+		"How many deliveries must finish before the circuit breaker can open.",
 		func(c *QueueGroupConfig) any { return &c.BreakerDeliveries }},
 	{"breaker.pause.ms", Domain{Kind: KindDuration, Min: int64(100 * time.Millisecond),
 		Max: int64(Day), Millis: true},
