@@ -74,7 +74,7 @@ func (m *Metrics) fill(p *page, now time.Time) {
 	p.gauge("pulsemq_info", "Always 1. The version label identifies the running build.", 1,
 		label{"version", core.Version})
 	p.counter("pulsemq_heap_objects_total",
-		"Go heap allocations by the whole process. Produce and consume requests make none.",
+		"Go heap allocations by the whole process. Producing and consuming don't allocate.",
 		heapObjects())
 	if m.options.Server != nil {
 		m.server(p, now)
@@ -113,7 +113,7 @@ func (m *Metrics) server(p *page, now time.Time) {
 	if slices.Sort(missing); m.options.PerTopic {
 		for _, name := range slices.Compact(missing) {
 			p.gauge("pulsemq_topic_missing",
-				"1 for a topic that does not exist although a Kafka client keeps asking for it.", 1,
+				"1 while a Kafka client keeps asking for a topic that does not exist.", 1,
 				label{"topic", name})
 		}
 	}

@@ -94,6 +94,6 @@ func (g *groupSums) write(p *page) {
 		p.series(g.others.samples, label{"group", groupOthers})
 	}
 	p.gauge("pulsemq_groups_without_series",
-		"Groups that have no series of their own because the series limit was reached.",
+		"Groups without their own time series, because the series limit was reached.",
 		float64(without))
 }

@@ -59,7 +59,7 @@ func topics(p *page, partitions []shard.PartitionSnapshot) {
 		others.write(p, topicOthers)
 	}
 	p.gauge("pulsemq_partitions_without_series",
-		"Partitions that have no series of their own because the series limit was reached.",
+		"Partitions without their own time series, because the series limit was reached.",
 		float64(max(0, left-partitionSeriesMax)))
 }
 

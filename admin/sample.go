@@ -17,7 +17,7 @@ type ShardSample struct {
 	*shard.Snapshot
 	Uring        bool `metric:"pulsemq_disk_io_uring 1 if disk I/O uses io_uring, 0 if it uses worker threads."`
 	UringRefused bool `metric:"pulsemq_disk_io_uring_refused 1 if the broker tried to use io_uring and the kernel refused."`
-	ScrubLate    bool `metric:"pulsemq_scrub_late 1 if some stored data was last scrubbed more than two scrub intervals ago (storage.scrub-interval)."`
+	ScrubLate    bool `metric:"pulsemq_scrub_late 1 if some stored data has not been scrubbed in more than twice storage.scrub-interval."`
 }
 
 // NodeSource provides metrics of the process and its machine.
@@ -41,9 +41,9 @@ type NodeSample struct {
 type SecuritySample struct {
 	HandshakeFailures uint64 `metric:"pulsemq_tls_handshake_failures_total Failed TLS handshakes with clients."`
 	ReloadFailures    uint64 `metric:"pulsemq_certificate_reload_failures_total Failed reloads of the TLS files. The previous certificates stay in use."`
-	CertificateLeft   int64  `metric:"pulsemq_certificate_expires_seconds Time until the first of the broker's certificates expires, including intermediate and trusted CAs. 0 without TLS."`
+	CertificateLeft   int64  `metric:"pulsemq_certificate_expires_seconds Time until the next certificate expires, counting intermediate and trusted CAs too. 0 without TLS."`
 	Expiring          bool   `metric:"pulsemq_certificate_expiring 1 if a certificate has less than 7 days left. For a short-lived certificate, the threshold is a quarter of its lifetime."`
 	KeysFailing       bool   `metric:"pulsemq_oidc_keys_failing 1 if the latest attempt to load the signing keys of oidc.issuer failed."`
 	AuditDropped      uint64 `metric:"pulsemq_audit_dropped_total Events that could not be written to the audit log."`
-	Unprotected       int    `metric:"pulsemq_unprotected Number of protections (TLS, authentication) that are missing on a broker that is reachable over the network. Protections that are explicitly turned off do not count."`
+	Unprotected       int    `metric:"pulsemq_unprotected Missing protections (TLS, authentication) on a broker that is reachable over the network. Those that you turned off explicitly do not count."`
 }

@@ -55,9 +55,9 @@ var Table = []*Alarm{down, {
 	when:    []condition{{lowest, "pulsemq_leaderless_partitions", 1, ">", 0}},
 }, {
 	Name: "ReplicaSetAside", Severity: Act, Scope: Node, Page: "operations/cluster.md",
-	Summary: "Node %s has acknowledged messages that the other nodes have lost",
-	Meaning: "a leader's log contradicts a replica on this node, so the replica has stopped replicating and keeps its messages",
-	Check:   "The node's log names the partition. Find out whether another node was restored from a snapshot or lost fsynced data. If neither happened, and the topic's durability was changed to `sync` after an unclean election, docs/operations/cluster.md has a simpler fix.",
+	Summary: "Node %s holds acknowledged messages that the other nodes have lost",
+	Meaning: "a replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them",
+	Check:   "The node's log names the partition. Check whether another node was restored from a snapshot or lost fsynced data. If not, the topic's durability may have been raised to `sync` after an unclean election. docs/operations/cluster.md has a simpler fix for that.",
 	Next:    "Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`.",
 	when:    positive("pulsemq_set_aside_replicas"),
 }, {
@@ -123,14 +123,14 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "JobsAtRisk", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Retention will soon delete unfinished jobs of queue group %s",
-	Meaning: "the group's unfinished jobs take up 75% of retention.bytes, or their age has reached 75% of retention.ms on a topic with retention.unfinished=delete",
+	Meaning: "the group's unfinished jobs have reached 75% of retention.bytes, or 75% of retention.ms if the topic has retention.unfinished=delete",
 	Check:   "`pulsectl queue list` shows the group's topics, workers and waiting jobs. `pulsectl topic describe TOPIC` shows the retention settings.",
 	Next:    "Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep.",
 	when:    positive("pulsemq_group_queue_at_risk_partitions"),
 }, {
 	Name: "JobsDeleted", Severity: Act, Scope: Group, Page: "operations/retention.md",
 	Summary: "Unfinished jobs of queue group %s were deleted",
-	Meaning: "retention or a trim deleted jobs in the last hour before the group finished them",
+	Meaning: "in the last hour, retention or a trim deleted jobs that the group had not finished",
 	Check:   "`pulsectl events` shows the topic, the partition and the number of jobs.",
 	Next:    "Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep.",
 	when:    []condition{{increase, "pulsemq_group_queue_trimmed_total", 60, ">", 0}},
@@ -214,7 +214,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "QueueHoldsData", Severity: Watch, Scope: Group, Page: "operations/retention.md",
 	Summary: "Queue group %s is keeping old messages on disk",
-	Meaning: "the group has no workers, and its unfinished jobs keep messages past retention.ms",
+	Meaning: "the group has no workers, so its unfinished jobs are being kept past retention.ms",
 	Check:   "`pulsectl queue list` shows the group's topics and waiting jobs. The topics keep growing until the jobs are finished or dropped.",
 	Next:    "Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge %s`.",
 	when: []condition{
@@ -282,7 +282,7 @@ var Table = []*Alarm{down, {
 }, {
 	Name: "ScrubLate", Severity: Watch, Scope: Node, Page: "operations/recovery.md",
 	Summary: "The scrubber on node %s is behind schedule",
-	Meaning: "some stored data was last checked for corruption more than two scrub intervals ago (storage.scrub-interval)",
+	Meaning: "some stored data has not been checked for corruption in more than twice storage.scrub-interval",
 	Check:   "`pulsectl scrub status` shows the scrubber's progress.",
 	Next:    "Raise storage.scrub-rate.",
 	when:    positive("pulsemq_scrub_late"),

@@ -65,7 +65,7 @@ func (a *API) clusterRoutes() {
 	a.nodeRoute("drain", "Move leaders and replicas away from a node", pulsemq.DrainNode)
 	a.nodeRoute("undrain", "Cancel a drain or decommission, and rebalance", pulsemq.UndrainNode)
 	a.nodeRoute("decommission", "Drain a node and remove it permanently", pulsemq.DecommissionNode)
-	a.nodeRoute("replace", "Give up a failed node's data, so that the node can rejoin with an empty disk",
+	a.nodeRoute("replace", "Discard a failed node's data, so that it can rejoin with an empty disk",
 		pulsemq.ReplaceNode)
 	route(a, all, operation("POST /topics/{topic}/replicas", "setReplicas",
 		"Change the number of replicas"), setReplicas)

@@ -62,7 +62,7 @@ func (d *Decompressor) Decompress(b proto.Batch) ([]byte, error) {
 	size := headersBytes(records)
 	if errors.Is(err, proto.CodeBatchTooLarge) || size > d.batchBytesMax {
 		return nil, proto.CodeBatchTooLarge.Errorf(
-			"the batch's messages or headers need more than %d MiB of memory, which is the HTTP API's limit on this broker: read it with pulsectl or an SDK, or raise memory.limit",
+			"the batch's messages or headers need more than %d MiB of memory, which is the HTTP API's limit on this broker: read the batch with pulsectl or an SDK, or raise memory.limit",
 			d.batchBytesMax>>20)
 	}
 	size += int64(cap(records)) + int64(b.Count())*parsedRecordBytes

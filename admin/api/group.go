@@ -18,7 +18,7 @@ type GroupPath struct {
 // ListedGroup summarizes a group.
 type ListedGroup struct {
 	Name    string `json:"name"`
-	Kind    string `json:"kind" doc:"stream for a consumer group, or queue for a queue group."`
+	Kind    string `json:"kind" doc:"Either stream (a consumer group) or queue (a queue group)."`
 	State   string `json:"state" doc:"empty (no consumers), settled (stable) or moving (rebalancing)."`
 	Members int    `json:"members"`
 }
@@ -63,7 +63,7 @@ type Queue struct {
 	Dead      uint64    `json:"dead" doc:"Jobs that failed permanently and remain in the group. Jobs in the dead-letter topic are not counted."`
 	Blockers  []Blocker `json:"blockers" doc:"The oldest unfinished jobs."`
 
-	Ready      int64  `json:"ready" doc:"All jobs that are waiting for a worker. Unlike available, this includes key_waiting and the jobs beyond queue.window.max. With priorities, it is an estimate."`
+	Ready      int64  `json:"ready" doc:"All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."`
 	KeyWaiting uint64 `json:"key_waiting" doc:"Jobs that are waiting for an earlier job with the same key, or for the key's rate limit."`
 	Hold       string `json:"hold,omitempty" enum:"paused,breaker,concurrency,rate,coordinator" doc:"Why deliveries are stopped or throttled."`
 }

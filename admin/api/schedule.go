@@ -19,7 +19,7 @@ const countTime = 2 * time.Second
 type Schedules struct {
 	Waiting        int64      `json:"waiting" doc:"The number of scheduled messages."`
 	Bytes          int64      `json:"bytes"`
-	CancelsPending bool       `json:"cancels_pending" doc:"True if waiting and bytes may still include canceled messages."`
+	CancelsPending bool       `json:"cancels_pending" doc:"True if the waiting and bytes fields may include canceled messages."`
 	NextDue        time.Time  `json:"next_due,omitzero" required:"false"`
 	Items          []Schedule `json:"items"`
 }
@@ -64,7 +64,7 @@ type Cancel struct {
 	Key       string `json:"key,omitempty"`
 	KeyBase64 []byte `json:"key_base64,omitempty"`
 	ID        string `json:"id,omitempty"`
-	All       bool   `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages, but no cron schedule."`
+	All       bool   `json:"all,omitempty" doc:"Cancel all of the topic's scheduled messages. Cron schedules are kept."`
 	Confirmation
 }
 

@@ -23,8 +23,8 @@ type SignOnRequest struct {
 // SignOnAttempt is a sign-in that has been started.
 type SignOnAttempt struct {
 	URL      string `json:"url" doc:"Where to send the browser."`
-	State    string `json:"state" doc:"The identity provider returns this value with the browser."`
-	Verifier string `json:"verifier" doc:"The secret that finishes this attempt. Keep it in the browser tab."`
+	State    string `json:"state" doc:"The identity provider includes this value in its redirect."`
+	Verifier string `json:"verifier" doc:"The secret needed to finish this sign-in. Keep it in the browser tab."`
 }
 
 // SignOnResult is what the browser brings back from the identity provider.

@@ -25,7 +25,7 @@ type ListedTopic struct {
 type Topic struct {
 	Name       string         `json:"name"`
 	Replicas   uint16         `json:"replicas"`
-	Records    int64          `json:"records" doc:"The number of offsets between the start and end of all partitions. After compaction, there are fewer messages than offsets."`
+	Records    int64          `json:"records" doc:"The total number of offsets in all partitions. After compaction, there are fewer messages than offsets."`
 	SizeBytes  uint64         `json:"size_bytes"`
 	Partitions []Partition    `json:"partitions"`
 	Settings   []TopicSetting `json:"settings"`
@@ -39,7 +39,7 @@ type Partition struct {
 	Start     int64     `json:"start"`
 	End       int64     `json:"end"`
 	SizeBytes uint64    `json:"size_bytes"`
-	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"All segments that were sealed before this time have been checked for corruption since then."`
+	Verified  time.Time `json:"verified,omitzero" required:"false" doc:"Every segment that was closed before this time has since been checked for corruption."`
 	Verifying bool      `json:"verifying,omitempty"`
 	Damages   []Damage  `json:"damages,omitempty"`
 	Error     string    `json:"error,omitempty" doc:"Why the partition is unavailable."`

@@ -28,7 +28,7 @@ type Voter struct {
 	Up         bool   `json:"up"`
 	Rack       string `json:"rack"`
 	Epoch      uint64 `json:"epoch" doc:"The metadata epoch that the node has applied, or 0 if it is unreachable."`
-	Lag        uint64 `json:"lag" doc:"How many metadata changes the node is behind the newest node, or 0 if it is unreachable."`
+	Lag        uint64 `json:"lag" doc:"How many metadata changes the node is missing, or 0 if it is unreachable."`
 }
 
 // Quorum lists the voters and works out which failures they survive.

@@ -26,7 +26,7 @@ type Reason struct {
 	First   time.Time `json:"first"`
 	Newest  time.Time `json:"newest"`
 
-	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if its filters are exactly this topic, group, reason and text. Absent if the groups that store replay progress cannot be read."`
+	Replayed *int64 `json:"replayed,omitempty" doc:"How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read."`
 }
 
 // Reasons groups a topic's dead-lettered messages by failure reason.

@@ -24,7 +24,7 @@ type QueueSummary struct {
 
 	Scheduled        int64    `json:"scheduled" doc:"Messages that are scheduled for the group's topics. Canceled ones count until they are cleaned up."`
 	DeadLetterTopics []string `json:"dead_letter_topics"`
-	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"Messages in the dead-letter topics that have not been replayed, including those of other groups that share these topics. Absent if they cannot be counted."`
+	DeadLettered     *int64   `json:"dead_lettered,omitempty" doc:"Dead-lettered messages that have not been replayed, from all groups that share the dead-letter topics. Absent if they cannot be counted."`
 
 	Incomplete string `json:"incomplete,omitempty" doc:"Why some counts are incomplete."`
 }

@@ -71,8 +71,8 @@ type Replayed struct {
 	Foreign  int64          `json:"foreign"`  // records that are not dead-lettered messages
 	Executed bool           `json:"executed"`
 
-	Singles int64 `json:"singles,omitempty" doc:"Messages that are skipped because they were already replayed on their own."`
-	Repeats int64 `json:"repeats,omitempty" doc:"How many of the records were already sent by another replay, so that their jobs run again."`
+	Singles int64 `json:"singles,omitempty" doc:"Messages skipped because they were already replayed individually."`
+	Repeats int64 `json:"repeats,omitempty" doc:"How many of these messages another replay has already sent. Their jobs run again."`
 
 	Refused    []ReplayTarget `json:"refused,omitempty" doc:"Messages whose original topic does not use this dead-letter topic. A replay stops with an error at the first of them. Dry runs only."`
 	Incomplete string         `json:"incomplete,omitempty" doc:"Why some groups may be missing from targets."`

@@ -20,8 +20,8 @@ const ReplayCountTime = 10 * time.Second
 // A replay stores its offsets, but its filters only as a hash in its group name. A record that a
 // filtered replay has passed may have been sent or skipped, so it is never reported as replayed.
 type ReplayCount struct {
-	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read."`
-	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages that were sent by an unfiltered replay or on their own. The sum of waiting and replayed is the total."`
+	Waiting       *int64 `json:"waiting,omitempty" doc:"The number of messages not yet replayed, ignoring filtered replays. Absent if replay progress cannot be read."`
+	Replayed      *int64 `json:"replayed,omitempty" doc:"The number of messages replayed individually or by an unfiltered replay. The fields waiting and replayed add up to the total."`
 	MaybeReplayed *int64 `json:"maybe_replayed,omitempty" doc:"The number of waiting messages that a filtered replay has scanned. Only the messages that matched its filters were sent."`
 }
 

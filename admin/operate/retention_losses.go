@@ -63,7 +63,7 @@ func tightenedLimits(d *pulsemq.TopicDescription, change pulsemq.TopicChange) (_
 	for _, key := range reset {
 		// Only the broker knows its defaults for these two.
 		if key == "retention.bytes" || key == "retention.ms" && next["retention.unfinished"] == "delete" {
-			uncounted = fmt.Errorf("the broker's default for %s may be lower than %s", key, old[key])
+			uncounted = fmt.Errorf("the broker's default for %s may be lower than the current value, %s", key, old[key])
 		}
 	}
 	if after.compacts && !before.compacts {

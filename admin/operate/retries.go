@@ -22,7 +22,7 @@ type RetryingJob struct {
 	JobRef
 	Attempts int       `json:"attempts" doc:"The number of attempts that the job has used."`
 	Due      time.Time `json:"due"`
-	Error    string    `json:"error,omitempty" doc:"The reason of the last nack, or that the lease was lost."`
+	Error    string    `json:"error,omitempty" doc:"The last nack's reason, or a note that the lease was lost."`
 }
 
 // Retries are the first retrying jobs of a queue group, by topic, partition and offset.

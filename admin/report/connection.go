@@ -49,7 +49,7 @@ type Connection struct {
 
 	AgeSeconds     float64 `json:"age_seconds"`
 	IdleSeconds    float64 `json:"idle_seconds"`
-	BlockedSeconds float64 `json:"blocked_seconds" doc:"How long the client has not been reading the data sent to it."`
+	BlockedSeconds float64 `json:"blocked_seconds" doc:"How long ago the client stopped reading its responses."`
 
 	BytesIn       float64 `json:"bytes_in" doc:"Bytes per second since the last report, or since the client connected."`
 	BytesOut      float64 `json:"bytes_out"`

@@ -151,7 +151,7 @@ func (s *Session) renew(refresh string) {
 	case err != nil:
 		s.renewAt = p.now().Add(retryPause)
 	case !s.store(tokens):
-		p.log.Warn("a console session cannot be renewed, because the identity provider returned no new token for its user; try oidc.console-token=access")
+		p.log.Warn("cannot renew a console session: the identity provider returned no new token for the user; try oidc.console-token=access")
 		s.refresh = ""
 	}
 }

@@ -61,7 +61,7 @@ func newAccessExplain(s *session) *cobra.Command {
 	var groups []string
 	cmd := &cobra.Command{
 		Use:     "explain PRINCIPAL PERMISSION [NAME]",
-		Short:   "Show which grants give a principal a permission, or how to grant it",
+		Short:   "Show why a principal has a permission, or how to grant it",
 		Example: "  pulsectl access explain shop produce orders.eu",
 		Args:    cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {

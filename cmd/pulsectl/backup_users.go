@@ -17,7 +17,7 @@ type usersChoice struct{ with, only bool }
 func (u *usersChoice) declare(cmd *cobra.Command, verb string) {
 	cmd.Flags().BoolVar(&u.with, "users", false,
 		"also "+verb+" users, password hashes, roles, grants and quotas (needs the secure permission)")
-	cmd.Flags().BoolVar(&u.only, "users-only", false, "like --users, but "+verb+" no topics")
+	cmd.Flags().BoolVar(&u.only, "users-only", false, verb+" only users and their permissions, without topics")
 }
 
 func (u *usersChoice) wanted() bool { return u.with || u.only }

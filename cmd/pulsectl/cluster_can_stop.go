@@ -17,7 +17,7 @@ func newClusterCanStop(s *session) *cobra.Command {
 and with 3 if they don't. A partition with one or two replicas needs all of them, so a node
 that holds such a partition is never safe to stop.
 
-The result is valid only for now. Stop one node at a time, and check again before the next one.
+The answer can change, so stop one node at a time and check again before the next one.
 Each node also serves this check at /can-stop on its admin port.`,
 		Example: "  pulsectl cluster can-stop 2\n  pulsectl cluster can-stop 2 -o json",
 		Args:    oneArgument("NODE"),

@@ -22,9 +22,9 @@ func newClusterHealth(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check that all nodes are up and all replicas are in sync",
-		Long: `Exits with 0 if every node is up and every partition has a leader and all its replicas in
-sync. Otherwise it exits with 3, including when no node is reachable. During a rolling
-restart, use --exit-when-healthy to wait before you restart the next node.`,
+		Long: `Exits with 0 if all nodes are up, all partitions have a leader and all replicas are in
+sync. Otherwise it exits with 3, even if no node is reachable. During a rolling restart,
+use --exit-when-healthy to wait before you restart the next node.`,
 		Example: `  pulsectl cluster health
   pulsectl cluster health --watch -o json
   pulsectl cluster health --exit-when-healthy`,

@@ -69,7 +69,7 @@ func newClusterDecommission(s *session) *cobra.Command {
 		Use:   "decommission NODE",
 		Short: "Move all data off a node and remove it permanently",
 		Long: `The node may be down, as long as its partitions still have a majority. The command is
-refused if a topic has more replicas than there would be nodes left.
+refused if too few nodes would remain for a topic's replicas.
 
 You can cancel with drain --undo until the node has been removed. After that, the node
 shuts down and can never rejoin with the same data directory.`,

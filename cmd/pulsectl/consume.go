@@ -40,8 +40,8 @@ it runs until interrupted. Control characters are escaped in a terminal, but not
 
 With -g, it joins a consumer group and shares the partitions with the group's other
 consumers. It resumes from the group's committed offsets, so --from applies only to
-partitions with no committed offset. It commits printed messages every second and on exit, unless you
-pass --ack none. It runs until it is interrupted or reaches -n.
+partitions with no committed offset. It commits printed messages every second and on exit,
+unless you pass --ack none. It runs until it is interrupted or reaches -n.
 
 With -g and --queue, it joins a queue group as a worker. Each message goes to one worker
 and is acked after it is printed (or before, with --ack none). If the worker crashes, its

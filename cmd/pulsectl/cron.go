@@ -81,7 +81,7 @@ func newCronSet(s *session) *cobra.Command {
 It can also be @hourly, @daily, @weekly, @monthly or @yearly, or an interval such as
 "@every 90m". Intervals count from 1970-01-01 00:00 UTC, not from when you set them.
 
-Each occurrence produces one message, regardless of the number of nodes. The command prints
+Each run produces one message, regardless of the number of nodes. The command prints
 the next three run times.`,
 		Example: "  pulsectl cron set jobs report '0 9 * * MON-FRI' --zone Europe/Berlin --value daily",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -124,7 +124,7 @@ the next three run times.`,
 	flags.StringVar(&schedule.TimeZone, "zone", "",
 		"time zone, such as Europe/Berlin (default UTC)")
 	flags.StringVar(&catchUp, "catch-up", "latest",
-		"which occurrences to deliver if some were missed during downtime: latest, all or none")
+		"which missed runs to deliver after downtime: latest, all or none")
 	flags.StringVarP(&key, "key", "k", "", "message key")
 	flags.StringVar(&value, "value", "", "message value")
 	flags.StringArrayVarP(&headers, "header", "H", nil, "message header as `NAME=VALUE` (repeatable)")

@@ -32,9 +32,9 @@ func newDebugDump(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dump-segment FILE",
 		Short: "Print the contents of a storage file",
-		Long: `Prints each frame of a segment (.log) with its offsets, index, term, generation and
-batches. It also reads index (.index), state (.state) and journal (.jnl) files. It reports
-any corruption and exits with 1 if there is some.
+		Long: `Prints each entry of a segment (.log) with its offsets, index, term, generation and
+batches. It also reads index (.index), state (.state) and journal (.jnl) files. If it finds
+corruption, it reports it and exits with 1.
 
 You can dump a file while a broker is writing to it, but a write in progress shows up as
 torn.`,

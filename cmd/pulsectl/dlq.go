@@ -48,13 +48,14 @@ func newDLQList(s *session) *cobra.Command {
 its oldest message failed. The table shows the first three source topics, and -o json
 shows all.
 
-REPLAYED counts the messages covered by a replay without --filter, and WAITING counts the
-rest. A filtered replay records how far it got, but not which messages it sent. MAYBE
-REPLAYED counts the waiting messages that such a replay has scanned.
+  REPLAYED         covered by a replay without --filter
+  WAITING          all other messages
+  MAYBE REPLAYED   waiting messages that a replay with --filter has scanned (it doesn't
+                   record which ones it sent)
 
-Each replay saves its progress in a consumer group, and the counts come from those groups.
-The counts show as ? if you don't have permission to see the groups. If you delete a
-replay's group, its messages count as waiting again.`,
+The counts come from the consumer groups in which replays save their progress. Without
+permission to see those groups, they show as "?". If you delete a replay's group, its
+messages count as waiting again.`,
 		Example: "  pulsectl dlq list\n  pulsectl dlq list -o json",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

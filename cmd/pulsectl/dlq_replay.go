@@ -35,8 +35,9 @@ priority. Only the queue group in which it failed runs it again. Consumer groups
 whole topic, so they receive it too. The replay stops with an error at a message whose
 original topic does not exist or does not use this dead-letter topic.
 
-With --all-groups or --to, or below feature level 5, every queue group receives the message,
-and its ID is removed. --to sends messages to another topic, partitioned by key.
+--to sends the messages to another topic, partitioned by key. With --to or --all-groups,
+every queue group receives them and their IDs are removed. Below feature level 5, this
+always happens.
 
 A replay covers the messages that were there when it started. It does not remove them from
 the dead-letter topic: use dlq purge for that.
@@ -45,11 +46,10 @@ Progress is saved in a consumer group. Run the same command again to resume afte
 interruption or to replay newer messages. If the command was killed, up to ` + strconv.Itoa(operate.ReplayRoundMax) + `
 messages may be sent twice.
 
-A different --to or --filter makes a separate replay, which starts from the first message.
-It skips only the messages that you replayed one at a time with --filter message.
-A replay also starts over if you delete its group, or if the group expires
-(offsets.retention after the last run). Two replays that run at the same time each send
-every message.
+If you change --to or --filter, the replay starts over. It then skips only the messages
+that you replayed individually with --filter message. It also starts over if its group is
+deleted or has been idle for offsets.retention. Two simultaneous replays each send every
+message.
 
 ` + filterHelp,
 		Example: `  pulsectl dlq replay orders.dead
@@ -194,7 +194,7 @@ func replayReceivers(t *operate.ReplayTarget) string {
 		}
 	}
 	if t.AllGroups {
-		list("In %s, every queue group would run every message: %s.\n", t.QueueGroups)
+		list("In %s, these queue groups would each run every message: %s.\n", t.QueueGroups)
 	} else {
 		list("In %s, each message would run only in the queue group in which it failed: %s.\n",
 			t.QueueGroups)

@@ -34,8 +34,8 @@ func newGroupLag(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lag [GROUP]",
 		Short: "Show consumer lag by partition",
-		Long: `Shows the lag of one group, or of all groups. There is a row for each partition that the
-group owns or has committed an offset for. COMMITTED is -1 if there is no committed
+		Long: `Shows the lag of one group, or of all groups. A partition is listed if it is assigned to
+the group or has a committed offset. COMMITTED is -1 if there is no committed
 offset. LAG is the number of messages between the committed offset and the end of the log.
 LAG SECONDS is the age of the oldest of those messages, based on its timestamp.
 

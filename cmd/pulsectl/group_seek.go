@@ -48,9 +48,9 @@ moves each committed offset by N, which can be negative. An offset outside a par
 range is clamped to that range.
 ` + momentHelp + `
 
-The group must exist, unless you pass --create to create it as a consumer group. It must
-have no active consumers, unless you pass --force to remove them. Consumers that rejoin
-continue from the new offsets.`,
+The group must exist and have no active consumers. --create creates a missing consumer
+group, and --force removes active consumers. Consumers that rejoin continue from the new
+offsets.`,
 		Example: `  pulsectl group seek billing --topic orders --to start
   pulsectl group seek billing --topic orders --to @-1h --execute
   pulsectl group seek billing --topic orders --shift -100 --execute`,

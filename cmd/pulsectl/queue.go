@@ -151,8 +151,8 @@ func newQueueDescribe(s *session) *cobra.Command {
   DEAD             failed permanently and not moved to a dead-letter topic
   WINDOW           how much of queue.window.max is in use
 
-It also lists the oldest unacked messages. The group's committed offset cannot advance
-past them unless they are dead. With -o json, the output includes the offsets of all dead
+It also lists the oldest unacked messages. Unless they are dead, they hold back the
+group's committed offset. With -o json, the output includes the offsets of all dead
 messages.`,
 		Example:           "  pulsectl queue describe mailer\n  pulsectl queue describe mailer -o json",
 		Args:              oneArgument("GROUP"),
@@ -232,6 +232,6 @@ func (s *session) queueHolds(list []queuePartition) {
 		return p.Window >= p.WindowMax && p.Available <= p.KeyWaiting && p.High < p.HighWatermark
 	}) {
 		fmt.Fprintln(s.out,
-			"\nA window is full: a partition has reached its limit on how far workers can run ahead of the oldest unfinished message. Newer messages in that partition wait until older ones are finished, or until you raise queue.window.max.")
+			"\nA window is full: in one or more partitions, workers are as far past the oldest unfinished message as queue.window.max allows. Newer messages there wait until older ones are finished, or until you raise that limit.")
 	}
 }

@@ -34,8 +34,8 @@ func newQueueDiscard(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "discard GROUP --topic TOPIC",
 		Short: "Discard a queue group's dead messages",
-		Long: `A message is dead when it has exhausted its retries or was rejected, and its topic has no
-dead-letter topic. Dead messages do not block the queue.
+		Long: `In a topic without a dead-letter topic, a message is dead once it is rejected or runs out
+of retries. Dead messages do not block the queue.
 
 This command shows how many there are. Add --execute to make the group stop tracking them.
 The messages themselves stay in the topic.

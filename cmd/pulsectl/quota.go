@@ -122,11 +122,11 @@ func newQuotaSet(s *session) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set PRINCIPAL",
 		Short: "Set a principal's quota, or the default quota",
-		Long: `Rates and connections are limited on each broker. Topics, partitions and groups are
-limited in the whole cluster. To remove a limit, set it to unlimited or default.
+		Long: `Limits on rates and connections apply per broker. Limits on topics, partitions and groups
+are cluster-wide. To remove a limit, set it to unlimited or default.
 
-The default quota provides the limits that a principal doesn't have. It doesn't apply
-to administrators.`,
+Any limit that you don't set comes from the default quota. Administrators are exempt
+from the default quota.`,
 		Example: `  pulsectl quota set billing --produce 10MB --fetch 50MB --connections 20
   pulsectl quota set --default --connections 100 --topics 50 --partitions 500`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -46,9 +46,9 @@ func newScrubStatus(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [TOPIC...]",
 		Short: "Show when each partition was last verified",
-		Long: `Shows the scrub status of each partition of the given topics (all topics by default): the
-size of its sealed segments, whether a scrub is in progress, and the number of corrupt
-ranges. All segments sealed before the VERIFIED SINCE time have been checked since then.`,
+		Long: `Lists the partitions of the given topics (all by default). Each row shows the size of the
+sealed (closed) segments, whether a scrub is running, and the number of corrupt ranges.
+Every segment sealed before VERIFIED SINCE has been checked after that time.`,
 		Example: `  pulsectl scrub status
   pulsectl scrub status orders -o json`,
 		ValidArgsFunction: s.moreTopicNames,

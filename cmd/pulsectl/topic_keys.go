@@ -22,8 +22,8 @@ func newTopicKeys(s *session) *cobra.Command {
 and stops early after 32 MiB or 5 seconds. It requires the consume permission and does not
 affect any group's offsets.
 
-All partitions are sampled from the same timestamp, so a busy partition weighs more than a
-quiet one. If producers set inaccurate timestamps, sample a single partition with -p.
+The sample covers the same period in every partition, so busy partitions weigh more than
+quiet ones. If producers set inaccurate timestamps, sample a single partition with -p.
 
 SHARE is the key's share of the whole sample, and OF PARTITION is its share within its
 partition. Messages without a key are shown as "-".`,

@@ -23,9 +23,9 @@ func newUpgradeCheck(s *session) *cobra.Command {
 the reasons and exits with 3, for example when a node is down, replicas are out of sync,
 or a disk is full or corrupt.
 
-With --with, it also runs "PROGRAM version -o json" on the new pulsemq binary. It checks
-that the new release supports the data's feature level, every setting in use, and the
-commands that connected clients have sent.`,
+--with also checks the new pulsemq binary, by running "PROGRAM version -o json". The new
+release must support the data's feature level, every setting in use, and the commands that
+connected clients have sent.`,
 		Example: "  pulsectl upgrade check\n  pulsectl upgrade check --with ./pulsemq-new",
 		Args:    noArgument,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -41,7 +41,7 @@ func (s *session) warnOfSchedules(ctx context.Context, name string) {
 				return err
 			}
 			for _, schedule := range scheduled.Schedules {
-				fmt.Fprintf(s.err, "warning: %s may have set a cron schedule that keeps running; to stop it: pulsectl cron delete %s %s\n",
+				fmt.Fprintf(s.err, "warning: %s may have created a cron schedule, which will keep running; to stop it: pulsectl cron delete %s %s\n",
 					name, topic.Name, schedule.Name)
 			}
 		}

@@ -61,7 +61,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		case time.Since(warned) >= seedWarnPause:
 			warned = time.Now()
 			b.log.Warn("the start waits for other nodes of the cluster", "reason", fmt.Sprintf(
-				"this broker already has topics, users or grants, so it will bootstrap the cluster once all other seeds are up with empty data directories; %s: %v",
+				"this broker already has topics, users or grants, so it will bootstrap the cluster once all other seeds are up with empty data directories; waiting for %s: %v",
 				seed, err))
 		}
 		select {

@@ -77,7 +77,7 @@ func (b *broker) connectAs(ctx context.Context, login api.Login) (*pulsemq.Clien
 		}
 	case b.security.TLS.Mutual():
 		return nil, proto.CodeUnauthenticated.Errorf(
-			"this broker requires a client certificate: set security.admin-port=protected and present one, or use pulsectl console")
+			"this broker requires a client certificate: set security.admin-port=protected and connect with a certificate, or use pulsectl console")
 	case required && !given:
 		return nil, proto.CodeUnauthenticated.Errorf("authentication required: sign in with a user name and password, or a token")
 	case given && !required:

@@ -120,7 +120,7 @@ func (s *security) serve(ctx context.Context, server *netio.Server, views *mail.
 	s.server = server
 	s.views.Store(views)
 	if err := server.ServeLocal(c.Storage.DataDir); err != nil {
-		s.log.Warn("cannot create the admin socket in the data directory, which is used to create the first administrator",
+		s.log.Warn("cannot create the admin socket in the data directory; you need the socket to create the first administrator",
 			"error", err.Error())
 	}
 	for _, gap := range s.gaps() {

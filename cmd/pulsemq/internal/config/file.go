@@ -106,7 +106,7 @@ func (w *walker) walk(key string, node *yaml.Node) {
 		w.refuse(key, node, "has no value")
 	case node.Kind == yaml.ScalarNode && key != "":
 		if line, twice := w.lines[key]; twice {
-			w.refuse(key, node, fmt.Sprintf("is set twice, also on line %d", line))
+			w.refuse(key, node, fmt.Sprintf("is set twice, here and on line %d", line))
 			return
 		}
 		w.lines[key] = node.Line
