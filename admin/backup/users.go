@@ -14,6 +14,7 @@ import (
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 	"github.com/pulsemq/pulsemq/cluster/access"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -120,7 +121,14 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 		}
 		return exists[p.Name]
 	})
-	for _, changes := range planUsers(principals, time.Now()) {
+	batches := planUsers(principals, time.Now())
+	if err := checkLevel(batches, func() (core.Level, error) {
+		c, err := within(ctx, j, j.Client.Admin().DescribeCluster)
+		return core.Level(c.Level), err
+	}); err != nil {
+		return s, err
+	}
+	for _, changes := range batches {
 		if _, err := within(ctx, j, func(ctx context.Context) (any, error) {
 			return nil, j.Client.Admin().AlterAccess(ctx, changes...)
 		}); err != nil {
@@ -129,6 +137,24 @@ func (j *Job) RestoreUsers(ctx context.Context) (UsersSummary, error) {
 	}
 	s.Copied = len(principals)
 	return s, nil
+}
+
+// checkLevel returns an error unless the cluster can store all changes. A broker below
+// core.LevelSafeguards accepts a password with a SCRAM-SHA-512 verifier, but doesn't store the verifier.
+func checkLevel(batches [][]pulsemq.AccessChange, clusterLevel func() (core.Level, error)) error {
+	needed := (&access.Alteration{Changes: slices.Concat(batches...)}).Level()
+	if needed < core.LevelSafeguards {
+		return nil
+	}
+	level, err := clusterLevel()
+	if err != nil {
+		return fmt.Errorf("no users were restored, because the cluster's feature level could not be checked: %w", err)
+	}
+	if level < needed {
+		return fmt.Errorf("no users were restored: the backup has SCRAM-SHA-512 credentials or quotas that need feature level %d, but the cluster is at level %d; upgrade it and run pulsectl upgrade finalize first",
+			needed, level)
+	}
+	return nil
 }
 
 // planUsers returns the requests that create principals. Roles come before their members, and
