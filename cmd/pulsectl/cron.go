@@ -113,6 +113,9 @@ the next three run times.`,
 				if schedule.Next, err = a.SetSchedule(ctx, schedule); err != nil {
 					return err
 				}
+				if caveat := cron.Caveat(schedule.Cron); caveat != "" {
+					fmt.Fprintln(s.err, "warning:", caveat)
+				}
 				if err := s.printSchedules(schedule); err != nil || s.output == outputJSON {
 					return err
 				}

@@ -1,0 +1,32 @@
+package cron
+
+import (
+	"regexp"
+	"strings"
+)
+
+var (
+	// starStep matches a field such as */2, which crontab treats as unrestricted.
+	starStep = regexp.MustCompile(`^\*/0*([2-9]|[1-9]\d+)$`)
+	// numberedDay matches a weekday field with a day from 1 to 7, and zeroDay one with the day 0.
+	numberedDay = regexp.MustCompile(`(^|[,-])[1-7]`)
+	zeroDay     = regexp.MustCompile(`(^|,)0`)
+)
+
+// Caveat explains how a valid expression runs if another scheduler would run it on other days.
+// Otherwise it returns "".
+func Caveat(text string) string {
+	fields := strings.Fields(text)
+	if len(fields) < 5 {
+		return ""
+	}
+	day, weekday := fields[len(fields)-3], fields[len(fields)-1]
+	anyDay := func(field string) bool { return field == "*" || field == "?" || field == "*/1" }
+	switch {
+	case starStep.MatchString(day) && !anyDay(weekday), starStep.MatchString(weekday) && !anyDay(day):
+		return "the schedule runs when either the day or the weekday matches, although crontab would require both for this expression"
+	case day == "?" && numberedDay.MatchString(weekday) && !zeroDay.MatchString(weekday):
+		return "weekday 1 is Monday here, but Sunday in Quartz and EventBridge: use names such as MON to be sure"
+	}
+	return ""
+}
