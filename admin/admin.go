@@ -57,6 +57,8 @@ type Options struct {
 	Guard *Guard
 	// Connections limits open connections. Zero means ConnectionsMax.
 	Connections int
+	// Memory borrows the memory for connections. The zero value is unlimited.
+	Memory core.Loan
 }
 
 // New prepares the port; Start opens it.
@@ -94,7 +96,7 @@ func New(o Options) *Port {
 		WriteTimeout:      adminWriteTime,
 		IdleTimeout:       adminIdleTime,
 		MaxHeaderBytes:    adminHeaderBytesMax,
-		ConnState:         newConnectionLimit(cmp.Or(o.Connections, ConnectionsMax)).note,
+		ConnState:         newConnectionLimit(cmp.Or(o.Connections, ConnectionsMax), o.Memory).note,
 		ErrorLog:          slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	if o.Guard != nil && o.Guard.TLS != nil {

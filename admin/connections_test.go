@@ -53,3 +53,47 @@ func TestSilentConnectionsGiveWayAndServedOnesDoNot(t *testing.T) {
 	ends(first, "HTTP/1.0 200")
 	ends(second, "HTTP/1.0 200")
 }
+
+// fakeConn is a connection from an address.
+type fakeConn struct {
+	net.Conn
+	from   byte
+	closed bool
+}
+
+func (c *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, c.from)} }
+
+func (c *fakeConn) Close() error {
+	c.closed = true
+	return nil
+}
+
+func TestAFloodUsesOnlyItsMemoryAndDisplacesOnlyItself(t *testing.T) {
+	for _, state := range []http.ConnState{http.StateIdle, http.StateActive} {
+		pool := core.NewMemoryPool(6 * connectionBytes)
+		l := newConnectionLimit(ConnectionsMax, pool.Loan(2*connectionBytes))
+		open := func(from byte, state http.ConnState) *fakeConn {
+			c := &fakeConn{from: from}
+			l.note(c, http.StateNew)
+			l.note(c, state)
+			return c
+		}
+		flood := func() {
+			for range 100 {
+				open(2, state)
+			}
+		}
+		flood()
+		administrator := open(3, http.StateIdle) // as during a handshake
+		if flood(); administrator.closed || len(l.open) != 8 {
+			t.Errorf("%v: closed is %v, and %d connections are open, want 8", state,
+				administrator.closed, len(l.open))
+		}
+		for c := range l.open {
+			l.note(c, http.StateClosed)
+		}
+		if other := pool.Loan(0); other.Limit() != 6*connectionBytes || len(l.byAddress) != 0 {
+			t.Errorf("%v: the pool has %d bytes after all connections closed", state, other.Limit())
+		}
+	}
+}

@@ -324,11 +324,6 @@ func memoryNeed(threads int) Size {
 	return memoryLimitMin + Size(max(0, threads-2))*memoryPerThreadMin
 }
 
-// IngestBytes is the least memory that each pair of a shard and a reactor has for incoming batches.
-func (c *Config) IngestBytes() Size {
-	return c.Memory.Limit / 4 / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
-}
-
 // LargestBatch is the size up to which this node honors a topic's max.message.bytes. Above
 // producer.max-batch-bytes, two such batches must fit IngestBytes.
 func (c *Config) LargestBatch() Size {

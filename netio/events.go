@@ -13,7 +13,7 @@ func (c *Conn) Receive(b []byte) {
 	c.heard = r.awake
 	r.Stats.BytesReceived += uint64(len(b))
 	c.received += int64(len(b))
-	r.shedUnsent(2*r.settings.UnsentMemory, 0, c)
+	r.limitUnsent(c)
 	c.admit()
 	if c.state == connOpen && c.login.ended == "" {
 		c.session.Receive(b)

@@ -5,20 +5,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A reactor has two budgets for memory on the heap, which both protocols share: one for large
-// requests until they are answered, and one for responses that clients have not read.
+// A reactor has budgets for memory on the heap, which both protocols share: for requests until they
+// are answered, and for responses that clients have not read. core.MemoryPlan sets their sizes.
 
 const (
-	// requestMemoryShare is the part of memory.limit that all reactors have for large requests.
-	requestMemoryShare = 8
-	requestMemoryMin   = 16 << 20
-
-	// unsentMemoryShare is the part of memory.limit that all reactors have for unread responses.
-	unsentMemoryShare = 4
-	// unsentStallMax is how long a client may read nothing while that budget is exceeded.
+	// unsentStallMax is how long a client may read nothing while unread responses use more than half
+	// of their budget.
 	unsentStallMax = int64(5 * time.Second)
 
 	// queuedResponseBytesMax is the size of a connection's queued responses, excluding record
@@ -26,26 +22,50 @@ const (
 	queuedResponseBytesMax = 256 << 10
 )
 
-// Reservation is a request's part of its reactor's memory. The zero value holds nothing.
+// Reservation is a part of its reactor's memory for requests. The zero value holds nothing.
 type Reservation struct {
 	principal *Principal // nil without a login
 	bytes     int
+	// Small selects the budget for small requests, which large requests can't use up.
+	Small bool
+}
+
+// requestBudget is a reactor's memory for large or for small requests.
+type requestBudget struct {
+	max, used int
+	loan      core.Loan
+}
+
+// budgetOf returns a reservation's budget, and how much of it a principal uses.
+func (r *Reactor) budgetOf(small bool, p *Principal) (b *requestBudget, byPrincipal *int) {
+	if small {
+		return &r.small, &p.reservedSmall
+	}
+	return &r.large, &p.reserved
 }
 
 // Bytes returns the size of the reservation.
 func (v *Reservation) Bytes() int { return v.bytes }
 
 // ReservationMax is the most that one request, or one principal, can reserve.
-func (r *Reactor) ReservationMax() int { return r.settings.RequestMemory / 4 * 3 }
+func (r *Reactor) ReservationMax() int { return r.large.max / 4 * 3 }
 
 // Reserved returns the size of all reservations.
-func (r *Reactor) Reserved() int { return r.reserved }
+func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 
-// CanReserve reports whether the budget and the principal's share of it have room.
-func (c *Conn) CanReserve(bytes int) bool {
-	r := c.reactor
-	return r.reserved+bytes <= r.settings.RequestMemory &&
-		c.Principal.reserved+bytes <= r.ReservationMax()
+// Loan returns a loan from the broker's memory pool, for a protocol's own budget.
+func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }
+
+// CanReserve reports whether the budget for large requests and the principal's share of it have room.
+func (c *Conn) CanReserve(bytes int) bool { return c.hasRoom(false, bytes) }
+
+// CanReserveSmall is CanReserve for the budget for small requests.
+func (c *Conn) CanReserveSmall(bytes int) bool { return c.hasRoom(true, bytes) }
+
+func (c *Conn) hasRoom(small bool, bytes int) bool {
+	b, byPrincipal := c.reactor.budgetOf(small, c.Principal)
+	limit := min(b.max, b.loan.Limit())
+	return b.used+bytes <= limit && *byPrincipal+bytes <= limit/4*3
 }
 
 // Reserve adds to a reservation. Call CanReserve first, unless the memory is already in use.
@@ -53,25 +73,35 @@ func (c *Conn) Reserve(v *Reservation, bytes int) {
 	if v.bytes == 0 && c.Principal.identity != nil {
 		v.principal = c.Principal
 	}
-	v.bytes += bytes
-	c.reactor.reserved += bytes
-	if v.principal != nil {
-		v.principal.reserved += bytes
+	c.reactor.resize(v, bytes)
+}
+
+// Shrink returns part of a reservation to its budget.
+func (r *Reactor) Shrink(v *Reservation, bytes int) {
+	if r.resize(v, -bytes); v.bytes == 0 {
+		v.principal = nil
 	}
 }
 
-// Release returns a reservation to the budget and empties it.
-func (r *Reactor) Release(v *Reservation) {
-	r.reserved -= v.bytes
+// Release returns a reservation to its budget and empties it.
+func (r *Reactor) Release(v *Reservation) { r.Shrink(v, v.bytes) }
+
+func (r *Reactor) resize(v *Reservation, bytes int) {
+	b, byPrincipal := r.budgetOf(v.Small, cmp.Or(v.principal, Anonymous))
+	v.bytes += bytes
+	b.used += bytes
+	b.loan.Use(b.used)
 	if v.principal != nil {
-		v.principal.reserved -= v.bytes
+		*byPrincipal += bytes
 	}
-	*v = Reservation{}
 }
+
+// unsentLimit returns the memory that unread responses can use now.
+func (r *Reactor) unsentLimit() int { return min(r.settings.Unsent.Max, r.unsentLoan.Limit()) }
 
 // FlushDue reports whether a session should wait for the next turn before it builds a response. One
 // turn can serve thousands of connections, and their responses count as unread only after it.
-func (r *Reactor) FlushDue() bool { return r.unflushed > r.settings.UnsentMemory/4 }
+func (r *Reactor) FlushDue() bool { return r.unflushed > r.unsentLimit()/8 }
 
 // AwaitDrain reports whether a session should wait for the socket to accept its queued responses
 // before it builds another. If so, the session's Room is called later. Unlike record batches, these
@@ -88,6 +118,15 @@ func (c *Conn) AwaitDrain() bool {
 
 // unsentBytes is the output that the connection keeps on the heap.
 func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes() }
+
+// limitUnsent keeps unread responses within their budget, after an event of the connection current,
+// which may be nil.
+func (r *Reactor) limitUnsent(current *Conn) {
+	if r.unsent > r.settings.Unsent.Own {
+		r.shedUnsent(r.unsentLimit(), 0, current)
+	}
+	r.unsentLoan.Use(r.unsent)
+}
 
 // shedUnsent closes connections until unread responses use at most limit bytes. It starts with the
 // client that has read nothing for the longest time. It spares clients that have read within stall

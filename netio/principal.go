@@ -14,15 +14,15 @@ type Principal struct {
 	permissions *access.Permissions
 
 	// The rest is zero without a login.
-	key         string
-	identity    *access.Identity // for its name and groups
-	connections int
-	policy      *access.Policy // the source of permissions and quota
-	narrowed    uint32         // number of times a read permission was lost
-	quota       proto.AccessQuota
-	creation    *mail.Quota // nil without a quota on topics, partitions or groups
-	meter       *meter
-	reserved    int // bytes of its Reservations
+	key                     string
+	identity                *access.Identity // for its name and groups
+	connections             int
+	policy                  *access.Policy // the source of permissions and quota
+	narrowed                uint32         // number of times a read permission was lost
+	quota                   proto.AccessQuota
+	creation                *mail.Quota // nil without a quota on topics, partitions or groups
+	meter                   *meter
+	reserved, reservedSmall int // bytes of its Reservations
 
 	// used holds the permissions that have been used and audited, and are still granted.
 	used       map[object]access.Rights

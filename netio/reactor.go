@@ -46,7 +46,10 @@ type Reactor struct {
 	blocked []*Conn // whose output did not all fit the socket
 	waiting []*Conn // whose sessions want the next turn
 
-	reserved  int // bytes of all Reservations
+	pool         *core.MemoryPool
+	large, small requestBudget
+	unsentLoan   core.Loan
+
 	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
 	unflushed int // bytes of heads queued since the last Flush
 
@@ -97,8 +100,9 @@ type ReactorOptions struct {
 	Settings Settings
 	Clock    core.Clock
 	Views    *mail.Views
-	Links    []*mail.Link // by shard
-	Security *Security    // nil disables authentication
+	Links    []*mail.Link     // by shard
+	Security *Security        // nil disables authentication
+	Memory   *core.MemoryPool // nil lets every budget reach its maximum
 }
 
 // NewReactor returns a reactor without connections.
@@ -107,9 +111,14 @@ func NewReactor(o ReactorOptions) *Reactor {
 		"a reactor is linked with every shard")
 	core.Assert(o.Index < core.ReactorsMax, "a reactor's index must be below the maximum number of reactors")
 	const unlimited = math.MaxInt / 4
-	o.Settings.RequestMemory = cmp.Or(o.Settings.RequestMemory, unlimited)
-	o.Settings.UnsentMemory = cmp.Or(o.Settings.UnsentMemory, unlimited)
+	o.Settings.Unsent.Max = cmp.Or(o.Settings.Unsent.Max, unlimited)
+	budget := func(b core.MemoryBudget) requestBudget {
+		return requestBudget{max: cmp.Or(b.Max, unlimited), loan: o.Memory.Loan(b.Own)}
+	}
 	r := &Reactor{
+		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Own),
+		large: budget(o.Settings.Requests), small: budget(o.Settings.SmallRequests),
+
 		index:       uint8(o.Index),
 		settings:    o.Settings,
 		clock:       o.Clock,

@@ -69,6 +69,8 @@ type ServerOptions struct {
 	CPUs []int
 	// Security is nil for plain listeners without logins.
 	Security *Security
+	// Memory is the pool that the reactors borrow from. It may be nil.
+	Memory *core.MemoryPool
 }
 
 // NewServer prepares the reactors. Nothing is opened to clients before Start.
@@ -103,7 +105,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 		}
 		l := &loop{
 			reactor: NewReactor(ReactorOptions{Index: i, Settings: settings, Clock: o.Clock,
-				Views: o.Views, Links: links, Security: o.Security}),
+				Views: o.Views, Links: links, Security: o.Security, Memory: o.Memory}),
 			wake: w,
 			cpu:  -1,
 		}

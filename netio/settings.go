@@ -18,14 +18,13 @@ type Settings struct {
 	// LobbyMax bounds those of them that were accepted above network.max-connections.
 	LobbyMax int
 
-	// RequestMemory is the budget for large requests, and UnsentMemory the budget for responses that
-	// clients have not read. 0 is unlimited.
-	RequestMemory, UnsentMemory int
+	// The reactor's budgets from core.MemoryPlan. A Max of 0 is unlimited.
+	Requests, SmallRequests, Unsent core.MemoryBudget
 }
 
 // NewSettings extracts a reactor's settings from the configuration.
 func NewSettings(c *core.Config) Settings {
-	memory := int(c.Memory.Limit) / max(1, c.Broker.Reactors)
+	memory := core.PlanMemory(c)
 	return Settings{
 		NodeID:            c.Broker.NodeID,
 		SendBufferMax:     int(c.Network.SendBufferMax),
@@ -34,8 +33,7 @@ func NewSettings(c *core.Config) Settings {
 		BatchBytesMax:     int(c.LargestBatch()),
 		StrangersMax: min(strangersMax,
 			max(strangersMin, strangerShare(c)/max(1, c.Broker.Reactors))),
-		LobbyMax:      lobbyShare(c),
-		RequestMemory: max(memory/requestMemoryShare, requestMemoryMin),
-		UnsentMemory:  max(memory/unsentMemoryShare, 2*int(c.Network.SendBufferMax)),
+		LobbyMax: lobbyShare(c),
+		Requests: memory.Requests, SmallRequests: memory.SmallRequests, Unsent: memory.Unsent,
 	}
 }

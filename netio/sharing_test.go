@@ -104,7 +104,7 @@ func TestDefaultQuota(t *testing.T) {
 
 func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
-	g.settings.RequestMemory = 100
+	g.large.max = 100
 	var held Reservation
 	g.connectAs("token:a", limits).conn.Reserve(&held, 75)
 	same, other := g.connectAs("token:a", limits).conn, g.connectAs("token:b", limits).conn
@@ -116,9 +116,31 @@ func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 	}
 }
 
+func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
+	r, _, _ := testReactor(1)
+	pool := core.NewMemoryPool(4000)
+	r.large.loan, r.unsentLoan = pool.Loan(0), pool.Loan(0)
+	stall := func() *testSocket {
+		s := &testSocket{stuck: true}
+		s.conn = r.Open(s, echo(""), Address{})
+		s.conn.Receive(make([]byte, 2000))
+		r.Flush()
+		r.Turn()
+		return s
+	}
+	first := stall()
+	if !first.conn.CanReserve(1500) || first.conn.CanReserve(2001) {
+		t.Fatal("want requests to get only what the unread response has left")
+	}
+	first.conn.Reserve(new(Reservation), 1500)
+	if second := stall(); first.closed == second.closed {
+		t.Error("want one connection closed, because the request leaves room for one unread response")
+	}
+}
+
 func TestUnreadResponsesShareABudget(t *testing.T) {
 	r, clock, _ := testReactor(1)
-	r.settings.UnsentMemory = 3000
+	r.settings.Unsent.Max = 6000
 	var sockets []*testSocket
 	buffered := func() (bytes int) {
 		for _, s := range sockets {

@@ -81,7 +81,7 @@ func (r *Reactor) Turn() (wait int64) {
 		}
 	}
 	r.unblock()
-	r.shedUnsent(2*r.settings.UnsentMemory, 0, nil)
+	r.limitUnsent(nil)
 	r.resume()
 	r.runTasks()
 	wait = r.Flush()
@@ -100,7 +100,7 @@ func (r *Reactor) Tick() (wait int64) {
 			c.tick()
 		}
 	}
-	r.shedUnsent(r.settings.UnsentMemory, unsentStallMax, nil)
+	r.shedUnsent(r.unsentLimit()/2, unsentStallMax, nil)
 	r.idle.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()
 }

@@ -24,6 +24,7 @@ type inspection struct {
 // touches it until the job is done.
 type inspectJob struct {
 	inspection *inspection
+	expander   *core.Expander
 	batch      proto.Batch
 	validate   bool // compression.validate: every record is checked
 	compacted  bool // every record needs a key
@@ -70,7 +71,7 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	if !compacted {
 		return false, nil
 	}
-	return false, keysPresent(&p.Shard.Records, batch)
+	return false, keysPresent(&p.Shard.Records, batch, core.DecompressedBytesMax)
 }
 
 // repairsTime reports whether a compressed batch gets its max timestamp from its records. That
@@ -94,8 +95,8 @@ func (e keylessError) Error() string {
 }
 
 // keysPresent rejects records without a key, because compaction keeps the newest record per key.
-func keysPresent(it *proto.RecordIterator, batch proto.Batch) error {
-	if err := it.Reset(batch, core.DecompressedBytesMax); err != nil {
+func keysPresent(it *proto.RecordIterator, batch proto.Batch, bytesMax int) error {
+	if err := it.Reset(batch, bytesMax); err != nil {
 		return err
 	}
 	var keyless keylessError
@@ -132,25 +133,35 @@ func (p *inspector) inspectError(err error) *proto.Error {
 
 // Run checks the batch on a worker.
 func (j *inspectJob) Run() {
+	finished := j.expander.Expand(func(bytesMax int) bool {
+		j.err = j.check(bytesMax)
+		return errors.Is(j.err, proto.CodeBatchTooLarge)
+	})
+	switch {
+	case errors.Is(j.err, proto.CodeBatchTooLarge) && !j.validate && !j.compacted && plausibleTime(j.batch):
+		j.repair, j.err = false, nil // too large to check, which is no reason to reject it
+	case !finished:
+		j.err = proto.CodeOverloaded.Errorf("there is no memory to decompress the batch now: try again")
+	}
+}
+
+func (j *inspectJob) check(bytesMax int) error {
 	if j.validate || j.repair {
-		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(),
-			core.DecompressedBytesMax)
-		if code, _ := proto.CodeOf(err); code == proto.CodeBatchTooLarge && !j.validate &&
-			plausibleTime(j.batch) {
-			j.repair, err = false, nil // too large to check, which is no reason to reject it
-		} else if err == nil && j.repair {
+		records, err := proto.Decompress(nil, j.batch.Codec(), j.batch.Records(), bytesMax)
+		if err == nil && j.repair {
 			j.maxTimestamp, err = j.batch.ScanDecompressed(records)
 		} else if err == nil {
 			err = j.batch.ValidateDecompressed(records)
 		}
-		if j.err = err; err != nil {
-			return
+		if err != nil {
+			return err
 		}
 	}
-	if j.compacted {
-		var it proto.RecordIterator // workers share nothing with the shard
-		j.err = keysPresent(&it, j.batch)
+	if !j.compacted {
+		return nil
 	}
+	var it proto.RecordIterator // workers share nothing with the shard
+	return keysPresent(&it, j.batch, bytesMax)
 }
 
 // Done processes the checked batch, and any following batches that need no worker.
@@ -187,7 +198,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 // startInspection creates the queue and submits its first batch.
 func (p *inspector) startInspection(r *mail.Request) *proto.Error {
 	p.inspect = &inspection{partition: p}
-	p.inspect.job.inspection = p.inspect
+	p.inspect.job.inspection, p.inspect.job.expander = p.inspect, p.Shard.Options.Expander
 	if err := p.hold(r); err != nil {
 		p.inspect = nil
 		return err

@@ -39,6 +39,23 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 	}
 }
 
+func TestIDsBorrowFromTheMemoryPool(t *testing.T) {
+	pool := core.NewMemoryPool(8000)
+	n := shardtest.New(t, 1, func(o *port.Options) { o.IDLoan = pool.Loan(0) })
+	partition, other := n.Create("t", 1, "dedup.window.ms", "1m").Partitions[0].ID, pool.Loan(0)
+	id := proto.Attributes{ID: []byte("a")}
+	other.Use(8000)
+	shardtest.WantCode(t, n.ProduceAttributes(partition, id).Err, proto.CodeOverloaded)
+	other.Use(0)
+	if a := n.ProduceAttributes(partition, id); a.Err != nil || other.Limit() == 8000 {
+		t.Fatalf("got %v, and the pool still has %d bytes", a.Err, other.Limit())
+	}
+	n.Clock.Advance(61 * time.Second)
+	if n.Settle(); other.Limit() != 8000 {
+		t.Errorf("the pool has %d bytes after the window, want all 8000", other.Limit())
+	}
+}
+
 func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 8000 })
 	sent := 0

@@ -406,6 +406,30 @@ func TestAnswersWaitForRoomInTheRing(t *testing.T) {
 
 // With compression.validate a batch whose compressed records do not fit its
 // header is refused; without, the broker does not look.
+func TestCheckingABatchNeedsMemory(t *testing.T) {
+	pool := core.NewMemoryPool(4 << 20)
+	n := shardtest.New(t, 1, func(o *port.Options) {
+		o.Expander = core.NewExpander(core.MemoryBudget{Max: 4 << 20}, pool)
+	})
+	id, other := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID, pool.Loan(0)
+	produce := func(mib int) *proto.Error {
+		var b proto.BatchBuilder
+		b.Reset(proto.CodecZstd)
+		appendErr := b.Append(&proto.Record{Value: make([]byte, mib<<20)})
+		batch, err := b.Build()
+		if appendErr != nil || err != nil {
+			t.Fatal(appendErr, err)
+		}
+		return n.One(n.ProduceBatch(id, batch)).Err
+	}
+	if err := produce(2); err != nil {
+		t.Error(err)
+	}
+	shardtest.WantCode(t, produce(5), proto.CodeBatchTooLarge)
+	other.Use(1)
+	shardtest.WantCode(t, produce(2), proto.CodeOverloaded)
+}
+
 func TestCompressedRecordsAreChecked(t *testing.T) {
 	n := shardtest.New(t, 1)
 	batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecGzip,

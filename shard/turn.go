@@ -43,6 +43,7 @@ func (m *Machine) sweepIDs() {
 		}
 	}
 	m.ids.inUse.Store(m.ids.held.Total() > 0)
+	m.Options.IDLoan.Use(m.ids.held.Total() * idMemoryBytes)
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to

@@ -58,8 +58,10 @@ type Options struct {
 	// TraceURL is the console's link template for traces, with {trace} for the ID. Empty disables
 	// the links.
 	TraceURL string
-	// MemoryLimit is the broker's memory.limit. 0 is unlimited.
-	MemoryLimit int
+	// Memory is the budget for bodies, responses, searches and tails, which borrows from Pool. The
+	// zero values are unlimited.
+	Memory core.MemoryBudget
+	Pool   *core.MemoryPool
 }
 
 // API is the handler.
@@ -82,16 +84,18 @@ type API struct {
 	admitted     limit // the same requests, by principal
 	strangers    limit // see admitStranger
 	reads, tails limit
+	changes      limit // see reserveResponse
 	memory       memory
 }
 
 // New creates an API. The caller must close it.
 func New(o Options) *API {
 	a := &API{options: o, requests: limit{max: 2 * requestsMax}, admitted: limit{max: requestsMax},
-		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax}}
+		reads: limit{max: readsMax}, tails: limit{max: readsMax}, strangers: limit{max: strangersMax},
+		changes: limit{max: freeChangesMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
-	a.memory = memory{max: cmp.Or(o.MemoryLimit, math.MaxInt) / memoryShare,
+	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Own),
 		byPrincipal: map[string]int{}}
 	return a
 }
@@ -282,9 +286,14 @@ type response[T any] struct {
 func route[In, Out any](a *API, needs core.AnonymousAccess, op huma.Operation,
 	handle func(context.Context, *caller, *In) (Out, error)) {
 	register(a, needs, op, func(ctx context.Context, c *caller, in *In) (*response[Out], error) {
+		leave, err := a.reserveResponse(ctx, c, &op)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
 		body, err := handle(ctx, c, in)
-		if err == nil && op.Method == http.MethodGet { // other requests cannot be safely repeated
-			err = accountOf(ctx).charge(ctx, responseCost(reflect.ValueOf(body)), 0)
+		if err == nil {
+			err = accountOf(ctx).chargeResponse(ctx, &op, responseCost(reflect.ValueOf(body)))
 		}
 		return &response[Out]{cmp.Or(op.DefaultStatus, http.StatusOK), body}, err
 	})

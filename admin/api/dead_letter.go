@@ -86,7 +86,7 @@ func listDeadLetterTopics(ctx context.Context, c *caller,
 }
 
 func (a *API) countReasons(ctx context.Context, c *caller, in *TopicPath) (operate.Reasons, error) {
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return operate.Reasons{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -114,7 +114,7 @@ func (a *API) replay(ctx context.Context, c *caller, in *struct {
 		}
 		o.Filters = append(o.Filters, filter)
 	}
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return nil, err
 	}
 	defer a.reads.leave(c.principal)

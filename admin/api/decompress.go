@@ -5,9 +5,9 @@ import (
 	"errors"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
@@ -32,74 +32,96 @@ const (
 // counts against the budget until it has been garbage collected. So do the records and headers that
 // are parsed from it.
 type Decompressor struct {
-	budget, batchBytesMax int64
+	budget, batchBytesMax int
 	wait                  time.Duration
 
-	mu        sync.Mutex // allows one batch at a time, so only one can overshoot the budget
+	mu        sync.Mutex // allows one batch at a time, so two cannot use the same room
 	collected time.Time
-	held      atomic.Int64
+
+	heldMu sync.Mutex // cleanups must not wait for mu
+	held   int
+	loan   core.Loan
 }
 
-// NewDecompressor returns a Decompressor for a broker with the given memory.limit.
-func NewDecompressor(memoryLimit int64) *Decompressor {
-	return &Decompressor{budget: memoryLimit / 8, batchBytesMax: min(memoryLimit/16, 128<<20),
+// NewDecompressor returns a Decompressor with a budget that borrows from a pool, which may be nil.
+func NewDecompressor(b core.MemoryBudget, pool *core.MemoryPool) *Decompressor {
+	return &Decompressor{budget: b.Max, batchBytesMax: min(b.Max/2, 128<<20), loan: pool.Loan(b.Own),
 		wait: decompressWait}
 }
 
 // Decompress is the function for pulsemq.ClientDecompressor.
 func (d *Decompressor) Decompress(b proto.Batch) ([]byte, error) {
-	if b.Codec() == proto.CodecNone && headersBytes(b.Records()) <= uncountedHeadersRatio*int64(len(b)) {
+	if b.Codec() == proto.CodecNone && headersBytes(b.Records()) <= uncountedHeadersRatio*len(b) {
 		return b.Records(), nil
 	}
-	for deadline := time.Now().Add(d.wait); !d.reserve(); time.Sleep(collectPause) {
-		if time.Now().After(deadline) {
-			return nil, proto.CodeOverloaded.Errorf(
-				"other requests are using all of the API's memory for compressed messages: try again")
+	for deadline := time.Now().Add(d.wait); ; time.Sleep(collectPause) {
+		if records, err := d.attempt(b); err != errNoRoom || time.Now().After(deadline) {
+			return records, err
 		}
 	}
+}
+
+var errNoRoom error = proto.CodeOverloaded.Errorf(
+	"other requests are using all of the API's memory for compressed messages: try again")
+
+// attempt decompresses a batch within the memory that is free now. If that is too little, it runs
+// the garbage collector, which returns unused buffers to the budget.
+func (d *Decompressor) attempt(b proto.Batch) ([]byte, error) {
+	d.mu.Lock()
 	defer d.mu.Unlock()
-	records, err := d.ownRecords(b)
+	room := min(d.room(), d.batchBytesMax)
+	records, err := ownRecords(b, room)
 	size := headersBytes(records)
-	if errors.Is(err, proto.CodeBatchTooLarge) || size > d.batchBytesMax {
+	tooLarge := errors.Is(err, proto.CodeBatchTooLarge) || size > room
+	if tooLarge && room < d.batchBytesMax {
+		if time.Since(d.collected) >= collectPause {
+			runtime.GC()
+			d.collected = time.Now()
+		}
+		return nil, errNoRoom
+	}
+	if tooLarge {
 		return nil, proto.CodeBatchTooLarge.Errorf(
 			"the batch's messages or headers need more than %d MiB of memory, which is the HTTP API's limit on this broker: read it with pulsectl or an SDK, or raise memory.limit",
 			d.batchBytesMax>>20)
 	}
-	size += int64(cap(records)) + int64(b.Count())*parsedRecordBytes
+	size += cap(records) + int(b.Count())*parsedRecordBytes
 	if err == nil && cap(records) > uncountedBytesMax {
-		d.held.Add(size)
-		runtime.AddCleanup(&records[:1][0], func(size int64) { d.held.Add(-size) }, size)
+		d.hold(size)
+		runtime.AddCleanup(&records[:1][0], d.hold, -size)
 	}
 	return records, err
 }
 
 // ownRecords returns a batch's uncompressed records in a buffer that nothing else uses.
-func (d *Decompressor) ownRecords(b proto.Batch) ([]byte, error) {
+func ownRecords(b proto.Batch, bytesMax int) ([]byte, error) {
+	if bytesMax <= 0 {
+		return nil, proto.CodeBatchTooLarge
+	}
 	if b.Codec() == proto.CodecNone {
 		return bytes.Clone(b.Records()), nil
 	}
-	return proto.Decompress(nil, b.Codec(), b.Records(), int(d.batchBytesMax))
+	return proto.Decompress(nil, b.Codec(), b.Records(), bytesMax)
 }
 
 // headersBytes estimates the memory that a client needs for the parsed headers of records.
-func headersBytes(records []byte) (size int64) {
+func headersBytes(records []byte) (size int) {
 	for range proto.AllHeaders(records) {
 		size += parsedHeaderBytes
 	}
 	return size
 }
 
-// reserve returns true, with d.mu locked, if the budget has room. Otherwise it runs the garbage
-// collector, which returns unused buffers to the budget.
-func (d *Decompressor) reserve() bool {
-	d.mu.Lock()
-	if d.held.Load() < d.budget {
-		return true
-	}
-	defer d.mu.Unlock()
-	if time.Since(d.collected) >= collectPause {
-		runtime.GC()
-		d.collected = time.Now()
-	}
-	return false
+// room returns how much of the budget is free.
+func (d *Decompressor) room() int {
+	d.heldMu.Lock()
+	defer d.heldMu.Unlock()
+	return min(d.budget, d.loan.Limit()) - d.held
+}
+
+func (d *Decompressor) hold(bytes int) {
+	d.heldMu.Lock()
+	defer d.heldMu.Unlock()
+	d.held += bytes
+	d.loan.Use(d.held)
 }

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 )
 
 func TestDecompressedBatchesShareOneBudget(t *testing.T) {
-	d := NewDecompressor(16 << 20)
+	d := NewDecompressor(core.MemoryBudget{Max: 2 << 20}, nil)
 	d.wait = 0
-	compressed := batchOf(proto.CodecGzip, &proto.Record{Value: make([]byte, d.batchBytesMax-100)})
+	compressed := batchOf(proto.CodecZstd, &proto.Record{Value: make([]byte, d.batchBytesMax*7/10)})
 	held := [][]byte{must(d.Decompress(compressed)), must(d.Decompress(compressed))}
 	if _, err := d.Decompress(compressed); !errors.Is(err, proto.CodeOverloaded) {
 		t.Errorf("with the budget in use: got %v, want OVERLOADED", err)
@@ -37,7 +38,7 @@ func batchOf(codec proto.Codec, r *proto.Record) proto.Batch {
 
 func TestParsedHeadersCountTowardTheBudget(t *testing.T) {
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecGzip} {
-		d := NewDecompressor(16 << 20)
+		d := NewDecompressor(core.MemoryBudget{Max: 2 << 20}, nil)
 		withHeaders := func(n int) proto.Batch {
 			return batchOf(codec, &proto.Record{Headers: slices.Repeat([]proto.Header{{Key: []byte{}}}, n)})
 		}
@@ -45,7 +46,7 @@ func TestParsedHeadersCountTowardTheBudget(t *testing.T) {
 			t.Errorf("%v: got %v for 100,000 headers, want BATCH_TOO_LARGE", codec, err)
 		}
 		records := must(d.Decompress(withHeaders(10_000)))
-		if held := d.held.Load(); held < 10_000*parsedHeaderBytes {
+		if held := d.budget - d.room(); held < 10_000*parsedHeaderBytes {
 			t.Errorf("%v: 10,000 headers are counted as %d bytes", codec, held)
 		}
 		runtime.KeepAlive(records)
@@ -70,7 +71,7 @@ func TestABatchThatIsTooLargeIsReportedAndNotSkipped(t *testing.T) {
 	u.expect(`POST /groups/g/lease {"topic":"t"}`, `200 .*"value":"aaa`)
 
 	small := newUserWith(t, u.brokers,
-		pulsemq.ClientDecompressor(NewDecompressor(1<<20).Decompress))
+		pulsemq.ClientDecompressor(NewDecompressor(core.MemoryBudget{Max: 128 << 10}, nil).Decompress))
 	small.expect("GET /topics/t/messages", `413 .*at offset 0.*raise memory.limit`)
 	small.expect("GET /topics/t/messages/0/0", "413")
 }

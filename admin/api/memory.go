@@ -15,18 +15,26 @@ import (
 
 	"github.com/pulsemq/pulsemq/admin/operate"
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
+	"github.com/pulsemq/pulsemq/core"
 )
 
 const (
-	// memoryShare is the part of memory.limit that request bodies and responses may use.
-	memoryShare = 8
 	// memoryWait is how long a request waits for memory before its body is read.
 	memoryWait = 5 * time.Second
 	// freeBytesMax is the cost up to which a body or a response is not counted, so that the console
 	// and small requests work when the budget is exhausted.
 	freeBytesMax = 128 << 10
 	// bodyCopies is how many times its length a body needs while it is read and decoded.
-	bodyCopies = 8
+	bodyCopies = 6
+	// memoryRetry is how often a waiting request checks whether the broker's pool has room.
+	memoryRetry = 50 * time.Millisecond
+
+	// readerBytes covers the buffers of a search or a tail.
+	readerBytes = 2 << 20
+	// A request that changes something reserves changeBytes for its response, unless it is one of
+	// the first freeChangesMax.
+	changeBytes    = 512 << 10
+	freeChangesMax = 16
 )
 
 var errNoMemory = pulsemq.ErrOverloaded.Errorf(
@@ -40,6 +48,7 @@ type memory struct {
 
 	mu          sync.Mutex
 	total       int
+	loan        core.Loan
 	byPrincipal map[string]int
 	freed       chan struct{} // closed by the next release; nil if nobody waits
 }
@@ -66,16 +75,42 @@ func (a *account) take(bytes int) (retry <-chan struct{}) {
 	if a.bytes == 0 {
 		bytes = min(bytes, share)
 	}
-	if m.total+bytes > m.max || a.principal != "" && m.byPrincipal[a.principal]+bytes > share {
+	used := m.byPrincipal[a.principal]
+	if used > 0 { // leave room for others even if the pool is nearly empty
+		share = shareOf(min(m.max, m.loan.Limit()))
+	}
+	if m.total+bytes > m.max || a.principal != "" && used+bytes > share || !m.loan.Fit(m.total+bytes) {
 		if m.freed == nil {
 			m.freed = make(chan struct{})
 		}
 		return m.freed
 	}
+	a.add(bytes)
+	return nil
+}
+
+func (m *memory) usedBy(principal string) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byPrincipal[principal]
+}
+
+// force adds to the account even if there is no room, which makes other requests wait.
+func (a *account) force(bytes int) {
+	a.memory.mu.Lock()
+	defer a.memory.mu.Unlock()
+	a.add(bytes)
+}
+
+// add requires memory.mu.
+func (a *account) add(bytes int) {
+	m := a.memory
 	a.bytes += bytes
 	m.total += bytes
-	m.byPrincipal[a.principal] += bytes
-	return nil
+	m.loan.Use(m.total)
+	if m.byPrincipal[a.principal] += bytes; m.byPrincipal[a.principal] == 0 {
+		delete(m.byPrincipal, a.principal)
+	}
 }
 
 // charge adds a cost to the account, and waits up to wait for room.
@@ -88,6 +123,7 @@ func (a *account) charge(ctx context.Context, cost int, wait time.Duration) erro
 	for retry := a.take(cost); retry != nil; retry = a.take(cost) {
 		select {
 		case <-retry:
+		case <-time.After(memoryRetry):
 		case <-ctx.Done():
 			return errNoMemory
 		}
@@ -106,14 +142,56 @@ func (a *account) keep(bytes int) {
 	m := a.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.total -= surplus
-	if m.byPrincipal[a.principal] -= surplus; m.byPrincipal[a.principal] == 0 {
-		delete(m.byPrincipal, a.principal)
-	}
-	if a.bytes = bytes; m.freed != nil {
+	if a.add(-surplus); m.freed != nil {
 		close(m.freed)
 		m.freed = nil
 	}
+}
+
+// enterReader counts a search or a tail toward a limit, and charges for its buffers. If memory is
+// short, it still lets in administrators, and principals that have none of it.
+func (a *API) enterReader(ctx context.Context, c *caller, l *limit) error {
+	if err := l.enterAs(ctx, c); err != nil {
+		return err
+	}
+	account := accountOf(ctx)
+	if account.take(readerBytes) != nil {
+		if a.memory.usedBy(c.principal) > 0 && !c.administers(ctx) {
+			l.leave(c.principal)
+			return errNoMemory
+		}
+		account.force(readerBytes)
+	}
+	return nil
+}
+
+// reserveResponse limits how many changes are in progress before their responses have been counted.
+// Such a response can list every partition of a topic, and can't be refused once the change has
+// taken effect. The caller must call leave when the handler has returned.
+func (a *API) reserveResponse(ctx context.Context, c *caller, op *huma.Operation) (leave func(), err error) {
+	switch {
+	case op.Method == http.MethodGet, op.OperationID == "leaseJobs":
+	case op.OperationID == "produce": // its response is covered by the charge for its body
+	case a.changes.enter(c.principal) == nil:
+		return func() { a.changes.leave(c.principal) }, nil
+	default:
+		err = accountOf(ctx).charge(ctx, changeBytes, memoryWait)
+	}
+	return func() {}, err
+}
+
+// chargeResponse replaces the account's charges with the cost of its response. Only a GET request
+// fails for lack of memory, because other requests can't be safely repeated.
+func (a *account) chargeResponse(ctx context.Context, op *huma.Operation, cost int) error {
+	if op.Method == http.MethodGet {
+		a.release()
+		return a.charge(ctx, cost, 0)
+	}
+	if cost > max(a.bytes, freeBytesMax) {
+		a.force(cost - a.bytes)
+	}
+	a.keep(cost)
+	return nil
 }
 
 // bodyCost estimates the memory for reading and decoding a body. The length is -1 if it is unknown.

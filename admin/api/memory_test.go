@@ -27,7 +27,7 @@ type smallAPI struct {
 
 func newSmallAPI(t *testing.T, settings ...string) smallAPI {
 	brokers := startBroker(t, settings...).Address
-	a := New(Options{Anonymous: core.AnonymousAll, MemoryLimit: 128 << 20,
+	a := New(Options{Anonymous: core.AnonymousAll, Memory: core.MemoryBudget{Max: 16 << 20},
 		Connect: func(ctx context.Context, l Login) (*pulsemq.Client, error) {
 			if l.User == "" {
 				return pulsemq.Connect(ctx, brokers)
@@ -127,6 +127,38 @@ func TestEveryRouteChargesItsBody(t *testing.T) {
 	}
 	if a.memory.total != 0 {
 		t.Errorf("%d bytes stay charged", a.memory.total)
+	}
+}
+
+func TestReadersAndChangesAreCharged(t *testing.T) {
+	a := newSmallAPI(t)
+	a.expect(newRequest(t.Context(), "POST", "/topics", `{"name":"t"}`), http.StatusCreated)
+	release := a.exhaust()
+	a.expect(newRequest(t.Context(), "GET", "/topics/t/tail", ""), http.StatusServiceUnavailable)
+	a.expect(newRequest(t.Context(), "GET", "/topics/t/keys", ""), http.StatusServiceUnavailable)
+
+	// Only a few changes can be in progress without memory for their responses.
+	verify := func(ctx context.Context, status int) {
+		a.expect(newRequest(ctx, "POST", "/topics/t/verify", "{}"), status)
+	}
+	verify(t.Context(), http.StatusOK)
+	for range freeChangesMax {
+		must(0, a.changes.enter(""))
+	}
+	impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	verify(impatient, http.StatusServiceUnavailable)
+
+	// The response to a change is counted even if there is no room.
+	change, op := &account{memory: &a.memory}, operation("POST /topics", "", "")
+	if err := change.chargeResponse(t.Context(), &op, 1<<20); err != nil || change.bytes != 1<<20 {
+		t.Errorf("got %v, and %d bytes are charged", err, change.bytes)
+	}
+	change.release()
+	release()
+	verify(t.Context(), http.StatusOK)
+	if a.memory.total != 0 || a.tails.total != 0 || a.reads.total != 0 {
+		t.Errorf("%d bytes, %d tails and %d reads are left", a.memory.total, a.tails.total, a.reads.total)
 	}
 }
 

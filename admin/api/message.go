@@ -74,7 +74,7 @@ func (a *API) search(ctx context.Context, c *caller, in *struct {
 	if err := errors.Join(fromErr, filterErr); err != nil {
 		return operate.Found{}, err
 	}
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return operate.Found{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -88,7 +88,7 @@ func (a *API) countKeys(ctx context.Context, c *caller, in *struct {
 	Partition int64 `query:"partition" default:"-1" minimum:"-1" doc:"Read only this partition. The default, -1, reads all partitions."`
 	Limit     int   `query:"limit" default:"10" minimum:"1" maximum:"1000"`
 }) (operate.Keys, error) {
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return operate.Keys{}, err
 	}
 	defer a.reads.leave(c.principal)
@@ -150,12 +150,13 @@ func (a *API) getValue(ctx context.Context, c *caller, in *struct {
 	PartitionPath
 	Offset int64 `path:"offset" minimum:"0"`
 }) (*huma.StreamResponse, error) {
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return nil, err
 	}
 	defer a.reads.leave(c.principal)
 	r, err := operate.GetRecord(ctx, c.Client, in.Topic, in.Partition, in.Offset)
 	if err == nil {
+		accountOf(ctx).release()
 		err = accountOf(ctx).charge(ctx, len(r.Value), 0)
 	}
 	return &huma.StreamResponse{Body: func(h huma.Context) {
@@ -171,7 +172,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		return nil, err
 	}
 	began, _ := a.loginOf(exchangeOf(ctx).r)
-	if err := a.tails.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.tails); err != nil {
 		return nil, err
 	}
 	t, err := operate.NewTail(ctx, c.Client, in.Topic, in.Partition, filter)
@@ -188,7 +189,7 @@ func (a *API) tail(ctx context.Context, c *caller, in *Selection) (*huma.StreamR
 		e.w.Header().Set("Content-Type", "text/event-stream")
 		arrived := operate.Arrivals{Items: []operate.Message{}}
 		for sendEvent(e.w, "message", arrived) == nil {
-			accountOf(ctx).release()
+			accountOf(ctx).keep(readerBytes)
 			arrived, err = t.Next(h.Context())
 			accountOf(ctx).chargeArrivals(&arrived)
 			if !a.stillSignedIn(h.Context(), &began) || began == (Login{}) && c.principal != "" {

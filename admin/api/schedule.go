@@ -119,7 +119,7 @@ func (a *API) listScheduled(ctx context.Context, c *caller, in *struct {
 		return list, operate.Inputf(
 			`after=%.40q is invalid: use the "next" value from the previous page`, in.After)
 	}
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return list, err
 	}
 	defer a.reads.leave(c.principal)
@@ -151,7 +151,7 @@ func (a *API) cancelScheduled(ctx context.Context, c *caller, in *struct {
 	case b.Execute:
 		return Cancelled{Executed: true}, c.Admin().CancelByID(ctx, in.Topic, b.ID)
 	}
-	if err := a.reads.enterAs(ctx, c); err != nil {
+	if err := a.enterReader(ctx, c, &a.reads); err != nil {
 		return Cancelled{}, err
 	}
 	defer a.reads.leave(c.principal)

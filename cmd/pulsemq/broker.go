@@ -23,17 +23,13 @@ import (
 	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
-// windowShare is the share of memory.limit that in-flight requests may use across all connections.
-// The ingest arenas hold them in slabs of twice the size, in addition to the data that shards
-// retain.
-const windowShare = 16
-
 // broker is the running process: the shards, the client listener and the admin port.
 type broker struct {
 	config   *core.Config
 	log      *slog.Logger
 	clock    core.Clock
 	share    descriptors
+	memory   memory
 	folder   *disk.Folder
 	progress *startProgress
 	node     *reactor.Node
@@ -53,8 +49,6 @@ type broker struct {
 func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	b := &broker{config: &cfg}
 	log = b.keepEvents(log)
-	// Payload memory is outside the Go heap. The heap gets the remainder of the limit.
-	debug.SetMemoryLimit(reactor.HeapBytes(&cfg))
 	limit, err := descriptorLimit()
 	if err != nil {
 		return err
@@ -63,6 +57,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 		return err
 	}
 	b.share.capConnections(b.config, log)
+	b.memory = limitMemory(b.config, log)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
 	folder, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
 	if err != nil {
@@ -121,7 +116,8 @@ func (b *broker) start(ctx context.Context) error {
 	go newNotifier().watch(ctx, health.Progress, b.alive)
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
 		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard(),
-		Connections: b.share.operators})
+		Connections: b.share.operators,
+		Memory:      b.memory.pool.Loan(b.memory.plan.AdminConnections.Own)})
 	if err := admin.Start(); err != nil {
 		return err
 	}
@@ -137,7 +133,8 @@ func (b *broker) start(ctx context.Context) error {
 		Config: b.config, Disks: reactor.NewFolderDisks(b.folder, b.log), Clock: b.clock,
 		Log: b.log, CPUs: shardCPUs,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
-		Cluster: cluster,
+		Cluster: cluster, Memory: b.memory.pool,
+		Expander: core.NewExpander(b.memory.plan.Inspection, b.memory.pool),
 	})
 	if err != nil {
 		return err
@@ -147,8 +144,7 @@ func (b *broker) start(ctx context.Context) error {
 	// Journal replay kept up to a tail cache's worth of data on the heap, which would double before
 	// the next garbage collection.
 	debug.FreeOSMemory()
-	windows := int64(b.config.Memory.Limit) / windowShare / int64(len(node.Links))
-	listeners := []netio.Listener{native.NewListener(b.config, windows, b.log)}
+	listeners := []netio.Listener{native.NewListener(b.config, b.memory.plan.Windows, b.log)}
 	listeners[0] = native.WithOperator(listeners[0], b.operators.monitor)
 	if cluster == nil {
 		if _, err := b.bindKafka(); err != nil {
@@ -160,6 +156,7 @@ func (b *broker) start(ctx context.Context) error {
 		Config:    b.config,
 		Listeners: listeners,
 		Security:  &b.security.Security,
+		Memory:    b.memory.pool,
 		Links:     node.Links, Views: node.Views, Clock: b.clock, Log: b.log, CPUs: reactorCPUs,
 	})
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/netio/peer"
 	"github.com/pulsemq/pulsemq/netio/secure"
-	"github.com/pulsemq/pulsemq/shard/reactor"
 )
 
 const (
@@ -23,11 +22,6 @@ const (
 	expiryWarning = 14 * core.Day
 	// expiryAlert is how long before a certificate expires the CertificateExpires alert fires.
 	expiryAlert = 7 * core.Day
-
-	// tlsConnectionBytes is the heap used by a connection that has read a full TLS record. All TLS
-	// connections together are limited to a share of the heap.
-	tlsConnectionBytes = 32 << 10
-	tlsHeapShare       = 4
 )
 
 // certificates reloads the TLS files while the broker runs.
@@ -95,7 +89,7 @@ func (c *certificates) open(o secure.Options) (*secure.Store, error) {
 }
 
 func capTLSConnections(c *core.Config, log *slog.Logger) {
-	most := int(reactor.HeapBytes(c) / tlsHeapShare / tlsConnectionBytes)
+	most := core.PlanMemory(c).Connections
 	if most < c.Network.MaxConnections {
 		log.Info("the connection limit is lower than network.max-connections because TLS needs more memory; raise memory.limit",
 			"max_connections", c.Network.MaxConnections, "served", most)

@@ -186,9 +186,10 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Security: security, Links: []*mail.Link{b.link},
 		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, StrangersMax: 16,
-			RequestMemory: requestMemory, UnsentMemory: 2 * requestMemory,
+			Requests: core.MemoryBudget{Max: requestMemory}, Unsent: core.MemoryBudget{Max: 4 * requestMemory},
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,
+			Input:         core.MemoryBudget{Max: heldCopies * heldBytesMax},
 			BatchBytesMax: 1 << 20, AdminBytesMax: 1 << 20, ConfigsBytesMax: 64 << 10,
 			WindowBytes: 1 << 20, ReactorWindowBytes: 2 << 20,
 			FetchBytesMax: 2 << 20, FetchRecordsMax: 100_000, FetchWaitMax: 30e9}, nil)

@@ -6,10 +6,11 @@ const (
 	exchangesWindow = 1024
 	heldBytesWindow = 256 << 10
 
-	// heldBytesMax limits those bytes per reactor. Each connection can always use heldBytesFree, so
+	// Settings.Input limits those bytes per reactor. Each connection can always use heldBytesFree, so
 	// that large requests do not block other clients' heartbeats.
-	heldBytesMax  = 32 << 20
 	heldBytesFree = 4 << 10
+	// heldCopies covers the spare capacity of the buffers that hold those bytes.
+	heldCopies = 2
 
 	// entryBytes estimates the memory for one topic or partition in a request.
 	entryBytes = 64
@@ -39,14 +40,15 @@ func (s *session) count(bytes int) {
 // hold accounts for memory that a request uses until its response. If the budget is exhausted, hold
 // closes the connection and returns false.
 func (s *session) hold(bytes int) bool {
-	if s.held+bytes > heldBytesFree && s.reactor.held+bytes > heldBytesMax {
+	r := s.reactor
+	if s.held+bytes > heldBytesFree &&
+		heldCopies*(r.held+bytes) > min(r.settings.Input.Max, r.heldLoan.Limit()) {
 		s.end("the broker has too many pending requests", nil)
 	}
 	if s.ended {
 		return false
 	}
-	s.held += bytes
-	s.reactor.held += bytes
+	s.unhold(-bytes)
 	return true
 }
 
@@ -60,4 +62,5 @@ func (s *session) holdFor(x *exchange, bytes int) {
 func (s *session) unhold(bytes int) {
 	s.held -= bytes
 	s.reactor.held -= bytes
+	s.reactor.heldLoan.Use(heldCopies * s.reactor.held)
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// heldBytesMax is the limit of the tests' reactors on the bytes of pending requests.
+const heldBytesMax = 32 << 20
+
 func TestProducersThatAreAheadAreNotRead(t *testing.T) {
 	for _, acks := range []int16{acksAll, acksNone} {
 		b := newBench(t)

@@ -26,6 +26,11 @@ const (
 	// bodyCopies covers the decoded request's strings, and their copies in the response.
 	bodyCopies = 4
 
+	// decodeCopies is how many times its size a request can need while it is decoded. Up to
+	// freeDecodeBytesMax, that fits in the garbage collector's headroom.
+	decodeCopies       = 64
+	freeDecodeBytesMax = 16 << 10
+
 	// freeBytesMax is the cost up to which a request reserves nothing, so heartbeats always pass.
 	freeBytesMax = 32 << 10
 
@@ -91,6 +96,25 @@ func listsState(m kmsg.Request) bool {
 		a == apiDeleteACLs
 }
 
+// canDecode returns true if the budget has room to decode the oldest exchange. Otherwise the exchange
+// is served again when there is room. It reserves nothing, because the reactor does nothing else
+// until the request has been decoded and its items have been counted. It asks for at most half of a
+// principal's share, or large requests would be served one at a time. The garbage collector's
+// headroom covers the rest.
+func (s *session) canDecode(x *exchange) bool {
+	return len(x.body) <= freeDecodeBytesMax || !s.conn.LoggedIn() ||
+		s.hasRoom(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
+}
+
+// hasRoom returns true if it is the exchange's turn and there is room. Otherwise the exchange waits.
+func (s *session) hasRoom(x *exchange, cost int) bool {
+	if !s.conn.CanReserve(cost) || !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil {
+		s.awaitMemory(x, cost)
+		return false
+	}
+	return true
+}
+
 // reserve returns true if the oldest exchange has the memory to be served now. Otherwise it is
 // served again when there is room, or the connection is closed if there never will be.
 func (s *session) reserve(x *exchange, cost int) bool {
@@ -104,8 +128,7 @@ func (s *session) reserve(x *exchange, cost int) bool {
 			"api %d: serving the request needs about %d bytes, but the limit is %d: send fewer items at a time, or raise memory.limit",
 			x.api, cost, limit))
 		return false
-	case !s.conn.CanReserve(cost), !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil:
-		s.awaitMemory(x, cost)
+	case !s.hasRoom(x, cost):
 		return false
 	}
 	s.conn.Reserve(&x.memory, cost)
@@ -131,7 +154,11 @@ func (s *session) awaitMemory(x *exchange, cost int) {
 	if r.memoryWaits[w.principal] == nil {
 		r.memoryWaits[w.principal] = list.New()
 	}
-	w.place, s.call = r.memoryWaits[w.principal].PushBack(w), w
+	if s.call = w; x.waited { // it had room to be decoded, and keeps its turn
+		w.place = r.memoryWaits[w.principal].PushFront(w)
+	} else {
+		w.place = r.memoryWaits[w.principal].PushBack(w)
+	}
 }
 
 func (w *memoryWait) resume() {

@@ -232,6 +232,20 @@ func TestRequestsGetMemoryInOrder(t *testing.T) {
 	}
 }
 
+// The request is malformed, so decoding it closes the connection.
+func TestLargeRequestsAreNotDecodedWithoutMemory(t *testing.T) {
+	b := newMemoryBench(t)
+	b.waits(deleting(1900))
+	malformed := deleting(5000)
+	malformed[len(malformed)-len("4999")-1] = 5 // the last name is longer than the request
+	if !b.waits(malformed) || b.session.ended {
+		t.Fatal("the request was decoded while the budget had no room for that")
+	}
+	if b.run(); !b.session.ended {
+		t.Error("the request was not decoded when there was room")
+	}
+}
+
 func TestWaitingForMemoryTimesOut(t *testing.T) {
 	b := newMemoryBench(t)
 	b.waits(deleting(1500)) // the shard never responds

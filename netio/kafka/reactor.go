@@ -32,8 +32,9 @@ type reactor struct {
 	exchanges []*exchange       // pool
 	names     map[string]string // interned topic names, to avoid allocations
 	held      int               // sum over all sessions
-	unacked   int               // sum over all sessions
-	logged    int64             // Awake time of the last log line
+	heldLoan  core.Loan
+	unacked   int   // sum over all sessions
+	logged    int64 // Awake time of the last log line
 
 	memoryWaits map[*netio.Principal]*list.List // of *memoryWait; no list is empty
 
@@ -48,7 +49,8 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
-		logged: -logPause, memoryWaits: make(map[*netio.Principal]*list.List)}
+		heldLoan: r.Loan(settings.Input.Own),
+		logged:   -logPause, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
 
 func (r *reactor) lendExchange() *exchange {

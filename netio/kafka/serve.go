@@ -19,6 +19,9 @@ func (s *session) serve(x *exchange) {
 // decoded wraps a handler for a request that package kmsg decodes.
 func decoded[M kmsg.Request](serve func(*session, M)) func(*session, *exchange) {
 	return func(s *session, x *exchange) {
+		if !s.canDecode(x) {
+			return
+		}
 		m := kmsg.RequestForKey(int16(x.api))
 		m.SetVersion(x.version)
 		// The decoded request aliases its input, and a shard may keep it after the buffer is

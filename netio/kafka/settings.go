@@ -36,6 +36,9 @@ type Settings struct {
 	// response to a DescribeConfigs request above requestBytesMax.
 	AdminBytesMax, ConfigsBytesMax int
 
+	// Input is the reactor's budget for pending requests, excluding their batches.
+	Input core.MemoryBudget
+
 	// InitialRebalanceDelay is how long an empty classic group waits for more members.
 	InitialRebalanceDelay int64
 
@@ -54,23 +57,22 @@ type Settings struct {
 const (
 	requestTimeout = 30 * time.Second
 
-	// adminShare is the part of a reactor's memory that one admin request may have, up to
-	// adminBytesMax. Decoding it can take 64 times as much, for a moment.
-	adminShare    = 512
+	// adminBytesMax limits AdminBytesMax on a broker with plenty of memory.
 	adminBytesMax = 8 << 20
 
 	// answerBytesMax limits the size of the records in one response.
 	answerBytesMax = 8 << 20
 
-	// connectionShare is the fraction of a shard's memory that it lends to one connection, with a
+	// connectionShare is the fraction of a shard's memory for batches that it lends to one connection, with a
 	// minimum of connectionBytesMin. A response is held until complete, so it must fit in that.
-	connectionShare    = 32
+	connectionShare    = 8
 	connectionBytesMin = 2 << 20
 )
 
 // NewSettings extracts the Kafka sessions' settings from the configuration.
 func NewSettings(c *core.Config) Settings {
-	lent := int(c.Memory.Limit) / connectionShare / c.Broker.Shards
+	memory := core.PlanMemory(c)
+	lent := int(memory.Hold) / connectionShare
 	return Settings{
 		NodeID:                c.Broker.NodeID,
 		HandshakeTimeout:      int64(c.Network.HandshakeTimeout),
@@ -81,7 +83,8 @@ func NewSettings(c *core.Config) Settings {
 		ReplicasDefault:       c.Replication.Factor,
 		PromoteTwoReplicas:    c.Kafka.PromoteTwoReplicas,
 		BatchBytesMax:         int(c.LargestBatch()),
-		AdminBytesMax:         min(int(c.Memory.Limit)/adminShare/c.Broker.Reactors, adminBytesMax),
+		AdminBytesMax:         min(memory.Requests.Max/decodeCopies, adminBytesMax),
+		Input:                 memory.KafkaInput,
 		ConfigsBytesMax:       int(c.Network.SendBufferMax),
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,

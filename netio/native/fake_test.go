@@ -507,7 +507,8 @@ func newBench(t tb, o benchOptions) *bench {
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{
 		Settings: netio.Settings{NodeID: settings.NodeID, SendBufferMax: settings.SendBufferMax,
 			SlowReaderTimeout: settings.SlowReaderTimeout,
-			RequestMemory:     o.requestMemory,
+			Requests:          core.MemoryBudget{Max: o.requestMemory},
+			SmallRequests:     core.MemoryBudget{Max: o.requestMemory},
 			BatchRecordsMax:   settings.BatchRecordsMax},
 		Clock: b.clock, Views: b.views, Links: b.links,
 	}), settings, nil)

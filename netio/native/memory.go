@@ -6,12 +6,17 @@ import (
 )
 
 // A large request reserves memory in two steps: for its bytes before they are read, and for its
-// items before they are decoded. It keeps the reservation until it is answered.
+// items before they are decoded. It keeps the reservation until it is answered. A small request
+// reserves memory only for its items, in a budget that large requests can't use up.
 
 const (
-	// smallPayloadBytesMax is the size up to which a request reserves nothing, so heartbeats and
-	// fetches always pass. Flow-control windows bound those requests.
+	// smallPayloadBytesMax is the size up to which a request is small.
 	smallPayloadBytesMax = 4 << 10
+	// freeItemsMax is how many items of small requests a connection can have in flight without a
+	// reservation, so that heartbeats and most fetches always pass.
+	freeItemsMax = 32
+	// frequentItemBytes is the least that an item takes in the payload of a frequent request.
+	frequentItemBytes = 12
 
 	// payloadCopies covers the buffer that collects a payload, and the decoded strings.
 	payloadCopies = 3
@@ -57,7 +62,9 @@ func (s *session) refuseUnread(e *proto.Error) {
 func (s *session) serve(p []byte) {
 	in := &s.in
 	if in.memory.Bytes() == 0 {
-		s.handle(p)
+		if s.reserveSmall(p) {
+			s.handle(p)
+		}
 		return
 	}
 	h := in.header
@@ -83,6 +90,46 @@ func (s *session) serve(p []byte) {
 		s.reserved = make(map[uint64]*netio.Reservation)
 	}
 	s.reserved[h.RequestID], in.memory = new(in.memory), netio.Reservation{}
+}
+
+// reserveSmall returns false if it has refused the request.
+func (s *session) reserveSmall(p []byte) bool {
+	h := &s.in.header
+	entry := s.pendings.find(h.RequestID)
+	if entry == nil || !rules[h.Command&0x7f].window || len(p) > smallPayloadBytesMax {
+		return true
+	}
+	items := smallItems(h.Command, p)
+	if more := max(0, s.smallItems+items-freeItemsMax)*itemBytes - s.small.Bytes(); more > 0 {
+		if !s.conn.CanReserveSmall(more) {
+			s.refuseUnread(netio.ErrOverloaded)
+			return false
+		}
+		s.small.Small = true
+		s.conn.Reserve(&s.small, more)
+	}
+	entry.items = uint16(items)
+	s.smallItems += items
+	return true
+}
+
+// smallItems returns the number of items in a small request, which counts as an item itself. For
+// frequent requests it is an estimate, because counting allocates.
+func smallItems(command proto.Command, p []byte) int {
+	switch command {
+	case proto.CommandFetch, proto.CommandSettle, proto.CommandLease, proto.CommandHeartbeat,
+		proto.CommandCommitOffset:
+		return 1 + len(p)/frequentItemBytes
+	}
+	return 1 + proto.CountItems(command, p, smallPayloadBytesMax)
+}
+
+// releaseSmall frees the memory of a small request that has been answered.
+func (s *session) releaseSmall(items int) {
+	s.smallItems -= items
+	if less := min(items*itemBytes, s.small.Bytes()); less > 0 {
+		s.reactor.Shrink(&s.small, less)
+	}
 }
 
 // release frees the memory of a request that has been answered.

@@ -2,6 +2,7 @@ package native
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/pulsemq/pulsemq/core"
@@ -80,7 +81,8 @@ func TestEveryCommandStaysWithinItsMemory(t *testing.T) {
 			// The longest list that is read, and about the longest that is also served.
 			read := testRequestBytes / each
 			served := (testRequestMemory/4*3 - 4<<10) / (itemBytes + payloadCopies*each)
-			for _, n := range []int{read, min(read, served)} {
+			small := (smallPayloadBytesMax - one) / each
+			for _, n := range []int{read, min(read, served), small} {
 				list.Fill(n)
 				checkMemory(t, fmt.Sprintf("%v%s with %d items", m.Command(), list.Path, n),
 					proto.AppendFrame(nil, 2, m))
@@ -127,6 +129,26 @@ func TestDescribingAQueueKeepsOnlyWhatFitsTheResponse(t *testing.T) {
 	})
 	if used.Retained > items*itemBytes || len(parts.response.Items[0].Retrying) == 0 {
 		t.Errorf("%v, want a few jobs of each partition within %d KiB", used, items*itemBytes>>10)
+	}
+}
+
+func TestSmallRequestsShareABudget(t *testing.T) {
+	b := newMemoryBench(t)
+	small := &proto.AlterTopicRequest{Name: "alpha", Unset: slices.Repeat([]string{"key"}, 500)}
+	for range testRequestMemory / (500 * itemBytes) {
+		s, _ := b.connect()
+		b.receive(s, proto.AppendFrame(nil, 2, small))
+	}
+	if small.Size() > smallPayloadBytesMax || b.reactor.Reserved() < testRequestMemory/2 {
+		t.Fatalf("requests of %d bytes have reserved %d bytes", small.Size(), b.reactor.Reserved())
+	}
+	s, c := b.connect()
+	b.receive(s, proto.AppendFrame(nil, 2, small))
+	wantError(t, frames(t, c.sent), 2, proto.CodeOverloaded)
+	decode(t, b.ask(s, c, 3, &proto.MetadataRequest{}), &proto.MetadataResponse{})
+	decode(t, b.ask(s, c, 4, small), &proto.AlterTopicResponse{})
+	if b.reactor.Reserved() != 0 || s.smallItems != 0 {
+		t.Errorf("%d bytes and %d items are left", b.reactor.Reserved(), s.smallItems)
 	}
 }
 

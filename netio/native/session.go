@@ -46,6 +46,9 @@ type session struct {
 
 	// reserved holds the memory reservations of large pending requests. It is usually nil.
 	reserved map[uint64]*netio.Reservation
+	// smallItems counts the items of small requests in flight, and small is their memory.
+	smallItems int
+	small      netio.Reservation
 
 	scatters  map[uint32]*scatter // in progress, by token
 	scatterID uint32
@@ -140,6 +143,7 @@ func (s *session) Lost() {
 	for id := range s.reserved {
 		s.release(id)
 	}
+	r.Release(&s.small)
 }
 
 // refuse ends a pending request with an error.
@@ -172,6 +176,7 @@ func (s *session) endPending(id uint64) bool {
 		if len(s.reserved) > 0 {
 			s.release(id)
 		}
+		s.releaseSmall(int(entry.items))
 	}
 	return ok
 }

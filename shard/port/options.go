@@ -25,6 +25,13 @@ type Options struct {
 	// ScheduleBytes is how much of a topic's scheduled messages is sorted in memory at a time.
 	// Tests lower it.
 	ScheduleBytes int64
+	// ScheduleMemoryBytes limits the memory for sorting scheduled messages, and the memory for
+	// reading them. 0 means a quarter of MemoryBytes.
+	ScheduleMemoryBytes int64
+	// IDLoan borrows the memory for message IDs, which can use up to MemoryBytes.
+	IDLoan core.Loan
+	// Expander limits the memory for decompression. Only workers may use it. It may be nil.
+	Expander *core.Expander
 
 	FetchBytesMax   int
 	FetchRecordsMax int

@@ -177,6 +177,7 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		},
 		Metadata: cluster.Options{ClusterID: n.folder.ClusterID, Defaults: c.TopicDefaults()},
 	}
+	n.limitHeap(&o)
 	if joined := n.options.Cluster; joined != nil {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
 			RenewEvery: joined.RenewEvery,

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"cmp"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
@@ -116,9 +118,11 @@ func (w *writer) newRun() int64 {
 
 func (w *writer) blockBytes() int64 { return w.Shard.Options.ScheduleBytes / blocksPerMemtable }
 
-// budgetBytes returns the memory budget for a shard's memtables: a sixteenth of the shard's share
-// of memory.limit. Its blocks have a separate budget of the same size.
-func (w *writer) budgetBytes() int64 { return w.Shard.Options.MemoryBytes / 4 }
+// budgetBytes returns the memory budget for a shard's memtables. Its blocks have a separate budget
+// of the same size.
+func (w *writer) budgetBytes() int64 {
+	return cmp.Or(w.Shard.Options.ScheduleMemoryBytes, w.Shard.Options.MemoryBytes/4)
+}
 
 // mayAddBlock reports whether the disk is keeping up. If not, a commit triggers the next step.
 func (w *writer) mayAddBlock() bool {

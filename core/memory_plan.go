@@ -1,0 +1,189 @@
+package core
+
+// MemoryPlan divides memory.limit. Every budget that is derived from the limit is defined here.
+//
+// The arenas hold batches outside the Go heap, and have fixed sizes. Each use of the heap has a
+// MemoryBudget: a small guaranteed amount, and a maximum that it can reach by borrowing from a shared
+// pool. The maximums add up to more than the limit, but the guaranteed amounts and the pool do not.
+//
+// Invariant: Total() <= memory.limit, unless the minimum sizes alone exceed the limit.
+type MemoryPlan struct {
+	// Arenas. Ingest is per pair of a shard and a reactor, and the others are per shard.
+	Ingest int64 // incoming batches
+	Local  int64 // the tail cache, journal groups and reads
+	Reads  int64 // reads only, in case log tails fill Local
+	Links  int64 // batches from other nodes; 0 on a standalone broker
+
+	// Limits on the use of the arenas, which add nothing to the total.
+	Cache   int64 // per shard: written frames that are kept for readers
+	Hold    int64 // per shard: unacknowledged batches and unsent responses
+	Burst   int64 // per shard: what durability-none topics may use beyond the cache
+	Windows int64 // per reactor: the flow-control windows of native connections
+
+	// Heap is the garbage collector's limit. It contains everything below.
+	Heap int
+
+	// Budgets of each reactor.
+	Requests      MemoryBudget // large requests, while they are decoded and until they are answered
+	SmallRequests MemoryBudget // small native requests
+	KafkaInput    MemoryBudget // Kafka requests that are arriving or queued, excluding batches
+	Unsent        MemoryBudget // responses that clients have not read
+
+	// Budgets of each shard.
+	IDs       MemoryBudget // message IDs for deduplication
+	Scheduled int          // for sorting scheduled messages, and as much again for reading them
+
+	// Budgets of the process.
+	Inspection       MemoryBudget // batches that workers decompress to check them
+	AdminConnections MemoryBudget
+	API              MemoryBudget // bodies, responses, searches and tails
+	APIBatches       MemoryBudget // batches that the HTTP API decompresses
+	Pool             int
+
+	// Connections is network.max-connections, or fewer if TLS needs too much memory for that many.
+	Connections int
+
+	connectionBytes, state, garbage int
+	shards, reactors                int
+}
+
+// MemoryBudget is the memory for one use of the heap, in bytes.
+type MemoryBudget struct {
+	Own int // guaranteed
+	Max int // including what it borrows from the pool
+}
+
+const (
+	// programBytes covers the executable's pages, which the garbage collector does not count.
+	programBytes = 24 << 20
+	// stateBytesMin covers the runtime, the API's routes, metrics, and about 2,000 partitions.
+	stateBytesMin = 10 << 20
+	// poolBytesMin lets the API read its largest body.
+	poolBytesMin = 26 << 20
+
+	// An idle connection uses plainConnectionBytes. One that has read a full TLS record uses
+	// tlsConnectionBytes.
+	plainConnectionBytes = 2 << 10
+	tlsConnectionBytes   = 32 << 10
+
+	// ingestMin holds two slabs of the largest class, so that one can be filled while one is read.
+	ingestMin = 2 * SlabClassBytesMax
+	// localMin holds the in-flight journal groups, a maximum-size tail slab and a few reads.
+	localMin = 8 * SlabClassBytesMax
+	// readsMin holds two maximum-size responses: one being read and one being sent.
+	readsMin = 2 * SlabClassBytesMax
+	// linksMin keeps a few large frames in flight from each of two nodes.
+	linksMin = 8 << 20
+
+	// burstAbove is the part of memory.limit that bursts cannot use, because a small broker's heap
+	// needs it.
+	burstAbove = 1 << 30
+)
+
+// Total returns the most memory that the broker uses if every budget is full.
+func (p *MemoryPlan) Total() int {
+	return programBytes + p.arenas() + p.garbage + p.state + p.Connections*p.connectionBytes +
+		p.reactors*(p.Requests.Own+p.SmallRequests.Own+p.KafkaInput.Own+p.Unsent.Own) +
+		p.shards*(p.IDs.Own+2*p.Scheduled) +
+		p.Inspection.Own + p.AdminConnections.Own + p.API.Own + p.APIBatches.Own + p.Pool
+}
+
+func (p *MemoryPlan) arenas() int {
+	return p.shards * (p.reactors*int(p.Ingest) + int(p.Local+p.Reads+p.Links))
+}
+
+// PlanMemory divides a configuration's memory.limit.
+func PlanMemory(c *Config) *MemoryPlan {
+	const mib = 1 << 20
+	p := &MemoryPlan{shards: max(1, c.Broker.Shards), reactors: max(1, c.Broker.Reactors)}
+	p.planArenas(c)
+	limit := int(c.Memory.Limit)
+	p.Heap = max(limit-programBytes-p.arenas(), limit/4)
+	p.garbage, p.state = p.Heap/5, max(stateBytesMin, p.Heap/16)
+	p.Connections, p.connectionBytes = c.Network.MaxConnections, plainConnectionBytes
+	if c.TLS.CertFile != "" {
+		p.connectionBytes = tlsConnectionBytes
+		p.Connections = min(p.Connections, max(limit-p.arenas(), limit/4)/4/tlsConnectionBytes)
+	}
+	reactor, shard := limit/p.reactors, limit/p.shards
+	p.Scheduled = max(4*mib, shard/64)
+
+	// A budget is guaranteed 1/64 of its maximum, but no less than its minimum.
+	table := []struct {
+		budget   *MemoryBudget
+		min, max int
+	}{
+		{&p.Requests, 2 * mib, max(reactor/8, 16*mib)},
+		{&p.SmallRequests, 1 * mib, max(reactor/16, 16*mib)},
+		{&p.KafkaInput, 2 * mib, 64 * mib},
+		{&p.Unsent, 4 * mib, max(reactor/2, 4*int(c.Network.SendBufferMax))},
+		{&p.IDs, 1 * mib, int(p.Hold)},
+		{&p.Inspection, 4 * mib, DecompressedBytesMax},
+		{&p.AdminConnections, 4 * mib, 128 * mib},
+		{&p.API, 6 * mib, max(limit/8, 32*mib)},
+		{&p.APIBatches, 1 * mib, limit / 8},
+	}
+	for _, row := range table {
+		row.budget.Own = max(row.min, row.max/64)
+	}
+	p.Pool = max(programBytes+p.arenas()+p.Heap-p.Total(), poolBytesMin, p.Heap/8)
+	for _, row := range table {
+		row.budget.Max = min(row.max, row.budget.Own+p.Pool)
+	}
+	return p
+}
+
+// planArenas uses a quarter of the limit for incoming batches, the configured tail cache, an eighth
+// for reads and journal groups, and a sixteenth for a cluster's links.
+//
+// A quarter of that eighth is for reads only. A busy producer's tails take any memory that becomes
+// free, while a read needs a whole block, so reads of old records would otherwise be rejected for
+// as long as the producer sends.
+//
+// The cache keeps a large batch in its original slab, which belongs to an ingest arena. If the
+// cache could fill those arenas, it would leave no room for the next batch and never need to evict,
+// so producers would be rejected forever. It is therefore limited to half of them.
+func (p *MemoryPlan) planArenas(c *Config) {
+	limit, shards, reactors := int64(c.Memory.Limit), int64(p.shards), int64(p.reactors)
+	pairs := shards * reactors
+	p.Ingest = max(ingestLeast(c, pairs), int64(c.IngestBytes()))
+	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
+	p.Hold = max(localMin, limit/4/shards)
+	p.Cache = min(int64(c.Storage.TailCache)/shards, p.Ingest*reactors/2)
+	p.Reads = max(readsMin, limit/32/shards)
+	p.Local = max(localMin, p.Cache+limit/8/shards-p.Reads)
+	if c.Cluster.Enabled() {
+		p.Links = max(linksMin, limit/16/shards)
+		return
+	}
+	part := max(0, limit-burstAbove) / 16 // bursts are mostly large batches, which stay in Ingest
+	p.Ingest = max(p.Ingest, int64(c.IngestBytes())+4*part/pairs)
+	p.Local += part / shards
+	p.Burst = 6 * part / shards
+}
+
+// ingestLeast returns the arena size that a reactor-shard pair needs for the largest configured
+// batch: room for two, or for one if there are too many pairs for the memory limit.
+func ingestLeast(c *Config, pairs int64) int64 {
+	slab := int64(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
+	if slab <= SlabClassBytesMax {
+		return ingestMin
+	}
+	return max(slab+SlabClassBytesMax, min(2*slab, int64(c.Memory.Limit)/2/pairs))
+}
+
+// IngestBytes is the least memory that each pair of a shard and a reactor has for incoming batches.
+func (c *Config) IngestBytes() Size {
+	return c.Memory.Limit / 4 / Size(max(1, c.Broker.Shards*c.Broker.Reactors))
+}
+
+// MemoryLimitNeeded returns memory.limit if the plan fits in it. Otherwise it returns the smallest
+// larger limit that does with the same shards, reactors and connections, in steps of 16 MiB.
+func MemoryLimitNeeded(c Config) Size {
+	const step = 16 * MiB
+	for PlanMemory(&c).Total() > int(c.Memory.Limit) {
+		c.Memory.Limit = (c.Memory.Limit/step + 1) * step
+		c.Storage.TailCache = c.Memory.Limit / tailCacheShare
+	}
+	return c.Memory.Limit
+}

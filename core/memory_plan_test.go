@@ -1,0 +1,129 @@
+package core
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// planned returns the configuration with the given settings, or false if the broker rejects it.
+func planned(cpus int, settings string) (Config, bool) {
+	var all []Setting
+	for setting := range strings.FieldsSeq(settings) {
+		key, value, _ := strings.Cut(setting, "=")
+		all = append(all, Setting{Key: key, Value: value})
+	}
+	c, faults := ParseConfig(all, Machine{CPUs: cpus, MemoryBytes: GiB})
+	return c, len(faults) == 0
+}
+
+var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
+	"tls.cert-file=c tls.key-file=k",
+	"cluster.listen=127.0.0.1:9091 tls.cert-file=c tls.key-file=k network.plaintext=true"}
+
+func TestBudgetsFitTheLimitOrNameOneThatTheyFit(t *testing.T) {
+	checked := 0
+	for limit := memoryLimitMin; limit <= 16<<10*GiB; limit += limit / 4 / MiB * MiB {
+		for _, threads := range [][2]int{{1, 1}, {2, 1}, {1, 8}, {4, 4}, {16, 16}, {64, 64}} {
+			for _, variant := range append([]string{"producer.max-batch-bytes=16MiB",
+				"network.max-connections=100000"}, memoryVariants...) {
+				settings := fmt.Sprintf("broker.shards=%d broker.reactors=%d %s memory.limit=",
+					threads[0], threads[1], variant)
+				c, accepted := planned(2, settings+limit.String())
+				if !accepted {
+					continue
+				}
+				checked++
+				p := PlanMemory(&c)
+				if p.Cache <= 0 || p.Cache > p.Ingest*int64(threads[1])/2 {
+					t.Errorf("%s%v: the cache of %d bytes must leave half of the ingest arenas free",
+						settings, limit, p.Cache)
+				}
+				needed := MemoryLimitNeeded(c)
+				if fits := p.Total() <= int(limit); fits != (needed == limit) {
+					t.Errorf("%s%v: the total is %d, but the limit needed is %v", settings, limit, p.Total(), needed)
+				}
+				c, _ = planned(2, settings+needed.String())
+				if p = PlanMemory(&c); p.Total() > int(needed) || programBytes+p.arenas()+p.Heap > int(needed) {
+					t.Fatalf("%s%v: the total is %d, and the heap %d", settings, needed, p.Total(), p.Heap)
+				}
+			}
+		}
+	}
+	if checked < 1000 {
+		t.Errorf("only %d configurations were accepted", checked)
+	}
+}
+
+func TestUsualLimitsAreHonored(t *testing.T) {
+	check := func(cpus int, settings string) {
+		c, accepted := planned(cpus, settings)
+		if needed := MemoryLimitNeeded(c); !accepted || needed != c.Memory.Limit {
+			t.Errorf("%d CPUs, %s: accepted is %v, and the limit needed is %v", cpus, settings, accepted, needed)
+		}
+	}
+	check(2, "memory.limit=256MiB")
+	for _, variant := range memoryVariants {
+		for limit := 384 * MiB; limit < 1024*GiB; limit += limit / 8 / MiB * MiB {
+			for _, cpus := range []int{2, min(64, max(2, int(limit/(256*MiB))))} {
+				check(cpus, variant+" memory.limit="+limit.String())
+			}
+		}
+	}
+}
+
+// A budget that is added to the plan must also be added to its total.
+func TestTotalCountsEveryBudget(t *testing.T) {
+	c, _ := planned(2, "")
+	p := PlanMemory(&c)
+	for field, value := range reflect.ValueOf(p).Elem().Fields() {
+		if !field.IsExported() ||
+			slices.Contains([]string{"Cache", "Hold", "Burst", "Windows", "Heap"}, field.Name) {
+			continue
+		}
+		if field.Type == reflect.TypeFor[MemoryBudget]() {
+			value = value.FieldByName("Own")
+		}
+		before := p.Total()
+		if value.SetInt(value.Int() + 1); p.Total() <= before {
+			t.Errorf("Total does not count %s", field.Name)
+		}
+	}
+}
+
+func TestLoansShareAPool(t *testing.T) {
+	pool := NewMemoryPool(100)
+	a, b := pool.Loan(10), pool.Loan(10)
+	if !a.Fit(90) || b.Fit(31) || !b.Fit(30) || a.Limit() != 90 {
+		t.Fatalf("want exactly the pool to be lent: the limits are %d and %d", a.Limit(), b.Limit())
+	}
+	a.Use(200)
+	if !b.Fit(0) || !b.Fit(10) || b.Fit(11) {
+		t.Error("want only the guaranteed amount while the pool is overdrawn")
+	}
+	if a.Use(0); b.Limit() != 110 {
+		t.Errorf("the limit is %d after the pool was repaid, want 110", b.Limit())
+	}
+}
+
+func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
+	pool := NewMemoryPool(20 << 20)
+	e, other := NewExpander(MemoryBudget{Own: 4 << 20, Max: 24 << 20}, pool), pool.Loan(0)
+	expand := func(mib int) string {
+		var limits []int
+		finished := e.Expand(func(bytesMax int) bool {
+			limits = append(limits, bytesMax>>20)
+			return mib<<20 > bytesMax
+		})
+		return fmt.Sprint(limits, finished)
+	}
+	got := []string{expand(1), expand(5), expand(25)}
+	other.Use(10 << 20)
+	got = append(got, expand(5))
+	want := []string{"[1] true", "[1 4 16] true", "[1 4 16 24] true", "[1 4] false"}
+	if !slices.Equal(got, want) || other.Limit() != 20<<20 {
+		t.Errorf("got %q, want %q and a repaid pool", got, want)
+	}
+}
