@@ -37,10 +37,6 @@ func TestBudgetsFitTheLimitOrNameOneThatTheyFit(t *testing.T) {
 				}
 				checked++
 				p := PlanMemory(&c)
-				if p.Cache <= 0 || p.Cache > p.Ingest*int64(threads[1])/2 {
-					t.Errorf("%s%v: the cache of %d bytes must leave half of the ingest arenas free",
-						settings, limit, p.Cache)
-				}
 				needed := MemoryLimitNeeded(c)
 				if fits := p.Total() <= int(limit); fits != (needed == limit) {
 					t.Errorf("%s%v: the total is %d, but the limit needed is %v", settings, limit, p.Total(), needed)
@@ -69,6 +65,21 @@ func TestUsualLimitsAreHonored(t *testing.T) {
 		for limit := 384 * MiB; limit < 1024*GiB; limit += limit / 8 / MiB * MiB {
 			for _, cpus := range []int{2, min(64, max(2, int(limit/(256*MiB))))} {
 				check(cpus, variant+" memory.limit="+limit.String())
+			}
+		}
+	}
+}
+
+// The cache keeps frames in the ingest arenas. If it could fill them, no batch would be accepted again.
+func TestCacheLeavesRoomForBatches(t *testing.T) {
+	for _, limit := range []Size{256 * MiB, 512 * MiB, 2 * GiB, 64 * GiB} {
+		for _, threads := range []int{1, 2, 16} {
+			c := &Config{}
+			c.Broker.Shards, c.Broker.Reactors = threads, threads
+			c.Memory.Limit, c.Storage.TailCache = limit, limit/2
+			if p := PlanMemory(c); p.Cache <= 0 || p.Cache > p.Ingest*int64(threads)/2 {
+				t.Errorf("limit %v, %d threads: the cache has %d bytes, and each ingest arena %d",
+					limit, threads, p.Cache, p.Ingest)
 			}
 		}
 	}

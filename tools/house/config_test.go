@@ -54,7 +54,7 @@ func TestEveryKeyIsUsed(t *testing.T) {
 	for _, name := range files(t, ".go") {
 		inCore := strings.HasPrefix(name, "core/")
 		if strings.HasSuffix(name, "_test.go") ||
-			inCore && !strings.HasPrefix(name, "core/config") {
+			inCore && !strings.HasPrefix(name, "core/config") && name != "core/memory_plan.go" {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil,
@@ -66,7 +66,7 @@ func TestEveryKeyIsUsed(t *testing.T) {
 			// In core only what others ask counts: resolve reads fields to fill them.
 			if f, ok := declaration.(*ast.FuncDecl); inCore &&
 				(!ok || !slices.Contains([]string{"TopicDefaults", "Confidential",
-					"AdminProtected"},
+					"AdminProtected", "planArenas"},
 					f.Name.Name)) {
 				continue
 			}
