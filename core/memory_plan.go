@@ -6,6 +6,10 @@ package core
 // MemoryBudget: a small guaranteed amount, and a maximum that it can reach by borrowing from a shared
 // pool. The maximums add up to more than the limit, but the guaranteed amounts and the pool do not.
 //
+// Message IDs are the exception. A shard always accepts up to Hold bytes of them, as release 0.2
+// does, and they stay until they expire. They count against the pool only up to IDs.Max, so that
+// they can't keep it empty.
+//
 // Invariant: Total() <= memory.limit, unless the minimum sizes alone exceed the limit.
 type MemoryPlan struct {
 	// Arenas. Ingest is per pair of a shard and a reactor, and the others are per shard.
@@ -130,6 +134,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 	for _, row := range table {
 		row.budget.Max = min(row.max, row.budget.Own+p.Pool)
 	}
+	p.IDs.Max = min(p.IDs.Max, p.IDs.Own+(p.Pool-max(poolBytesMin, p.Pool/4))/p.shards)
 	return p
 }
 

@@ -119,6 +119,21 @@ func TestLoansShareAPool(t *testing.T) {
 	}
 }
 
+func TestSmallChangesDoNotTouchThePool(t *testing.T) {
+	pool := NewMemoryPool(8 << 20)
+	l := pool.Loan(1 << 20)
+	l.Use(2 << 20)
+	free := pool.free.Load()
+	for _, change := range []int{512, -512, 16 << 10, -16 << 10} {
+		if l.Use(2<<20 + change); pool.free.Load() != free {
+			t.Errorf("a change of %d bytes wrote to the pool", change)
+		}
+	}
+	if l.Use(1 << 20); pool.free.Load() != 8<<20 {
+		t.Errorf("%d bytes are free, want the whole pool", pool.free.Load())
+	}
+}
+
 func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
 	pool := NewMemoryPool(20 << 20)
 	e, other := NewExpander(MemoryBudget{Own: 4 << 20, Max: 24 << 20}, pool), pool.Loan(0)
@@ -132,8 +147,9 @@ func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
 	}
 	got := []string{expand(1), expand(5), expand(25)}
 	other.Use(10 << 20)
-	got = append(got, expand(5))
-	want := []string{"[1] true", "[1 4 16] true", "[1 4 16 24] true", "[1 4] false"}
+	got = append(got, expand(5), expand(15))
+	want := []string{"[1] true", "[1 4 16] true", "[1 4 16 24] true", "[1 4 14] true",
+		"[1 4 14] false"}
 	if !slices.Equal(got, want) || other.Limit() != 20<<20 {
 		t.Errorf("got %q, want %q and a repaid pool", got, want)
 	}

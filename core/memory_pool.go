@@ -8,7 +8,10 @@ import (
 
 // MemoryPool is the part of the heap that all budgets borrow from when they need more than their
 // guaranteed amount. It is safe for concurrent use. A nil pool is unlimited.
-type MemoryPool struct{ free atomic.Int64 }
+type MemoryPool struct {
+	free atomic.Int64
+	_    [56]byte // keeps other data out of its cache line
+}
 
 // NewMemoryPool returns a pool of the given size.
 func NewMemoryPool(bytes int) *MemoryPool {
@@ -18,29 +21,41 @@ func NewMemoryPool(bytes int) *MemoryPool {
 }
 
 // Loan returns an empty loan for a budget that is guaranteed own bytes.
-func (p *MemoryPool) Loan(own int) Loan { return Loan{pool: p, own: own} }
+func (p *MemoryPool) Loan(own int) Loan {
+	return p.CappedLoan(MemoryBudget{Own: own, Max: math.MaxInt})
+}
+
+// CappedLoan is like Loan, but any use above b.Max takes nothing more from the pool.
+func (p *MemoryPool) CappedLoan(b MemoryBudget) Loan { return Loan{pool: p, own: b.Own, max: b.Max} }
 
 // Loan tracks how much one budget has borrowed from a pool. It never blocks, and is not safe for
 // concurrent use. The zero value is unlimited.
 type Loan struct {
-	pool          *MemoryPool
-	own, borrowed int
+	pool               *MemoryPool
+	own, max, borrowed int
 }
 
-// Limit returns the most that the budget could use now, including what it already uses.
+// Limit returns the most that the budget could use now, including what it already uses. While
+// the pool is overdrawn, that can be less than it uses, and a budget that can free memory should.
 func (l *Loan) Limit() int {
 	if l.pool == nil {
 		return math.MaxInt / 4
 	}
-	return l.own + l.borrowed + int(max(0, l.pool.free.Load()))
+	return l.own + max(0, l.borrowed+int(l.pool.free.Load()))
 }
 
 // Use records the budget's total use, even if the pool has no room for it. Other budgets then can't
 // borrow until the pool has been repaid.
+//
+// It borrows a little more than it needs, so that small changes don't write to the shared counter.
 func (l *Loan) Use(bytes int) {
-	if more := max(0, bytes-l.own) - l.borrowed; more != 0 && l.pool != nil {
-		l.pool.free.Add(-int64(more))
-		l.borrowed += more
+	needed, spare := max(0, min(bytes, l.max)-l.own), 0
+	if needed > 0 {
+		spare = l.own / 32
+	}
+	if l.pool != nil && (l.borrowed < needed || l.borrowed > needed+2*spare) {
+		l.pool.free.Add(int64(l.borrowed - needed - spare))
+		l.borrowed = needed + spare
 	}
 }
 
@@ -86,25 +101,35 @@ func (e *Expander) Expand(decompress func(bytesMax int) (tooLarge bool)) bool {
 		decompress(DecompressedBytesMax)
 		return true
 	}
-	for limit := expandBytesFirst; ; limit = min(4*limit, e.max) {
-		if !e.add(limit) {
-			return false
-		}
+	for limit := e.take(0); limit > 0; limit = e.take(limit) {
 		tooLarge := decompress(limit)
-		if e.add(-limit); !tooLarge || limit >= e.max {
+		if e.release(limit); !tooLarge || limit >= e.max {
 			return true
 		}
 	}
+	return false
 }
 
-func (e *Expander) add(bytes int) bool {
+// take reserves memory for the next attempt and returns its size, which is up to four times that of
+// the previous one. It returns 0 if no more than the previous size is free.
+func (e *Expander) take(previous int) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if bytes <= expandBytesFirst { // the number of workers bounds first attempts
-		e.loan.Use(e.used + bytes)
-	} else if !e.loan.Fit(e.used + bytes) {
-		return false
+	bytes := expandBytesFirst // always granted, because the number of workers bounds first attempts
+	if previous > 0 {
+		bytes = min(4*previous, e.max, e.loan.Limit()-e.used)
+	}
+	if bytes <= previous {
+		return 0
 	}
 	e.used += bytes
-	return true
+	e.loan.Use(e.used)
+	return bytes
+}
+
+func (e *Expander) release(bytes int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.used -= bytes
+	e.loan.Use(e.used)
 }

@@ -93,7 +93,6 @@ func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	p.AttributesEnd = p.Replica.LogEndOffset()
 	p.Stats.Deduplicated += int64(len(found))
 	d.budget.held.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
-	p.Shard.Options.IDLoan.Use(d.budget.held.Total() * idMemoryBytes)
 	d.budget.inUse.Store(true)
 	return base, found, nil
 }
@@ -103,8 +102,7 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	memory := min(int(m.Options.MemoryBytes), m.Options.IDLoan.Limit())
-	room := d.budget.held.Room(p.Topic.ID, memory/idMemoryBytes) / d.copies()
+	room := d.budget.held.Room(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
 		Room: room})
 	if !ok {

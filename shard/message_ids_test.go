@@ -43,12 +43,14 @@ func TestIDsBorrowFromTheMemoryPool(t *testing.T) {
 	pool := core.NewMemoryPool(8000)
 	n := shardtest.New(t, 1, func(o *port.Options) { o.IDLoan = pool.Loan(0) })
 	partition, other := n.Create("t", 1, "dedup.window.ms", "1m").Partitions[0].ID, pool.Loan(0)
-	id := proto.Attributes{ID: []byte("a")}
 	other.Use(8000)
-	shardtest.WantCode(t, n.ProduceAttributes(partition, id).Err, proto.CodeOverloaded)
+	if a := n.ProduceAttributes(partition, proto.Attributes{ID: []byte("a")}); a.Err != nil {
+		t.Fatalf("an ID was rejected because others use the pool: %v", a.Err)
+	}
 	other.Use(0)
-	if a := n.ProduceAttributes(partition, id); a.Err != nil || other.Limit() == 8000 {
-		t.Fatalf("got %v, and the pool still has %d bytes", a.Err, other.Limit())
+	n.Clock.Advance(2 * time.Second)
+	if n.Settle(); other.Limit() == 8000 {
+		t.Fatal("the ID doesn't count against the pool")
 	}
 	n.Clock.Advance(61 * time.Second)
 	if n.Settle(); other.Limit() != 8000 {

@@ -408,8 +408,6 @@ func TestAnswersWaitForRoomInTheRing(t *testing.T) {
 	}
 }
 
-// With compression.validate a batch whose compressed records do not fit its
-// header is refused; without, the broker does not look.
 func TestCheckingABatchNeedsMemory(t *testing.T) {
 	pool := core.NewMemoryPool(4 << 20)
 	n := shardtest.New(t, 1, func(o *port.Options) {
@@ -430,10 +428,12 @@ func TestCheckingABatchNeedsMemory(t *testing.T) {
 		t.Error(err)
 	}
 	shardtest.WantCode(t, produce(5), proto.CodeBatchTooLarge)
-	other.Use(1)
+	other.Use(3 << 20)
 	shardtest.WantCode(t, produce(2), proto.CodeOverloaded)
 }
 
+// With compression.validate a batch whose compressed records do not fit its
+// header is refused; without, the broker does not look.
 func TestCompressedRecordsAreChecked(t *testing.T) {
 	n := shardtest.New(t, 1)
 	batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecGzip,

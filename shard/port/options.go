@@ -28,7 +28,7 @@ type Options struct {
 	// ScheduleMemoryBytes limits the memory for sorting scheduled messages, and the memory for
 	// reading them. 0 means a quarter of MemoryBytes.
 	ScheduleMemoryBytes int64
-	// IDLoan borrows the memory for message IDs, which can use up to MemoryBytes.
+	// IDLoan reports the memory of message IDs to the pool. Only MemoryBytes limits them.
 	IDLoan core.Loan
 	// Expander limits the memory for decompression. Only workers may use it. It may be nil.
 	Expander *core.Expander

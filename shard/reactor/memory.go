@@ -43,7 +43,7 @@ func share(c *core.Config) budget {
 func (n *Node) limitHeap(o *port.Options) {
 	if pool := n.options.Memory; pool != nil {
 		p := core.PlanMemory(n.options.Config)
-		o.IDLoan, o.ScheduleMemoryBytes = pool.Loan(p.IDs.Own), int64(p.Scheduled)
+		o.IDLoan, o.ScheduleMemoryBytes = pool.CappedLoan(p.IDs), int64(p.Scheduled)
 		o.Expander = n.options.Expander
 	}
 }
