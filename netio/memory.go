@@ -62,8 +62,16 @@ func (c *Conn) CanReserve(bytes int) bool { return c.hasRoom(false, bytes) }
 // CanReserveSmall is CanReserve for the budget for small requests.
 func (c *Conn) CanReserveSmall(bytes int) bool { return c.hasRoom(true, bytes) }
 
+// hasRoom lets an authenticated principal use a quarter of the budget even if others have emptied the
+// pool. The pool is then overdrawn, and limitUnsent repays it if unread responses have taken it. An
+// administrator gets that quarter even if others have filled the budget.
 func (c *Conn) hasRoom(small bool, bytes int) bool {
-	b, byPrincipal := c.reactor.budgetOf(small, c.Principal)
+	p := c.Principal
+	b, byPrincipal := c.reactor.budgetOf(small, p)
+	if p.identity != nil && *byPrincipal+bytes <= b.max/4 &&
+		(b.used+bytes <= b.max || p.permissions.Administers()) {
+		return true
+	}
 	limit := min(b.max, b.loan.Limit())
 	return b.used+bytes <= limit && *byPrincipal+bytes <= limit/4*3
 }
@@ -129,26 +137,31 @@ func (r *Reactor) limitUnsent(current *Conn) {
 }
 
 // shedUnsent closes connections until unread responses use at most limit bytes. It starts with the
-// client that has read nothing for the longest time. It spares clients that have read within stall
-// nanoseconds, and the connection whose event is being handled.
+// principal that has the most, and with its client that has read nothing for the longest time. It
+// spares clients that have read within stall nanoseconds, and the connection whose event is being
+// handled.
 func (r *Reactor) shedUnsent(limit int, stall int64, current *Conn) {
 	if r.unsent <= limit {
 		return
 	}
 	r.unsent = 0
 	var stalled []*Conn
+	byPrincipal := map[*Principal]int{}
 	for _, c := range r.blocked {
 		if c.state == connClosed {
 			continue
 		}
 		c.watch()
 		r.unsent += c.unsentBytes()
+		byPrincipal[c.Principal] += c.unsentBytes()
 		if c != current && r.awake-c.out.stuckSince >= stall {
 			stalled = append(stalled, c)
 		}
 	}
-	slices.SortStableFunc(stalled,
-		func(a, b *Conn) int { return cmp.Compare(a.out.stuckSince, b.out.stuckSince) })
+	slices.SortStableFunc(stalled, func(a, b *Conn) int {
+		return cmp.Or(cmp.Compare(byPrincipal[b.Principal], byPrincipal[a.Principal]),
+			cmp.Compare(a.out.stuckSince, b.out.stuckSince))
+	})
 	for _, c := range stalled {
 		if r.unsent <= limit {
 			return

@@ -116,6 +116,47 @@ func TestOnePrincipalCannotReserveAllMemory(t *testing.T) {
 	}
 }
 
+func TestPrincipalsKeepAShareWhenThePoolIsEmpty(t *testing.T) {
+	g, limits := newGuardedRig(proto.AccessQuota{}), newConnectionLimits(100, 100)
+	g.publish(access.Entry{Name: "token:admin", Roles: []string{access.RoleAdmin}})
+	g.large = requestBudget{max: 100, loan: core.NewMemoryPool(0).Loan(0)}
+	for i := range 4 {
+		c := g.connectAs(fmt.Sprint("token:", i), limits).conn
+		if !c.CanReserve(25) || c.CanReserve(26) {
+			t.Fatalf("want a quarter of the budget for principal %d", i)
+		}
+		c.Reserve(new(Reservation), 25)
+	}
+	late, admin := g.connectAs("token:late", limits).conn, g.connectAs("token:admin", limits).conn
+	if late.CanReserve(1) || !admin.CanReserve(25) || admin.CanReserve(26) {
+		t.Error("want only an administrator to get a quarter of a full budget")
+	}
+}
+
+func TestThePrincipalWithTheMostUnreadResponsesRepaysThePool(t *testing.T) {
+	r, clock, _ := testReactor(1)
+	pool := core.NewMemoryPool(4000)
+	r.unsentLoan = pool.Loan(0)
+	stall := func(p *Principal) *testSocket {
+		s := &testSocket{stuck: true}
+		s.conn = r.Open(s, echo(""), Address{})
+		s.conn.Receive(make([]byte, 1000))
+		s.conn.Principal = p
+		r.Flush()
+		r.Turn()
+		clock.now++
+		return s
+	}
+	modest, greedy := *Anonymous, *Anonymous
+	oldest, first, second := stall(&modest), stall(&greedy), stall(&greedy)
+	requests := pool.Loan(0)
+	requests.Use(1500)
+	if r.Turn(); oldest.closed || !first.closed || second.closed {
+		t.Errorf("closed: %v, %v, %v; want only the greedy principal's older connection",
+			oldest.closed, first.closed, second.closed)
+	}
+}
+
 func TestRequestsAndUnreadResponsesShareThePool(t *testing.T) {
 	r, _, _ := testReactor(1)
 	pool := core.NewMemoryPool(4000)

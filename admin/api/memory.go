@@ -67,6 +67,7 @@ func accountOf(ctx context.Context) *account { return ctx.Value(accountKey{}).(*
 
 // take adds to the account and returns nil, or returns a channel that is closed when there may be
 // room. A first amount above the share takes the whole share, so that any one request can succeed.
+// A principal can use a quarter of the budget even if others have emptied the pool.
 func (a *account) take(bytes int) (retry <-chan struct{}) {
 	m := a.memory
 	m.mu.Lock()
@@ -79,7 +80,9 @@ func (a *account) take(bytes int) (retry <-chan struct{}) {
 	if used > 0 { // leave room for others even if the pool is nearly empty
 		share = shareOf(min(m.max, m.loan.Limit()))
 	}
-	if m.total+bytes > m.max || a.principal != "" && used+bytes > share || !m.loan.Fit(m.total+bytes) {
+	guaranteed := a.principal != "" && used+bytes <= m.max/4
+	if m.total+bytes > m.max ||
+		!guaranteed && (a.principal != "" && used+bytes > share || !m.loan.Fit(m.total+bytes)) {
 		if m.freed == nil {
 			m.freed = make(chan struct{})
 		}

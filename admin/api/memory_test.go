@@ -275,3 +275,11 @@ func TestTailEventsStayWithinTheirShare(t *testing.T) {
 		t.Errorf("another principal got %d of 2 messages", len(got.Items))
 	}
 }
+
+func TestAPrincipalKeepsAShareWhenThePoolIsEmpty(t *testing.T) {
+	m := &memory{max: 100, loan: core.NewMemoryPool(0).Loan(0), byPrincipal: map[string]int{}}
+	a, b := &account{memory: m, principal: "a"}, &account{memory: m, principal: "b"}
+	if a.take(25) != nil || a.take(1) == nil || b.take(25) != nil {
+		t.Errorf("the principals have %v, want a quarter of the budget each", m.byPrincipal)
+	}
+}

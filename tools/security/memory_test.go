@@ -40,6 +40,7 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 	must(s.ops.Admin().CreateTopic(s.ctx, pulsemq.TopicSpec{Name: "t", Partitions: 1}))
 	must(s.ops.Admin().CreateTopic(s.ctx, pulsemq.TopicSpec{Name: "t-wide", Partitions: 2000}))
 	s.user("app", "produce on topic:t*", "consume on topic:t*", "manage on topic:t*")
+	bystander := s.user("bystander", "consume on topic:t*")
 	var links []*link.Link
 	var conns []*tls.Conn
 	for range 24 {
@@ -149,7 +150,13 @@ func TestSystemOneUserStaysWithinTheMemoryLimit(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(loadTime)
+	loaded := time.After(loadTime)
+	time.Sleep(loadTime / 2)
+	s.await("another user's large request succeeds during the load", func() bool {
+		request := &proto.ListOffsetsRequest{Items: offsets.Items[:2000]}
+		return bystander.Call(ctx, request, new(proto.ListOffsetsResponse)) == nil
+	})
+	<-loaded
 	cancel()
 	running.Wait()
 
