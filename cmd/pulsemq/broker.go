@@ -58,6 +58,7 @@ func run(ctx context.Context, cfg core.Config, log *slog.Logger) error {
 	}
 	b.share.capConnections(b.config, log)
 	b.memory = limitMemory(b.config, log)
+	go b.memory.keepHeadroom(ctx)
 	_, missing := os.Stat(filepath.Join(cfg.Storage.DataDir, "meta"))
 	folder, err := disk.Open(cfg.Storage.DataDir, cfg.Storage.Disk)
 	if err != nil {
