@@ -97,6 +97,11 @@ func (s *Store) followable(l *Log, h *format.FrameHeader, payload []byte) error 
 	if s.full && h.Kind == format.FrameData {
 		return core.ErrDiskFull
 	}
+	// A full disk can keep the cache full indefinitely, because nothing can be flushed. Control
+	// frames must still get through, as they do on a leader.
+	if s.full && s.unsyncedFrames(l) < pendingFramesMax {
+		return nil
+	}
 	return s.hasRoom(l)
 }
 

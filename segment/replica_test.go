@@ -147,6 +147,19 @@ func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
 	}
 }
 
+func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
+	r := newReplica(t, nil)
+	h := format.FrameHeader{Kind: format.FrameCursor, Partition: replicaID, Index: 1, Term: 1}
+	r.store.tails.cache.bytes += 3 * r.store.options.CacheBytes // chunks that cannot be flushed
+	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, ErrStoreBusy) {
+		t.Fatalf("with free disk space: got %v, want a busy store", err)
+	}
+	r.store.full = true
+	if err := r.store.Follow(r.log, &h, nil); err != nil {
+		t.Fatalf("on a full disk: %v", err)
+	}
+}
+
 // A link may still send a large frame that the log has cut.
 func TestRetainedFrameOutlivesACut(t *testing.T) {
 	r := newReplica(t, nil)

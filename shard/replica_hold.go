@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
@@ -157,13 +158,22 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 	from.Rest()
 }
 
+// awaitsRoom reports whether full disks keep this leader from starting to serve.
+func (r *localReplica) awaitsRoom() bool {
+	return r.serving == nil && r.log != nil && r.log.State().Leads() && r.log.LacksRoom()
+}
+
 // expire fails the requests that have timed out.
 func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 	m := r.machine()
 	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {
 		h := from.Pop()
 		r.replicas.held--
-		h.refuse(m, r.notLeader())
+		if h.Kind == mail.RequestProduce && h.refusal == nil && r.awaitsRoom() {
+			h.refuse(m, port.StorageError(replica.ErrFollowersFull))
+		} else {
+			h.refuse(m, r.notLeader())
+		}
 	}
 }
 

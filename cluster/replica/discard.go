@@ -10,6 +10,9 @@ import (
 // help, because it contains only committed entries, and no later entry can be committed without
 // those followers. The leader discards the entry and all after it, once it knows that no earlier
 // leader committed it either. The same applies to an entry that its followers have no room for.
+//
+// A leader can know this in two ways: enough followers report that they lack the entry, or the
+// leader wrote the entry itself in the previous epoch. The second way works while a replica is down.
 
 // MayDiscard reports whether a leader that has committed nothing yet may truncate an entry and
 // resign: only if no majority of the base can have it. lacks reports whether a node promised this
@@ -30,6 +33,14 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 	return 2*holders <= all
 }
 
+// MayDiscardOwn is like MayDiscard for a leader that resigned from the epoch of own, and had written
+// but not committed the entries from own on. If it leads the very next epoch, no other leader has
+// had a chance to commit them.
+func (s *State) MayDiscardOwn(index core.Index, own Position) bool {
+	return s.role == leads && s.commit < min(index, s.first) &&
+		own.Term != 0 && own.Term+1 == s.Promise.Epoch && own.Index <= index
+}
+
 // stop returns the entry that a follower cannot be sent or cannot store, or 0.
 func (f *follower) stop(now int64) core.Index {
 	switch {
@@ -48,15 +59,29 @@ func (p *partition) stopsAt(node core.NodeID, index core.Index, now int64) bool 
 }
 
 // blocked returns the first entry that cannot commit because too many followers are stuck, or 0.
-func (p *partition) blocked(now int64) (first core.Index) {
+func (r *Replicator) blocked(p *partition) (first core.Index) {
 	for i := range p.others {
-		stop := p.others[i].stop(now)
-		if stop > p.commit && (first == 0 || stop < first) &&
-			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, stop, now) }) {
+		stop := p.others[i].stop(r.now)
+		if stop <= p.commit || first != 0 && stop >= first {
+			continue
+		}
+		if r.leftAlone(p, stop) ||
+			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, stop, r.now) }) {
 			first = stop
 		}
 	}
 	return first
+}
+
+// leftAlone reports whether a leader needs other replicas to commit an entry, and each of them is
+// either stuck or down.
+func (r *Replicator) leftAlone(p *partition, index core.Index) bool {
+	for i := range p.others {
+		if node := p.others[i].node; !p.stopsAt(node, index, r.now) && !r.node(node).silent {
+			return false
+		}
+	}
+	return !p.Reaches(func(node core.NodeID) bool { return node == r.id })
 }
 
 // neverHeld reports whether a node is known not to have acknowledged an entry in an earlier epoch.
@@ -79,13 +104,14 @@ func (p *partition) unreadable(index core.Index) bool {
 
 // discardBlocked runs in each periodic check of a leader.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
-	index := p.blocked(r.now)
+	index := r.blocked(p)
+	lacks := func(node core.NodeID) bool { return p.neverHeld(node, index, r.now) }
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.first:
+		p.uncommitted = Position{p.Promise.Epoch, index}
 		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
-	case p.MayDiscard(index, func(node core.NodeID) bool { return p.neverHeld(node, index, r.now) }) &&
-		p.log.Truncate(index):
+	case (p.MayDiscard(index, lacks) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)
 		p.stored.RolledBack()
 	}

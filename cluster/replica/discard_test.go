@@ -16,11 +16,8 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 		follower.State().Suspect, s.cuts = suspect, !suspect
 		leader.replicator.Connected(2, 1)
 		for range 10 {
-			if s.pass(1e9); !leader.InOffice() {
-				leader.Resign()
-				leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + 1,
-					Leader: 1, Voters: both, Base: both})
-			}
+			s.pass(1e9)
+			s.reappoint(both, 2) // a leader in between may have committed the records
 		}
 		if leader.MayServe() == suspect {
 			t.Fatalf("with a suspect follower: %v, the leader serves: %v", suspect, suspect)

@@ -48,7 +48,8 @@
 //  7. A leader confirms its leadership with a quorum before it reports the latest state, because
 //     it may have been replaced.
 //  8. A leader discards an entry that it cannot read, or that its followers have no room for, only
-//     if no majority of the base can have that entry.
+//     if no leader can have committed that entry: either no majority of the base can have it, or
+//     this leader wrote it in the previous epoch and did not commit it.
 //  9. A follower deletes its log to free space only if an entry after its log's end is committed.
 //
 // # Where to look
@@ -64,6 +65,7 @@
 //	ship.go        batches a leader's entries per remote shard, and handles the acks
 //	intake.go      appends batches to a follower's logs, and acks them
 //	fence.go       promises, finding where logs diverge, fetching a new leader's missing tail
+//	restart.go     elections in which a replica may have started from a disk snapshot
 //	catch_up.go    reads for lagging followers, within a quarter of a link's flow-control credit
 //	fill.go        a follower copies the whole log if entries are gone or its own log is corrupt;
 //	               fill_source.go is the leader's side, repair.go decides whether a copy would help

@@ -31,6 +31,9 @@ func (r *Replicator) answer(c *contact, p *partition, flags uint8) {
 	if p.Suspect {
 		a.flags |= answerSuspect
 	}
+	if p.restarted && r.Safeguards {
+		a.flags |= answerRestarted
+	}
 	a.tell(p.log)
 	r.tell(c, &a)
 }
@@ -88,7 +91,7 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 		f.uninformed = true
 		r.listNews(s, p)
 	case a.flags&answerPromised != 0:
-		f.answered, f.parted = true, true
+		f.answered, f.parted, f.restarted = true, true, a.flags&answerRestarted != 0
 		f.answer, f.part = said, part(p.log, a)
 		r.touch(s, p)
 	}
@@ -112,7 +115,7 @@ func (r *Replicator) open(s Slot, p *partition) {
 			newer = f
 		}
 	}
-	if !p.MayOpen() {
+	if !p.MayOpen() || p.awaitsAll(newer != nil) {
 		if newer != nil && !p.copying {
 			r.copyFrom(p, newer)
 		}

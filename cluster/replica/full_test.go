@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pulsemq/pulsemq/cluster/link"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 )
@@ -27,11 +28,7 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	s.append() // the leader has not heard of the full disk yet
 	s.cuts = true
 	s.until("discarding the batch", func() bool {
-		if !leader.InOffice() {
-			leader.Resign()
-			leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + 1,
-				Leader: 1, Voters: both, Base: both})
-		}
+		s.reappoint(both, 2) // so that only the follower's response allows the discard
 		return leader.log.EndOffset() == 2 && leader.MayServe()
 	})
 	appender := leader.Replica()
@@ -46,11 +43,12 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	s.until("replication with free space", s.same)
 }
 
-// The follower may have acknowledged the batch before it lost power, so the leader's is the last copy.
+// The follower may have acknowledged the batch in the skipped epoch before it lost power, so the
+// leader's is the last copy.
 func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	both := Voters{1, 2}
 	s := newStored(t, both)
-	leader, follower := s.nodes[0], s.nodes[1]
+	follower := s.nodes[1]
 	for _, n := range s.nodes {
 		n.SetDurability(core.DurabilityBatch)
 	}
@@ -60,11 +58,8 @@ func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	s.append()
 	follower.State().Suspect = true
 	for range 10 { // a turn fails the test if a log is cut
-		if s.pass(1e9); !leader.InOffice() {
-			leader.Resign()
-			leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + 1,
-				Leader: 1, Voters: both, Base: both})
-		}
+		s.pass(1e9)
+		s.reappoint(both, 2)
 	}
 	follower.fs.SetCapacity(1 << 50)
 	s.until("replication with free space", s.same)
@@ -108,5 +103,72 @@ func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
 		follower.replicator.startReported(follower.partition().leader.contact,
 			logStart{ask{17, 1}, follower.log.LastIndex() + c.ahead, 2})
 		s.want(t, "a log start", c.want)
+	}
+}
+
+// reappoint gives node 1 the epoch that is step epochs ahead, if it has resigned.
+func (s *stored) reappoint(voters Voters, step core.Term) {
+	if leader := s.nodes[0]; !leader.InOffice() {
+		leader.Resign()
+		leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + step,
+			Leader: 1, Voters: voters, Base: voters})
+	}
+}
+
+// Node 3 is down, so it cannot report that it lacks the batch. If another leader had an epoch in
+// between, that leader may have committed the batch with node 3.
+func TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull(t *testing.T) {
+	for step, want := range map[core.Term]core.Offset{1: 2, 2: 3} {
+		all := Voters{1, 2, 3}
+		s := newStored(t, all)
+		leader := s.nodes[0]
+		s.produce(2)
+		s.until("replication", s.same)
+		s.fill(s.nodes[1])
+		s.append()
+		s.cuts = true
+		for range 10 {
+			s.pass(1e9)
+			s.reappoint(all, step)
+		}
+		if end := leader.log.EndOffset(); end != want || leader.MayServe() != (step == 1) {
+			t.Errorf("%d epochs later: %d records, want %d; serving: %v", step, end, want,
+				leader.MayServe())
+		}
+		if !leader.LacksRoom() {
+			t.Errorf("%d epochs later: the leader accepts records", step)
+		}
+	}
+}
+
+// Nodes 3 to 5 are full and node 2 has room. Node 2 would be elected with the entry that the leader
+// is about to discard.
+func TestNewLeaderHoldsBackOlderEntriesWhileItLacksRoom(t *testing.T) {
+	for _, full := range []int{2, 3} {
+		d := newDirect(5, 1)
+		d.lead()
+		d.logs[0][0].append(5)
+		r, all := d.replicators[0], Voters{1, 2, 3, 4, 5}
+		r.partitions[0].stored = &Replicated{replicator: r}
+		for i := range full {
+			r.fullReported(r.contact(link.Address{Node: core.NodeID(5 - i)}), stretch{})
+		}
+		r.Appointed(0, Appointment{Epoch: 6, Leader: 1, Voters: all, Base: all})
+		d.settle()
+		p := &r.partitions[0]
+		roomy := &p.others[p.other(2)]
+		if held := roomy.mode == silent; held != (full == 3) {
+			t.Errorf("%d of 5 disks are full: entries are held back: %v", full, held)
+		}
+		if p.others[p.other(5)].mode == silent {
+			t.Errorf("%d of 5 disks are full: a full follower gets no entry to refuse", full)
+		}
+		r.now += 2 * fullFor
+		for i := range full {
+			r.fullReported(r.contact(link.Address{Node: core.NodeID(5 - i)}), stretch{})
+		}
+		if r.holdsBack(p, roomy, 1) {
+			t.Errorf("%d of 5 disks are full: entries are held back forever", full)
+		}
 	}
 }

@@ -46,6 +46,7 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 		}
 		if p.matched >= e.Commit {
 			p.lagsSince = 0
+			p.restarted = p.restarted && !p.hasCommitOf(&e)
 		} else if p.lagsSince == 0 {
 			p.lagsSince = max(r.now, 1)
 		}

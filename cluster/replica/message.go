@@ -96,8 +96,10 @@ const (
 	answerLater
 	// answerPromised: the epoch is durably promised to the requester.
 	answerPromised
+	// answerRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
+	answerRestarted
 
-	answerFlags = answerSuspect | answerRefused | answerLater | answerPromised
+	answerFlags = answerSuspect | answerRefused | answerLater | answerPromised | answerRestarted
 )
 
 // answer is an item of messageAnswer.

@@ -26,6 +26,8 @@ type partition struct {
 	asks    askState
 	// askAgain requests another confirmation round after the current one.
 	askAgain bool
+	// restarted is set from startup until the replica has caught up with a leader. See restart.go.
+	restarted bool
 
 	State
 	// lagsSince is the monotonic time at which it fell behind the leader's commit index, or 0.
@@ -49,6 +51,10 @@ type partition struct {
 	round    uint32 // the current or last confirmation round
 	// suspectLooks counts the checks at which the epoch could have opened if suspects counted.
 	suspectLooks uint32
+	// restartLooks counts the checks at which the epoch waited for the rest of the base.
+	restartLooks uint8
+	// uncommitted is the first entry that it could not commit when it last resigned to discard it.
+	uncommitted Position
 }
 
 // newsState tracks an unsent commit index. If no entry carries it, it is sent at the second tick.
@@ -90,6 +96,7 @@ type follower struct {
 	// Its last response, and where its log diverged from this one at that time. The flags apply
 	// while an epoch is opening. parted is false if this log has changed since.
 	answered, parted bool
+	restarted        bool
 	answer           Answer
 	part             core.Index
 

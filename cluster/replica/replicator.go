@@ -92,7 +92,8 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	r.slots[id] = s
 	p := &r.partitions[s]
 	*p = partition{State: Restart(r.id, o.Kept, o.Suspect), id: id, log: log, synced: o.Synced,
-		kept: o.Kept, others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
+		restarted: o.Kept.Epoch != 0,
+		kept:      o.Kept, others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
 	return s
 }
 
@@ -171,7 +172,7 @@ func (r *Replicator) forget(s Slot, p *partition) {
 		p.told = false
 		r.ports.Owner.Leads(s, false)
 	}
-	p.others, p.suspectLooks = p.others[:0], 0
+	p.others, p.suspectLooks, p.restartLooks = p.others[:0], 0, 0
 	p.opened, p.held, p.copying, p.refused, p.askAgain, p.leader.owed = false, false, false, false,
 		false, false
 	if p.asks == askSent {
@@ -267,8 +268,10 @@ func (r *Replicator) settle(s Slot, p *partition) {
 		r.ports.Owner.Leads(s, leading)
 	}
 	suspect := p.Suspect
-	if p.leading() && p.Advance(p.log) && len(p.others) > 0 {
-		r.listNews(s, p)
+	if p.leading() && p.Advance(p.log) {
+		if p.restarted = false; len(p.others) > 0 {
+			r.listNews(s, p)
+		}
 	}
 	if suspect && !p.Suspect {
 		p.log.Trust()

@@ -113,6 +113,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 		p.others[i].look(p.closed.Index, r.now)
 	}
 	r.awaitSuspects(s, p)
+	r.awaitAll(s, p)
 	r.discardBlocked(s, p)
 	if !p.active || !p.opened {
 		r.touch(s, p)

@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/link"
+	"github.com/pulsemq/pulsemq/core"
+)
+
+// A disk snapshot from just before a node stopped looks like a crash, although it lacks the entries
+// that the node acknowledged afterward. A majority that includes such a replica can lack committed
+// entries. If a new leader's majority depends on a replica that has not caught up since startup, the
+// leader therefore also waits for the rest of the base, and copies the newest log. The wait is short,
+// because a majority must be able to recover from a real crash without the others.
+
+// restartLooksMax is the number of periodic checks after which a leader stops waiting.
+const restartLooksMax = 2
+
+// hasCommitOf reports whether an entry comes from the promised leader, and carries a commit index
+// that this log has and that lies in the leader's own epoch. Only such an index covers all that
+// earlier leaders committed.
+func (p *partition) hasCommitOf(e *link.Entry) bool {
+	return e.Epoch == p.Promise.Epoch && p.log.TermAt(e.Commit) == e.Epoch
+}
+
+// needsRestarted reports whether some of the base has not responded or has a newer log, and the
+// promises make a majority only with those of restarted replicas. Replicas without fsync are suspect
+// after a reboot anyway.
+func (p *partition) needsRestarted() bool {
+	if !p.synced || p.all(isBase, hasAnswered) {
+		return false
+	}
+	margin := 0
+	for _, peer := range p.peers {
+		switch {
+		case peer.is&isBase == 0:
+		case peer.is&hasPromised != 0 && !p.hasRestarted(peer.node):
+			margin++
+		default:
+			margin--
+		}
+	}
+	return margin <= 0
+}
+
+func (p *partition) hasRestarted(node core.NodeID) bool {
+	if at := p.other(node); at >= 0 {
+		return p.others[at].restarted
+	}
+	return p.restarted
+}
+
+// awaitsAll reports whether a leader that has enough promises must still wait before it opens its
+// epoch. newer is set if a replica has responded with a newer log.
+func (p *partition) awaitsAll(newer bool) bool {
+	return (newer || p.restartLooks < restartLooksMax) && p.needsRestarted()
+}
+
+// awaitAll runs in each periodic check of a leader. A leader that could not copy a newer log in time
+// resigns, and the controller then appoints the replica that has that log.
+func (r *Replicator) awaitAll(s Slot, p *partition) {
+	if !p.MayOpen() || !p.needsRestarted() {
+		return
+	}
+	if p.restartLooks++; p.restartLooks > restartLooksMax {
+		r.resign(s, p)
+	}
+}
