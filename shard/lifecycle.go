@@ -104,5 +104,8 @@ func (m *Machine) Stopped() bool {
 	if !m.Stopping || !m.Store.Stopped() {
 		return false
 	}
+	if m.replicas != nil {
+		m.replicas.failUncommitted()
+	}
 	return !m.AnswersWait()
 }

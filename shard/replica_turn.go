@@ -82,6 +82,16 @@ func (s *replicas) flush() {
 	s.reportWrites()
 }
 
+// failUncommitted ends the offset commits and deliveries that still wait for a quorum after the
+// store has stopped, and frees their memory.
+func (s *replicas) failUncommitted() {
+	for _, r := range s.bySlot {
+		if r != nil && r.serving != nil && r.serving.cursors != nil {
+			r.serving.cursors.Fail(errDeposed)
+		}
+	}
+}
+
 func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0 }
 
 // Expire runs one tick.
