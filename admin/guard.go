@@ -35,6 +35,8 @@ type Guard struct {
 	Audit  core.Auditor
 	// Policy returns nil until the metadata has been recovered.
 	Policy func() *access.Policy
+	// Stale reports whether Policy may be out of date. It may be nil.
+	Stale func() bool
 	// MetricsTokenFile is security.metrics-token-file.
 	MetricsTokenFile string
 
@@ -75,7 +77,7 @@ func (g *Guard) admit(w http.ResponseWriter, r *http.Request, right proto.Right)
 	switch {
 	case err == errChecksFull:
 		http.Error(w, err.Error(), http.StatusTooManyRequests)
-	case err == login.ErrUnavailable:
+	case err == login.ErrUnavailable || err == login.ErrStale:
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case err != nil:
@@ -120,6 +122,9 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 		time.Sleep(login.FailureDelay - time.Since(began))
 		if errors.Is(err, login.ErrUnavailable) {
 			return nil, login.ErrUnavailable
+		}
+		if g.Stale != nil && g.Stale() {
+			return nil, login.ErrStale
 		}
 		return nil, errLoginFailed
 	}

@@ -32,6 +32,8 @@ var (
 	// errLoginUnavailable is retriable, so that a client with valid credentials keeps running.
 	errLoginUnavailable = proto.CodeOverloaded.Errorf(
 		"the broker cannot verify credentials right now, so try again; its audit log has the reason")
+	// errLoginStale is retriable too: the user or password may be newer than this node's metadata.
+	errLoginStale = proto.CodeOverloaded.Errorf("%v", login.ErrStale)
 )
 
 // LoginStep is the response to one authentication message.
@@ -113,7 +115,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		c.audit(&access.Identity{}, core.AuditEvent{Event: core.AuditLogin,
 			Outcome: core.AuditDenied, Detail: err.Error()})
 	case err != nil: // audited even if the client did not wait for the response
-		step = LoginStep{Err: errLoginFailed}
+		step = LoginStep{Err: c.reactor.loginFailed()}
 		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
 	case id != nil && !c.reactor.gate.required:
 		step.Done = true
@@ -131,8 +133,17 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		done(step)
 	}
 	if l.failures >= loginFailuresMax {
-		c.dismiss(errLoginFailed)
+		c.dismiss(c.reactor.loginFailed())
 	}
+}
+
+// loginFailed returns the error for credentials that were rejected. It is the same for unknown users
+// and wrong passwords.
+func (r *Reactor) loginFailed() *proto.Error {
+	if r.Stale() {
+		return errLoginStale
+	}
+	return errLoginFailed
 }
 
 func (c *Conn) refuseLogin(claimed *access.Identity, why string) {

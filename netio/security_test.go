@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -121,6 +122,23 @@ func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
 	}
 	if g.pass(ownChangeGrace / 2); unanswered.Open() {
 		t.Error("an ended login stayed open after the grace period")
+	}
+}
+
+func TestFailedLoginIsRetriableOnAStaleNode(t *testing.T) {
+	for _, stale := range []string{"", "it cannot reach a controller"} {
+		g := newGuardedRig(proto.AccessQuota{})
+		g.views.SetStale(stale)
+		c, session, _ := g.connect(false)
+		var got proto.Code
+		for range loginFailuresMax {
+			c.login.exchange = g.gate.Logins.Begin(proto.MechanismSCRAM)
+			c.finishStep(nil, nil, errors.New("unknown user"), func(s LoginStep) { got = s.Err.Code })
+		}
+		if got.Retriable() != (stale != "") || session.ended != got {
+			t.Errorf("stale %q: the logins fail with %v, and the connection ends with %v", stale, got,
+				session.ended)
+		}
 	}
 }
 

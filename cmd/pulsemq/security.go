@@ -111,7 +111,12 @@ func (s *security) guard() *admin.Guard {
 		return nil
 	}
 	return &admin.Guard{Logins: s.Logins, TLS: s.TLS, Audit: s.audit, Policy: s.policy,
-		MetricsTokenFile: s.config.Security.MetricsTokenFile}
+		Stale: s.stale, MetricsTokenFile: s.config.Security.MetricsTokenFile}
+}
+
+func (s *security) stale() bool {
+	views := s.views.Load()
+	return views != nil && views.Stale() != ""
 }
 
 // serve opens the socket in the data directory and logs how the broker is protected.

@@ -32,6 +32,9 @@ const (
 // must get a retriable error for it.
 var ErrUnavailable = errors.New("cannot verify the credentials right now")
 
+// ErrStale replaces the error for rejected credentials on a node whose metadata may be out of date.
+var ErrStale = errors.New("this node has lost contact with the cluster and cannot verify the credentials; try another node")
+
 // Authenticator checks logins. Any goroutine may use it.
 type Authenticator struct {
 	mode       core.LoginMode
