@@ -17,6 +17,9 @@ type clocks struct {
 	clock *core.ClusterClock
 	log   *slog.Logger
 	empty bool // the node started with a data directory that belonged to no cluster
+	// latest is the latest wall-clock time that the data directory had seen at startup. Unlike the
+	// other times, it is an absolute one.
+	latest int64
 
 	members   []core.Broker // nil until this node is one of them
 	readings  []reading     // at most link.NodesMax
@@ -60,6 +63,8 @@ func (c *clocks) Reported(peer *link.Hello, t link.Time) {
 // for theirs. If they have none either, it trusts its own clock, because a peer's may have been
 // reset. Retention is safe then: core.SteadyClock checks the clock against the data directory. An
 // empty directory has no such check, so its node takes the lower median, which expires nothing early.
+// A node whose clock has gone back takes the earliest clock that has not. Its own would reject
+// producers, or give messages timestamps so old that the next leader deletes them.
 func (c *clocks) compare() {
 	own := c.clock.Machine.Now() - c.clock.Monotonic()
 	c.sorted = append(c.sorted[:0], own)
@@ -78,8 +83,11 @@ func (c *clocks) compare() {
 		c.confirmed = median
 	}
 	fallback := own
+	floor := c.latest - c.clock.Monotonic() - int64(c.clock.SkewMax)
 	if c.empty {
 		fallback = median
+	} else if i, _ := slices.BinarySearch(c.sorted, floor); own < floor && i < len(c.sorted) {
+		fallback = c.sorted[i]
 	}
 	c.clock.Agree(cmp.Or(c.confirmed, adopted, fallback))
 }

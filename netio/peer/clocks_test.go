@@ -54,15 +54,19 @@ func TestClocksWithoutAMajority(t *testing.T) {
 	for name, c := range map[string]struct {
 		atStartup   core.View
 		ahead, peer int64
+		latest      int64 // ahead of trueTime
 	}{
-		"a member ignores a slow peer":            {members, 0, -month},
-		"a member ignores a fast peer":            {members, 0, month},
-		"an empty node ignores a fast peer":       {viewOf(""), 0, month},
-		"an empty node's fast clock is corrected": {viewOf(""), month, 0},
+		"a clock that went back is corrected":        {members, -month, 0, -1e9},
+		"a clock that was fixed ignores a slow peer": {members, 0, -month, month},
+		"a member ignores a slow peer":               {members, 0, -month, 0},
+		"a member ignores a fast peer":               {members, 0, month, 0},
+		"an empty node ignores a fast peer":          {viewOf(""), 0, month, 0},
+		"an empty node's fast clock is corrected":    {viewOf(""), month, 0, month},
 	} {
 		n := new(routerNet).start(1, "one", c.atStartup)
 		clock := n.mail.Clock
 		clock.Machine = &testClock{c.ahead}
+		n.clocks.latest = trueTime + c.latest
 		n.mail.Members.Publish(members)
 		n.follow()
 		n.clocks.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime + c.peer})

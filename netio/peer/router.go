@@ -61,7 +61,8 @@ func NewRouter(o NodesOptions) *Router {
 		home:      core.ShardOf(core.MetadataPartition, shards),
 		intake:    make([]core.Queue[taken], shards),
 		bySession: make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
-		clocks: clocks{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
+		clocks: clocks{clock: o.Mail.Clock, log: o.Log, latest: o.Mail.LatestTime},
+		warned: make(map[string]bool)}
 	r.witnessed = make(map[core.NodeID]witnessed)
 	for _, address := range o.Seeds {
 		r.seeds = append(r.seeds, &seed{address: address})

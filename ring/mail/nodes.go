@@ -19,6 +19,8 @@ type Nodes struct {
 	Members Views
 	// Clock is the shards' clock. The connections tell it which time the nodes agree on.
 	Clock *core.ClusterClock
+	// LatestTime is the latest wall-clock time that the data directory had seen at startup.
+	LatestTime int64
 	// Kicker wakes the connections' thread.
 	Kicker Kicker
 	// Credit is how many bytes one connection may have in flight to this node.

@@ -89,6 +89,16 @@ func (d *Folder) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyCl
 	return core.NewSteadyClock(c.past, c.first, gapMax)
 }
 
+// LatestTime returns the latest wall-clock time that this directory has seen, including at this
+// startup.
+func (d *Folder) LatestTime(port core.Clock) (latest int64) {
+	clock, _, _ := d.SteadyClock(port, 0)
+	for _, era := range clock.Past(false).Eras {
+		latest = max(latest, era.To)
+	}
+	return latest
+}
+
 func ClockSynced(port core.Clock) bool {
 	c, ok := port.(core.SyncedClock)
 	return ok && c.Synced()

@@ -188,7 +188,8 @@ func (n *Node) wire() error {
 		}
 	}
 	if n.options.Cluster != nil {
-		n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock}
+		n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
+			LatestTime: n.folder.LatestTime(n.clock)}
 		for i := range shards {
 			memory, err := arena.New(n.budget.links)
 			if err != nil {
