@@ -45,6 +45,20 @@ func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, err
 	return q[0].Log, q[0].Err
 }
 
+// OpenLogWithoutFiles moves the files of a log that OpenLog has refused into quarantine, and opens
+// the log from the journal alone. The journal knows how far the log was durable, so this startup and
+// all later ones report the missing entries as corrupt.
+func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
+	to, err := s.folder.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot quarantine its files: %w", id, err)
+	}
+	s.log.Error("quarantined the files of a log that cannot be opened", "log", id.String(), "to", to)
+	s.replay.Partitions[id.Partition].Refused = false
+	s.refused = slices.DeleteFunc(s.refused, func(other *LogIdentity) bool { return *other == id })
+	return s.OpenLog(id, o, owner)
+}
+
 // OpenLogs is like OpenLog for several partitions. It reads and then fsyncs their files
 // concurrently, which keeps startup fast with thousands of partitions.
 func (s *Store) OpenLogs(list []LogRequest) {

@@ -78,6 +78,13 @@ func (d *Folder) partitionFolders() (folders []partitionFolder, err error) {
 	return folders, nil
 }
 
+// QuarantineLog moves the directory of a log into quarantine and returns its new path. sequence
+// keeps the paths of repeated calls apart.
+func (d *Folder) QuarantineLog(dir string, id core.PartitionID, sequence uint64) (string, error) {
+	to := path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d", id, sequence))
+	return to, d.moveAside(dir, to)
+}
+
 // moveAside durably moves a directory into quarantine.
 func (d *Folder) moveAside(dir, to string) error {
 	if err := d.fs.MakeDir(path.Dir(to)); err != nil {

@@ -22,14 +22,21 @@ import (
 func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) {
 	s := &Service{shard: shard, store: store, host: host}
 	s.resetState()
-	log, err := store.OpenLog(segment.LogIdentity{Partition: core.MetadataPartition},
-		logOptions, s)
+	clustered := shard.Options.Cluster != nil
+	mayRecover := clustered && shard.Options.Cluster.MayRecover
+	id := segment.LogIdentity{Partition: core.MetadataPartition}
+	log, err := store.OpenLog(id, logOptions, s)
 	if err == nil {
 		err = cmp.Or(s.replayed.checkCorruption(log), s.replayErr)
+	} else if mayRecover && (errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign)) {
+		// Read errors are left alone, because the next startup may find the files intact.
+		shard.Ports.Log.Error("cannot open the metadata log", "error", err)
+		s.resetState()
+		log, err = store.OpenLogWithoutFiles(id, logOptions, s)
+		err = cmp.Or(err, errCorrupt)
 	}
-	clustered := shard.Options.Cluster != nil
 	switch {
-	case errors.Is(err, errCorrupt) && clustered && shard.Options.Cluster.MayRecover:
+	case errors.Is(err, errCorrupt) && mayRecover:
 		s.replica = replica.New(store, log)
 		s.resetState() // discard what was read of the corrupt log
 		s.replayed.beginRecovery()
