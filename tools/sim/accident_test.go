@@ -36,6 +36,10 @@ func TestClustersWithCorruptMetadata(t *testing.T) {
 	checkAccident(t, "metadata", func(i *injected) int { return i.recoveries })
 }
 
+func TestClustersWithMetadataThatCannotBeOpened(t *testing.T) {
+	checkAccident(t, "metadata", func(i *injected) int { return min(i.quarantined, i.recoveries) })
+}
+
 func TestClustersWithFullDisks(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.full })
 }
@@ -45,7 +49,7 @@ func TestClustersDeleteStuckReplicas(t *testing.T) {
 }
 
 func TestClustersWithForcedRecovery(t *testing.T) {
-	checkAccident(t, "force", func(i *injected) int { return i.forced })
+	checkAccident(t, "force", func(i *injected) int { return i.lostHistories })
 }
 
 // BenchmarkClusterSeed is for profiling: go test ./tools/sim -run - -bench ClusterSeed -cpuprofile FILE.

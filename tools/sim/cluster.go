@@ -44,6 +44,8 @@ type cluster struct {
 	// After healing, each partition is written to until it accepts a batch created after
 	// writeAfter.
 	writeAfter int64
+	// losesHistory is set after the final audit. It ends the loops of all earlier clients.
+	losesHistory bool
 
 	iterator proto.RecordIterator // reused
 }
@@ -164,8 +166,9 @@ func (c *cluster) changed() string {
 // every calls do periodically until it returns false.
 func (c *cluster) every(pace int64, do func() (again bool)) {
 	var step func()
+	phase := c.losesHistory
 	step = func() {
-		if do() {
+		if phase == c.losesHistory && do() {
 			c.after(c.between(pace/2, pace), step)
 		}
 	}

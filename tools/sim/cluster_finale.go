@@ -44,6 +44,7 @@ func (c *cluster) finale() {
 	for _, g := range c.queues {
 		g.auditTasks()
 	}
+	c.loseHistory()
 	c.shutDown()
 	c.verifyFolders()
 }

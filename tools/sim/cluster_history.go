@@ -20,6 +20,7 @@ type history struct {
 	end                 int64                // everything below is committed
 	trimAsked, trimDone int64
 	ackedFrom           int64        // when the newest acknowledged batch was made
+	rejectedAt          int64        // when a producer last got STORAGE_FULL
 	lastError           *proto.Error // for the report of a run that is stuck
 
 	inspect func(proto.Batch) // checks batches that no writer created

@@ -23,7 +23,7 @@ type writer struct {
 	broken  bool         // one failed: resend all after the last response
 }
 
-func (c *cluster) newWriter(h *history) {
+func (c *cluster) newWriter(h *history) *writer {
 	w := &writer{client: c.newClient("producer"), history: h, idempotent: !c.chance(4),
 		window: 1 + c.random.IntN(5)}
 	c.writers = append(c.writers, w)
@@ -32,6 +32,7 @@ func (c *cluster) newWriter(h *history) {
 		}
 		return !w.done()
 	})
+	return w
 }
 
 func (w *writer) done() bool { return w.history.topic.deleted || w.calm && len(w.waiting) == 0 }
@@ -122,6 +123,9 @@ func (w *writer) acked(b *sentBatch, r *proto.ProduceResponse) {
 func (w *writer) failedWith(b *sentBatch, e *proto.Error) {
 	h, first := w.history, !w.broken && len(w.waiting) > 0 && w.waiting[0] == b
 	w.broken, b.doubted = true, b.doubted || !nothingStored(e)
+	if e != nil && e.Code == proto.CodeStorageFull {
+		h.rejectedAt = w.clock.monotonic
+	}
 	if !w.idempotent {
 		w.drop(b)
 		if b.refused = !b.doubted; b.refused && b.base >= 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 // forcedRecovery destroys up to a majority of the nodes and follows the manual: force-controller if
 // the voters have lost their majority, abandon, and empty data directories. The doomed nodes are first
 // cut off from each other, so everything that was acknowledged is on a survivor and no checker is
-// relaxed.
+// relaxed. loseHistory covers the other case.
 func (c *cluster) forcedRecovery() {
 	if c.failed != nil || !c.has("force") || c.plan.flips {
 		return
@@ -35,14 +36,26 @@ func (c *cluster) forcedRecovery() {
 		}
 	}
 	c.until(c.clock.monotonic+c.between(1e9, 2e9), nil)
+	// The controller may have moved a partition onto the doomed nodes since they were chosen.
+	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.leaves && n.seesPartitionOnlyOn(lost) }) {
+		c.abandon(lost, survivors)
+	}
+	c.awaitWrites(clusterHealTime, 1)
+}
+
+// abandon destroys nodes, and recovers the cluster from the survivors.
+func (c *cluster) abandon(lost, survivors []*node) {
 	abandon := &proto.AlterClusterRequest{Action: proto.ClusterActionAbandon, TimeoutMs: 10_000}
 	for _, n := range lost {
 		c.note("lost permanently", int64(n.id))
-		n.held = true
+		n.held, n.force = true, 0
 		n.kill()
 		abandon.Replicas = append(abandon.Replicas, uint32(n.id))
 	}
 	c.faults.injected.forced++
+	// Followers can commit an entry before their leader has written it, so a surviving leader must
+	// not be killed right away.
+	c.until(c.clock.monotonic+1e9, nil)
 	c.forceController(lost, survivors)
 	c.admin.insist(abandon, func(m proto.Message, _ *proto.Error) bool { return m != nil })
 	c.await(clusterHealTime, c.changed)
@@ -53,7 +66,6 @@ func (c *cluster) forcedRecovery() {
 	}
 	c.await(clusterHealTime, c.changed)
 	c.await(clusterHealTime, c.allServe)
-	c.awaitWrites(clusterHealTime, 1)
 }
 
 // chooseLost draws nodes until a majority is lost, but leaves each partition a replica.
@@ -63,21 +75,26 @@ func (c *cluster) chooseLost() (lost, survivors []*node) {
 		if n.leaves || c.failed != nil {
 			continue
 		}
-		with, needed := append(slices.Clone(lost), n), false
-		n.view.TopicsAfter("", func(t *core.Topic) bool {
-			for _, p := range t.Partitions {
-				needed = needed || !slices.ContainsFunc(append([]core.NodeID{p.Leader}, p.Voters...),
-					func(id core.NodeID) bool { return !slices.Contains(with, c.nodes[id-1]) })
-			}
-			return true
-		})
-		if needed || 2*len(lost) > c.size {
+		with := append(slices.Clone(lost), n)
+		if n.seesPartitionOnlyOn(with) || 2*len(lost) > c.size {
 			survivors = append(survivors, n)
 		} else {
 			lost = with
 		}
 	}
 	return lost, survivors
+}
+
+// seesPartitionOnlyOn reports whether, in n's metadata, some partition has all its replicas on nodes.
+func (n *node) seesPartitionOnlyOn(nodes []*node) (found bool) {
+	elsewhere := func(id core.NodeID) bool { return !slices.Contains(nodes, n.world.nodes[id-1]) }
+	n.view.TopicsAfter("", func(t *core.Topic) bool {
+		for _, p := range t.Partitions {
+			found = found || !elsewhere(p.Leader) && !slices.ContainsFunc(p.Voters, elsewhere)
+		}
+		return !found
+	})
+	return found
 }
 
 // forceController restarts the survivors and forces the one with the highest metadata epoch, if most
@@ -95,6 +112,7 @@ func (c *cluster) forceController(lost, survivors []*node) {
 		return
 	}
 	for _, n := range survivors {
+		n.force = 0
 		n.kill()
 	}
 	c.until(c.clock.monotonic+1e9, nil)
@@ -102,6 +120,9 @@ func (c *cluster) forceController(lost, survivors []*node) {
 		return int(a.view.Epoch()) - int(b.view.Epoch())
 	})
 	c.note("force-controller", int64(newest.id), int64(newest.view.Epoch()))
+	if c.losesHistory { // the survivors may decide otherwise than the lost majority did
+		maps.DeleteFunc(c.views, func(epoch uint64, _ string) bool { return epoch > newest.view.Epoch() })
+	}
 	newest.force = newest.view.Epoch()
 	newest.kill()
 	c.await(clusterHealTime, c.allServe)

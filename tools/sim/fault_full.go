@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -77,7 +78,38 @@ func (c *cluster) lastingFullDisks() {
 		return missing
 	})
 	c.awaitReaders(failoverTime, 1)
+	down := pick(c.world, c.nodes...)
+	c.loseNodeOnFullDisks(down)
 	undo()
+	down.held = down.leaves
+	c.await(clusterHealTime, c.allServe)
 	c.awaitWrites(clusterHealTime, 1)
 	c.await(clusterHealTime, c.settled)
+}
+
+// loseNodeOnFullDisks kills a node. Every sync partition with at least three replicas must still
+// accept or reject new batches. The retries of a batch that may yet be committed can only time out,
+// so each partition gets a producer that never retries.
+func (c *cluster) loseNodeOnFullDisks(n *node) {
+	c.note("lost on full disks", int64(n.id))
+	n.held = true
+	n.kill()
+	c.writeAfter = c.clock.monotonic + 2e9 // by then, the other nodes have noticed
+	var waiting []*history
+	for _, h := range c.histories() {
+		if h.topic.factor >= 3 && h.topic.level == proto.DurabilitySync {
+			c.newWriter(h).idempotent = false
+			waiting = append(waiting, h)
+		}
+	}
+	c.await(2*failoverTime, func() string {
+		waiting = slices.DeleteFunc(waiting, func(h *history) bool {
+			return h.ackedFrom > c.writeAfter || h.rejectedAt > c.writeAfter
+		})
+		if len(waiting) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%v neither takes nor rejects a batch on full disks without %v; last error: %v",
+			waiting[0], n, waiting[0].lastError)
+	})
 }

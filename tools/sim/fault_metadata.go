@@ -9,7 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-const recoveredMetadata = "recovered the metadata from the other nodes"
+const (
+	recoveredMetadata = "recovered the metadata from the other nodes"
+	quarantinedLog    = "quarantined the files of a log that cannot be opened"
+)
 
 // corruptMetadata ends a node and corrupts a byte in its metadata log. The node must come back with its
 // partitions, and no checker is relaxed for it.
@@ -24,7 +27,9 @@ func (c *cluster) corruptMetadata(n *node) {
 				return true
 			}
 			n.kill()
-			c.flipMetadata(n)
+			if c.flipMetadata(n); c.seed%2 == 0 {
+				c.overwriteMetadataHeaders(n)
+			}
 			n.held = false
 			c.changes--
 			return false
@@ -59,12 +64,28 @@ func (c *cluster) flipMetadata(n *node) {
 		for i, name := range files {
 			if at := bytes.Index(contents[i], pattern); at >= 0 {
 				at += len(pattern) - 1
-				err = errors.Join(err, writeByte(n.files, name, at, contents[i][at]^0x55))
+				err = errors.Join(err, overwrite(n.files, name, at, contents[i][at]^0x55))
 			}
 		}
 	}
 	if err != nil {
 		c.fail("corrupt the metadata of %v: %v", n, err)
+	}
+}
+
+// overwriteMetadataHeaders destroys the start of each metadata segment, so that the log cannot be
+// opened.
+func (c *cluster) overwriteMetadataHeaders(n *node) {
+	files, err := metadataFiles(n.files, ".")
+	for _, name := range files {
+		if path.Ext(name) == format.LogExtension {
+			n.corrupted = true
+			garbage := bytes.Repeat([]byte{0x55}, format.FileHeaderBytes+core.DiskAlignment)
+			err = errors.Join(err, overwrite(n.files, name, 0, garbage...))
+		}
+	}
+	if err != nil {
+		c.fail("overwrite the metadata of %v: %v", n, err)
 	}
 }
 
@@ -83,11 +104,11 @@ func metadataFiles(files core.FS, dir string) (names []string, err error) {
 	return names, err
 }
 
-func writeByte(files core.FS, name string, at int, b byte) error {
+func overwrite(files core.FS, name string, at int, b ...byte) error {
 	f, err := files.Open(name)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt([]byte{b}, int64(at))
+	_, err = f.WriteAt(b, int64(at))
 	return errors.Join(err, f.Sync(), f.Close())
 }

@@ -15,6 +15,7 @@ type injected struct {
 	orders                              int // admin commands
 	oldCopies, recoveries, forced       int // starts on an old copy, fetched metadata, abandons
 	deletedReplicas                     int // by followers with full disks
+	quarantined, lostHistories          int // metadata logs that could not be opened, abandons that lost epochs
 }
 
 func (i *injected) add(o *injected) {
@@ -41,6 +42,8 @@ func (i *injected) add(o *injected) {
 	i.recoveries += o.recoveries
 	i.forced += o.forced
 	i.deletedReplicas += o.deletedReplicas
+	i.quarantined += o.quarantined
+	i.lostHistories += o.lostHistories
 	i.lost += o.lost
 	i.doubled += o.doubled
 }
@@ -50,9 +53,9 @@ func (i *injected) String() string {
 		"of disk operations %d failed, %d short, %d torn, %d late, %d flipped; a disk's failure was told %d times and ended %d processes; "+
 		"of messages between shards %d lost, %d doubled; %d ways between nodes cut, %d pauses, %d orders of an operator; "+
 		"%d old copies, %d recoveries of metadata, %d forced recoveries, %d changed addresses, %d second clusters, "+
-		"%d replicas deleted for space",
+		"%d replicas deleted for space, %d metadata logs quarantined, %d losses of history",
 		i.powerCuts, i.kills, i.stops, i.resets, i.stalls, i.jumps, i.full,
 		i.diskFailures, i.diskShorts, i.diskTears, i.diskDelays, i.diskFlips, i.surfaced, i.deaths,
 		i.lost, i.doubled, i.cuts, i.pauses, i.orders, i.oldCopies, i.recoveries, i.forced,
-		i.moved, i.strangers, i.deletedReplicas)
+		i.moved, i.strangers, i.deletedReplicas, i.quarantined, i.lostHistories)
 }

@@ -41,6 +41,8 @@ func (l *logWatch) Handle(_ context.Context, r slog.Record) error {
 		}
 	case r.Message == recoveredMetadata:
 		l.world.faults.injected.recoveries++
+	case r.Message == quarantinedLog:
+		l.world.faults.injected.quarantined++
 	case r.Message == deletedReplica:
 		l.world.faults.injected.deletedReplicas++
 	case r.Message == uncleanElection:

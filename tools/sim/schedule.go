@@ -31,7 +31,7 @@ func (w *world) runSchedules() {
 	}
 	s := &scheduleRun{cluster: c, ledger: scheduleLedger{world: w, skew: pick[int64](w, 0, 500e6)}}
 	s.setClocks()
-	s.createTopics()
+	s.createTopics(min(3, len(s.nodes)))
 	if c.await(clusterHealTime, c.changed); c.failed != nil {
 		return
 	}
@@ -58,9 +58,9 @@ func (s *scheduleRun) setClocks() {
 	}
 }
 
-func (s *scheduleRun) createTopics() {
+func (s *scheduleRun) createTopics(factor int) {
 	t, own := s.newTopic(), s.newTopic()
-	t.factor = min(3, len(s.nodes))
+	t.factor = factor
 	own.name, own.factor, own.partitions = proto.ScheduleTopic(t.name), t.factor, own.partitions[:1]
 	s.topic, s.waiting = t, own.partitions[0]
 	s.create(t, func() {
