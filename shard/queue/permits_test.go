@@ -127,6 +127,7 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 }
 
 func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, the former leader's leases count for a while")
 	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
 	restart := func() {
 		shardtest.PowerCut(m.Node)
