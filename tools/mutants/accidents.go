@@ -32,6 +32,13 @@ var accidents = []mutant{
 		Tests: []string{"TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull"},
 	},
 	{
+		Name:  "accident-full-new-leader-rejects",
+		Rule:  "A new leader that full disks keep from serving returns STORAGE_FULL.",
+		Find:  "r.log.State().Leads() && r.log.LacksRoom()",
+		Put:   "r.log.State().Leads() && false",
+		Tests: []string{"TestClustersWithFullDisks"},
+	},
+	{
 		Name:  "accident-full-holds-back",
 		Rule:  "A new leader does not send followers with room the records that it may discard.",
 		Find:  "\tif r.holdsBack(p, f, behindOf) {",

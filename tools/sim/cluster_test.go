@@ -61,16 +61,19 @@ func TestKeptSeedsOfClusters(t *testing.T) {
 		nodes int
 		seed  uint64
 	}{
-		"damage that only the leader has, uncommitted":    {3, 1988},
-		"a copy with a gap for a follower that has it":    {3, 4990},
-		"an election after a start that met damage":       {3, 43564},
-		"a replica that no start can open":                {3, 80003},
-		"a suspect is offered a copy behind entries":      {5, 126203},
-		"a stop while a heartbeat waits for its topic":    {3, 122827},
-		"a heartbeat at a deposed coordinator":            {5, 5421},
-		"durability is lowered under a follower's reader": {3, 7096},
-		"a lost drain is carried out behind its undrain":  {3, 124682},
-		"a consumer that is far behind and slow":          {5, 123968},
+		"damage that only the leader has, uncommitted":         {3, 1988},
+		"a copy with a gap for a follower that has it":         {3, 4990},
+		"an election after a start that met damage":            {3, 43564},
+		"a replica that no start can open":                     {3, 80003},
+		"a suspect is offered a copy behind entries":           {5, 126203},
+		"a stop while a heartbeat waits for its topic":         {3, 122827},
+		"a heartbeat at a deposed coordinator":                 {5, 5421},
+		"durability is lowered under a follower's reader":      {3, 7096},
+		"a lost drain is carried out behind its undrain":       {3, 124682},
+		"a consumer that is far behind and slow":               {5, 123968},
+		"a full disk blocks a follower's cache":                {3, 5187},
+		"a stop before a lease is committed":                   {3, 935},
+		"a slow clock after a blackout, with one node cut off": {3, 1094},
 	} {
 		if o := simulate(run.seed, options{nodes: run.nodes}); o.failed != nil {
 			t.Errorf("%s: %v", name, o.failed)
