@@ -44,6 +44,12 @@ func TestClustersWithFullDisks(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.full })
 }
 
+func TestKafkaClientsWithFullDisks(t *testing.T) {
+	if o := simulate(301, options{nodes: 3, kafka: true}); o.failed != nil {
+		t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -kafka -seed 301 -v", o.trace, o.failed)
+	}
+}
+
 func TestClustersDeleteStuckReplicas(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.deletedReplicas })
 }

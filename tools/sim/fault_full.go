@@ -59,11 +59,9 @@ func (c *cluster) lastingFullDisks() {
 			trimTo[h] = c.between(0, h.end+1)
 		}
 	}
-	rejected := map[*history]bool{}
 	c.await(2*failoverTime, func() (missing string) {
 		for _, h := range c.histories() {
-			rejected[h] = rejected[h] || h.lastError != nil && h.lastError.Code == proto.CodeStorageFull
-			if h.ackedFrom <= c.writeAfter && !rejected[h] {
+			if max(h.ackedFrom, h.rejectedAt) <= c.writeAfter {
 				missing = fmt.Sprintf("%v neither takes nor rejects a batch on full disks; last error: %v",
 					h, h.lastError)
 			}
@@ -104,7 +102,7 @@ func (c *cluster) loseNodeOnFullDisks(n *node) {
 	}
 	c.await(2*failoverTime, func() string {
 		waiting = slices.DeleteFunc(waiting, func(h *history) bool {
-			return h.ackedFrom > c.writeAfter || h.rejectedAt > c.writeAfter
+			return max(h.ackedFrom, h.rejectedAt) > c.writeAfter
 		})
 		if len(waiting) == 0 {
 			return ""

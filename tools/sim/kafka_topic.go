@@ -84,6 +84,9 @@ func (w *kafkaWriter) produce() bool {
 			return
 		}
 		r := m.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		if r.ErrorCode == kafkaStorageError { // Kafka's form of STORAGE_FULL
+			h.rejectedAt = w.clock.monotonic
+		}
 		if e := nativeError(r.ErrorCode); e != nil {
 			w.failedWith(b, e)
 			return
