@@ -36,8 +36,18 @@ func TestClustersWithCorruptMetadata(t *testing.T) {
 	checkAccident(t, "metadata", func(i *injected) int { return i.recoveries })
 }
 
+func TestClustersWithMetadataThatCannotBeOpened(t *testing.T) {
+	checkAccident(t, "metadata", func(i *injected) int { return min(i.quarantined, i.recoveries) })
+}
+
 func TestClustersWithFullDisks(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.full })
+}
+
+func TestKafkaClientsWithFullDisks(t *testing.T) {
+	if o := simulate(301, options{nodes: 3, kafka: true}); o.failed != nil {
+		t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -kafka -seed 301 -v", o.trace, o.failed)
+	}
 }
 
 func TestClustersDeleteStuckReplicas(t *testing.T) {
@@ -45,7 +55,7 @@ func TestClustersDeleteStuckReplicas(t *testing.T) {
 }
 
 func TestClustersWithForcedRecovery(t *testing.T) {
-	checkAccident(t, "force", func(i *injected) int { return i.forced })
+	checkAccident(t, "force", func(i *injected) int { return i.lostHistories })
 }
 
 // BenchmarkClusterSeed is for profiling: go test ./tools/sim -run - -bench ClusterSeed -cpuprofile FILE.
