@@ -123,7 +123,7 @@ func testCompactionOfCommits(t *testing.T, level core.Level, dropped bool) {
 		if i < commits/2 && i%10 == 0 { // the second half has only commits
 			o.appendKeyed(fmt.Sprint("key-", i%100), []byte(fmt.Sprint(i)))
 		}
-		if err := r.store.AppendControl(o.log, format.FrameCursor, make([]byte, commitBytes),
+		if err := r.store.AppendControl(o.log, format.FrameState, make([]byte, commitBytes),
 			core.DurabilitySync, true); err != nil {
 			t.Fatal(err)
 		}

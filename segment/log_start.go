@@ -51,3 +51,11 @@ func (l *Log) cutTrims(next core.Index) {
 		l.trims = l.trims[:n-1]
 	}
 }
+
+// TrimIndex returns the index of the newest trim that has not taken effect yet, or 0.
+func (l *Log) TrimIndex() core.Index {
+	if n := len(l.trims); n > 0 {
+		return l.trims[n-1].index
+	}
+	return 0
+}

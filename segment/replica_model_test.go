@@ -159,7 +159,7 @@ func (m *replicaModel) produce() {
 		case kind == 0:
 			_ = n.store.Trim(n.log, core.Offset(m.dice.IntN(1+int(n.log.EndOffset()))))
 		case kind < 3:
-			_ = n.store.AppendControl(n.log, format.FrameCursor, []byte{byte(kind)},
+			_ = n.store.AppendControl(n.log, format.FrameState, []byte{byte(kind)},
 				n.options.log.Durability, true)
 		case kind < 7:
 			_ = n.tryAppend(40<<10 + m.dice.IntN(80<<10))

@@ -87,7 +87,7 @@ func TestUnappliedEntriesAreBounded(t *testing.T) {
 	r.lead(1)
 	fill := func() {
 		for refused := 0; refused < 2; refused++ {
-			for r.store.AppendControl(r.log, format.FrameCursor, nil, core.DurabilitySync,
+			for r.store.AppendControl(r.log, format.FrameState, nil, core.DurabilitySync,
 				true) == nil && r.log.index < 3*unappliedFramesMax {
 				refused = 0
 			}
@@ -136,7 +136,7 @@ func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
 	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, core.ErrDiskFull) {
 		t.Fatalf("records on a full disk: %v", err)
 	}
-	h.Kind, h.Index = format.FrameCursor, 5
+	h.Kind, h.Index = format.FrameState, 5
 	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, ErrFrameNonsense) {
 		t.Fatalf("a gap: %v", err)
 	}

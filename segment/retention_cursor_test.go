@@ -28,7 +28,7 @@ func (o *rigOwner) commits(bytes int) {
 	o.rig.t.Helper()
 	payload := make([]byte, 500)
 	for n := 0; n < bytes; n += format.FrameHeaderBytes + len(payload) {
-		if err := o.rig.store.AppendControl(o.log, format.FrameCursor, payload, core.DurabilitySync,
+		if err := o.rig.store.AppendControl(o.log, format.FrameState, payload, core.DurabilitySync,
 			true); err != nil {
 			o.rig.t.Fatal(err)
 		}

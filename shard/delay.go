@@ -29,7 +29,9 @@ type delayedBatch struct {
 
 // delayer appends batches to one partition, immediately or when there is room.
 type delayer struct {
-	appender
+	*port.Partition
+	appender *appender
+	acker    *acker
 	delays   *delays               // nil while no batch is delayed
 	delaying *core.Queue[*delayer] // the shard's partitions with delayed batches
 }
@@ -54,7 +56,7 @@ func (p *delayer) place(r *mail.Request) *proto.Error {
 		return p.delay(r, p.Shard.Now+wait)
 	}
 	if p.delays == nil {
-		err := p.appendBatch(r)
+		err := p.appender.appendBatch(r)
 		if !passesSoon(err) || mode != core.OverloadDelay {
 			return err
 		}
@@ -73,7 +75,7 @@ func passesSoon(err *proto.Error) bool {
 // half of its memory, and then grows with usage.
 func (p *delayer) throttle() int64 {
 	half := p.Shard.PartitionShare() / 2
-	return throttleNanosMax * min(max(p.pendingBytes-half, 0), half) / half
+	return throttleNanosMax * min(max(p.acker.pendingBytes-half, 0), half) / half
 }
 
 // delay adds a batch to the end of the queue.
@@ -92,7 +94,7 @@ func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
 	if d.queue.Len() >= delayedMax {
 		return errOverloadedDelay
 	}
-	p.counts.Delayed++
+	p.acker.counts.Delayed++
 	d.queue.Push(delayedBatch{request: *r, due: due})
 	d.arm()
 	return nil
@@ -109,12 +111,12 @@ func runDelays(delaying *core.Queue[*delayer]) {
 	kept, served := 0, 0
 	for n := delaying.Len(); n > 0; n-- {
 		p := delaying.Pop()
-		before := p.appendedBytes
+		before := p.acker.appendedBytes
 		if p.delays != nil && !p.delays.run() {
 			delaying.Push(p)
 			kept++
 		}
-		if p.appendedBytes != before {
+		if p.acker.appendedBytes != before {
 			served = kept
 		}
 	}
@@ -136,7 +138,7 @@ func (d *delays) run() bool {
 		}
 		err := p.Servable(b.request.LeaderEpoch)
 		if err == nil {
-			err = p.appendBatch(&b.request)
+			err = p.appender.appendBatch(&b.request)
 		}
 		if passesSoon(err) && mode == core.OverloadDelay && waits {
 			d.arm()

@@ -13,12 +13,12 @@ import (
 // delivery is one push to a subscription.
 type delivery struct {
 	push.Delivery
-	share *share
+	source *subscribedPartition
 }
 
 var deliveries = port.NewPool[delivery]()
 
-// Serve starts one push, of the share that has been ready longest.
+// Serve starts one push, of the partition that has been ready longest.
 func (s *subscription) Serve() push.Next {
 	if s.ready.Len() == 0 || !s.Able() {
 		return push.Done
@@ -40,7 +40,7 @@ func (s *subscription) Serve() push.Next {
 		if err := h.partition.ReadableAt(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		} else {
-			s.Read(&h.reserve(want).Delivery)
+			h.partition.Read(&h.reserve(want).Read)
 		}
 	}
 	if s.ready.Len() == 0 || !s.Able() {
@@ -60,12 +60,12 @@ func (s *subscription) Want() int64 {
 	return min(s.Credit, core.AnswerChunkBytesMax)
 }
 
-// reserve starts a delivery of the share's unread records.
-func (h *share) reserve(want int64) *delivery {
+// reserve starts a delivery of the partition's unread records.
+func (h *subscribedPartition) reserve(want int64) *delivery {
 	s, p := h.subscription, h.partition
-	h.state = shareReading
+	h.state = pushReading
 	d := deliveries.Take(p.Shard)
-	d.share = h
+	d.source = h
 	s.Reserve(&d.Delivery, p.Partition, push.Wanted{Offset: h.offset, Bytes: want,
 		Records: s.shard.Options.FetchRecordsMax}, want, d)
 	return d
@@ -73,7 +73,7 @@ func (h *share) reserve(want int64) *delivery {
 
 // ReadDone pushes the result of the read.
 func (d *delivery) ReadDone(r *segment.Read) {
-	h := d.share
+	h := d.source
 	s, p := h.subscription, h.partition
 	expiry.Hide(p.Partition, r)
 	if h.Ended || r.Err != nil || p.Gone || r.Bytes == 0 || r.Next > p.HighWatermark() {
@@ -85,7 +85,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	p.CountRead(r)
 	s.Credit += d.Held - bytes // the last push may overdraw by a batch
 	s.Found(&d.Delivery, bytes)
-	h.offset, h.lastEpoch, h.state = r.Next, core.LeaderEpoch(r.Term), shareIdle
+	h.offset, h.lastEpoch, h.state = r.Next, core.LeaderEpoch(r.Term), pushIdle
 	s.AnswerOf(mail.AnswerDeliver, p.Partition, h.offset, s.shard.Pack(r, d))
 	s.Send()
 	h.wake()
@@ -94,7 +94,7 @@ func (d *delivery) ReadDone(r *segment.Read) {
 
 // withdraw ends a delivery that pushes nothing.
 func (d *delivery) withdraw(r *segment.Read) {
-	h := d.share
+	h := d.source
 	p := h.partition
 	var err *proto.Error
 	if r.Err != nil || p.Gone {
@@ -115,15 +115,15 @@ func (d *delivery) withdraw(r *segment.Read) {
 		h.offset, h.lastEpoch = max(h.offset, next), -1
 	default: // the durability was raised during the read: wait for the records to reach it
 	}
-	h.state = shareIdle
+	h.state = pushIdle
 	h.wake()
 }
 
 // Returned resumes the subscription once a push has been written to its socket.
 func (d *delivery) Returned(bytes int64) {
-	s := d.share.subscription
+	s := d.source.subscription
 	d.Reset()
-	d.share = nil
+	d.source = nil
 	deliveries.Put(s.Shard, d)
 	s.Delivered(bytes)
 }

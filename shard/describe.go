@@ -15,7 +15,7 @@ const describedDamagesMax = 100
 // describe responds with a partition's offsets, size and known corruption. RequestVerify first
 // starts a scrub. A partition that cannot serve responds with the reason.
 func (p *partition) describe(r *mail.Request) {
-	m := p.Shard
+	m := p.machine
 	if r.Kind == mail.RequestVerify {
 		m.Store.Verify(p.Log)
 		p.local.scrubFollowers()

@@ -137,9 +137,7 @@ func (f *fetch) run() {
 		return
 	}
 	f.begin(want)
-	if m.Store.Read(&f.read) {
-		f.ReadDone(&f.read)
-	}
+	p.Read(&f.read)
 }
 
 // begin reserves memory for one chunk and sets up its read.
@@ -147,7 +145,7 @@ func (f *fetch) begin(want int64) {
 	f.held = want
 	f.partition.Shard.Hold(f.client, f.held)
 	f.reading = true
-	f.read.Log, f.read.Offset, f.read.Limit = f.partition.Log, f.offset, f.partition.HighWatermark()
+	f.read.Offset, f.read.Limit = f.offset, f.partition.HighWatermark()
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
 }
 

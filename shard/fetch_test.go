@@ -186,7 +186,7 @@ func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 			share.Subscription().Ready().Pop()
 			read = &share.Reserve(1000).Read
 		}
-		if !m.Store.Read(read) || read.Next != 2 {
+		if !m.Parts(id).Replica.Read(read) || read.Next != 2 {
 			t.Fatalf("%s: read up to %d", way, read.Next)
 		}
 		n.Configure(id, &raised)

@@ -66,7 +66,7 @@ func (m *Machine) countGroups(r *mail.Request, group string) *proto.Error {
 // answerGroupCount handles mail.MessageCountGroups for a partition that coordinates groups.
 func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.Message) {
 	wanted, scope := mail.ParseGroupCount(r.Body)
-	for name := range p.coordinator.ByName {
+	for name := range p.coordinator().ByName {
 		if name != wanted && scope.Contains(name) {
 			answer.Records++
 		}
@@ -74,7 +74,7 @@ func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.M
 	waiting := map[string]bool{}
 	for _, c := range m.groupCounts {
 		if c.request.Partition == r.Partition && c.group != wanted && scope.Contains(c.group) &&
-			p.coordinator.ByName[c.group] == nil {
+			p.coordinator().ByName[c.group] == nil {
 			waiting[c.group] = true
 		}
 	}

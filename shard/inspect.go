@@ -7,6 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // inspection keeps a partition's produces in strict arrival order while a worker decompresses and
@@ -35,7 +36,9 @@ type inspectJob struct {
 
 // inspector receives a partition's produces.
 type inspector struct {
-	delayer
+	*port.Partition
+	delayer *delayer
+	acker   *acker
 	inspect *inspection // nil unless compressed records are being checked
 	// The shard's partitions whose next check did not fit in the worker queue.
 	stalled *core.Queue[*inspector]
@@ -55,7 +58,7 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 	case needed:
 		return p.startInspection(r)
 	}
-	return p.place(r)
+	return p.delayer.place(r)
 }
 
 // inspectionNeeded reports whether a worker has to decompress the batch. Uncompressed records are
@@ -159,7 +162,7 @@ func (j *inspectJob) Done() {
 	p := in.partition
 	r := in.held.Pop()
 	in.submitted = false
-	p.holdBytes(-int64(r.Bytes))
+	p.acker.holdBytes(-int64(r.Bytes))
 	if j.repair && j.err == nil {
 		j.batch.SetMaxTimestamp(j.maxTimestamp)
 	}
@@ -176,7 +179,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 	}
 	err := p.Servable(r.LeaderEpoch)
 	if err == nil {
-		err = p.place(r)
+		err = p.delayer.place(r)
 	}
 	if err != nil {
 		r.Slab.Release()
@@ -201,12 +204,12 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 	if p.inspect.held.Len() >= heldPerPartitionMax {
 		return errOverloadedCheck
 	}
-	if err := p.Shard.Admit(p.pendingBytes, int64(r.Bytes)); err != nil &&
+	if err := p.Shard.Admit(p.acker.pendingBytes, int64(r.Bytes)); err != nil &&
 		p.Topic.Config.Overload != core.OverloadDelay {
 		return err
 	}
 	p.inspect.held.Push(*r)
-	p.holdBytes(int64(r.Bytes))
+	p.acker.holdBytes(int64(r.Bytes))
 	return nil
 }
 
@@ -228,7 +231,7 @@ func (p *inspector) runHeld() {
 			return
 		}
 		r := in.held.Pop()
-		p.holdBytes(-int64(r.Bytes))
+		p.acker.holdBytes(-int64(r.Bytes))
 		p.finish(&r, err)
 	}
 	if in != nil && in.held.Len() == 0 {
@@ -238,7 +241,7 @@ func (p *inspector) runHeld() {
 
 // endHeld rejects the held produces. The one at the worker is rejected when it comes back.
 func (p *inspector) endHeld(err *proto.Error) {
-	p.endDelays(err)
+	p.delayer.endDelays(err)
 	if p.inspect == nil {
 		return
 	}
@@ -254,7 +257,7 @@ func (p *inspector) endHeld(err *proto.Error) {
 			held.Push(r)
 			continue
 		}
-		p.holdBytes(-int64(r.Bytes))
+		p.acker.holdBytes(-int64(r.Bytes))
 		r.Slab.Release()
 		p.Shard.Refuse(&r, err)
 	}

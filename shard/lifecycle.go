@@ -13,9 +13,9 @@ import (
 // This file covers a shard's lifecycle, from recovery to shutdown.
 
 // New returns a machine without partitions. The store does not have to be started yet.
-func New(ports port.Ports, options port.Options) *Machine {
-	m := &Machine{partitions: make(map[core.PartitionID]*partition)}
-	m.Shard.Init(ports, options)
+func New(store *segment.Store, ports port.Ports, options port.Options) *Machine {
+	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
+	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.counts.init()
 	if options.Cluster != nil {
@@ -27,7 +27,7 @@ func New(ports port.Ports, options port.Options) *Machine {
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
 // partition returns PARTITION_UNAVAILABLE, and the others are unaffected. Open blocks.
 func (m *Machine) Open(places []Place, failed func(error)) {
-	partitions, logs := make([]*partition, len(places)), make([]segment.LogRequest, len(places))
+	partitions, logs := make([]*partitionState, len(places)), make([]segment.LogRequest, len(places))
 	for i, at := range places {
 		if m.replicas != nil {
 			r := m.replicas.add(at)
@@ -37,7 +37,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 			continue
 		}
 		p := m.newPartition(at.Topic.Partitions[at.Number].ID, at.Topic, at.Number)
-		partitions[i], logs[i] = p, segment.LogRequest{Identity: p.identity(),
+		partitions[i], logs[i] = &p.partitionState, segment.LogRequest{Identity: p.identity(),
 			Options: logOptions(at.Topic.Config), Owner: p}
 	}
 	m.Store.OpenLogs(logs)
@@ -52,7 +52,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 		if log := logs[i].Log; m.replicas != nil {
 			m.replicas.byID[p.ID].begin(log)
 		} else {
-			p.begin(log, replica.New(m.Store, log))
+			m.partitions[p.ID].begin(log, replica.New(m.Store, log))
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (m *Machine) Stop() {
 	}
 	m.Stopping = true
 	for _, p := range sortedByID(m.partitions) {
-		p.stop()
+		p.stop(port.ErrShuttingDown)
 	}
 	if m.admin != nil {
 		m.admin.stop()

@@ -33,9 +33,9 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 		l := &lookup{partition: p, waiting: waiting}
 		m.Await(&l.RequestTimeout, r)
 		if r.Lookup == mail.LookupTime {
-			m.Store.LookupTime(p.Log, r.Timestamp, l)
+			p.Replica.LookupTime(r.Timestamp, l)
 		} else {
-			m.Store.LookupMaxTimestamp(p.Log, l)
+			p.Replica.LookupMaxTimestamp(l)
 		}
 	default:
 		return proto.CodeInvalidRequest.Errorf("invalid offset kind %d: must be 0 (earliest) to 3 (max timestamp)",
@@ -85,7 +85,7 @@ func answerEpochEnd(p *port.Partition, r *mail.Request) {
 	epoch, end := r.LastEpoch, p.Replica.LogEndOffset()
 	if epoch < 0 || epoch > p.LeaderEpoch() {
 		epoch, end = -1, -1
-	} else if term, next, ok := p.Log.Epochs().End(core.Term(epoch), end); ok {
+	} else if term, next, ok := p.Replica.Epochs().End(core.Term(epoch), end); ok {
 		epoch, end = core.LeaderEpoch(term), next
 	} else if epoch < p.LeaderEpoch() {
 		end = p.Replica.LogStartOffset()
@@ -98,7 +98,7 @@ func answerEpochEnd(p *port.Partition, r *mail.Request) {
 
 // epochAt is the leader epoch of the record at an offset.
 func epochAt(p *port.Partition, offset core.Offset) core.LeaderEpoch {
-	if term, ok := p.Log.Epochs().TermAt(offset); ok && offset < p.Replica.LogEndOffset() {
+	if term, ok := p.Replica.Epochs().TermAt(offset); ok && offset < p.Replica.LogEndOffset() {
 		return core.LeaderEpoch(term)
 	}
 	return p.LeaderEpoch()

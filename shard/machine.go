@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
@@ -14,6 +15,7 @@ import (
 // Machine is one shard. See the package's documentation.
 type Machine struct {
 	port.Shard
+	Store *segment.Store
 
 	ticked   int64 // monotonic, when the store was last ticked
 	requests int   // since the last Tick

@@ -71,7 +71,7 @@ func (m *member) recoverStep() {
 			Body: consensus.RecoveryRequest(m.request)})
 	case m.lacksState || a.replica.CommittedOffset(core.DurabilitySync) <= m.recoveredAt:
 	case a.replica.LogStartOffset() < m.recoveredAt:
-		_ = a.replica.MoveLogStart(m.recoveredAt) // the next tick retries
+		_, _ = a.replica.MoveLogStart(m.recoveredAt) // the next tick retries
 	default:
 		machine.Ports.Log.Info("recovered the metadata from the other nodes")
 		machine.fatal = ErrMetadataRecovered

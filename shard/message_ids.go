@@ -31,7 +31,7 @@ type idBudget struct {
 	sweepAt int64 // monotonic
 }
 
-// messageIDs appends batches with attributes to a partition's log, dropping duplicate IDs.
+// messageIDs is the port.Part that appends batches with attributes, dropping duplicate IDs.
 type messageIDs struct {
 	partition *port.Partition
 	budget    *idBudget
@@ -50,8 +50,7 @@ func (d *messageIDs) window() time.Duration {
 func (d *messageIDs) forget() int {
 	if d.table.Len() > 0 {
 		m, window := d.partition.Shard, int64(d.window())
-		clock := m.Store.SteadyClock()
-		d.table.Forget(func(at int64) bool { return window == 0 || clock.Age(at, m.Now) >= window })
+		d.table.Forget(func(at int64) bool { return window == 0 || m.Age(at) >= window })
 	}
 	return d.table.Len()
 }
@@ -143,26 +142,46 @@ func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.Duplica
 	return d.table.Recall(&d.partition.Shard.Records, batch, base)
 }
 
-// appendExcerpt appends the data, other than the header, that replay needs from a batch.
+// appendExcerpt appends a batch's IDs, preceded by their length. See port.NextBatchExcerpt.
 func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
+	b = append(b, 0, 0, 0, 0)
 	if d.window() == 0 {
-		batch = nil
-	} else if d.records == nil {
+		return b
+	}
+	if d.records == nil {
 		d.records = new(proto.RecordIterator)
 	}
-	return dedup.AppendExcerpt(b, d.records, batch)
+	start := len(b)
+	b = dedup.AppendExcerpt(b, d.records, batch)
+	binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
 }
 
-// replay rebuilds the state that append produced, and returns the bytes after the excerpt.
-func (d *messageIDs) replay(header proto.Batch, excerpt []byte, appended int64) []byte {
-	d.partition.AttributesEnd = core.Offset(header.NextOffset())
-	d.budget.inUse.Store(true)
-	return d.table.Replay(excerpt, appended)
+// Replay remembers the IDs in a data frame.
+func (d *messageIDs) Replay(h *format.FrameHeader, excerpt []byte) error {
+	for len(excerpt) > 0 {
+		batch, ids, rest := port.NextBatchExcerpt(excerpt)
+		if excerpt = rest; batch.HasAttributes() {
+			d.partition.AttributesEnd = core.Offset(batch.NextOffset())
+			d.budget.inUse.Store(true)
+			d.table.Replay(ids, h.AppendTime)
+		}
+	}
+	return nil
 }
 
-// appendState appends the offset after the last batch with attributes (i64), then the table. It is
+// Start does nothing, because the shard's sweep expires the IDs.
+func (d *messageIDs) Start() {}
+
+// Stop does nothing, because no request waits for the table.
+func (d *messageIDs) Stop(*proto.Error) {}
+
+// AppendState appends the offset after the last batch with attributes (i64), then the table. It is
 // the last section, and uses the space that the sections in b have left.
-func (d *messageIDs) appendState(b []byte) []byte {
+func (d *messageIDs) AppendState(b []byte) []byte {
+	if d.partition.AttributesEnd == 0 {
+		return b
+	}
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
 	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))
 	if p := d.partition; missing > 0 {
@@ -172,7 +191,8 @@ func (d *messageIDs) appendState(b []byte) []byte {
 	return b
 }
 
-func (d *messageIDs) restore(state []byte) error {
+// Restore loads the output of AppendState.
+func (d *messageIDs) Restore(state []byte) error {
 	if len(state) < 8 {
 		return errors.New("the stored deduplication state is truncated")
 	}

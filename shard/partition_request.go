@@ -1,10 +1,14 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // receive handles a request for a partition that can serve. After an error, the caller still owns
@@ -12,7 +16,7 @@ import (
 func (p *partition) receive(r *mail.Request) *proto.Error {
 	switch r.Kind {
 	case mail.RequestProduce:
-		return p.produce(r)
+		return p.inspector.produce(r)
 	case mail.RequestFetch:
 		return p.fetches.fetch(r)
 	case mail.RequestSubscribe:
@@ -25,42 +29,46 @@ func (p *partition) receive(r *mail.Request) *proto.Error {
 	case mail.RequestReplicas:
 		p.describeReplicas(r)
 		return nil
+	case mail.RequestTrim:
+		if p.kind == kindData {
+			return p.trim(r)
+		}
+	case mail.RequestGroup:
+		if p.kind == kindGroups {
+			return p.coordinate(r)
+		}
 	}
-	switch {
-	case p.scheduler != nil:
-		return p.scheduler.Receive(r)
-	case r.Kind == mail.RequestTrim:
-		return p.trims.trim(r)
+	part := p.partFor(func(t *partType) bool { return slices.Contains(t.requests, r.Kind) })
+	if part == nil {
+		return p.unsupported(r)
 	}
-	return p.receiveOfGroup(r)
+	part.(port.Receiver).Receive(*r)
+	return nil
 }
 
-// receiveOfGroup handles a group request. Coordinators are on the partitions of core.GroupsTopic,
-// and cursors are on the partitions that the groups read.
-func (p *partition) receiveOfGroup(r *mail.Request) *proto.Error {
-	switch coordinator := r.Kind == mail.RequestGroup; {
-	case coordinator && p.coordinator == nil:
-		return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",
-			p.Number,
-			p.Topic.Name)
-	case !coordinator && p.coordinator != nil:
-		return group.ErrGroupsTopic
-	}
-	switch r.Kind {
-	case mail.RequestGroup:
-		if group := p.coordinator.Receive(r); group != "" {
-			return p.machine.countGroups(r, group)
-		}
-	case mail.RequestCursor:
-		p.cursorsFor().Receive(r)
-	case mail.RequestLease:
-		p.queuesFor().Lease(r)
-	case mail.RequestSettle:
-		p.queuesFor().Settle(r)
-	case mail.RequestQueue:
-		p.queuesFor().Describe(r)
-	default:
-		core.Assert(false, "a reactor sends requests of known kinds")
+// coordinate passes a group command to the coordinator. A command that would create a group may
+// have to pass a quota check first.
+func (p *partition) coordinate(r *mail.Request) *proto.Error {
+	if name := p.coordinator().Receive(r); name != "" {
+		return p.machine.countGroups(r, name)
 	}
 	return nil
+}
+
+// coordinator returns the coordinator of a partition of kindGroups.
+func (p *partition) coordinator() *group.Coordinator {
+	return p.partIn(sectionCoordinator).(*group.Coordinator)
+}
+
+// unsupported returns the error for a request that this kind of partition does not handle.
+func (p *partition) unsupported(r *mail.Request) *proto.Error {
+	switch {
+	case p.kind == kindGroups:
+		return group.ErrGroupsTopic
+	case p.kind == kindSchedule:
+		return schedule.ErrScheduleTopic
+	}
+	core.Assert(r.Kind == mail.RequestGroup, "a reactor sends requests of known kinds")
+	return proto.CodeInvalidRequest.Errorf("partition %d of topic %s does not coordinate groups",
+		p.Number, p.Topic.Name)
 }

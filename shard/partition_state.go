@@ -3,116 +3,162 @@ package shard
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A partition's derived state is either just its producer state (the original format) or a list of
-// sections:
+// partitionState is everything that a partition derives from its log.
 //
-//	version u16 (2) | sections: kind u8 (1 producers, 2 cursors, 3 queues, 4 ids) | length u32 | bytes
-//
-// A partition of the groups topic stores its coordinator's state instead.
-const (
-	partitionStateVersion   = 2
-	partitionStateProducers = 1
-	partitionStateCursors   = 2
-	partitionStateQueues    = 3 // after the cursors; only once a queue group has started
-	partitionStateIDs       = 4 // only when a batch has had attributes
-	partitionStateSchedule  = 5 // schedule topics only, which otherwise have just producers
-)
+// Invariant: parts is in the order of partTypes.
+type partitionState struct {
+	port.Partition
+	machine *Machine
+	Log     *segment.Log // nil if it is not open
+	kind    partitionKind
+	started bool // the parts are serving
+	parts   []hostedPart
 
-// Snapshot appends the derived state at the log's end.
-func (p *partition) Snapshot(b []byte) []byte {
-	if p.coordinator != nil {
-		return p.coordinator.Snapshot(b)
-	}
-	if p.scheduler != nil {
-		b = binary.BigEndian.AppendUint16(b, partitionStateVersion)
-		b = appendSection(b, partitionStateProducers, p.producers.appendState)
-		return appendSection(b, partitionStateSchedule, p.scheduler.Table.Snapshot)
-	}
-	unread := p.cursors == nil || p.cursors.Table.Groups() == 0 && p.cursors.Waiting.Len() == 0
-	if unread && p.AttributesEnd == 0 {
-		return p.producers.appendState(b)
-	}
-	b = binary.BigEndian.AppendUint16(b, partitionStateVersion)
-	b = appendSection(b, partitionStateProducers, p.producers.appendState)
-	if !unread {
-		table := p.cursors.Snapshot()
-		b = appendSection(b, partitionStateCursors, table.AppendSnapshot)
-		if table.Queues() > 0 {
-			b = appendSection(b, partitionStateQueues, table.AppendQueues)
+	producers producerTable
+	ids       messageIDs
+	replayErr error // from the first frame that could not be replayed
+}
+
+// init makes s the state of an empty log.
+func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic,
+	number core.PartitionNumber) {
+	s.Partition = port.Partition{Shard: &m.Shard, ID: id, Topic: topic, Number: number}
+	s.machine, s.kind = m, kindOf(topic)
+	s.reset()
+}
+
+func (s *partitionState) reset() {
+	s.parts, s.replayErr, s.AttributesEnd = nil, nil, 0
+	s.producers = producerTable{expiry: int64(s.Shard.Options.ProducerExpiry)}
+	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids}
+	for i := range partTypes {
+		if t := &partTypes[i]; t.kinds&s.kind != 0 && t.eager {
+			s.part(i)
 		}
 	}
-	if p.AttributesEnd > 0 {
-		b = appendSection(b, partitionStateIDs, p.ids.appendState)
+}
+
+// Excerpt appends the part of a frame that Replay needs. See port.NextBatchExcerpt.
+func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
+	if h.Kind != format.FrameData {
+		return append(b, payload...)
+	}
+	for len(payload) > 0 {
+		batch, rest, err := proto.NextBatch(payload)
+		core.Assert(err == nil, "a log replay must return whole batches")
+		if batch.HasAttributes() {
+			b = s.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
+		} else if batch.ProducerID() != proto.ProducerIDNone {
+			b = append(b, batch[:proto.BatchHeaderBytes]...)
+		}
+		payload = rest
 	}
 	return b
 }
 
-func appendSection(b []byte, kind byte, appendTo func([]byte) []byte) []byte {
-	b = append(b, kind, 0, 0, 0, 0)
-	start := len(b)
-	b = appendTo(b)
-	binary.BigEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+// Replay passes a frame to the parts that are registered for its kind.
+func (s *partitionState) Replay(h *format.FrameHeader, excerpt []byte) {
+	if format.IsRestored(h, excerpt) {
+		for _, p := range s.parts {
+			if counter, ok := p.Part.(port.EraCounter); ok {
+				counter.Restored(core.LeaderEpoch(h.Term).Era())
+			}
+		}
+		return
+	}
+	for i := range partTypes {
+		if t := &partTypes[i]; t.frame == h.Kind && t.kinds&s.kind != 0 {
+			if err := s.part(i).Replay(h, excerpt); s.replayErr == nil {
+				s.replayErr = err
+			}
+		}
+	}
+}
+
+// RetentionHold returns the first offset that retention by age must keep. It depends only on stored
+// state, so it is the same after a restart.
+func (s *partitionState) RetentionHold() core.Offset {
+	switch {
+	case !s.Topic.Config.KeepsUnfinished():
+		return segment.NoHold
+	case s.replayErr != nil: // the groups' progress is unknown
+		return 0
+	}
+	hold := segment.NoHold
+	for _, p := range s.parts {
+		if holder, ok := p.Part.(port.RetentionHolder); ok {
+			hold = min(hold, holder.RetentionHold())
+		}
+	}
+	return hold
+}
+
+// The stored state is a list of sections, one for each part that has state:
+//
+//	version u16 (2) | sections: section u8 | length u32 | bytes
+//
+// There are two exceptions. A data partition that has only producers stores just their section's
+// bytes, which start with version 1. A partition of the groups topic stores just its coordinator's.
+const (
+	stateVersion       = 2
+	stateHeaderBytes   = 2
+	sectionHeaderBytes = 5
+)
+
+// AppendState appends the state of all parts.
+func (s *partitionState) AppendState(b []byte) []byte {
+	if s.kind == kindGroups {
+		return s.parts[0].AppendState(b)
+	}
+	start, sections := len(b), 0
+	b = binary.BigEndian.AppendUint16(b, stateVersion)
+	for _, p := range s.parts {
+		t := &partTypes[p.order]
+		body := len(b) + sectionHeaderBytes
+		b = p.AppendState(append(b, byte(t.section), 0, 0, 0, 0))
+		if len(b) == body && !t.storeEmpty {
+			b = b[:body-sectionHeaderBytes]
+			continue
+		}
+		binary.BigEndian.PutUint32(b[body-4:], uint32(len(b)-body))
+		sections++
+	}
+	if sections == 1 {
+		return append(b[:start], b[start+stateHeaderBytes+sectionHeaderBytes:]...)
+	}
 	return b
 }
 
-// Restore sets the derived state.
-func (p *partition) Restore(state []byte) error {
-	if p.coordinator != nil {
-		return p.coordinator.Restore(state)
+// Restore replaces all parts with the output of AppendState.
+func (s *partitionState) Restore(state []byte) error {
+	s.reset()
+	if s.kind == kindGroups || len(state) < stateHeaderBytes ||
+		binary.BigEndian.Uint16(state) != stateVersion {
+		return s.parts[0].Restore(state)
 	}
-	// discard any state from an earlier attempt
-	p.scheduler = p.machine.schedules.NewScheduler(&p.Partition)
-	p.ids.table.RollBack(0)
-	if len(state) < 2 || binary.BigEndian.Uint16(state) != partitionStateVersion {
-		return p.producers.restore(state)
-	}
-	p.producers.reset()
-	for rest := state[2:]; len(rest) > 0; {
-		if len(rest) < 5 || uint64(binary.BigEndian.Uint32(rest[1:])) > uint64(len(rest)-5) {
+	for rest := state[stateHeaderBytes:]; len(rest) > 0; {
+		if len(rest) < sectionHeaderBytes ||
+			uint64(binary.BigEndian.Uint32(rest[1:])) > uint64(len(rest)-sectionHeaderBytes) {
 			return fmt.Errorf("partition state of %d bytes: a section is truncated", len(state))
 		}
-		kind, n := rest[0], int(binary.BigEndian.Uint32(rest[1:]))
-		section := rest[5 : 5+n]
-		rest = rest[5+n:]
-		var err error
-		switch kind {
-		case partitionStateProducers:
-			err = p.producers.restore(section)
-		case partitionStateCursors:
-			err = p.cursorsFor().Table.Restore(section)
-		case partitionStateQueues:
-			err = p.cursorsFor().Table.RestoreQueues(section)
-		case partitionStateSchedule:
-			if p.scheduler == nil {
-				return fmt.Errorf("topic %s unexpectedly contains the state of scheduled messages",
-					p.Topic.Name)
-			}
-			err = p.scheduler.Table.Apply(section)
-		case partitionStateIDs:
-			err = p.ids.restore(section)
-		default:
-			err = fmt.Errorf("partition state of %d bytes: this build cannot read a section of kind %d",
-				len(state), kind)
+		end := sectionHeaderBytes + int(binary.BigEndian.Uint32(rest[1:]))
+		part := s.partIn(section(rest[0]))
+		if part == nil {
+			return fmt.Errorf("partition state of %d bytes: this build cannot read a section of kind %d",
+				len(state), rest[0])
 		}
-		if err != nil {
+		if err := part.Restore(rest[sectionHeaderBytes:end]); err != nil {
 			return err
 		}
+		rest = rest[end:]
 	}
 	return nil
-}
-
-// restored applies a restored frame. The log may have lost committed entries, but other partitions
-// still remember the counters that those entries used, so each counter continues in a new era.
-func (p *partition) restored(era int64) {
-	if p.coordinator != nil {
-		p.coordinator.Restored(era)
-	}
-	if p.scheduler != nil {
-		p.scheduler.Restored(era)
-	}
-	if p.cursors != nil {
-		p.cursors.Table.Restored(era)
-	}
 }

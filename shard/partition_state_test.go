@@ -19,7 +19,7 @@ func TestQueueStateFile(t *testing.T) {
 	reject.Reason = "why"
 	w.Settles(reject)
 	p := n.Machines[0].Partitions()[id]
-	state := p.Snapshot(nil)
+	state := p.AppendState(nil)
 	fresh := n.Machines[0].NewPartition(1<<40, p.Topic, 0)
 	delete(n.Machines[0].Partitions(), 1<<40)
 	if err := fresh.Restore(state); err != nil {
@@ -36,7 +36,7 @@ func TestQueueStateFile(t *testing.T) {
 		Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
 	n.Send(&settle)
 	n.Turn()
-	state = p.Snapshot(nil)
+	state = p.AppendState(nil)
 	if err := fresh.Restore(state); err != nil {
 		t.Fatal(err)
 	}

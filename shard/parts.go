@@ -1,21 +1,158 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/queue"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
+// partitionKind selects a partition's parts. The values can be combined into a set.
+type partitionKind uint8
+
+const (
+	kindData     partitionKind = 1 << iota // a partition of a user's topic
+	kindGroups                             // a partition of core.GroupsTopic
+	kindSchedule                           // the partition of a schedule topic
+)
+
+func kindOf(topic *core.Topic) partitionKind {
+	if _, ok := proto.ScheduledFor(topic.Name); ok {
+		return kindSchedule
+	} else if topic.Name == core.GroupsTopic {
+		return kindGroups
+	}
+	return kindData
+}
+
+// section identifies a part. The numbers are stored in state files.
+type section uint8
+
+const (
+	sectionCoordinator section = 0 // never stored, because it is the only part of its kind
+	sectionProducers   section = 1
+	sectionCursors     section = 2
+	sectionQueues      section = 3
+	sectionIDs         section = 4
+	sectionSchedule    section = 5
+)
+
+// partType registers a port.Part.
+type partType struct {
+	section section
+	kinds   partitionKind    // the partitions that may have the part
+	frame   format.FrameKind // the frames that it replays
+	create  func(*partitionState) port.Part
+	// requests are routed to the part, which must be a port.Receiver.
+	requests []mail.RequestKind
+	// An eager part is created with its partition. Any other part is created by its first frame,
+	// section or request.
+	eager bool
+	// storeEmpty stores the part's section even when it is empty.
+	storeEmpty bool
+}
+
+// partTypes lists all parts in the order in which they are stored, replayed and started. They are
+// stopped in reverse order. The message IDs come last, because they use all the space that is left
+// in a state file.
+var partTypes []partType
+
+func init() { // not an initializer, because newQueues refers back to the table
+	partTypes = []partType{
+		{section: sectionCoordinator, kinds: kindGroups, frame: format.FrameState,
+			create: newCoordinator, eager: true},
+		{section: sectionProducers, kinds: kindData | kindSchedule, frame: format.FrameData,
+			create: producersOf, eager: true, storeEmpty: true},
+		{section: sectionCursors, kinds: kindData, frame: format.FrameState, create: newCursors,
+			requests: []mail.RequestKind{mail.RequestCursor}},
+		{section: sectionQueues, kinds: kindData, frame: format.FrameState, create: newQueues,
+			requests: []mail.RequestKind{mail.RequestLease, mail.RequestSettle, mail.RequestQueue}},
+		{section: sectionSchedule, kinds: kindSchedule, frame: format.FrameState,
+			create: newScheduler, requests: []mail.RequestKind{mail.RequestSchedule},
+			eager: true, storeEmpty: true},
+		{section: sectionIDs, kinds: kindData, frame: format.FrameData, create: messageIDsOf,
+			eager: true},
+	}
+}
+
+func newCoordinator(s *partitionState) port.Part {
+	return s.machine.groups.NewCoordinator(&s.Partition)
+}
+func newCursors(s *partitionState) port.Part   { return s.machine.groups.NewCursors(&s.Partition) }
+func newQueues(s *partitionState) port.Part    { return s.machine.queues.NewPartition(s.cursors()) }
+func newScheduler(s *partitionState) port.Part { return s.machine.schedules.NewScheduler(&s.Partition) }
+
+// The produce path calls these two parts directly, so they are fields.
+func producersOf(s *partitionState) port.Part  { return &s.producers }
+func messageIDsOf(s *partitionState) port.Part { return &s.ids }
+
+// hostedPart is a part that a partition has created.
+type hostedPart struct {
+	port.Part
+	order int // index in partTypes
+}
+
+// part returns the part at an index of partTypes, and creates it on first use.
+func (s *partitionState) part(order int) port.Part {
+	for _, p := range s.parts {
+		if p.order == order {
+			return p.Part
+		}
+	}
+	part := partTypes[order].create(s)
+	s.parts = append(s.parts, hostedPart{part, order})
+	slices.SortFunc(s.parts, func(a, b hostedPart) int { return a.order - b.order })
+	if s.started {
+		part.Start()
+	}
+	return part
+}
+
+// partFor returns the first part whose type matches, or nil if this kind of partition has none.
+func (s *partitionState) partFor(matches func(*partType) bool) port.Part {
+	for i := range partTypes {
+		if t := &partTypes[i]; t.kinds&s.kind != 0 && matches(t) {
+			return s.part(i)
+		}
+	}
+	return nil
+}
+
+func (s *partitionState) partIn(id section) port.Part {
+	return s.partFor(func(t *partType) bool { return t.section == id })
+}
+
+// cursors returns the cursors of a data partition.
+func (s *partitionState) cursors() *group.Cursors {
+	return s.partIn(sectionCursors).(*group.Cursors)
+}
+
+// existing returns the part of type T if the partition has created one, and nil otherwise.
+func existing[T port.Part](s *partitionState) (none T) {
+	for _, p := range s.parts {
+		if part, ok := p.Part.(T); ok {
+			return part
+		}
+	}
+	return none
+}
+
 // Parts exposes a partition's components from other packages. Only their tests use it.
 type Parts struct {
 	*port.Partition
+	Log         *segment.Log
 	Groups      *group.Shard // shard-wide, like Queues
 	Queues      *queue.Shard
 	Coordinator *group.Coordinator  // nil except on core.GroupsTopic
 	Cursors     *group.Cursors      // nil while no group reads the partition
-	Queue       *queue.Partition    // nil while no queue group reads the partition
+	Queue       *queue.Partition    // nil while no group reads the partition
 	Scheduler   *schedule.Scheduler // nil except on a schedule topic
 }
 
@@ -23,10 +160,10 @@ type Parts struct {
 func (m *Machine) Parts(id core.PartitionID) Parts {
 	parts := Parts{Groups: &m.groups, Queues: &m.queues}
 	if p := m.partitions[id]; p != nil {
-		parts.Partition, parts.Coordinator, parts.Cursors, parts.Queue = &p.Partition,
-			p.coordinator,
-			p.cursors, p.queues
-		parts.Scheduler = p.scheduler
+		s := &p.partitionState
+		parts.Partition, parts.Log = &s.Partition, s.Log
+		parts.Coordinator, parts.Cursors = existing[*group.Coordinator](s), existing[*group.Cursors](s)
+		parts.Queue, parts.Scheduler = existing[*queue.Partition](s), existing[*schedule.Scheduler](s)
 	}
 	return parts
 }

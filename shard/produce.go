@@ -15,12 +15,9 @@ import (
 
 // appender puts batches into the log of one partition.
 type appender struct {
-	acker
-	owner       segment.LogOwner // notified when a batch may be acknowledged immediately
-	coordinated bool             // only a coordinator may write to the partition
-	producers   producerTable
-	scheduler   *schedule.Scheduler // of a schedule topic; else nil
-	ids         messageIDs
+	*partitionState
+	acker *acker
+	owner interface{ Advanced(*segment.Log) } // notified when a batch may be acked immediately
 }
 
 func requestBatch(r *mail.Request) proto.Batch {
@@ -38,7 +35,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if last.id >= core.DeadLetterProducerMin {
 		return errBrokerProducer
 	}
-	if batch.HasAttributes() && p.scheduler == nil {
+	if batch.HasAttributes() && p.kind != kindSchedule {
 		if err := p.checkAttributes(batch); err != nil {
 			return err
 		}
@@ -54,11 +51,11 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 			return nil
 		}
 	}
-	if err := m.Admit(p.pendingBytes, int64(len(batch))); err != nil {
+	if err := m.Admit(p.acker.pendingBytes, int64(len(batch))); err != nil {
 		return err
 	}
-	if p.scheduler != nil {
-		if err := p.scheduler.Admit(batch); err != nil {
+	if p.kind == kindSchedule {
+		if err := existing[*schedule.Scheduler](p.partitionState).Admit(batch); err != nil {
 			return err
 		}
 	}
@@ -74,7 +71,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	base, dropped, stored := p.ids.append(batch,
 		p.entry(r, config.Durability, uint32(last.span), maxTimestamp))
 	if stored != nil {
-		return p.appendError(stored)
+		return appendError(stored)
 	}
 	// The store now owns the slab and the batch.
 	if idempotent {
@@ -83,27 +80,31 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 		}
 		p.producers.append(last, base, m.Stamp)
 	}
-	records -= int64(len(dropped))
-	p.Stats.MessagesIn += records
-	p.Stats.BytesIn += bytes
-	m.Stats.MessagesIn += records
-	m.Stats.BytesIn += bytes
-	p.appendedBytes += bytes
-	a := p.newAck(r)
+	p.count(records-int64(len(dropped)), bytes)
+	a := p.acker.newAck(r)
 	a.base, a.nextOffset, a.appendTime, a.bytes = base, base+core.Offset(last.span), appendTime,
 		bytes
 	a.drop(dropped)
-	p.wait(a, r)
+	p.acker.wait(a, r)
 	if config.Durability == core.DurabilityNone {
 		p.owner.Advanced(p.Log)
 	}
 	return nil
 }
 
+// count adds an appended batch to the statistics.
+func (p *appender) count(records, bytes int64) {
+	p.Stats.MessagesIn += records
+	p.Stats.BytesIn += bytes
+	p.Shard.Stats.MessagesIn += records
+	p.Shard.Stats.BytesIn += bytes
+	p.acker.appendedBytes += bytes
+}
+
 // allowed validates a batch against the topic's configuration.
 func (p *appender) allowed(batch proto.Batch) *proto.Error {
 	m, config := p.Shard, &p.Topic.Config
-	if p.coordinated {
+	if p.kind == kindGroups {
 		return group.ErrGroupsTopic
 	}
 	if limit := config.MessageBytesMax; int64(len(batch)) > int64(limit) {
@@ -147,7 +148,7 @@ func (p *appender) entry(r *mail.Request, level core.Durability, span uint32,
 }
 
 // appendError converts a store error to a protocol error.
-func (p *appender) appendError(err error) *proto.Error {
+func appendError(err error) *proto.Error {
 	if refusal, is := err.(*proto.Error); is {
 		return refusal
 	}
@@ -163,11 +164,11 @@ func (p *appender) appendError(err error) *proto.Error {
 // joinOriginal responds to a duplicate with its original's base offset, but only once the original
 // has reached the topic's durability level.
 func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
-	p.counts.Duplicates++
-	a := p.newAck(r)
+	p.acker.counts.Duplicates++
+	a := p.acker.newAck(r)
 	a.drop(p.ids.recall(requestBatch(r), original))
 	r.Slab.Release()
 	a.base, a.nextOffset, a.duplicate = original, original+span, true
-	p.wait(a, r)
+	p.acker.wait(a, r)
 	p.owner.Advanced(p.Log) // the original may already be durable
 }

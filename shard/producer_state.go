@@ -7,10 +7,12 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// producerTable is a partition's idempotent producer state. It is derived entirely from the log's
+// producerTable is the port.Part for idempotent producers. It is derived entirely from the log's
 // batches and frame append times, so every replay and replica builds the same table.
 //
 // Invariants: byID and the list from oldest to newest hold the same producers. The list is ordered
@@ -151,6 +153,23 @@ func (t *producerTable) append(b producedBatch, offset core.Offset, now int64) {
 	p.appended = now
 }
 
+// Replay remembers a data frame's batches.
+func (t *producerTable) Replay(h *format.FrameHeader, excerpt []byte) error {
+	for len(excerpt) > 0 {
+		var batch proto.Batch
+		if batch, _, excerpt = port.NextBatchExcerpt(excerpt); batch.ProducerID() != proto.ProducerIDNone {
+			t.append(producedBatchOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)
+		}
+	}
+	return nil
+}
+
+// Start does nothing, because the table has no timers.
+func (t *producerTable) Start() {}
+
+// Stop does nothing, because no request waits for the table.
+func (t *producerTable) Stop(*proto.Error) {}
+
 // producerGapMax is the longest gap between appends that counts as producer idle time. A longer gap
 // means that the whole partition was idle or the clock jumped. Neither shows that a producer is
 // gone, so its retries must still be recognized.
@@ -228,8 +247,8 @@ const (
 	producerStateBatchBytes = 4 + 4 + 8
 )
 
-// appendState appends the table to b; nothing when it is empty.
-func (t *producerTable) appendState(b []byte) []byte {
+// AppendState appends the table to b; nothing when it is empty.
+func (t *producerTable) AppendState(b []byte) []byte {
 	if len(t.byID) == 0 {
 		return b
 	}
@@ -249,8 +268,8 @@ func (t *producerTable) appendState(b []byte) []byte {
 	return b
 }
 
-// restore replaces the table with the output of appendState. After an error, the table is empty.
-func (t *producerTable) restore(state []byte) error {
+// Restore replaces the table with the output of AppendState. After an error, the table is empty.
+func (t *producerTable) Restore(state []byte) error {
 	t.reset()
 	if len(state) == 0 {
 		return nil

@@ -171,10 +171,10 @@ func TestProducerTableModel(t *testing.T) {
 				}
 			}
 			if rapid.IntRange(0, 5).Draw(t, "restart") == 0 {
-				state := table.appendState(nil)
+				state := table.AppendState(nil)
 				var restored producerTable
-				if err := restored.restore(state); err != nil ||
-					!bytes.Equal(state, restored.appendState(nil)) {
+				if err := restored.Restore(state); err != nil ||
+					!bytes.Equal(state, restored.AppendState(nil)) {
 					t.Fatalf("restored differently: %v", err)
 				}
 				table = restored
@@ -278,16 +278,16 @@ func FuzzProducerState(f *testing.F) {
 	var table producerTable
 	table.append(Produced(1, 0, 0, 3), 0, 1)
 	table.append(Produced(7, 2, 0, 3), 3, 2)
-	f.Add(table.appendState(nil))
+	f.Add(table.AppendState(nil))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		var table producerTable
-		if err := table.restore(state); err != nil {
+		if err := table.Restore(state); err != nil {
 			if len(table.byID) != 0 {
 				t.Fatal("a refused state left something")
 			}
 			return
 		}
-		if len(state) > 0 && len(table.byID) > 0 && !bytes.Equal(state, table.appendState(nil)) {
+		if len(state) > 0 && len(table.byID) > 0 && !bytes.Equal(state, table.AppendState(nil)) {
 			t.Fatal("restored differently")
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/queue"
 )
 
 // Receive handles one request. The machine keeps no reference to r itself.
@@ -97,11 +98,13 @@ func (m *Machine) Message(r *mail.Message) {
 		mail.MessageCountGroups:
 		m.findGroup(r)
 	case mail.MessageQueuePermits:
-		if p := m.partitions[r.Partition]; p != nil && p.queues != nil {
-			p.queues.PermitsReserved(r.Group)
+		if p := m.partitions[r.Partition]; p != nil {
+			if queues := existing[*queue.Partition](&p.partitionState); queues != nil {
+				queues.PermitsReserved(r.Group)
+			}
 		}
-	case mail.MessageAppendDeadLetters:
-		m.appendDeadLetters(r)
+	case mail.MessageAppendInternal:
+		m.appendInternal(r)
 	case mail.MessageReplicaOrder:
 		m.replicas.ordered(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
@@ -122,7 +125,7 @@ func (m *Machine) Message(r *mail.Message) {
 // findGroup handles another shard's request about a group, if its coordinator can serve.
 func (m *Machine) findGroup(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
-	if err == nil && p.coordinator == nil {
+	if err == nil && p.kind != kindGroups {
 		err = group.ErrGroupsTopic
 	}
 	answer := mail.Message{}
@@ -130,14 +133,14 @@ func (m *Machine) findGroup(r *mail.Message) {
 	case err != nil:
 		answer.Code = err.Code
 	case r.Kind == mail.MessageShareGroup:
-		p.coordinator.ShareGroup(r)
+		p.coordinator().ShareGroup(r)
 		return
 	case r.Kind == mail.MessageQueueReport:
 		m.queues.Report(&p.Partition, r)
 		return
 	case r.Kind == mail.MessageCountGroups:
 		answer = m.answerGroupCount(p, r)
-	case !p.coordinator.Keeps(r.Group):
+	case !p.coordinator().Keeps(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}
 	m.AnswerQuestion(r.From, r.Question, answer)
@@ -146,19 +149,19 @@ func (m *Machine) findGroup(r *mail.Message) {
 // groupOffset reads or writes a group's offset in a partition, on behalf of its coordinator.
 func (m *Machine) groupOffset(r *mail.Message) {
 	p, err := m.serve(r.Partition, -1)
-	if err == nil && core.TopicReserved(p.Topic.Name) {
+	if err == nil && (p.kind != kindData || core.TopicReserved(p.Topic.Name)) {
 		err = group.ErrGroupsTopic
 	}
 	switch {
 	case err != nil:
 		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
 	case r.Kind == mail.MessageSetOffset:
-		p.cursorsFor().SetOffset(r)
+		p.cursors().SetOffset(r)
 	case p.local != nil:
 		if err := p.local.holdQuestion(r); err != nil {
 			m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
 		}
 	default:
-		p.cursorsFor().GetOffset(r)
+		p.cursors().GetOffset(r)
 	}
 }

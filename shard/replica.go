@@ -18,7 +18,7 @@ import (
 type localReplica struct {
 	replicas    *replicas
 	log         *replica.Replicated // nil while it recovers, and when it could not be opened
-	applied     *partition          // the committed state; handles no requests
+	applied     *partitionState     // the committed state; handles no requests
 	serving     *partition
 	readers     *partition // serves follower reads; nil while the replica leads
 	appointment replica.Appointment
@@ -149,15 +149,10 @@ func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, sl
 }
 
 // Snapshot appends the applied state.
-func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.Snapshot(b) }
+func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(b) }
 
 // Restore replaces the applied state, at startup or when a full copy is installed.
 func (r *localReplica) Restore(state []byte) error {
-	old := r.applied
-	if old.Log != nil {
-		p := newPartition(r.machine(), old.ID, old.Topic, old.Number)
-		p.Log, p.Replica, p.Stats, r.applied = old.Log, old.Replica, old.Stats, p
-	}
 	return r.applied.Restore(state)
 }
 
@@ -178,3 +173,8 @@ func (r *localReplica) watch() {
 		r.replicas.watched = append(r.replicas.watched, r)
 	}
 }
+
+// RetentionHold uses the committed state, which every future leader starts from.
+func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }
+
+var _ segment.RetentionHolder = (*localReplica)(nil)

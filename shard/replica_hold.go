@@ -140,7 +140,7 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		var err *proto.Error
 		switch {
 		case h.question != nil && r.serving != nil:
-			r.serving.cursorsFor().GetOffset(h.question)
+			r.serving.cursors().GetOffset(h.question)
 		case h.question != nil:
 			err = r.notLeader()
 		case h.refusal != nil && r.serving != nil:

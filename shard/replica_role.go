@@ -44,7 +44,7 @@ func (r *localReplica) serve() {
 	r.endReaders()
 	m, from := r.machine(), r.applied
 	p := m.newPartition(from.ID, from.Topic, from.Number)
-	err := p.Restore(from.Snapshot(nil))
+	err := p.Restore(from.AppendState(nil))
 	core.Assert(err == nil, "a state that was just encoded must be readable")
 	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
 	p.begin(from.Log, r.log.Replica())
@@ -63,7 +63,7 @@ func (r *localReplica) stepDown() {
 		r.serving, r.applied.Stats = nil, p.Stats
 		// Other replicas may still commit these batches, and NOT_LEADER would claim that they were
 		// not stored.
-		p.failAcks(-1, errDeposed)
+		p.acker.failAcks(-1, errDeposed)
 		p.retire(r.notLeader())
 	}
 	r.release(&r.confirming, func(*heldRequest) bool { return true })

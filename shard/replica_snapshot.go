@@ -42,14 +42,14 @@ func (s *replicas) snapshot(to *Snapshot) {
 			to.SetAside++
 		}
 		if r.serving != nil {
-			p := r.serving.snapshot(now)
+			p := r.serving.stats(now)
 			p.Fragile = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
 				!core.TopicReserved(p.Topic)
 			to.Partitions = append(to.Partitions, p)
 			to.Replication.addLeader(r.serving)
 			continue
 		}
-		p := r.applied.snapshot(now)
+		p := r.applied.stats(now)
 		p.Follower = true
 		to.Partitions = append(to.Partitions, p)
 		if r.appointed() {

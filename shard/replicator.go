@@ -47,7 +47,8 @@ func (m *Machine) Replicator() *replica.Replicator {
 // add makes a replica that has no log yet.
 func (s *replicas) add(at Place) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
-	r := &localReplica{replicas: s, applied: newPartition(s.machine, id, at.Topic, at.Number)}
+	r := &localReplica{replicas: s, applied: new(partitionState)}
+	r.applied.init(s.machine, id, at.Topic, at.Number)
 	s.byID[id], s.sorted = r, nil
 	return r
 }

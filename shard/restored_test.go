@@ -10,14 +10,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/queue/window"
+	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
 // Two losses in a row start from the same outdated state.
 func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 	for topic, counter := range map[string]func(p *partition) uint64{
-		core.GroupsTopic:            func(p *partition) uint64 { return binary.BigEndian.Uint64(p.Snapshot(nil)) },
-		"__pulsemq.scheduled.later": func(p *partition) uint64 { return uint64(p.scheduler.Table.Sequence) },
-		"jobs":                      func(p *partition) uint64 { return p.cursors.Table.Window("workers").Identity() },
+		core.GroupsTopic: func(p *partition) uint64 { return binary.BigEndian.Uint64(p.AppendState(nil)) },
+		"__pulsemq.scheduled.later": func(p *partition) uint64 {
+			return uint64(existing[*schedule.Scheduler](&p.partitionState).Table.Sequence)
+		},
+		"jobs": func(p *partition) uint64 { return p.cursors().Table.Window("workers").Identity() },
 	} {
 		seen := map[uint64]core.Term{}
 		for _, epoch := range []core.Term{3, 3 + core.LeaderEpochGap, 3 + 2*core.LeaderEpochGap} {
@@ -25,12 +28,13 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 			m.groups.Shard = &m.Shard
 			before, after := newPartition(m, 2, &core.Topic{Name: topic}, 0), newPartition(m, 2, &core.Topic{Name: topic}, 0)
 			if topic == "jobs" {
-				before.cursorsFor().Table.ApplyQueue("workers", window.Head{Owner: 1},
+				before.partIn(sectionQueues)
+				before.cursors().Table.ApplyQueue("workers", window.Head{Owner: 1},
 					[]window.Op{{Kind: window.Begin, Identity: 7}})
 			}
 			before.Replay(&format.FrameHeader{Kind: format.FrameMembership, Term: epoch},
 				format.AppendOpening(nil, []core.NodeID{1}, epoch > 3))
-			if err := after.Restore(before.Snapshot(nil)); err != nil {
+			if err := after.Restore(before.AppendState(nil)); err != nil {
 				t.Fatal(err)
 			}
 			if earlier, repeated := seen[counter(after)]; repeated {

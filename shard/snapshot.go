@@ -95,15 +95,16 @@ func (m *Machine) Snapshot() *Snapshot {
 	}
 	for _, p := range sortedByID(m.partitions) {
 		if m.replicas == nil {
-			s.Partitions = append(s.Partitions, p.snapshot(m.Now))
+			s.Partitions = append(s.Partitions, p.stats(m.Now))
 		}
-		if p.ackTimeout.timer.Armed {
-			s.Waiters += p.acks.count - 1 // all acks of a partition have one timer
+		if p.acker.ackTimeout.timer.Armed {
+			s.Waiters += p.acker.acks.count - 1 // all acks of a partition have one timer
 		}
-		if p.scheduler != nil {
-			s.Scheduled = append(s.Scheduled, p.scheduler.Stats())
+		if scheduler := existing[*schedule.Scheduler](&p.partitionState); scheduler != nil {
+			s.Scheduled = append(s.Scheduled, scheduler.Stats())
 		}
-		if c := p.coordinator; c != nil {
+		if p.kind == kindGroups {
+			c := p.coordinator()
 			coordinators = append(coordinators, c)
 			s.Groups += len(c.ByName)
 			s.GroupMembers += c.Tally.Members
@@ -118,7 +119,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	return s
 }
 
-func (p *partition) snapshot(now int64) PartitionSnapshot {
+func (p *partitionState) stats(now int64) PartitionSnapshot {
 	s := PartitionSnapshot{PartitionStats: p.Stats, Topic: p.Topic.Name, Number: p.Number,
 		Producers: len(p.producers.byID), IDs: p.ids.table.Len()}
 	if p.Log == nil {

@@ -9,13 +9,13 @@ import (
 )
 
 // subscription is this shard's part of one SUBSCRIBE. Its credit is counted in bytes, and it serves
-// its own shares.
+// its own partitions.
 //
-// Invariant: ready holds each share with unread data once, and no idle one.
+// Invariant: ready holds each partition with unread data once, and no idle one.
 type subscription struct {
-	push.Subscription[*share]
+	push.Subscription[*subscribedPartition]
 	shard *subscriptionShard
-	ready push.Round[*share]
+	ready push.Round[*subscribedPartition]
 }
 
 // subscriptionShard holds the state shared by all of a shard's subscriptions.
@@ -24,33 +24,33 @@ type subscriptionShard struct {
 	pushable push.Turns // subscriptions with credit and unread data
 }
 
-type shareState uint8
+type pushState uint8
 
 const (
-	shareIdle    shareState = iota // no unread data; in no queue
-	shareReady                     // in subscription.ready
-	shareReading                   // in the store
+	pushIdle    pushState = iota // no unread data; in no queue
+	pushReady                    // in subscription.ready
+	pushReading                  // in the store
 )
 
-// share is one partition of a subscription.
-type share struct {
+// subscribedPartition is one partition of a subscription.
+type subscribedPartition struct {
 	push.Share
 	subscription *subscription
 	partition    *subscribers
 	offset       core.Offset
 	lastEpoch    core.LeaderEpoch // of the last record pushed
-	state        shareState
+	state        pushState
 }
 
-// subscribers are the shares in one partition.
+// subscribers holds the subscriptions to one partition.
 type subscribers struct {
 	*port.Partition
 	shard  *subscriptionShard
-	shares []*share
+	shares []*subscribedPartition
 }
 
-// PartitionID returns the ID of the share's partition.
-func (h *share) PartitionID() core.PartitionID { return h.partition.ID }
+// PartitionID returns the ID of the partition.
+func (h *subscribedPartition) PartitionID() core.PartitionID { return h.partition.ID }
 
 // subscription finds or creates the subscription that a request names.
 func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto.Error) {
@@ -80,7 +80,7 @@ func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 	if old := s.Find(p.ID, p.shares); old != nil {
 		old.end()
 	}
-	h := &share{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch}
+	h := &subscribedPartition{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch}
 	s.Join(h, &p.shares)
 	h.wake()
 	return nil
@@ -120,39 +120,39 @@ func (s *subscription) Resume() {
 }
 
 // End removes the subscription from its connection.
-func (s *subscription) End() { s.Subscription.End((*share).end) }
+func (s *subscription) End() { s.Subscription.End((*subscribedPartition).end) }
 
-// wake marks the share as ready if its partition has unread data.
-func (h *share) wake() {
-	if h.state == shareIdle && h.offset < h.partition.HighWatermark() {
-		h.state = shareReady
+// wake marks the partition as ready if it has unread data.
+func (h *subscribedPartition) wake() {
+	if h.state == pushIdle && h.offset < h.partition.HighWatermark() {
+		h.state = pushReady
 		h.subscription.ready.Push(h)
 		h.subscription.Resume()
 	}
 }
 
-// fail sends the client an error for the partition and ends the share.
-func (h *share) fail(err *proto.Error) {
+// fail sends the client an error for the partition and removes it.
+func (h *subscribedPartition) fail(err *proto.Error) {
 	h.subscription.Refuse(mail.AnswerDeliver, h.partition.ID, err)
 	h.end()
 }
 
-// end removes the share from its partition and subscription. If it is queued or being read, it is
+// end removes the partition from the subscription. If it is queued or being read, it is
 // skipped when it comes back.
-func (h *share) end() {
+func (h *subscribedPartition) end() {
 	if s := h.subscription; s.Leave(h, &h.partition.shares) {
 		s.ready.Purge(len(s.Shares))
 	}
 }
 
-// wake readies the shares that have unread data.
+// wake readies the subscribers that have unread data.
 func (p *subscribers) wake() {
 	for _, h := range p.shares {
 		h.wake()
 	}
 }
 
-// truncated fails the shares that have read past the log's new end.
+// truncated fails the subscribers that have read past the log's new end.
 func (p *subscribers) truncated() {
 	for i := len(p.shares) - 1; i >= 0; i-- {
 		h := p.shares[i]
@@ -162,7 +162,7 @@ func (p *subscribers) truncated() {
 	}
 }
 
-// end fails all shares.
+// end fails all subscribers.
 func (p *subscribers) end(err *proto.Error) {
 	for len(p.shares) > 0 {
 		p.shares[len(p.shares)-1].fail(err)

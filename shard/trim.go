@@ -1,29 +1,19 @@
 package shard
 
 import (
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// trim is one DELETE_RECORDS that waits until its log start is durable.
+// trim is one DELETE_RECORDS in the commit queue. It may still take effect after it has timed out.
 type trim struct {
-	timer     port.Timer
-	partition *trims
-	request   mail.Request
-	before    core.Offset
-}
-
-// trims holds a partition's pending trims.
-type trims struct {
-	*port.Partition
-	waiting []*trim
+	port.RequestTimeout
+	partition *partition
 }
 
 // trim moves the log start forward, and responds once the move is durable.
-func (p *trims) trim(r *mail.Request) *proto.Error {
-	m := p.Shard
+func (p *partition) trim(r *mail.Request) *proto.Error {
 	before := r.Offset
 	if before == -1 {
 		before = p.HighWatermark()
@@ -32,45 +22,38 @@ func (p *trims) trim(r *mail.Request) *proto.Error {
 		return p.OutOfRange(before)
 	}
 	if before <= p.Replica.LogStartOffset() {
-		p.answer(r)
+		p.answerTrim(r)
 		return nil
 	}
-	if len(p.waiting) >= trimsPerPartitionMax {
+	if p.trims >= trimsPerPartitionMax {
 		return errOverloadedTrim
 	}
-	if err := p.Replica.MoveLogStart(before); err != nil {
+	index, err := p.Replica.MoveLogStart(before)
+	if err != nil {
 		return port.StorageError(err)
 	}
-	t := &trim{partition: p, request: *r, before: before}
-	p.waiting = append(p.waiting, t)
-	wait := r.Wait
-	if wait <= 0 {
-		wait = int64(m.Options.RequestTimeout)
-	}
-	m.Wheel.Arm(&t.timer, t, m.Now+wait)
+	t := &trim{partition: p}
+	p.Shard.Await(&t.RequestTimeout, r)
+	p.Commits.Wait(index, port.CommitApplied, t)
+	p.trims++
 	return nil
 }
 
-// advance responds to the trims that the log start has reached.
-func (p *trims) advance() {
-	if len(p.waiting) == 0 {
-		return
+// Committed responds once the log start has moved.
+func (t *trim) Committed() {
+	if t.partition.trims--; t.Stop() {
+		t.partition.answerTrim(&t.Request)
 	}
-	start := p.Replica.LogStartOffset()
-	kept := p.waiting[:0]
-	for _, t := range p.waiting {
-		if t.before > start {
-			kept = append(kept, t)
-			continue
-		}
-		p.Shard.Wheel.Disarm(&t.timer)
-		p.answer(&t.request)
-	}
-	clear(p.waiting[len(kept):])
-	p.waiting = kept
 }
 
-func (p *trims) answer(r *mail.Request) {
+// Failed responds with an error.
+func (t *trim) Failed(err *proto.Error) {
+	if t.partition.trims--; t.Stop() {
+		t.Shard.Refuse(&t.Request, err)
+	}
+}
+
+func (p *partition) answerTrim(r *mail.Request) {
 	m := p.Shard
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerTrim, Conn: r.Conn, ID: r.ID, Partition: p.ID,
@@ -80,24 +63,4 @@ func (p *trims) answer(r *mail.Request) {
 		LogEndOffset:  p.Replica.LogEndOffset(), SizeBytes: p.Log.SizeBytes(), Received: r.Received,
 	}
 	m.Send(r.Reactor)
-}
-
-// Expire times out a trim, which may still take effect.
-func (t *trim) Expire() {
-	p := t.partition
-	for i, other := range p.waiting {
-		if other == t {
-			p.waiting = append(p.waiting[:i], p.waiting[i+1:]...)
-			break
-		}
-	}
-	p.Shard.Refuse(&t.request, port.ErrTimedOutRequest)
-}
-
-func (p *trims) end(err *proto.Error) {
-	for _, t := range p.waiting {
-		p.Shard.Wheel.Disarm(&t.timer)
-		p.Shard.Refuse(&t.request, err)
-	}
-	p.waiting = nil
 }

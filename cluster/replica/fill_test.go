@@ -225,7 +225,7 @@ func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
 	s.produce(8)
 	s.hurt(follower, 2)
 	s.until("the repair", func() bool {
-		_, err := leader.AppendControl([]byte{byte(s.now >> 24)}, core.DurabilitySync)
+		_, err := leader.AppendControl(format.FrameState, []byte{byte(s.now >> 24)}, core.DurabilitySync)
 		s.must(err)
 		return len(follower.damage()) == 0
 	})

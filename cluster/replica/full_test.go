@@ -38,7 +38,8 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 	if _, err := appender.Append(nil, &segment.Entry{}); !errors.Is(err, core.ErrDiskFull) {
 		t.Fatalf("appending a batch returns %v, want a full disk", err)
 	}
-	s.must(appender.MoveLogStart(1))
+	_, trimErr := appender.MoveLogStart(1)
+	s.must(trimErr)
 	s.until("the trim", func() bool { return follower.log.StartOffset() == 1 })
 	follower.fs.SetCapacity(1 << 50)
 	s.until("the news of free space", func() bool { return !leader.LacksRoom() })

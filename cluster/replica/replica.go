@@ -73,6 +73,14 @@ func (r *Replica) CommittedIndex(level core.Durability) core.Index {
 	return r.log.WrittenIndex()
 }
 
+// AppliedIndex returns the last index that is committed and fsynced on this node.
+func (r *Replica) AppliedIndex() core.Index {
+	if r.replicated == nil {
+		return r.log.DurableIndex()
+	}
+	return r.log.AppliedIndex()
+}
+
 // HighWatermark returns the offset below which consumers may read: committed records that are
 // fsynced on a sync topic, or written on any other.
 func (r *Replica) HighWatermark(level core.Durability) core.Offset {
@@ -97,11 +105,12 @@ func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset,
 
 // AppendControl appends an entry without records, such as a group's state or cursor. It is accepted
 // even on a full disk, because consumers must make progress to free space.
-func (r *Replica) AppendControl(payload []byte, level core.Durability) (core.Index, error) {
+func (r *Replica) AppendControl(kind format.FrameKind, payload []byte,
+	level core.Durability) (core.Index, error) {
 	if r.deposed() {
 		return 0, segment.ErrLogFollows
 	}
-	if err := r.store.AppendControl(r.log, format.FrameCursor, payload, level, true); err != nil {
+	if err := r.store.AppendControl(r.log, kind, payload, level, true); err != nil {
 		return 0, err
 	}
 	return r.log.LastIndex(), nil
@@ -121,5 +130,9 @@ func (Solo) Retain(s *segment.Store, l *segment.Log, start core.Offset) error {
 	return s.MoveStart(l, start)
 }
 
-// MoveLogStart deletes the records below an offset. It has finished once LogStartOffset moves.
-func (r *Replica) MoveLogStart(before core.Offset) error { return r.store.Trim(r.log, before) }
+// MoveLogStart deletes the records below an offset. LogStartOffset moves when AppliedIndex reaches
+// the returned index.
+func (r *Replica) MoveLogStart(before core.Offset) (core.Index, error) {
+	err := r.store.Trim(r.log, before)
+	return r.log.TrimIndex(), err
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
@@ -92,7 +93,7 @@ func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilityBatch)
 	s.until("the copy", func() bool { return leader.InSync(1) })
 	appender := leader.Replica()
-	_, err := appender.AppendControl([]byte{1}, core.DurabilitySync)
+	_, err := appender.AppendControl(format.FrameState, []byte{1}, core.DurabilitySync)
 	s.must(err)
 	if s.pass(1e9); !s.same() || returned.log.EndOffset() != 0 || returned.Last() != leader.Last() {
 		t.Errorf("the logs end at %v and %v", returned.Last(), leader.Last())

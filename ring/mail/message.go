@@ -30,10 +30,9 @@ const (
 	// MessageFindGroup asks Group's coordinator whether the group exists. If it doesn't, the
 	// response has UNKNOWN_GROUP.
 	MessageFindGroup MessageKind = 4
-	// MessageAppendDeadLetters asks a partition of a dead-letter topic to store Batch. In the
-	// response, Records is the number of leading records that are durable. Scheduled messages are
-	// delivered to their topic in the same way.
-	MessageAppendDeadLetters MessageKind = 5
+	// MessageAppendInternal asks a partition to store a Batch of dead-lettered or scheduled
+	// messages. In the response, Records is the number of leading records that are durable.
+	MessageAppendInternal MessageKind = 5
 	// MessageAwaitMetadata asks a node to respond once its clients see the metadata of Epoch.
 	MessageAwaitMetadata MessageKind = 6
 	// MessageConsensus carries a message between members of the metadata group in Body. It has no

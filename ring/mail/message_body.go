@@ -61,7 +61,7 @@ func (m *Message) AppendBody(b []byte) []byte {
 		return m.appendGroupAndEpoch(binary.BigEndian.AppendUint64(b, uint64(m.Owner)))
 	case MessageFindGroup, MessageGetOffset:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Group...)
-	case MessageAppendDeadLetters:
+	case MessageAppendInternal:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Batch...)
 	case MessageCountGroups:
 		return append(binary.BigEndian.AppendUint64(b, uint64(m.Partition)), m.Body...)
@@ -118,7 +118,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		m.Epoch = r.epochBehindGroup()
 	case MessageDeleteOffsets:
 		m.Owner, m.Epoch = int64(r.u64()), r.epochBehindGroup()
-	case MessageFindGroup, MessageGetOffset, MessageAppendDeadLetters:
+	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups:
 		m.Partition = core.PartitionID(r.u64())
@@ -142,7 +142,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 		if problem := core.GroupNameProblem(m.Group); problem != "" {
 			return m, fmt.Errorf("%w: %s", ErrMessage, problem)
 		}
-	case MessageAppendDeadLetters:
+	case MessageAppendInternal:
 		var err error
 		if m.Batch, err = proto.ParseBatch(r.rest); err == nil {
 			err = m.Batch.ValidateCRC()

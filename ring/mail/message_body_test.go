@@ -55,7 +55,7 @@ func vectors(t testing.TB) []struct {
 			"0000000000000006000000000000001267"},
 		{Message{Kind: MessageListLagging, Question: 7}, "0000000000000007"},
 		{Message{Kind: MessageListOffsets, Question: 7, Group: "g"}, "000000000000000767"},
-		{Message{Kind: MessageAppendDeadLetters, Question: 4, Partition: 99, Batch: testBatch(t)},
+		{Message{Kind: MessageAppendInternal, Question: 4, Partition: 99, Batch: testBatch(t)},
 			"0000000000000004000000000000006300000000000000000000003affffffff027525967f000000" +
 				"00000000000000000003e800000000000003e8400000000000000500000000000900000001100000" +
 				"00026b027600"},
@@ -89,19 +89,19 @@ func TestMessageBodiesAreRefused(t *testing.T) {
 	}{
 		"no kind":          {0, make([]byte, 30)},
 		"kind of a node":   {MessageCreatePartition, make([]byte, 30)},
-		"later kind":       {MessageAppendDeadLetters + 1, make([]byte, 30)},
+		"later kind":       {MessageAppendInternal + 1, make([]byte, 30)},
 		"nothing":          {MessageAnswer, nil},
 		"short answer":     {MessageAnswer, make([]byte, 29)},
 		"short offset":     {MessageSetOffset, append(make([]byte, 24), 0, 9, 1)},
 		"no group":         {MessageFindOffsets, name(MessageFindOffsets, "")},
 		"long group":       {MessageFindGroup, name(MessageFindGroup, strings.Repeat("g", 256))},
 		"group of control": {MessageDeleteOffsets, name(MessageDeleteOffsets, "a\nb")},
-		"no batch":         {MessageAppendDeadLetters, make([]byte, 16)},
-		"damaged batch": {MessageAppendDeadLetters,
-			(&Message{Kind: MessageAppendDeadLetters, Batch: bad}).AppendBody(nil)},
-		"two batches": {MessageAppendDeadLetters, append((&Message{Kind: MessageAppendDeadLetters,
+		"no batch":         {MessageAppendInternal, make([]byte, 16)},
+		"damaged batch": {MessageAppendInternal,
+			(&Message{Kind: MessageAppendInternal, Batch: bad}).AppendBody(nil)},
+		"two batches": {MessageAppendInternal, append((&Message{Kind: MessageAppendInternal,
 			Batch: testBatch(t)}).AppendBody(nil), testBatch(t)...)},
-		"too much": {MessageAppendDeadLetters, make([]byte, MessageBodyBytesMax+1)},
+		"too much": {MessageAppendInternal, make([]byte, MessageBodyBytesMax+1)},
 	} {
 		if m, err := ParseMessage(c.kind, testFrom, testTo, c.body); !errors.Is(err, ErrMessage) {
 			t.Errorf("%s: %+v, %v", what, m, err)

@@ -117,7 +117,7 @@ func mixSalt(seed, n uint64) uint64 {
 
 // changesState reports whether a frame is an offset commit or a similar change of state.
 func changesState(h *format.FrameHeader) bool {
-	return h.Kind == format.FrameCursor || h.Kind == format.FrameControl
+	return h.Kind == format.FrameState || h.Kind == format.FrameControl
 }
 
 func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte) error {

@@ -19,8 +19,9 @@ const (
 	FrameNoop FrameKind = 2
 	// FrameMembership opens a leader's epoch in a replicated log. See AppendOpening.
 	FrameMembership FrameKind = 3
-	// FrameCursor holds consumer progress and, in the groups topic, the state of groups.
-	FrameCursor FrameKind = 4
+	// FrameState changes a partition's derived state. The kind of partition determines the payload:
+	// offsets and leases, groups, or scheduled messages.
+	FrameState FrameKind = 4
 	// FrameControl holds a change of the partition itself: its log start, its configuration.
 	FrameControl FrameKind = 5
 	// FrameGeneration records the index at which a generation begins. It is local to the replica.
@@ -44,7 +45,7 @@ func (k FrameKind) String() string {
 		return "noop"
 	case FrameMembership:
 		return "membership"
-	case FrameCursor:
+	case FrameState:
 		return "cursor"
 	case FrameControl:
 		return "control"

@@ -107,7 +107,7 @@ func (x *Index) Add(h *FrameHeader, position int64, maxTimestamp int64) {
 		})
 		x.LastEntry = position
 	}
-	if h.Kind == FrameCursor {
+	if h.Kind == FrameState {
 		before := x.Framed
 		if before == 0 {
 			before = position

@@ -36,7 +36,7 @@ func drawFrames(t *rapid.T, x *format.Index) []indexedFrame {
 		case 0:
 			h.Kind, h.Span, timestamp = format.FrameNoop, 0, format.TimestampNone
 		case 1, 2:
-			h.Kind, h.Span, timestamp = format.FrameCursor, 0, format.TimestampNone
+			h.Kind, h.Span, timestamp = format.FrameState, 0, format.TimestampNone
 		}
 		if i > 0 && rapid.IntRange(0, 4).Draw(t, "write") == 0 {
 			// it begins a write: its mark, on the disk's unit
@@ -109,7 +109,7 @@ func TestIndexAgainstLinearScan(t *testing.T) {
 		// Cursors, each from the frame before it on; the first frame has none before it.
 		cursors := int64(0)
 		for i, f := range frames {
-			if f.header.Kind == format.FrameCursor {
+			if f.header.Kind == format.FrameState {
 				from := f.position
 				if i > 0 {
 					from = frames[i-1].position + format.FrameHeaderBytes +

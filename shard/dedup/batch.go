@@ -74,24 +74,17 @@ func Cut(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
 
 const excerptIDBytes = keyBytes + 8
 
-// AppendExcerpt appends the data that Replay needs from a stored batch. A nil batch has no IDs.
+// AppendExcerpt appends the data that Replay needs from a stored batch.
 func AppendExcerpt(dst []byte, it *proto.RecordIterator, b proto.Batch) []byte {
-	dst = append(dst, 0, 0, 0, 0)
-	if start := len(dst); b != nil {
-		eachID(it, b, func(k key, place int64) {
-			dst = binary.BigEndian.AppendUint64(append(dst, k[:]...), uint64(b.BaseOffset()+place))
-		})
-		binary.BigEndian.PutUint32(dst[start-4:], uint32((len(dst)-start)/excerptIDBytes))
-	}
+	eachID(it, b, func(k key, place int64) {
+		dst = binary.BigEndian.AppendUint64(append(dst, k[:]...), uint64(b.BaseOffset()+place))
+	})
 	return dst
 }
 
-// Replay adds the IDs in an excerpt, and returns the bytes after it.
-func (t *Table) Replay(excerpt []byte, time int64) (rest []byte) {
-	rest = excerpt[4:]
-	for range binary.BigEndian.Uint32(excerpt) {
+// Replay adds the IDs in an excerpt.
+func (t *Table) Replay(excerpt []byte, time int64) {
+	for rest := excerpt; len(rest) > 0; rest = rest[excerptIDBytes:] {
 		t.add(entry{key(rest), int64(binary.BigEndian.Uint64(rest[keyBytes:])), time})
-		rest = rest[excerptIDBytes:]
 	}
-	return rest
 }

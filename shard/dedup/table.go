@@ -3,7 +3,7 @@
 // entirely from the log, so every restart and replica builds the same one.
 //
 //	snapshot  from the newest on: key 16 bytes | offset | append time, varints from the one before
-//	excerpt   ids u32 | for each: key 16 bytes | offset i64
+//	excerpt   for each ID: key 16 bytes | offset i64
 package dedup
 
 import (

@@ -26,7 +26,7 @@ const groupsPageMax = 1_000
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
-	if c.waiting.Len()+len(c.fresh) >= groupRepliesMax {
+	if c.partition.Commits.Len()+len(c.fresh) >= groupRepliesMax {
 		c.groups.Refuse(r, errOverloadedGroups)
 		return ""
 	}

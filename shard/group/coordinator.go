@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Coordinator manages the groups of one partition of core.GroupsTopic. The partition's log stores
-// their state. A frame has the full record, or a tombstone, of each group that changed in a turn.
+// Coordinator is the port.Part that manages the groups of one partition of core.GroupsTopic.
+// A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
 //	entry    kind u8 (1 record, 2 gone) | name: length uvarint, bytes | body: length uvarint, bytes
@@ -36,14 +36,13 @@ type Coordinator struct {
 
 	// groups whose record must be stored, in the order in which they changed
 	dirty   []*coordinated
-	listed  bool                   // in Shard.groupsDirty
-	fresh   []*groupReply          // from this turn; their record is not in a frame yet
-	waiting core.Queue[groupReply] // waiting for their frame to be durable
-	undo    core.Queue[groupUndo]  // for frames that are not durable yet
-	sweep   port.Timer             // expires empty groups
-	asking  int                    // groups whose offsets are being dropped
-	expired []string               // expired groups that are not logged yet
-	swept   string                 // the last name that the sweep checked; empty at the start
+	listed  bool                  // in Shard.groupsDirty
+	fresh   []*groupReply         // from this turn; their record is not in a frame yet
+	undo    core.Queue[groupUndo] // for frames that are not durable yet
+	sweep   port.Timer            // expires empty groups
+	asking  int                   // groups whose offsets are being dropped
+	expired []string              // expired groups that are not logged yet
+	swept   string                // the last name that the sweep checked; empty at the start
 	pending pendingIDs
 
 	limited   bool   // the command that is being handled has a quota on groups
@@ -79,8 +78,13 @@ type groupReply struct {
 	group   *coordinated
 	body    any // or an *offsetsCall, which then starts and sends its own response
 	err     *proto.Error
-	index   core.Index
 }
+
+// Committed sends the response.
+func (a *groupReply) Committed() { a.group.coordinator.answer(a) }
+
+// Failed responds with an error instead.
+func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refuse(&a.request, err) }
 
 // groupUndo is a group's logged record before a frame.
 type groupUndo struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -77,7 +78,7 @@ func (c *Coordinator) flush() bool {
 			e.record = record
 		}
 		m.cursorPayload = payload
-		index, err := p.Replica.AppendControl(payload, core.DurabilitySync)
+		index, err := p.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
 		if err != nil {
 			for i, u := range undo {
 				c.dirty[i].record = u.before
@@ -99,12 +100,11 @@ func (c *Coordinator) flush() bool {
 	c.dirty = core.ShrinkSlice(c.dirty)
 	// Replies stay in log order. Each waits at most for this turn's last frame.
 	for _, a := range c.fresh {
-		a.index = p.Replica.LastIndex()
-		c.waiting.Push(*a)
+		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, a)
 	}
 	clear(c.fresh)
 	c.fresh = core.ShrinkSlice(c.fresh[:0])
-	c.Advance()
+	p.Commits.Advance(&p.Replica)
 	return true
 }
 
@@ -116,18 +116,13 @@ func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
 	return append(b, body...)
 }
 
-// Advance sends the responses whose records have become durable.
-func (c *Coordinator) Advance() {
+// LogAdvanced drops the undo records of durable frames.
+func (c *Coordinator) LogAdvanced() {
 	durable := c.partition.Replica.CommittedIndex(core.DurabilitySync)
 	for c.undo.Len() > 0 && c.undo.Front().index <= durable {
 		c.undo.Pop()
 	}
 	c.undo.Rest()
-	for c.waiting.Len() > 0 && c.waiting.Front().index <= durable {
-		a := c.waiting.Pop()
-		c.answer(&a)
-	}
-	c.waiting.Rest()
 }
 
 // RollBack reverts groups to their state in the log, which now ends at last.
@@ -170,13 +165,6 @@ func (c *Coordinator) RollBack(last core.Index, err *proto.Error) {
 		e.record, e.deletion, e.stored = back[name], forget, last
 		c.schedule(e)
 	}
-	for n := c.waiting.Len(); n > 0; n-- {
-		if a := c.waiting.Pop(); a.index <= last {
-			c.waiting.Push(a)
-		} else {
-			m.Refuse(&a.request, err)
-		}
-	}
 	c.failFresh(err)
 }
 
@@ -188,36 +176,26 @@ func (c *Coordinator) failFresh(err *proto.Error) {
 	}
 }
 
-// End fails all requests that are waiting for an assignment, and stops the sweep.
-func (c *Coordinator) End(err *proto.Error) {
-	for _, name := range c.sorted {
-		c.ByName[name].endBeats(err)
-	}
-	c.shard().Wheel.Disarm(&c.sweep)
-}
-
-// Retire stops the coordinator permanently. Its successor resumes from the committed state.
-func (c *Coordinator) Retire(err *proto.Error) {
+// Stop stops the coordinator permanently. Its successor resumes from the committed state.
+func (c *Coordinator) Stop(why *proto.Error) {
 	m := c.shard()
-	c.End(err)
+	m.Wheel.Disarm(&c.sweep)
 	for _, name := range c.sorted {
 		e := c.ByName[name]
+		e.endBeats(why)
 		m.Wheel.Disarm(&e.timer)
 		if d := e.deletion; d != nil {
 			if d.withdraw(); d.request != nil {
-				m.Refuse(d.request, err)
+				m.Refuse(d.request, why)
+				d.request = nil
 			}
 		}
 	}
-	for c.waiting.Len() > 0 {
-		a := c.waiting.Pop()
-		m.Refuse(&a.request, err)
-	}
-	c.failFresh(err)
+	c.failFresh(why)
 }
 
 // Replay applies a frame from the log.
-func (c *Coordinator) Replay(payload []byte) error {
+func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 	if len(payload) == 0 || payload[0] != groupFrameVersion {
 		return fmt.Errorf("stored groups (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), groupFrameVersion)
@@ -262,8 +240,8 @@ func cutText(b []byte) (head, rest []byte, ok bool) {
 	return b[width : width+int(n)], b[width+int(n):], true
 }
 
-// Snapshot appends the records as of the end of the log: floor i64, then a frame's payload.
-func (c *Coordinator) Snapshot(b []byte) []byte {
+// AppendState appends the logged records: floor i64, then a frame's payload.
+func (c *Coordinator) AppendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.floor))
 	b = append(b, groupFrameVersion)
 	for _, name := range c.sorted {
@@ -274,10 +252,8 @@ func (c *Coordinator) Snapshot(b []byte) []byte {
 	return b
 }
 
-// Restore replaces the state with the output of Snapshot. Empty input means an empty log.
+// Restore loads the output of AppendState. Empty input means an empty log.
 func (c *Coordinator) Restore(b []byte) error {
-	c.ByName, c.peak, c.sorted, c.weight, c.Tally, c.floor = make(map[string]*coordinated), 0, nil,
-		0, tally{}, 0
 	if len(b) == 0 {
 		return nil
 	}
@@ -285,5 +261,5 @@ func (c *Coordinator) Restore(b []byte) error {
 		return fmt.Errorf("stored group state (%d bytes) is truncated", len(b))
 	}
 	c.floor = int64(binary.BigEndian.Uint64(b))
-	return c.Replay(b[8:])
+	return c.Replay(nil, b[8:])
 }

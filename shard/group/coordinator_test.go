@@ -87,7 +87,7 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 		!strings.Contains(err.Text, "delete unused groups") {
 		t.Fatalf("refused with limit %d: %s", err.Limit, err.Text)
 	}
-	if size := len(c.Snapshot(nil)); size > core.GroupsBytesMax || size < core.GroupsBytesMax*3/4 ||
+	if size := len(c.AppendState(nil)); size > core.GroupsBytesMax || size < core.GroupsBytesMax*3/4 ||
 		c.Weight() > core.GroupsBytesMax {
 		t.Fatalf("a state of %d bytes, weight %d", size, c.Weight())
 	}
@@ -203,6 +203,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 	late := n.GroupRequest("g", &proto.LeaveGroupRequest{Group: "g", MemberID: "a",
 		MemberEpoch: a.MemberEpoch})
 	n.Send(&late) // in no frame yet
+	c.Waiting().Fail(proto.CodeStorageError.Errorf("the write failed"))
 	c.RollBack(last, proto.CodeStorageError.Errorf("the write failed"))
 	n.Turn()
 	told := map[uint64]bool{}

@@ -23,11 +23,11 @@ const (
 	CursorFrameBytesMax = core.GatherFrameBytesMax / 2
 )
 
-// Cursors is a partition's state for the groups that read it. A partition that no group reads has
-// none.
+// Cursors is the port.Part for the groups that read a partition. A partition that no group reads
+// has none.
 //
 // Invariants: Table holds exactly the entries of the frames that have reached their durability
-// level; Waiting holds the later frames, in log order; gathered is not in a frame yet.
+// level; the commit queue holds the later frames; gathered is not in a frame yet.
 type Cursors struct {
 	*port.Partition
 	Groups *Shard
@@ -36,9 +36,8 @@ type Cursors struct {
 
 	Table       cursor.Table
 	gathered    []*CursorWrite
-	Waiting     core.Queue[cursorFrame]
-	Writes      int  // entries in gathered and Waiting
-	queueFrames int  // frames in Waiting that have queue group entries
+	Writes      int  // entries that are gathered or in flight
+	queueFrames int  // frames in flight that have queue group entries
 	Growth      int  // bytes that those writes may add to the table's snapshot
 	Windows     int  // bytes that they may add to the windows' snapshot
 	listed      bool // in Shard.cursorDirty
@@ -51,13 +50,15 @@ func (m *Shard) NewCursors(of *port.Partition) *Cursors {
 	return &Cursors{Partition: of, Groups: m}
 }
 
-// cursorFrame is a frame that is being written.
+// cursorFrame is a frame in the commit queue.
 type cursorFrame struct {
-	index  core.Index
-	sync   bool // entries take effect after fsync if set, otherwise once written
-	writes []*CursorWrite
-	queues QueueTurns // entries after the writes; nil if there are none
+	cursors *Cursors
+	index   core.Index
+	writes  []*CursorWrite
+	queues  QueueTurns // entries after the writes; nil if there are none
 }
+
+var cursorFrames = port.NewPool[cursorFrame]()
 
 // CursorWrite is one entry and its waiter.
 type CursorWrite struct {
@@ -108,8 +109,8 @@ type cursorRequest struct {
 }
 
 // Receive handles one request about a group's offset.
-func (cs *Cursors) Receive(r *mail.Request) {
-	m := cs.Groups
+func (cs *Cursors) Receive(request mail.Request) {
+	m, r := cs.Groups, &request
 	c := r.Body.(*mail.Cursor)
 	e := cursor.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
 		Time: m.StampMillis(), Metadata: c.Metadata}
@@ -236,14 +237,14 @@ func (m *Shard) FlushCursors() {
 // flush appends one frame, and reports whether nothing is left to append.
 func (cs *Cursors) flush() bool {
 	m := cs.Groups
-	f := cursorFrame{sync: cs.Topic.Config.Durability == core.DurabilitySync}
+	sync := cs.Topic.Config.Durability == core.DurabilitySync
 	payload := cursor.AppendHead(m.cursorPayload[:0])
 	n, queues := 0, false
 	for ; n < len(cs.gathered) && len(payload) < CursorFrameBytesMax; n++ {
 		e := &cs.gathered[n].Entry
 		payload = e.Append(payload)
 		// A new owner starts reading after the response, so ownership must survive a power loss.
-		f.sync = f.sync || e.Kind != cursor.Commit
+		sync = sync || e.Kind != cursor.Commit
 	}
 	// The journal runs one fsync at a time. Queue entries that arrive meanwhile can wait for it and
 	// still make the next fsync, in one frame instead of one per turn.
@@ -253,31 +254,32 @@ func (cs *Cursors) flush() bool {
 			payload = cs.Queues.FrameEntries(payload)
 		}
 		queues = len(payload) > before
-		f.sync = f.sync || queues // leases and acks must survive a power loss
+		sync = sync || queues // leases and acks must survive a power loss
 	}
 	if m.cursorPayload = payload; n == 0 && !queues {
 		return !cs.wanted()
 	}
-	level := core.DurabilityBatch
-	if f.sync {
-		level = core.DurabilitySync
+	level, commit := core.DurabilityBatch, port.CommitWritten
+	if sync {
+		level, commit = core.DurabilitySync, port.CommitDurable
 	}
-	index, err := cs.Replica.AppendControl(payload, level)
+	index, err := cs.Replica.AppendControl(format.FrameState, payload, level)
 	if err != nil {
 		if errors.Is(err, segment.ErrStoreStopping) || errors.Is(err, segment.ErrLogDropped) {
-			cs.Fail(port.StorageError(err))
+			cs.Stop(port.StorageError(err))
 			return true
 		}
 		return false // no room in this turn; the writes have their own timeouts
 	}
-	f.index = index
+	f := cursorFrames.Take(m.Shard)
+	f.cursors, f.index = cs, index
 	f.writes = append(f.writes, cs.gathered[:n]...)
 	cs.gathered = core.ShrinkSlice(slices.Delete(cs.gathered, 0, n))
 	if queues {
 		f.queues = cs.Queues.FrameAppended()
 		cs.queueFrames++
 	}
-	cs.Waiting.Push(f)
+	cs.Commits.Wait(index, commit, f)
 	m.Counts.CursorFrames++
 	return !cs.wanted()
 }
@@ -287,38 +289,48 @@ func (cs *Cursors) wanted() bool {
 	return len(cs.gathered) > 0 || cs.Queues != nil && cs.Queues.FramesWanted()
 }
 
-// Advance applies the entries that have reached their durability level, and notifies their waiters.
-func (cs *Cursors) Advance() {
-	durable, written := cs.Replica.CommittedIndex(core.DurabilitySync),
-		cs.Replica.CommittedIndex(core.DurabilityBatch)
-	cs.Table.Durable(durable)
-	for cs.Waiting.Len() > 0 {
-		f := cs.Waiting.Front()
-		if f.sync && f.index > durable || f.index > written {
-			return
-		}
-		for _, w := range f.writes {
-			cs.writeDone(w)
-			outcome := cs.Table.Apply(f.index, &w.Entry, f.index > durable)
-			if outcome == cursor.Done && w.Entry.Kind != cursor.Commit {
-				if w.Entry.Kind != cursor.Own && cs.Queues != nil {
-					cs.Queues.Changed(&w.Entry)
-				}
-				if w.Entry.Kind != cursor.Forget {
-					cs.Groups.claimed(&w.Entry)
-				}
+// Committed applies the frame's entries and notifies their waiters.
+func (f *cursorFrame) Committed() {
+	cs := f.cursors
+	undo := f.index > cs.Replica.CommittedIndex(core.DurabilitySync)
+	for _, w := range f.writes {
+		cs.writeDone(w)
+		outcome := cs.Table.Apply(f.index, &w.Entry, undo)
+		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit {
+			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
+				cs.Queues.Changed(&w.Entry)
 			}
-			w.Waiter.Written(w, outcome)
+			if w.Entry.Kind != cursor.Forget {
+				cs.Groups.claimed(&w.Entry)
+			}
 		}
-		turns := f.queues
-		if cs.Waiting.Pop(); turns != nil {
-			cs.queueFrames--
-		}
-		if turns != nil {
-			turns.Stored()
-		}
+		w.Waiter.Written(w, outcome)
 	}
+	if f.queues != nil {
+		cs.queueFrames--
+		f.queues.Stored()
+	}
+	f.release()
 }
+
+// Failed fails the waiters of the frame's entries.
+func (f *cursorFrame) Failed(err *proto.Error) {
+	f.cursors.failWrites(f.writes, err)
+	if f.queues != nil {
+		f.cursors.queueFrames--
+		f.queues.Lost(err)
+	}
+	f.release()
+}
+
+func (f *cursorFrame) release() {
+	shard := f.cursors.Shard
+	*f = cursorFrame{}
+	cursorFrames.Put(shard, f)
+}
+
+// LogAdvanced drops the undo records of durable entries.
+func (cs *Cursors) LogAdvanced() { cs.Table.Durable(cs.Replica.CommittedIndex(core.DurabilitySync)) }
 
 // Written responds to the client.
 func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {
@@ -407,43 +419,32 @@ func (m *Shard) Committed(r *mail.Request) {
 }
 
 // RollBack undoes the entries that were lost when the log was truncated.
-func (cs *Cursors) RollBack(err *proto.Error) {
-	last := cs.Replica.LastIndex()
+func (cs *Cursors) RollBack(last core.Index, err *proto.Error) {
 	cs.Table.Rollback(last)
-	for n := cs.Waiting.Len(); n > 0; n-- {
-		f := cs.Waiting.Pop()
-		if f.index <= last {
-			cs.Waiting.Push(f)
-			continue
-		}
-		cs.failFrame(&f, err)
+	if cs.Queues != nil {
+		cs.Queues.Fail(err) // pending entries may refer to lost records
 	}
-	cs.failQueues(err) // pending entries may refer to lost records
 }
 
-// Fail fails all pending writes.
-func (cs *Cursors) Fail(err *proto.Error) {
-	for cs.Waiting.Len() > 0 {
-		f := cs.Waiting.Pop()
-		cs.failFrame(&f, err)
+// Start makes the restored offsets visible to shard-wide queries.
+func (cs *Cursors) Start() {
+	if cs.Table.Groups() > 0 {
+		cs.List()
 	}
-	cs.failQueues(err)
+}
+
+// Stop fails the writes that are not in a frame yet.
+func (cs *Cursors) Stop(why *proto.Error) {
+	if cs.Queues != nil {
+		cs.Queues.Fail(why)
+	}
 	gathered := cs.gathered
 	cs.gathered = nil
-	cs.failWrites(gathered, err)
-}
-
-func (cs *Cursors) failQueues(err *proto.Error) {
-	if cs.Queues != nil {
-		cs.Queues.Fail(err)
-	}
-}
-
-func (cs *Cursors) failFrame(f *cursorFrame, err *proto.Error) {
-	cs.failWrites(f.writes, err)
-	if f.queues != nil {
-		cs.queueFrames--
-		f.queues.Lost(err)
+	cs.failWrites(gathered, why)
+	if m := cs.Groups; cs.Gone && cs.known {
+		i := slices.Index(m.cursorPartitions, cs)
+		m.cursorPartitions, cs.known = slices.Delete(m.cursorPartitions, i, i+1), false
+		m.Lag.dropped(i)
 	}
 }
 
@@ -454,7 +455,7 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 	}
 }
 
-// Replay applies a frame from the log, as Advance would have.
+// Replay applies a frame from the log, as Committed does.
 func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	return cursor.Parse(payload, func(e *cursor.Entry) error {
 		if cs.Table.Apply(h.Index, e, false) == cursor.Unreadable {
@@ -465,19 +466,32 @@ func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 	})
 }
 
+// AppendState appends the offsets.
+func (cs *Cursors) AppendState(b []byte) []byte {
+	table := cs.Snapshot()
+	if table.Groups() == 0 {
+		return b
+	}
+	return table.AppendSnapshot(b)
+}
+
+// Restore loads the offsets.
+func (cs *Cursors) Restore(state []byte) error { return cs.Table.Restore(state) }
+
 // Snapshot returns the table as of the end of the log, including entries that are not yet applied.
 func (cs *Cursors) Snapshot() *cursor.Table {
-	if cs.Waiting.Len() == 0 {
+	if cs.Commits.Len() == 0 {
 		return &cs.Table
 	}
 	at := cs.Table.Clone()
-	for i := range cs.Waiting.Len() {
-		f := cs.Waiting.At(i)
-		for _, w := range f.writes {
-			at.Apply(f.index, &w.Entry, false)
-		}
-		if f.queues != nil {
-			f.queues.Apply(at)
+	for waiter := range cs.Commits.All {
+		if f, ok := waiter.(*cursorFrame); ok {
+			for _, w := range f.writes {
+				at.Apply(f.index, &w.Entry, false)
+			}
+			if f.queues != nil {
+				f.queues.Apply(at)
+			}
 		}
 	}
 	return at
@@ -493,17 +507,10 @@ func (cs *Cursors) newer(group string, epoch int64) bool {
 		return (e.Kind == cursor.Own || e.Kind == cursor.Seek || e.Kind == cursor.Queue) &&
 			e.Epoch > epoch && e.Group == group
 	}
-	for _, w := range cs.gathered {
-		if above(w) {
+	for waiter := range cs.Commits.All {
+		if f, ok := waiter.(*cursorFrame); ok && slices.ContainsFunc(f.writes, above) {
 			return true
 		}
 	}
-	for i := range cs.Waiting.Len() {
-		for _, w := range cs.Waiting.At(i).writes {
-			if above(w) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(cs.gathered, above)
 }

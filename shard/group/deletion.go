@@ -166,8 +166,7 @@ func (m *Shard) DeleteOffsets(r *mail.Message) {
 func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
 	d.left = 1
 	for _, cs := range m.cursorPartitions {
-		if _, ok := cs.Table.Get(group); ok && !cs.Gone && cs.Log != nil &&
-			!cs.newer(group, owner) {
+		if _, ok := cs.Table.Get(group); ok && !cs.Gone && !cs.newer(group, owner) {
 			d.left++
 			cs.Write(&CursorWrite{Entry: cursor.Entry{Kind: cursor.Forget, Group: group},
 				Waiter: d})

@@ -18,17 +18,17 @@ const LooksPerSecond = looksPerSecond
 const ShownMax = shownMax
 const SweepMax = sweepMax
 
-func (x *Coordinator) Add(g *Group) *coordinated        { return x.add(g) }
-func (x *Coordinator) Allow(e *coordinated)             { x.allow(e) }
-func (x *Coordinator) Dirty() []*coordinated            { return x.dirty }
-func (x *Coordinator) Looks() *int                      { return &x.looks }
-func (x *Coordinator) MayLook() bool                    { return x.mayLook() }
-func (x *Coordinator) Partition() *port.Partition       { return x.partition }
-func (x *Coordinator) Peak() int                        { return x.peak }
-func (x *Coordinator) Sorted() []string                 { return x.sorted }
-func (x *Coordinator) Undo() *core.Queue[groupUndo]     { return &x.undo }
-func (x *Coordinator) Waiting() *core.Queue[groupReply] { return &x.waiting }
-func (x *Coordinator) StampMillis() int64               { return x.stampMillis() }
+func (x *Coordinator) Add(g *Group) *coordinated    { return x.add(g) }
+func (x *Coordinator) Allow(e *coordinated)         { x.allow(e) }
+func (x *Coordinator) Dirty() []*coordinated        { return x.dirty }
+func (x *Coordinator) Looks() *int                  { return &x.looks }
+func (x *Coordinator) MayLook() bool                { return x.mayLook() }
+func (x *Coordinator) Partition() *port.Partition   { return x.partition }
+func (x *Coordinator) Peak() int                    { return x.peak }
+func (x *Coordinator) Sorted() []string             { return x.sorted }
+func (x *Coordinator) Undo() *core.Queue[groupUndo] { return &x.undo }
+func (x *Coordinator) Waiting() *port.CommitQueue   { return &x.partition.Commits }
+func (x *Coordinator) StampMillis() int64           { return x.stampMillis() }
 func (x *Coordinator) Wanted(name string, kind Kind) (*coordinated, *proto.Error) {
 	return x.wanted(name, kind)
 }

@@ -44,7 +44,7 @@ func (l *lagLooks) ask(p *Cursors, place int) {
 	if place >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
 		for _, offset := range slices.Compact(l.wanted) {
-			if !l.may(p.Log.Cost(offset)) {
+			if !l.may(p.Replica.ReadCost(offset)) {
 				if l.missed < 0 {
 					l.missed = place
 				}
@@ -52,11 +52,9 @@ func (l *lagLooks) ask(p *Cursors, place int) {
 			}
 			l.reading++
 			r := &lagRead{looks: l, partition: p}
-			r.read = segment.Read{Log: p.Log, Offset: offset, Limit: p.HighWatermark(), BytesMax: 1,
+			r.read = segment.Read{Offset: offset, Limit: p.HighWatermark(), BytesMax: 1,
 				RecordsMax: 1, Owner: r, Unseen: true}
-			if p.Groups.Store.Read(&r.read) {
-				r.ReadDone(&r.read)
-			}
+			p.Read(&r.read)
 		}
 	}
 	l.wanted = l.wanted[:0]
@@ -91,7 +89,7 @@ func (l *lagRead) ReadDone(r *segment.Read) {
 	case p.Gone || errors.Is(r.Err, segment.ErrStoreBusy):
 	case r.Err == nil && r.Bytes > 0 && r.Stored > 0:
 		p.marks.learn(r.Offset, r.Next,
-			m.Now-max(0, m.Store.SteadyClock().Age(r.Stored, m.Now)), m.Now)
+			m.Now-max(0, m.Age(r.Stored)), m.Now)
 	default:
 		p.marks.learn(r.Offset, r.Offset+1, m.Now, m.Now)
 	}

@@ -88,7 +88,7 @@ func TestLostDeletionIsAskedAgain(t *testing.T) {
 	if cs.Writes != 1 {
 		t.Fatalf("%d entries wait for the disk", cs.Writes)
 	}
-	cs.Fail(proto.CodeStorageError.Errorf("lost"))
+	cs.Commits.Fail(proto.CodeStorageError.Errorf("lost"))
 	n.Held = false
 	n.Settle()
 	if got := n.Answers(); len(got) != 0 || cs.Table.Groups() != 1 {

@@ -159,9 +159,9 @@ func TestManyGroupsLiveAndDie(t *testing.T) {
 			p := m.Parts(at.ID)
 			if c := p.Coordinator; c != nil &&
 				(len(c.ByName) != 0 || c.Undo().Len() != 0 || len(c.Dirty()) != 0 ||
-					len(c.Snapshot(nil)) != 9) {
+					len(c.AppendState(nil)) != 9) {
 				t.Fatalf("%s: a coordinator holds %d groups, a state of %d bytes", when,
-					len(c.ByName), len(c.Snapshot(nil)))
+					len(c.ByName), len(c.AppendState(nil)))
 			}
 			if p.Cursors != nil && (p.Cursors.Table.Groups() != 0 || p.Cursors.Table.Bytes() != 0) {
 				t.Fatalf("%s: a partition knows %d groups", when, p.Cursors.Table.Groups())

@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
@@ -41,11 +39,3 @@ func (m *Shard) Busy() bool { return m.claims.Len() > 0 && m.mayCheck() }
 
 // Quiet reports whether nothing is waiting to be appended.
 func (m *Shard) Quiet() bool { return len(m.groupsDirty)+len(m.cursorDirty) == 0 }
-
-// Drop discards the group state of a deleted partition.
-func (m *Shard) Drop(cs *Cursors) {
-	if i := slices.Index(m.cursorPartitions, cs); cs != nil && i >= 0 {
-		m.cursorPartitions = slices.Delete(m.cursorPartitions, i, i+1)
-		m.Lag.dropped(i)
-	}
-}

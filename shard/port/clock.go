@@ -5,7 +5,7 @@ import "time"
 // ReadClock reads the clocks at the start of a turn. The whole turn uses these times.
 func (s *Shard) ReadClock() {
 	s.Now, s.Wall = s.Ports.Clock.Monotonic(), s.Ports.Clock.Now()
-	s.Stamp = s.Store.Stamp(s.Wall, s.Now)
+	s.Stamp = s.store.Stamp(s.Wall, s.Now)
 }
 
 // StampMillis is Stamp in milliseconds.
@@ -16,13 +16,13 @@ func (s *Shard) WallMillis() int64 { return s.Wall / int64(time.Millisecond) }
 
 // SteadyNow is the steady time in milliseconds.
 func (s *Shard) SteadyNow() int64 {
-	return s.Store.SteadyClock().At(s.Now) / int64(time.Millisecond)
+	return s.store.SteadyClock().At(s.Now) / int64(time.Millisecond)
 }
 
 // SteadyOf converts a stored wall-clock timestamp to steady time, in milliseconds. Expiry is
 // compared in steady time; core.SteadyClock explains why.
 func (s *Shard) SteadyOf(wallMillis int64) int64 {
-	return s.Store.SteadyClock().Steady(wallMillis*int64(time.Millisecond)) /
+	return s.store.SteadyClock().Steady(wallMillis*int64(time.Millisecond)) /
 		int64(time.Millisecond)
 }
 
@@ -34,3 +34,6 @@ func (s *Shard) SteadyWall() int64 { return s.wallBase + s.Now/int64(time.Millis
 func (s *Shard) Due(steadyWall int64) int64 {
 	return (steadyWall - s.wallBase) * int64(time.Millisecond)
 }
+
+// Age returns the nanoseconds since a stored Stamp.
+func (s *Shard) Age(stamp int64) int64 { return s.store.SteadyClock().Age(stamp, s.Now) }

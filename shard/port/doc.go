@@ -1,8 +1,9 @@
 // Package port provides a shard's services to its components: fetches, pushes, groups and queues.
 // The components know nothing about each other or the machine that calls them.
 //
-//	Shard       the turn's time, timers, responses, messages to other shards, memory, the store
-//	Partition   a partition's log and replica, its readable range, its read budget per turn
+//	Shard       the turn's time, timers, responses, messages to other shards, memory
+//	Partition   a partition's replica, commit queue, Append and Read, and read budget per turn
+//	Part        state that a partition derives from its log
 //	Connection  a client connection's fetches and subscriptions on the shard
 //
 // Response memory is the one resource that all components compete for. A reader that gets none is

@@ -8,7 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment"
 )
 
 // Options is a shard's configuration.
@@ -110,7 +109,6 @@ func (o Options) withDefaults() Options {
 
 // Ports are a machine's interfaces to the outside. None of them blocks or calls back.
 type Ports struct {
-	Store   *segment.Store
 	Clock   core.Clock
 	Workers core.Workers
 	// Slabs is the shard's own payload memory, such as for coalesced responses.

@@ -4,22 +4,22 @@ import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment"
 )
 
 // Partition is the state shared by all of a partition's components.
 //
 // Invariant: its replica has LogStartOffset <= HighWatermark <= LogEndOffset.
 type Partition struct {
-	Shard   *Shard
-	ID      core.PartitionID
-	Number  core.PartitionNumber
-	Topic   *core.Topic
-	Log     *segment.Log // to read from; nil when unavailable
+	Shard  *Shard
+	ID     core.PartitionID
+	Number core.PartitionNumber
+	Topic  *core.Topic
+	// Replica is the only way to the log. It has no log if the partition failed to open.
 	Replica replica.Replica
+	Commits CommitQueue
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
-	Gone        bool // deleted or led by another node: late completions must stop
+	Gone        bool // retired: late completions must stop
 	WhyGone     *proto.Error
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats

@@ -19,10 +19,17 @@ const (
 	_ = uint(readBytesPerPartition - core.AnswerChunkBytesMax)
 )
 
+// Read reads record batches. It calls r.Owner when it has finished, possibly before it returns.
+func (p *Partition) Read(r *segment.Read) {
+	if p.Replica.Read(r) {
+		r.Owner.ReadDone(r)
+	}
+}
+
 // ReadableAt returns an error if a read cannot start at offset.
 func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *proto.Error {
 	if lastEpoch >= 0 {
-		at, end, ok := p.Log.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
+		at, end, ok := p.Replica.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
 		if ok && (core.LeaderEpoch(at) < lastEpoch || end < offset) {
 			err := proto.CodeLogTruncated.Errorf(
 				"the log was truncated: the consumer read up to offset %d in leader epoch %d, but epoch %d now ends at offset %d. The messages read past that offset no longer exist",

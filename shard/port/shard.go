@@ -10,11 +10,11 @@ import (
 )
 
 // Shard provides the services that a shard's components share: time, timers, responses, messages to
-// other shards, memory and the store.
+// other shards, and memory.
 type Shard struct {
 	Options Options
 	Ports   Ports
-	Store   *segment.Store
+	store   *segment.Store // private, because parts reach a log only through its replica
 
 	Now  int64 // monotonic, of this turn
 	Wall int64 // nanoseconds since the Unix epoch, of this turn
@@ -47,8 +47,8 @@ type Shard struct {
 }
 
 // Init initializes the shard. The store does not have to be started yet.
-func (s *Shard) Init(ports Ports, options Options) {
-	s.Options, s.Ports, s.Store = options.withDefaults(), ports, ports.Store
+func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
+	s.Options, s.Ports, s.store = options.withDefaults(), ports, store
 	if s.Ports.Log == nil {
 		s.Ports.Log = slog.New(slog.DiscardHandler)
 	}
@@ -56,7 +56,7 @@ func (s *Shard) Init(ports Ports, options Options) {
 	s.connections = make(map[connectionKey]*Connection)
 	s.outboxes = make([]outbox, max(1, s.Options.Reactors))
 	s.ReadClock()
-	s.wallBase = s.Store.SteadyClock().Schedule(0) / int64(time.Millisecond)
+	s.wallBase = s.store.SteadyClock().Schedule(0) / int64(time.Millisecond)
 	s.Wheel.Init(s.Now)
 	s.messages.init(s.Wall)
 }

@@ -31,15 +31,8 @@ func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want Wanted, c
 	s.inFlight++
 	d.Held = want.Bytes
 	s.Shard.Hold(s.Client, d.Held)
-	d.Read.Log, d.Read.Offset, d.Read.Limit = p.Log, want.Offset, p.HighWatermark()
+	d.Read.Offset, d.Read.Limit = want.Offset, p.HighWatermark()
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
-}
-
-// Read starts a delivery's read. Its owner is called on completion, possibly before Read returns.
-func (s *Subscription[S]) Read(d *Delivery) {
-	if s.Shard.Store.Read(&d.Read) {
-		d.Read.Owner.ReadDone(&d.Read)
-	}
 }
 
 // Found replaces a delivery's memory reservation with the size actually delivered.

@@ -163,7 +163,7 @@ func (m *Shard) RunDeadLetterWriters() {
 
 func (b *deadLetterWriter) abandoned() bool {
 	p := b.partition
-	return b.ended || p.Gone || p.Log == nil || p.shard.Stopping
+	return b.ended || p.Gone || p.shard.Stopping
 }
 
 // begin reads the next records.
@@ -203,11 +203,9 @@ func (b *deadLetterWriter) begin() {
 	b.held = core.AnswerChunkBytesMax
 	m.Memory.Answers += b.held
 	b.state = deadLetterReading
-	b.read.Log, b.read.Offset, b.read.Limit = p.Log, b.readFrom(), p.Replica.LogEndOffset()
+	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
 	b.read.BytesMax, b.read.Owner, b.read.Unseen = core.AnswerChunkBytesMax, b, true
-	if m.Store.Read(&b.read) {
-		b.ReadDone(&b.read)
-	}
+	p.Read(&b.read)
 }
 
 func (b *deadLetterWriter) trimmed(r *window.DyingRecord) bool {
@@ -385,7 +383,7 @@ func (b *deadLetterWriter) send(batch proto.Batch) {
 	b.release()
 	batch.SetProducer(int64(b.source.ProducerID()), 0, int32(b.records[0].Number&0x7fffffff))
 	b.state = deadLetterSent
-	b.partition.shard.Ask(&b.question, b, &mail.Message{Kind: mail.MessageAppendDeadLetters,
+	b.partition.shard.Ask(&b.question, b, &mail.Message{Kind: mail.MessageAppendInternal,
 		Partition: b.job.target, Batch: batch})
 }
 

@@ -69,7 +69,7 @@ func (q *queueGroup) Serve() push.Next {
 			continue
 		}
 		without = 0
-		l.Read(&s.reserve(v, span).Delivery)
+		q.partition.Read(&s.reserve(v, span).Read)
 		if m.Leasable.Len() > 0 {
 			return push.InTurn // leave the remaining credit to other waiting partitions
 		}
@@ -121,8 +121,8 @@ func (v *level) part(credit int64) int64 {
 	return min(credit, max(even, queueShareMin))
 }
 
-// Begin resumes the windows that were recovered at startup.
-func (p *Partition) Begin() {
+// Start resumes the windows that were recovered at startup.
+func (p *Partition) Start() {
 	for _, group := range p.Cursors.Table.QueueNames() {
 		q := p.queueFor(group)
 		for _, v := range q.levels {
@@ -141,8 +141,8 @@ func (p *Partition) Begin() {
 	}
 }
 
-// Wake rechecks the groups after records may have been appended or trimmed.
-func (p *Partition) Wake() {
+// LogAdvanced rechecks the groups after records may have been appended or trimmed.
+func (p *Partition) LogAdvanced() {
 	for _, q := range p.list {
 		q.trim()
 		q.enqueue()

@@ -324,15 +324,3 @@ func (p *Partition) Truncate(next core.Offset) {
 		q.rescan()
 	}
 }
-
-// End stops all of the partition's groups and sends their workers the error.
-func (p *Partition) End(err *proto.Error) {
-	for _, q := range slices.Clone(p.list) {
-		p.shard.Wheel.Disarm(&q.timer)
-		q.endPermits()
-		q.endDeadLetters()
-		q.endShares(err)
-		q.forgetAll()
-		q.endSweep()
-	}
-}

@@ -97,6 +97,9 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	if q := p.byName[group]; q != nil {
 		return q
 	}
+	if !p.listed {
+		p.listed, p.shard.partitions = true, append(p.shard.partitions, p)
+	}
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)
 	}

@@ -321,7 +321,7 @@ func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	p := m.Parts(id)
 	n.Held = true
 	g := p.Queue.Reserve("g", w.Name, 5)
-	if !m.Store.Read(&g.Read) || g.Read.Next != 2 {
+	if !m.Parts(id).Replica.Read(&g.Read) || g.Read.Next != 2 {
 		t.Fatalf("read up to %d", g.Read.Next)
 	}
 	raised := *topic

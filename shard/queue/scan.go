@@ -160,11 +160,9 @@ func (s *scanner) begin() {
 	p, r := s.level.queue.partition, &s.read
 	s.busy = true
 	p.shard.Memory.Answers += queueGrantBytes
-	r.Log, r.Offset, r.Limit = p.Log, core.Offset(s.level.window.Unread()), p.HighWatermark()
+	r.Offset, r.Limit = core.Offset(s.level.window.Unread()), p.HighWatermark()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, scanRecordsMax, s
-	if p.shard.Store.Read(r) {
-		s.ReadDone(r)
-	}
+	p.Read(r)
 }
 
 // ReadDone classifies the batches, on a worker goroutine if any need decompressing.

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"slices"
-
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -18,7 +16,7 @@ type Shard struct {
 
 	body []byte // reused buffer for encoding one entry of a frame
 
-	partitions []*Partition        // in creation order
+	partitions []*Partition        // that have had a group, in order of first use
 	limiters   map[string]*limiter // for the groups with limits that this shard coordinates
 	followed   uint64              // the metadata epoch of the groups' current settings
 	level      core.Level          // the feature level at that epoch
@@ -33,33 +31,5 @@ type DeadLetters struct {
 	DeadLetterFailures uint64 `metric:"pulsemq_dead_letter_failures_total Failed attempts to write to a dead-letter topic. The broker retries them."`
 }
 
-// Partition holds a partition's state for queue groups.
-type Partition struct {
-	*port.Partition
-	shard   *Shard
-	Cursors *group.Cursors
-
-	byName  map[string]*queueGroup
-	peak    int
-	list    []*queueGroup // the groups in byName
-	dirty   []*queueGroup // groups with ops for this turn's frame
-	settles int           // ranges in pending SETTLE requests
-}
-
-// NewPartition creates and registers the queue state of a partition.
-func (m *Shard) NewPartition(of *port.Partition, cursors *group.Cursors) *Partition {
-	p := &Partition{Partition: of, shard: m, Cursors: cursors}
-	cursors.Queues = p
-	m.partitions = append(m.partitions, p)
-	return p
-}
-
 // Busy reports whether there is work for the next turn.
 func (m *Shard) Busy() bool { return m.Leasable.Len() > 0 || m.deadLetterWriters.ready() }
-
-// Drop removes the state of a deleted partition.
-func (m *Shard) Drop(p *Partition) {
-	if i := slices.Index(m.partitions, p); p != nil && i >= 0 {
-		m.partitions = slices.Delete(m.partitions, i, i+1)
-	}
-}

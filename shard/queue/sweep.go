@@ -77,11 +77,9 @@ func (s *sweeper) Expire() {
 	s.level = v
 	p.shard.Memory.Answers += queueGrantBytes
 	r := &s.read
-	r.Log, r.Offset, r.Limit = p.Log, core.Offset(first.Base), p.HighWatermark()
+	r.Offset, r.Limit = core.Offset(first.Base), p.HighWatermark()
 	r.BytesMax, r.RecordsMax, r.Owner = queueGrantBytes, queueGrantRecordsMax, s
-	if p.shard.Store.Read(r) {
-		s.ReadDone(r)
-	}
+	p.Read(r)
 }
 
 // ReadDone ends the jobs that have expired. A failed read is left for a worker to find.

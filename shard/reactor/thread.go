@@ -105,7 +105,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	out.intercept = n.intercept
 	out.node, out.shard, out.nodes = config.Broker.NodeID, id, n.nodes
 	ports := port.Ports{
-		Store: store, Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
+		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
 		RaiseLevel: n.folder.RaiseLevel,
 	}
@@ -115,7 +115,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		ports.Members, ports.Links = &n.nodes.Members, out.peers
 		ports.ClusterClock, ports.SetStale = n.clock, n.Views.SetStale
 	}
-	m := shard.New(ports, n.machineOptions(id))
+	m := shard.New(store, ports, n.machineOptions(id))
 	loop := &Loop{
 		id: id, machine: m, driver: driver, disk: disk, waker: n.wakers[id], workers: workers,
 		memory: []*arena.Local{memory, reads}, clock: n.options.Clock,

@@ -162,7 +162,7 @@ func checkSchedule(s *proto.RecurringSchedule, target *core.Topic) *proto.Error 
 
 // submit appends ops, and responds to the request once they are committed.
 func submit(w *writer, r *mail.Request, ops state.Ops, response proto.Message) *proto.Error {
-	if w.frames.Len() >= requestsMax {
+	if w.Commits.Len() >= requestsMax {
 		return errRequests
 	}
 	waiting := &request{response: response}

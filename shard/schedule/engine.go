@@ -92,7 +92,7 @@ func (e *engine) fitBlocks() {
 func (e *engine) trim() {
 	if e.Shard.Now >= e.trimAt {
 		e.trimAt = e.Shard.Now + lookAgain
-		_ = e.Replica.MoveLogStart(e.table.Needed()) // on failure, the next trim retries
+		_, _ = e.Replica.MoveLogStart(e.table.Needed()) // on failure, the next trim retries
 		e.dropBuffers()
 	}
 }
@@ -116,5 +116,4 @@ func (e *engine) end(err *proto.Error) {
 	e.blocks.end()
 	e.outbox.end()
 	e.lister.end(err)
-	e.fail(err)
 }

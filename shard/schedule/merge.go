@@ -93,7 +93,7 @@ func (m *merger) considerAll() {
 	purge := t.Cancels.Bytes >= cancelBytesMax/2 ||
 		now-m.cancelsSince >= purgeWait+bytes/purgeBytesPerSecond*int64(time.Second)
 	garbage := bytes > 0 && now-m.lastAt >= garbageWait &&
-		m.Log.SizeBytes() >= garbageFactor*(bytes+replayMemtables*m.Shard.Options.ScheduleBytes)
+		m.Replica.SizeBytes() >= garbageFactor*(bytes+replayMemtables*m.Shard.Options.ScheduleBytes)
 	if !purge && !garbage && len(t.Runs) < runsMax {
 		return
 	}

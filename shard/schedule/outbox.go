@@ -82,7 +82,7 @@ func (o *outbox) send(d *delivery, target *core.Topic) {
 	switch batch, loaded := d.reader.value(d.Offset); {
 	case batch != nil:
 		d.asked = true
-		o.Shard.Ask(&d.question, d, &mail.Message{Kind: mail.MessageAppendDeadLetters,
+		o.Shard.Ask(&d.question, d, &mail.Message{Kind: mail.MessageAppendInternal,
 			Partition: target.Partitions[d.Partition].ID, Batch: batch})
 	case loaded: // the batch is corrupt
 		d.done = true

@@ -35,11 +35,9 @@ func (r *reader) load(offset, limit core.Offset) bool {
 		r.wakeIn(r.retryAt - r.Shard.Now)
 		return false
 	}
-	r.read.Log, r.read.Owner, r.read.Unseen = r.Log, r, true
+	r.read.Owner, r.read.Unseen, r.busy = r, true, true
 	r.read.Offset, r.read.Limit, r.read.BytesMax = offset, limit, stepBytesMax
-	if r.busy = true; r.Shard.Store.Read(&r.read) {
-		r.ReadDone(&r.read)
-	}
+	r.Read(&r.read)
 	return r.done
 }
 
@@ -91,7 +89,7 @@ func (r *reader) behindDamage() core.Offset {
 	}
 	// A device error is also reported as corruption, but the next read may succeed.
 	r.refusals++
-	certain := slices.ContainsFunc(r.Log.Damaged(), func(d segment.DamageRange) bool {
+	certain := slices.ContainsFunc(r.Replica.Damaged(), func(d segment.DamageRange) bool {
 		return d.Start <= offset && offset < d.Next && !errors.Is(d.Cause, format.ErrUnreadable)
 	})
 	if !certain && r.refusals < refusalsMax {

@@ -269,7 +269,7 @@ func TestAPartitionNeverForgetsItsScheduler(t *testing.T) {
 		n.pass(50 * time.Minute)
 		n.must(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: producer}))
 	}
-	n.Owner(id).Message(&mail.Message{Kind: mail.MessageAppendDeadLetters, Partition: id,
+	n.Owner(id).Message(&mail.Message{Kind: mail.MessageAppendInternal, Partition: id,
 		From: n.Owner(n.id).Address(), Batch: released})
 	same(t, "delivered", n.delivered(), []string{"once", "", "", "", ""})
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
 
-// Scheduler manages the scheduled messages in the partition of a schedule topic.
+// Scheduler is the port.Part that manages the messages in the partition of a schedule topic.
 type Scheduler struct {
 	Table     state.Table // the state as of the end of the log
 	shared    *Shard
@@ -18,14 +19,19 @@ type Scheduler struct {
 	engine    *engine // nil until Start; a follower has none
 }
 
-// NewScheduler returns a Scheduler for a schedule topic's partition, and nil for any other
-// partition. It does not touch shared state.
+// NewScheduler returns the Scheduler of a schedule topic's partition.
 func (s *Shard) NewScheduler(p *port.Partition) *Scheduler {
-	if _, ok := proto.ScheduledFor(p.Topic.Name); !ok {
-		return nil
-	}
 	return &Scheduler{shared: s, partition: p}
 }
+
+// Replay applies a frame's ops.
+func (s *Scheduler) Replay(_ *format.FrameHeader, ops []byte) error { return s.Table.Apply(ops) }
+
+// AppendState appends the ops that rebuild the table.
+func (s *Scheduler) AppendState(b []byte) []byte { return s.Table.Snapshot(b) }
+
+// Restore applies the output of AppendState.
+func (s *Scheduler) Restore(state []byte) error { return s.Table.Apply(state) }
 
 // Start starts the engine. All frames applied to the table must be committed.
 func (s *Scheduler) Start() { s.engine = newEngine(s.shared, s.partition, &s.Table) }
@@ -34,15 +40,20 @@ func (s *Scheduler) Start() { s.engine = newEngine(s.shared, s.partition, &s.Tab
 // stored form.
 func (s *Scheduler) Admit(batch proto.Batch) *proto.Error {
 	if !batch.HasAttributes() {
-		return errScheduleTopic
+		return ErrScheduleTopic
 	}
 	batch.MarkStored()
 	return s.engine.intake.admit(batch)
 }
 
-// Receive handles a request other than a produce or a read. If it returns an error, the caller must
-// respond to the request.
-func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
+// Receive handles a command about scheduled messages.
+func (s *Scheduler) Receive(r mail.Request) {
+	if err := s.receive(&r); err != nil {
+		s.partition.Shard.Refuse(&r, err)
+	}
+}
+
+func (s *Scheduler) receive(r *mail.Request) *proto.Error {
 	switch body := r.Body.(type) {
 	case *proto.CancelScheduledRequest:
 		if body.All {
@@ -54,35 +65,32 @@ func (s *Scheduler) Receive(r *mail.Request) *proto.Error {
 	case *proto.DescribeScheduledRequest:
 		return s.engine.lister.describe(r, body)
 	}
-	return errScheduleTopic
+	return ErrScheduleTopic
 }
 
-// errScheduleTopic rejects requests that only ordinary topics accept.
-var errScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
+// ErrScheduleTopic rejects requests that only ordinary topics accept.
+var ErrScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 	Text: "this internal topic accepts only scheduled messages; it does not support other messages, groups or trimming"}
 
-// Advance processes newly committed entries.
-func (s *Scheduler) Advance() {
-	if s.engine == nil {
-		return
+// LogAdvanced lets the engine process newly committed entries.
+func (s *Scheduler) LogAdvanced() {
+	if s.engine != nil { // a follower that serves reads has none
+		s.engine.wake()
 	}
-	s.engine.commit(s.partition.Replica.CommittedIndex(core.DurabilitySync))
-	s.engine.wake()
 }
 
 // RollBack restarts from the part of the log that survived a failed write on a single broker.
-func (s *Scheduler) RollBack(err *proto.Error) {
+func (s *Scheduler) RollBack(_ core.Index, err *proto.Error) {
 	e, stopped := s.engine, s.engine.ended
-	e.commit(s.partition.Replica.LastIndex())
 	e.end(err)
 	s.Table = *e.committed
 	if s.Start(); stopped {
-		s.End(err)
+		s.Stop(err)
 	}
 }
 
-// End stops the engine and fails its pending requests.
-func (s *Scheduler) End(err *proto.Error) {
+// Stop stops the engine and fails its pending requests.
+func (s *Scheduler) Stop(err *proto.Error) {
 	if s.engine != nil {
 		s.engine.end(err)
 	}

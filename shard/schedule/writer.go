@@ -3,7 +3,7 @@ package schedule
 import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
@@ -20,7 +20,6 @@ type writer struct {
 	// committed is the table without the uncommitted frames. A single broker rolls back to it when
 	// a write fails.
 	committed *state.Table
-	frames    core.Queue[frame]
 	change    change
 
 	// Records below this are covered by a committed frame, or never will be.
@@ -35,7 +34,7 @@ type writer struct {
 
 // frame is an appended frame of ops that is not committed yet.
 type frame struct {
-	index   core.Index
+	writer  *writer
 	ops     state.Ops
 	end     core.Offset
 	bytes   int64
@@ -163,19 +162,8 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	_ = w.builder.Append(&proto.Record{Timestamp: max(0, s.WallMillis()), Value: value})
 	built, err := w.builder.Build()
 	core.Assert(err == nil, "a block must fit in a batch")
-	slab := s.Ports.Slabs.Get(core.BatchRoomBytes + len(built) + core.DiskAlignment)
-	if slab == nil {
-		s.Store.Relieve()
-		return 0, segment.ErrStoreBusy
-	}
-	batch := proto.Batch(slab.Bytes[core.BatchRoomBytes:][:len(built)])
-	copy(batch, built)
-	s.Entry = segment.Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
-		Span: 1, MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(),
-		Level: core.DurabilitySync, AppendTime: s.Stamp}
-	at, err := w.Replica.Append(batch, &s.Entry)
+	at, err := w.Append(built, port.AppendOptions{})
 	if err != nil {
-		slab.Release()
 		return 0, err
 	}
 	w.appendedBytes += int64(len(built))
@@ -184,36 +172,32 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 
 // appendOps appends a frame and applies it. The request, if any, gets its response on commit.
 func (w *writer) appendOps(ops state.Ops, r *request) error {
-	index, err := w.Replica.AppendControl(ops, core.DurabilitySync)
+	index, err := w.Replica.AppendControl(format.FrameState, ops, core.DurabilitySync)
 	if err != nil {
 		return err
 	}
 	core.Assert(w.table.Apply(ops) == nil, "operations that were just encoded must be readable")
 	w.appendedBytes += int64(len(ops))
-	w.frames.Push(frame{index, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
+	w.Commits.Wait(index, port.CommitDurable,
+		&frame{w, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
 	return nil
 }
 
-// commit marks the frames up to an index as committed, and responds to their requests.
-func (w *writer) commit(index core.Index) {
-	for w.frames.Len() > 0 && w.frames.Front().index <= index {
-		f := w.frames.Pop()
-		w.committedEnd, w.committedBytes = f.end, f.bytes
-		if w.committed != nil {
-			core.Assert(w.committed.Apply(f.ops) == nil, "operations that were just encoded must be readable")
-		}
-		if f.request != nil {
-			f.request.answer(nil)
-		}
+// Committed records the commit point and responds to the frame's request.
+func (f *frame) Committed() {
+	w := f.writer
+	w.committedEnd, w.committedBytes = f.end, f.bytes
+	if w.committed != nil {
+		core.Assert(w.committed.Apply(f.ops) == nil, "operations that were just encoded must be readable")
+	}
+	if f.request != nil {
+		f.request.answer(nil)
 	}
 }
 
-// fail fails the requests that are waiting for a frame.
-func (w *writer) fail(err *proto.Error) {
-	for i := range w.frames.Len() {
-		if f := w.frames.At(i); f.request != nil {
-			f.request.answer(err)
-			f.request = nil
-		}
+// Failed fails the frame's request.
+func (f *frame) Failed(err *proto.Error) {
+	if f.request != nil {
+		f.request.answer(err)
 	}
 }

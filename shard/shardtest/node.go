@@ -78,8 +78,8 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		}
 		out, workers := &Out{node: n, shard: i, keep: true}, &Workers{}
 		n.Outs, n.Workers = append(n.Outs, out), append(n.Workers, workers)
-		m := shard.New(port.Ports{
-			Store: n.Disks[i].open(n, workers), Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
+		m := shard.New(n.Disks[i].open(n, workers), port.Ports{
+			Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
 			Out:      out,
 			View:     func() core.View { return n.View },
 			TopicIDs: func() core.TopicID { n.ids++; return core.TopicID{15: n.ids} },

@@ -48,14 +48,14 @@ var accidents = []mutant{
 	{
 		Name:  "accident-restored-by-epoch",
 		Rule:  "The counters after a restored frame follow from its epoch, not from a constant.",
-		Find:  "p.restored(core.LeaderEpoch(h.Term).Era())",
-		Put:   "p.restored(1)",
+		Find:  "counter.Restored(core.LeaderEpoch(h.Term).Era())",
+		Put:   "counter.Restored(1)",
 		Tests: []string{"TestRestoredFrameNeverRepeatsACounter"},
 	},
 	{
 		Name:  "accident-restored-windows",
 		Rule:  "A restored frame gives each queue window a new identity.",
-		Find:  "\t\tp.cursors.Table.Restored(era)\n",
+		Find:  "p.Cursors.Table.Restored(era)",
 		Put:   "",
 		Tests: []string{"TestRestoredFrameNeverRepeatsACounter"},
 	},

@@ -63,7 +63,7 @@ var acknowledgement = []mutant{
 	{
 		Name:  "rolled-back-is-told",
 		Rule:  "Whoever waits for a batch that was rolled back is answered with a retriable error.",
-		Find:  "	p.failAcks(next, port.StorageError(err))\n",
+		Find:  "	p.acker.failAcks(next, why)\n",
 		Put:   "",
 		Tests: []string{"TestFailedWriteRollsBack"},
 	},

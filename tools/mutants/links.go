@@ -61,8 +61,8 @@ var links = []mutant{
 	{
 		Name:  "message-double-letter",
 		Rule:  "Dead letters that come twice are stored once.",
-		Find:  "p.producers.stored(b); stored > 0 {",
-		Put:   "p.producers.stored(b); stored > 1<<30 {",
+		Find:  "p.producers.stored(b); w.records > 0 {",
+		Put:   "p.producers.stored(b); w.records > 1<<30 {",
 		Tests: []string{"TestDeadLettersWithFaultyMessages"},
 	},
 }

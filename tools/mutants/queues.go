@@ -89,7 +89,7 @@ var queues = []mutant{
 	{
 		Name:  "jobs-retention",
 		Rule:  "Retention waits for unfinished jobs.",
-		Find:  "case !p.Topic.Config.KeepsUnfinished():",
+		Find:  "case !s.Topic.Config.KeepsUnfinished():",
 		Put:   "case true:",
 		Tests: []string{"TestJobsAreNeitherLostNorRerun"},
 	},

@@ -172,8 +172,8 @@ var recovery = []mutant{
 	{
 		Name:  "producer-state-replayed",
 		Rule:  "What is remembered of producers comes back from the state and the log behind it.",
-		Find:  "		p.producers.append(b, core.Offset(batch.BaseOffset()), h.AppendTime)\n",
-		Put:   "		_ = b\n",
+		Find:  "		t.append(producedBatchOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)\n",
+		Put:   "",
 		Tests: []string{"TestRestartKeepsEverything"},
 	},
 	{

@@ -1,0 +1,37 @@
+package replica
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// This file gives read-only access to a replica's log.
+
+// Read starts a read, and reports whether it has already finished. See segment.Store.Read.
+func (r *Replica) Read(read *segment.Read) bool {
+	read.Log = r.log
+	return r.store.Read(read)
+}
+
+// ReadCost estimates the bytes read from disk to fetch the batch at an offset.
+func (r *Replica) ReadCost(offset core.Offset) int64 { return r.log.Cost(offset) }
+
+// LookupTime finds the first record with a timestamp at or after millis.
+func (r *Replica) LookupTime(millis int64, owner segment.LookupOwner) {
+	r.store.LookupTime(r.log, millis, owner)
+}
+
+// LookupMaxTimestamp finds the first record with the greatest timestamp.
+func (r *Replica) LookupMaxTimestamp(owner segment.LookupOwner) {
+	r.store.LookupMaxTimestamp(r.log, owner)
+}
+
+// Epochs returns the log's table of leader epochs, which must not be modified.
+func (r *Replica) Epochs() *format.EpochTable { return r.log.Epochs() }
+
+// SizeBytes returns the size of the log.
+func (r *Replica) SizeBytes() int64 { return r.log.SizeBytes() }
+
+// Damaged returns the log's known corrupt ranges.
+func (r *Replica) Damaged() []segment.DamageRange { return r.log.Damaged() }

@@ -1,0 +1,125 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/schedule"
+)
+
+// This file is the receiving side of dead-lettering and scheduling: a partition stores, exactly
+// once, the messages that a queue group or a scheduler on any shard sends it. Each queue group
+// window acts as a separate producer, whose sequences are the numbers of its dead records. Unlike a
+// client, it may skip sequences, for records that produce no dead-lettered message. Everything up
+// to the newest sequence counts as stored, however it was batched. A sender that lost track after a
+// crash or a lost response therefore resends what it has, and learns how much was already stored.
+
+// internalWrite is a batch from another shard in the commit queue. The sender releases the only
+// other copy when it gets the response, so the batch must be durable first.
+type internalWrite struct {
+	partition *partition
+	bytes     int64 // counted against the shard's memory
+	records   int   // reported in the response
+
+	from     mail.Address // the sender
+	question uint64
+}
+
+// appendInternal handles mail.MessageAppendInternal.
+func (m *Machine) appendInternal(r *mail.Message) {
+	p, err := m.serve(r.Partition, -1)
+	if err == nil {
+		err = p.storeInternal(r)
+	}
+	if err != nil {
+		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+	}
+}
+
+// storeInternal appends a batch, unless part of it is already stored.
+func (p *partition) storeInternal(r *mail.Message) *proto.Error {
+	m, batch := p.machine, r.Batch
+	b := producedBatchOf(batch)
+	if b.id < core.DeadLetterProducerMin || p.kind != kindData {
+		return proto.CodeInvalidRequest.Errorf("producer %d cannot write dead-lettered messages to topic %s",
+			b.id, p.Topic.Name)
+	}
+	for waiter := range p.Commits.All {
+		if w, ok := waiter.(*internalWrite); ok && w.from == r.From && w.question == r.Question {
+			return nil // a retry: the response follows once the batch is durable
+		}
+	}
+	if limit := p.Topic.Config.MessageBytesMax; int64(len(batch)) > int64(limit) &&
+		!schedule.IsProducer(b.id) { // scheduled messages were checked when they were accepted
+		// The limit was lowered in the meantime.
+		err := proto.CodeBatchTooLarge.Errorf("the batch is %d bytes, but topic %s allows at most %d (max.message.bytes)",
+			len(batch), p.Topic.Name, limit)
+		err.Limit = uint64(limit)
+		return err
+	}
+	w := &internalWrite{partition: p, from: r.From, question: r.Question}
+	if w.records = p.producers.stored(b); w.records > 0 {
+		m.counts.Duplicates++
+		// The original is either durable or earlier in the commit queue.
+		p.Commits.Wait(0, port.CommitDurable, w)
+		p.Advanced(p.Log)
+		return nil
+	}
+	w.bytes, w.records = int64(len(batch)), int(b.span)
+	if err := m.Admit(p.acker.pendingBytes, w.bytes); err != nil {
+		return err
+	}
+	var dropped []proto.DuplicateRecord
+	base, err := p.Append(batch, port.AppendOptions{
+		Append: func(stored proto.Batch, e *segment.Entry) (base core.Offset, err error) {
+			if p.Topic.Config.Timestamp == core.TimestampAppend {
+				stored.SetAppendTime(m.WallMillis())
+				e.MaxTimestamp = stored.MaxTimestamp()
+			}
+			base, dropped, err = p.ids.append(stored, e)
+			return base, err
+		}})
+	if err != nil {
+		return appendError(err)
+	}
+	p.producers.note(b.id, base)
+	p.producers.append(b, base, m.Stamp)
+	records := int64(batch.Count()) - int64(len(dropped))
+	if !schedule.IsProducer(b.id) {
+		p.Stats.DeadLetters += records
+	}
+	p.appender.count(records, w.bytes)
+	p.acker.holdBytes(w.bytes)
+	p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, w)
+	return nil
+}
+
+// Committed tells the sender how many records are stored.
+func (w *internalWrite) Committed() { w.answer(proto.CodeNone) }
+
+// Failed tells the sender to retry.
+func (w *internalWrite) Failed(err *proto.Error) { w.answer(err.Code) }
+
+func (w *internalWrite) answer(code proto.Code) {
+	p := w.partition
+	p.acker.holdBytes(-w.bytes)
+	p.Shard.AnswerQuestion(w.from, w.question, mail.Message{Records: uint32(w.records), Code: code})
+}
+
+// stored returns how many leading records of an internal batch are already in the partition. An
+// unknown producer is assumed to have stored nothing.
+func (t *producerTable) stored(b producedBatch) int {
+	p := t.byID[b.id]
+	if p == nil {
+		return 0
+	}
+	newest := p.batches[p.count-1]
+	// Sequences wrap around at 2^31.
+	behind := uint32(newest.sequenceNext()-b.sequence) & 0x7fffffff
+	if behind == 0 || behind >= 1<<30 {
+		return 0
+	}
+	return min(int(behind), int(b.span))
+}

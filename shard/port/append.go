@@ -1,0 +1,50 @@
+package port
+
+import (
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment"
+)
+
+// AppendOptions modifies Partition.Append.
+type AppendOptions struct {
+	// Reserve makes the log accept the batch even when the disk is full.
+	Reserve bool
+	// Heap copies the batch to the heap instead of the shard's memory, which may be exhausted.
+	Heap bool
+	// Append, if set, is called with the copy instead of Replica.Append.
+	Append func(proto.Batch, *segment.Entry) (core.Offset, error)
+}
+
+// Append appends a copy of a batch that the broker has built, and returns its base offset. The
+// batch is always fsynced, regardless of the topic's durability.
+func (p *Partition) Append(batch proto.Batch, o AppendOptions) (base core.Offset, err error) {
+	s := p.Shard
+	slabs := s.Ports.Slabs
+	if o.Heap {
+		slabs = core.HeapSlabs{}
+	}
+	room := core.BatchRoomBytes + len(batch) + core.DiskAlignment // padding follows the batch
+	slab := slabs.Get(room)
+	if slab == nil { // free cached data, for this attempt or the next
+		s.store.Relieve()
+		if slab = slabs.Get(room); slab == nil {
+			return 0, ErrOverloadedTotal
+		}
+	}
+	stored := proto.Batch(slab.Bytes[core.BatchRoomBytes:][:len(batch)])
+	copy(stored, batch)
+	s.Entry = segment.Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(stored)),
+		Span: uint32(stored.LastOffsetDelta() + 1), MaxTimestamp: stored.MaxTimestamp(),
+		RecordsCRC: stored.RecordsCRC(), Level: core.DurabilitySync, AppendTime: s.Stamp,
+		Reserve: o.Reserve}
+	if o.Append != nil {
+		base, err = o.Append(stored, &s.Entry)
+	} else {
+		base, err = p.Replica.Append(stored, &s.Entry)
+	}
+	if err != nil {
+		slab.Release()
+	}
+	return base, err
+}

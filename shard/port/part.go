@@ -1,0 +1,75 @@
+package port
+
+import (
+	"encoding/binary"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
+)
+
+// Part is state that a partition derives from its log. The table in shard/parts.go lists all parts.
+//
+// A leader has two instances of a part. The committed instance gets only Restore, Replay and
+// AppendState. The serving instance gets Restore with the committed state, then Start, and finally
+// Stop. It appends frames and updates itself, and it is dropped if the log loses any of them.
+//
+// Partitions are recovered concurrently, so a part must not modify shard-wide state before Start.
+// A part may also implement the optional interfaces in this file.
+type Part interface {
+	// Replay applies a committed frame. The excerpt is the frame's payload, except for a data
+	// frame (see NextBatchExcerpt). It is valid only during the call.
+	Replay(h *format.FrameHeader, excerpt []byte) error
+	// AppendState appends the state to b. A part without state appends nothing.
+	AppendState(b []byte) []byte
+	// Restore loads the output of AppendState into a new part.
+	Restore(state []byte) error
+	// Start is called when the partition begins to serve, or when a serving partition first uses
+	// the part.
+	Start()
+	// Stop fails the requests that are not in the commit queue, and stops all timers. It is called
+	// at shutdown, and again with Partition.Gone set if the partition is retired.
+	Stop(why *proto.Error)
+}
+
+// Receiver is a part that handles requests, and responds to each of them.
+type Receiver interface {
+	// Receive takes a copy, because otherwise every request would escape to the heap.
+	Receive(r mail.Request)
+}
+
+// LogWatcher is a part that reacts when the log's start, end or commit point has moved.
+type LogWatcher interface {
+	LogAdvanced()
+}
+
+// ConfigWatcher is a part that reacts to a change of the topic's configuration.
+type ConfigWatcher interface {
+	Configured()
+}
+
+// RetentionHolder is a part that still needs some records, however old they are.
+type RetentionHolder interface {
+	// RetentionHold returns the first offset that retention by age must keep.
+	RetentionHold() core.Offset
+}
+
+// EraCounter is a part with counters that other partitions remember.
+type EraCounter interface {
+	// Restored moves the counters to a new era, because the log may have lost committed frames.
+	Restored(era int64)
+}
+
+// NextBatchExcerpt splits the first batch off a data frame's excerpt. The excerpt lists the batches
+// that have a producer ID or attributes:
+//
+//	batch header | only with attributes: length u32 | message IDs (see package dedup)
+func NextBatchExcerpt(excerpt []byte) (header proto.Batch, ids, rest []byte) {
+	header, rest = excerpt[:proto.BatchHeaderBytes], excerpt[proto.BatchHeaderBytes:]
+	if !header.HasAttributes() {
+		return header, nil, rest
+	}
+	end := 4 + binary.BigEndian.Uint32(rest)
+	return header, rest[4:end], rest[end:]
+}

@@ -1,0 +1,95 @@
+package queue
+
+import (
+	"slices"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// Partition is the port.Part for a partition's queue groups. Their windows are in the cursor table,
+// because leases and acks share frames with offset commits.
+type Partition struct {
+	*port.Partition
+	shard   *Shard
+	Cursors *group.Cursors
+
+	byName  map[string]*queueGroup
+	peak    int
+	list    []*queueGroup // the groups in byName
+	dirty   []*queueGroup // groups with ops for this turn's frame
+	settles int           // ranges in pending SETTLE requests
+	listed  bool          // in Shard.partitions
+}
+
+// NewPartition creates the queue state of the partition that the cursors belong to.
+func (m *Shard) NewPartition(cursors *group.Cursors) *Partition {
+	p := &Partition{Partition: cursors.Partition, shard: m, Cursors: cursors}
+	cursors.Queues = p
+	return p
+}
+
+// Replay does nothing, because the cursors apply the whole frame.
+func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
+
+// AppendState appends the windows.
+func (p *Partition) AppendState(b []byte) []byte {
+	table := p.Cursors.Snapshot()
+	if table.Queues() == 0 {
+		return b
+	}
+	return table.AppendQueues(b)
+}
+
+// Restore loads the windows, after the cursors have been restored.
+func (p *Partition) Restore(state []byte) error { return p.Cursors.Table.RestoreQueues(state) }
+
+// Restored gives the windows identities in a new era.
+func (p *Partition) Restored(era int64) { p.Cursors.Table.Restored(era) }
+
+// RetentionHold returns the offset of the oldest job that a group has not finished.
+func (p *Partition) RetentionHold() core.Offset {
+	return core.Offset(p.Cursors.Table.OldestUnfinished())
+}
+
+// Receive handles a worker's or an operator's request.
+func (p *Partition) Receive(r mail.Request) {
+	switch r.Kind {
+	case mail.RequestLease:
+		p.Lease(&r)
+	case mail.RequestSettle:
+		p.Settle(&r)
+	default:
+		p.Describe(&r)
+	}
+}
+
+// Configured resumes work that a new dead-letter topic, a larger window or more attempts may allow.
+func (p *Partition) Configured() {
+	p.RetryDeadLetters()
+	p.LogAdvanced()
+}
+
+// Stop stops all of the partition's groups and sends their workers the error.
+func (p *Partition) Stop(why *proto.Error) {
+	m := p.shard
+	for _, q := range slices.Clone(p.list) {
+		m.Wheel.Disarm(&q.timer)
+		q.endPermits()
+		q.endDeadLetters()
+		q.endShares(why)
+		q.forgetAll()
+		q.endSweep()
+	}
+	if p.Gone && p.listed {
+		i := slices.Index(m.partitions, p)
+		m.partitions, p.listed = slices.Delete(m.partitions, i, i+1), false
+	}
+}
+
+// RollBack forgets the records that the log has lost.
+func (p *Partition) RollBack(core.Index, *proto.Error) { p.Truncate(p.Replica.LogEndOffset()) }

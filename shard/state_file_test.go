@@ -1,0 +1,101 @@
+package shard_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+// The golden file covers every kind of partition and every section. It never changes, because
+// other releases read these files and send the same bytes to their replicas. It omits
+// the file headers, which the checksum at the end of each file covers.
+func TestStateFilesAreUnchanged(t *testing.T) {
+	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1, FlushBytes: 1})
+	create := func(name string, settings ...string) core.PartitionID {
+		return n.Create(name, 1, settings...).Partitions[0].ID
+	}
+	produce := func(id core.PartitionID, producer int64, sequence int32) {
+		n.One(n.ProduceRequest(id,
+			shardtest.BatchSpec{Records: 10, Value: 8, Producer: producer, Sequence: sequence}))
+	}
+	shardtest.ProduceN(n, create("plain"), 1, 1, 8)
+
+	id := create("producers")
+	produce(id, 3, 0)
+	produce(id, 4, 0)
+	produce(id, 3, 10)
+
+	id = create("offsets")
+	shardtest.ProduceN(n, id, 1, 5, 8)
+	n.Own(id, "readers", 4)
+	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 4, Offset: 3,
+		Metadata: "note"})
+
+	id = create("everything", "dedup.window.ms", "3600000")
+	produce(id, 5, 0)
+	n.ProduceAttributes(id, proto.Attributes{ID: []byte("a")}, proto.Attributes{ID: []byte("b")})
+	n.Own(id, "readers", 2)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(8)
+	w.Ack(1, 3, 6)
+	reject := shardtest.Outcome(proto.SettlementReject, 1, 7, 8)
+	reject.Reason = "why"
+	w.Settles(reject)
+
+	schedule := proto.ScheduleTopic("plain")
+	n.Admin(&proto.MetadataRequest{Names: []string{schedule}})
+	n.Clock.Advance(time.Second)
+	n.Settle()
+	n.ProduceAttributes(n.View.TopicByName(schedule).Partitions[0].ID,
+		proto.Attributes{Delay: 1}, proto.Attributes{Delay: 3_600_000})
+
+	n.Groups()
+	n.Join("members", "a", "", "plain")
+	for range 8 {
+		n.Clock.Advance(time.Second)
+		n.Settle()
+	}
+
+	var got strings.Builder
+	n.View.TopicsAfter("", func(topic *core.Topic) bool {
+		for number := range topic.Partitions {
+			fs := n.Disks[0].Folder.FS
+			dir := format.PartitionDir(topic.ID, core.PartitionNumber(number))
+			entries, _ := fs.List(dir) // a partition without data has no directory
+			for _, entry := range entries {
+				if strings.HasSuffix(entry.Name, format.StateExtension) {
+					fmt.Fprintf(&got, "%s/%d %x\n", topic.Name, number,
+						readFile(t, fs, dir+"/"+entry.Name, entry.Size)[format.FileHeaderBytes:])
+				}
+			}
+		}
+		return true
+	})
+	want, err := os.ReadFile("testdata/state_files.golden")
+	if err != nil || got.String() != string(want) {
+		t.Errorf("the state files differ from the golden file (%v):\n%s", err, got.String())
+	}
+}
+
+func readFile(t *testing.T, fs core.FS, path string, size int64) []byte {
+	f, err := fs.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	b := make([]byte, size)
+	if _, err := f.ReadAt(b, 0); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
