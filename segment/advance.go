@@ -39,8 +39,8 @@ func (s *logLists) advance(l *Log) {
 	if r.count > 0 {
 		l.unsyncedSince = r.frames[r.head].at
 	}
-	if moved && l.replica != nil {
-		if l.replica.trustAt != 0 {
+	if moved && l.applier != nil {
+		if l.replica != nil && l.replica.trustAt != 0 {
 			s.settleTrust(l)
 		}
 		s.apply(l)

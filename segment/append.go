@@ -222,7 +222,7 @@ func (s *Store) frameAdded(l *Log, c *chunk, at, bytes int, level core.Durabilit
 		flags: flags})
 	l.unsynced += int64(bytes)
 	s.stats.Frames++
-	if l.replica != nil {
+	if l.applier != nil {
 		s.logs.frameClosed(c, at)
 	}
 }

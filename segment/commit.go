@@ -44,10 +44,15 @@ func (l *Log) CommitIndex() core.Index { return l.replica.commit }
 // CommitOffset returns the offset after the entry at CommitIndex.
 func (l *Log) CommitOffset() core.Offset { return l.replica.commitOffset }
 
-// AppliedIndex returns the last index passed to the owner, which is committed and locally durable.
-func (l *Log) AppliedIndex() core.Index { return l.replica.applied }
+// AppliedIndex returns the last index that is committed and locally durable.
+func (l *Log) AppliedIndex() core.Index {
+	if l.replica == nil {
+		return l.durableIndex
+	}
+	return l.replica.applied
+}
 
-func (r *logReplica) commitTo(index core.Index) {
+func (r *logApplier) commitTo(index core.Index) {
 	u := &r.unapplied
 	for ; u.committed < len(u.frames) && u.frames[u.committed].Index <= index; u.committed++ {
 		f := &u.frames[u.committed]
@@ -58,9 +63,12 @@ func (r *logReplica) commitTo(index core.Index) {
 
 // apply passes committed, durable entries to the owner and reports whether there were any.
 func (s *logLists) apply(l *Log) bool {
-	r := l.replica
+	r := l.applier
 	if r.applying || l.state == logDropped {
 		return false
+	}
+	if l.replica == nil {
+		r.commitTo(l.durableIndex)
 	}
 	r.applying = true
 	u, before := &r.unapplied, r.applied
@@ -148,7 +156,7 @@ func (u *unappliedFrames) compact() {
 
 // lastBefore returns the last unapplied index below next, or else the applied index, and the offset
 // after that entry.
-func (r *logReplica) lastBefore(next core.Index) (core.Index, core.Offset) {
+func (r *logApplier) lastBefore(next core.Index) (core.Index, core.Offset) {
 	u := &r.unapplied
 	for i := len(u.frames) - 1; i >= u.head; i-- {
 		if f := &u.frames[i]; f.Index < next {
@@ -159,7 +167,7 @@ func (r *logReplica) lastBefore(next core.Index) (core.Index, core.Offset) {
 }
 
 // cut discards the frames at and after an index.
-func (r *logReplica) cut(next core.Index) {
+func (r *logApplier) cut(next core.Index) {
 	u := &r.unapplied
 	for n := len(u.frames) - 1; n >= u.head && u.frames[n].Index >= next; n-- {
 		if n >= u.committed {
@@ -174,11 +182,15 @@ func (r *logReplica) cut(next core.Index) {
 	}
 }
 
-// frameClosed records the last frame in a chunk of a replicated log.
+// frameClosed records the last frame in a chunk of a log that has an applier.
 func (s *logLists) frameClosed(c *chunk, at int) {
 	l, frame := c.log, c.slab.Bytes[at:c.used]
-	l.replica.unapplied.push(l.owner, frame)
-	if !l.follows {
+	u := &l.applier.unapplied
+	u.push(l.owner, frame)
+	switch {
+	case l.replica == nil && len(u.excerpts)-u.excerptAt >= unappliedExcerptBytesMax/2:
+		s.requestSync(l) // pendingFramesMax is the hard limit
+	case l.replica != nil && !l.follows:
 		c.slab.Retain()
 		s.closed = append(s.closed, closedFrame{l, frame, c.slab})
 	}

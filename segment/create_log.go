@@ -30,6 +30,9 @@ func (s *Store) newLog(id LogIdentity, o LogOptions, owner LogOwner) *Log {
 		replicaOwner, ok := owner.(ReplicaOwner)
 		core.Assert(ok, "the owner of a replicated log is a ReplicaOwner")
 		l.replica, l.follows = &logReplica{owner: replicaOwner}, true
+		l.applier = &l.replica.logApplier
+	} else if o.ReplayDurable {
+		l.applier = new(logApplier)
 	}
 	s.logs.byID[id.Partition] = l
 	s.scrubber.add(id.Partition)

@@ -40,6 +40,7 @@ func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
 	s.states.cancel(l)
 	lost := l.index >= next
+	l.lost = lost
 	tell := lost || !errors.Is(err, core.ErrDiskFull)
 	if r := l.replica; r != nil {
 		l.follows = l.follows || tell
@@ -84,8 +85,10 @@ func (s *Store) cutToDurable(l *Log) {
 		min(l.writing.syncIndex, l.index)
 	l.unsynced, l.unsyncedSince = 0, 0
 	l.epochs.Truncate(next)
+	if l.applier != nil {
+		l.applier.cut(next)
+	}
 	if l.replica != nil {
-		l.replica.cut(next)
 		l.replica.first = min(l.replica.first, l.index)
 		l.term = l.lastTerm()
 		s.journal.cut(l, l.index)

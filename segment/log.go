@@ -34,9 +34,10 @@ type LogOwner interface {
 	Advanced(l *Log)
 	// RolledBack is called after the non-durable frames at and after next were discarded. Their
 	// offsets will be reused under a new, higher term. The owner fails the requests that waited for
-	// them with err and rolls its derived state back to next.
+	// them with err, and discards the state that it derived from them.
 	RolledBack(l *Log, next core.Offset, err error)
-	// Snapshot appends the derived state at exactly the log's current end to b.
+	// Snapshot appends the derived state at exactly the log's current end to b. See also
+	// LogOptions.ReplayDurable.
 	Snapshot(b []byte) []byte
 	// Restore sets the derived state. nil is the state of an empty log.
 	Restore(state []byte) error
@@ -79,6 +80,7 @@ type Log struct {
 	durableIndex core.Index
 
 	replica         *logReplica // nil unless the log is replicated
+	applier         *logApplier // nil unless the log is replicated or has ReplayDurable
 	follows         bool        // replicated and not the leader
 	term            core.Term
 	generation      core.Generation
@@ -127,6 +129,7 @@ type Log struct {
 	listed     logListed
 
 	failure error // why the log is failing
+	lost    bool  // the last rollback discarded frames
 	dropped func()
 	trims   []trim
 }
@@ -188,6 +191,10 @@ func (l *Log) SizeBytes() int64 {
 	}
 	return n
 }
+
+// LostFrames reports whether the last rollback discarded any frames. A write can also fail after
+// its frames have become durable in the journal.
+func (l *Log) LostFrames() bool { return l.lost }
 
 // RiskBytes returns the number of appended bytes that are not durable yet.
 func (l *Log) RiskBytes() int64 { return l.unsynced }

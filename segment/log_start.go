@@ -13,10 +13,7 @@ const trimsMax = 16
 
 // trimmed applies the trims that are now durable and committed, and reports whether there were any.
 func (s *logLists) trimmed(l *Log) bool {
-	n, reached := 0, l.durableIndex
-	if l.replica != nil {
-		reached = l.replica.applied
-	}
+	n, reached := 0, l.AppliedIndex()
 	for n < len(l.trims) && l.trims[n].index <= reached {
 		l.start = max(l.start, l.trims[n].start)
 		n++

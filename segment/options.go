@@ -159,6 +159,10 @@ type LogOptions struct {
 	// Replicated makes the log one of several replicas, owned by a ReplicaOwner. The log never
 	// raises its own term, and entries take effect once committed. SetOptions does not change it.
 	Replicated bool
+	// ReplayDurable makes a log that is not replicated treat its owner as a replicated log does:
+	// Replay gets every frame once it is durable, and Snapshot returns the state after the replayed
+	// frames. It is read only when the log is opened or created.
+	ReplayDurable bool
 	// Sole tells the recovery of a replicated log that there is no other replica.
 	Sole bool
 	// AlsoDelete applies retention by age and size to a compacted log too.

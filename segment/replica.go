@@ -15,6 +15,16 @@ type ReplicaOwner interface {
 	Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab)
 }
 
+// logApplier passes a log's frames to its owner once they are committed and durable. In a log that
+// is not replicated, every durable frame is committed.
+type logApplier struct {
+	commit, applied             core.Index
+	commitOffset, appliedOffset core.Offset // the offsets after those entries
+	unapplied                   unappliedFrames
+	applying                    bool
+	state                       *stateJob // a snapshot waiting for its index to be applied
+}
+
 // logReplica is the additional state of a replicated log.
 //
 // Invariants: applied <= commit <= Log.index, and applied <= Log.durableIndex.
@@ -22,11 +32,7 @@ type logReplica struct {
 	owner ReplicaOwner
 	first core.Index // the entry that opened the epoch that this replica leads
 
-	commit, applied             core.Index
-	commitOffset, appliedOffset core.Offset // the offsets after those entries
-	unapplied                   unappliedFrames
-	applying                    bool
-	state                       *stateJob // a snapshot waiting for its index to be applied
+	logApplier
 
 	promise Promise // the latest one requested or recovered
 	suspect bool

@@ -10,8 +10,8 @@ type snapshots struct {
 }
 
 // take asks the owner for its state at the log's end. It becomes a .state
-// file once the segment holds that point durably. The owner of a replicated log is asked when that
-// point is applied.
+// file once the segment holds that point durably. If the log has an applier, the owner is asked
+// when that point is applied.
 func (s *snapshots) take(l *Log) {
 	c := l.chunks.last()
 	if c == nil || l.states.busy || l.state != logServing || l.opening != 0 || l.openNeeded ||
@@ -22,7 +22,7 @@ func (s *snapshots) take(l *Log) {
 		s.tails.closeChunk(c)
 	}
 	c.snapshot = s.states.take(l)
-	if r := l.replica; r != nil && r.applied < l.index {
+	if r := l.applier; r != nil && l.AppliedIndex() < l.index {
 		r.state, c.snapshot.State.Index = c.snapshot, l.index
 	} else {
 		c.snapshot.State.Owner = l.owner.Snapshot(c.snapshot.State.Owner[:0])
@@ -58,7 +58,7 @@ func (s *snapshots) write(l *Log, c *chunk) {
 	x.NextOffset, x.LogStart = c.next, min(l.startAt(c.lastIndex), c.next)
 	x.Epochs.Starts = append(x.Epochs.Starts[:0], l.epochs.Starts...)
 	x.Epochs.Truncate(c.lastIndex + 1)
-	if l.replica == nil || l.replica.state != j {
+	if l.applier == nil || l.applier.state != j {
 		s.jobs.submit(j)
 	}
 }

@@ -70,10 +70,10 @@ func (s *stateJobs) drop(c *chunk) {
 	}
 }
 
-// applied takes the snapshot of a replicated log that was waiting for its index to be applied.
+// applied takes the snapshot that was waiting for its index to be applied.
 func (s *stateJobs) applied(l *Log) {
-	j := l.replica.state
-	l.replica.state = nil
+	j := l.applier.state
+	l.applier.state = nil
 	j.State.Owner = l.owner.Snapshot(j.State.Owner[:0])
 	if j.within != nil { // the chunk is already durable in the segment
 		s.jobs.submit(j)
@@ -82,7 +82,7 @@ func (s *stateJobs) applied(l *Log) {
 
 // cancel discards a log's pending snapshot, unless a worker has it, and schedules another.
 func (s *stateJobs) cancel(l *Log) {
-	r := l.replica
+	r := l.applier
 	if c := l.chunkWithSnapshot(); c != nil {
 		s.drop(c)
 	} else if r != nil && r.state != nil {

@@ -117,7 +117,7 @@ func (s *tails) closeFrame(c *chunk) {
 	h.Put(c.slab.Bytes[c.used:])
 	at := c.used
 	c.used, c.frameOpen = c.frameUsed, false
-	if l.replica != nil {
+	if l.applier != nil {
 		s.logs.frameClosed(c, at)
 	}
 }

@@ -143,7 +143,7 @@ func (s *Store) rest(l *Log) bool {
 	}
 	l.chunks = chunkDeque{}
 	l.pending = pendingRing{}
-	if r := l.replica; r != nil && r.applied == l.index {
+	if r := l.applier; r != nil && l.AppliedIndex() == l.index {
 		r.unapplied = unappliedFrames{}
 	}
 	s.tails.forget(l)

@@ -165,17 +165,13 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 	m.Send(a.reactor)
 }
 
-// failAcks fails every ack whose batch ends after from. -1 fails all of them.
-func (p *acker) failAcks(from core.Offset, err *proto.Error) {
-	for a := p.acks.first; a != nil; {
-		next := a.next
-		if a.nextOffset > from {
-			if !a.answered {
-				p.Shard.RefuseAt(a.reactor, a.conn, a.id, p.ID, a.received, err)
-			}
-			p.releaseAck(a)
+// failAcks fails all waiting produces.
+func (p *acker) failAcks(err *proto.Error) {
+	for a := p.acks.first; a != nil; a = p.acks.first {
+		if !a.answered {
+			p.Shard.RefuseAt(a.reactor, a.conn, a.id, p.ID, a.received, err)
 		}
-		a = next
+		p.releaseAck(a)
 	}
 }
 

@@ -48,10 +48,12 @@ func (m *Machine) serve(id core.PartitionID, epoch core.LeaderEpoch) (*partition
 // absent returns the error for a partition that is not here: another node has it or will have it,
 // or it was deleted.
 func (m *Machine) absent(id core.PartitionID) *proto.Error {
-	if m.replicas != nil {
-		if r := m.replicas.byID[id]; r != nil {
-			return r.notLeader()
-		}
+	switch r := m.replicas.byID[id]; {
+	case r != nil && m.clustered():
+		return r.notLeader()
+	case r != nil: // its log could not be opened
+		return r.applied.Servable(-1)
+	case m.clustered():
 		if leader, known := m.Ports.Members.Load().Leader(id); leader != 0 || !known {
 			return proto.CodeNotLeader.Errorf("partition %d is not available on this node: refresh the metadata",
 				id)

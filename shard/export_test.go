@@ -1,12 +1,17 @@
 package shard
 
 import (
+	"slices"
+	"testing"
+
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment"
-	"github.com/pulsemq/pulsemq/shard/group"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
@@ -18,15 +23,11 @@ const DeliverBytesShared = deliverBytesShared
 const DeliveriesPerSubscriptionMax = deliveriesPerSubscriptionMax
 const ThrottleNanosMax = throttleNanosMax
 
-func (x *Machine) Admin() *admin                   { return x.admin }
-func (x *Machine) Counts() *Counts                 { return &x.counts }
-func (x *Machine) Delaying() *core.Queue[*delayer] { return &x.delaying }
-func (x *Machine) Fetches() *fetchShard            { return &x.fetches }
-func (x *Machine) Lookups() int                    { return x.lookups }
-func (x *Machine) NewPartition(id core.PartitionID, topic *core.Topic,
-	number core.PartitionNumber) *partition {
-	return x.newPartition(id, topic, number)
-}
+func (x *Machine) Admin() *admin                               { return x.admin }
+func (x *Machine) Counts() *Counts                             { return &x.counts }
+func (x *Machine) Delaying() *core.Queue[*delayer]             { return &x.delaying }
+func (x *Machine) Fetches() *fetchShard                        { return &x.fetches }
+func (x *Machine) Lookups() int                                { return x.lookups }
 func (x *Machine) Partitions() map[core.PartitionID]*partition { return x.partitions }
 func (x *Machine) Settle()                                     { x.advance() }
 func (x *ack) Duplicate() bool                                 { return x.duplicate }
@@ -45,7 +46,6 @@ func (x *fetch) Read() *segment.Read                           { return &x.read 
 func (x *fetchShard) Runnable() *core.Queue[*fetch]            { return &x.runnable }
 func (x *fetches) Waiters() []*fetch                           { return x.waiters }
 func (x *partition) Inspect() *inspection                      { return x.inspector.inspect }
-func (x *partition) Cursors() *group.Cursors                   { return x.cursors() }
 func (x *partition) Fetches() *fetches                         { return &x.fetches }
 func (x *partition) Subscribers() *subscribers                 { return &x.subscribers }
 func (x *producerTable) Append(b producedBatch, offset core.Offset, now int64) {
@@ -61,4 +61,27 @@ func (x *partition) PendingBytes() int64                         { return x.acke
 // Produced says of a batch what the table of producers remembers.
 func Produced(id core.ProducerID, epoch int16, sequence, span int32) producedBatch {
 	return producedBatch{id, epoch, sequence, span}
+}
+
+// CommittedState returns the contents of a state file for a partition's committed state.
+func (x *Machine) CommittedState(id core.PartitionID) []byte {
+	return x.replicas.byID[id].applied.AppendState(nil)
+}
+
+// RegisterPart adds one line for data partitions to partTypes, until the test ends.
+func RegisterPart(t *testing.T, id section, frame format.FrameKind, request mail.RequestKind,
+	create func(*port.Partition) port.Part) {
+	before := partTypes
+	t.Cleanup(func() { partTypes = before })
+	partTypes = slices.Insert(slices.Clone(before), len(before)-1, partType{section: id,
+		kinds: kindData, frame: frame, requests: []mail.RequestKind{request},
+		create: func(s *partitionState) port.Part { return create(&s.Partition) }})
+}
+
+// RestoreState returns the state of a data partition after it has loaded a state.
+func RestoreState(state []byte) ([]byte, error) {
+	var s partitionState
+	s.init(&Machine{}, 2, &core.Topic{Name: "t"}, 0)
+	err := s.Restore(state)
+	return s.AppendState(nil), err
 }

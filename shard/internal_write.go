@@ -84,7 +84,6 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 	if err != nil {
 		return appendError(err)
 	}
-	p.producers.note(b.id, base)
 	p.producers.append(b, base, m.Stamp)
 	records := int64(batch.Count()) - int64(len(dropped))
 	if !schedule.IsProducer(b.id) {

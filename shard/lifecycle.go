@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -18,30 +17,23 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.counts.init()
-	if options.Cluster != nil {
-		m.replicas = newReplicas(m)
-	}
+	m.replicas = newReplicas(m)
 	return m
 }
 
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
 // partition returns PARTITION_UNAVAILABLE, and the others are unaffected. Open blocks.
 func (m *Machine) Open(places []Place, failed func(error)) {
-	partitions, logs := make([]*partitionState, len(places)), make([]segment.LogRequest, len(places))
+	replicas, logs := make([]*localReplica, len(places)), make([]segment.LogRequest, len(places))
 	for i, at := range places {
-		if m.replicas != nil {
-			r := m.replicas.add(at)
-			r.appointment = at.appointment()
-			partitions[i], logs[i] = r.applied, segment.LogRequest{Identity: at.identity(),
-				Options: r.logOptions(), Owner: r}
-			continue
-		}
-		p := m.newPartition(at.Topic.Partitions[at.Number].ID, at.Topic, at.Number)
-		partitions[i], logs[i] = &p.partitionState, segment.LogRequest{Identity: p.identity(),
-			Options: logOptions(at.Topic.Config), Owner: p}
+		r := m.replicas.add(at)
+		r.appointment = at.appointment()
+		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
+			Options: r.logOptions(), Owner: r.logOwner()}
 	}
 	m.Store.OpenLogs(logs)
-	for i, p := range partitions {
+	for i, r := range replicas {
+		p := r.applied
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable = err
 			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
@@ -49,11 +41,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 				p.ID, err))
 			continue
 		}
-		if log := logs[i].Log; m.replicas != nil {
-			m.replicas.byID[p.ID].begin(log)
-		} else {
-			m.partitions[p.ID].begin(log, replica.New(m.Store, log))
-		}
+		r.begin(logs[i].Log)
 	}
 }
 
@@ -68,7 +56,7 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return fmt.Errorf("cannot quarantine data of unknown partitions: %w", err)
 	}
 	m.Store.Start()
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.start()
 	}
 	return nil
@@ -93,7 +81,7 @@ func (m *Machine) Stop() {
 	if m.admin != nil {
 		m.admin.stop()
 	}
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.tickWatched() // rejects the requests that wait for a leader
 	}
 	m.Store.Stop()

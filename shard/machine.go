@@ -20,8 +20,8 @@ type Machine struct {
 	ticked   int64 // monotonic, when the store was last ticked
 	requests int   // since the last Tick
 
-	partitions map[core.PartitionID]*partition // in a cluster, only those that it serves
-	replicas   *replicas                       // nil without a cluster
+	partitions map[core.PartitionID]*partition // the serving copies
+	replicas   *replicas
 	// The metadata epoch of the newest change that this shard has received.
 	metadataEpoch uint64
 	admin         *admin // nil unless this shard owns the metadata partition
@@ -43,6 +43,8 @@ type Machine struct {
 	counts  Counts
 	fatal   error
 }
+
+func (m *Machine) clustered() bool { return m.Options.Cluster != nil }
 
 // Relieve frees memory that is only cached for readers. It is called when a reactor has no memory
 // for a batch.

@@ -35,8 +35,11 @@ type idBudget struct {
 type messageIDs struct {
 	partition *port.Partition
 	budget    *idBudget
-	table     dedup.Table
-	records   *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
+	table     *dedup.Table
+	// shared is set in the committed state of a single broker once it serves. The serving copy then
+	// adds IDs to the same table, and those below AttributesEnd are the committed ones.
+	shared  bool
+	records *proto.RecordIterator // for excerpts: concurrent recoveries cannot share the shard's
 }
 
 func (d *messageIDs) window() time.Duration {
@@ -55,9 +58,17 @@ func (d *messageIDs) forget() int {
 	return d.table.Len()
 }
 
-// sweep calls forget and adds the remaining IDs to the budget.
+// share lets a serving copy use this committed table, after dropping the IDs that an earlier copy
+// added but did not commit. A cluster cannot do that, because a deposed leader's uncommitted batches
+// may still be committed.
+func (d *messageIDs) share(with *messageIDs) {
+	d.table.Truncate(d.partition.AttributesEnd)
+	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
+}
+
+// sweep calls forget and adds the remaining IDs to the budget. A shared table is counted once.
 func (d *messageIDs) sweep() {
-	if n := d.forget(); n > 0 {
+	if n := d.forget(); n > 0 && !d.shared {
 		d.budget.held.Add(d.partition.Topic.ID, n)
 	}
 }
@@ -86,7 +97,7 @@ func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 		err = d.appendWithout(batch, e, found)
 	}
 	if err != nil {
-		d.table.RollBack(base)
+		d.table.Truncate(base)
 		return 0, nil, err
 	}
 	p.AttributesEnd = p.Replica.LogEndOffset()
@@ -145,7 +156,7 @@ func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.Duplica
 // appendExcerpt appends a batch's IDs, preceded by their length. See port.NextBatchExcerpt.
 func (d *messageIDs) appendExcerpt(b []byte, batch proto.Batch) []byte {
 	b = append(b, 0, 0, 0, 0)
-	if d.window() == 0 {
+	if d.shared || d.window() == 0 {
 		return b
 	}
 	if d.records == nil {
@@ -183,7 +194,7 @@ func (d *messageIDs) AppendState(b []byte) []byte {
 		return b
 	}
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition.AttributesEnd))
-	b, missing := d.table.AppendSnapshot(b, idStateEnd-len(b))
+	b, missing := d.table.AppendSnapshot(b, d.partition.AttributesEnd, idStateEnd-len(b))
 	if p := d.partition; missing > 0 {
 		p.Shard.Ports.Log.Warn("cannot save a partition's oldest deduplication IDs because its group state is too large; a restart or leader change will lose those IDs",
 			"topic", p.Topic.Name, "partition", p.Number, "ids", missing)

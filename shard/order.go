@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
@@ -12,19 +11,15 @@ func (m *Machine) applyOrder(r *mail.Message) {
 		return
 	}
 	m.metadataEpoch = r.Epoch
-	p := m.partitions[r.Partition]
-	switch {
+	at := Place{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target}
+	switch local := m.replicas.byID[r.Partition]; {
 	case r.Kind == mail.MessageAssignPartition:
-		m.replicas.assign(Place{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target})
-	case r.Kind == mail.MessageDeletePartition && m.replicas != nil:
+		m.replicas.assign(at)
+	case r.Kind == mail.MessageCreatePartition && local == nil:
+		m.replicas.create(at)
+	case r.Kind == mail.MessageConfigurePartition && local != nil:
+		local.configure(r.Topic)
+	case r.Kind == mail.MessageDeletePartition:
 		m.replicas.delete(r.Partition)
-	case r.Kind == mail.MessageCreatePartition && p == nil:
-		p = m.newPartition(r.Partition, r.Topic, r.Number)
-		log := m.Store.CreateLog(p.identity(), logOptions(r.Topic.Config), p)
-		p.begin(log, replica.New(m.Store, log))
-	case r.Kind == mail.MessageConfigurePartition && p != nil:
-		p.configure(r.Topic)
-	case r.Kind == mail.MessageDeletePartition && p != nil:
-		p.drop()
 	}
 }

@@ -3,15 +3,14 @@ package shard
 import (
 	"math"
 
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// partition serves the requests for a topic partition. Its queues and tables are allocated on first
-// use.
+// partition serves the requests for a topic partition, from a copy of the committed state. It lasts
+// until the topic is deleted, the node loses the leadership, or the log loses a write.
 //
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
@@ -24,11 +23,24 @@ type partition struct {
 	delayer   delayer
 	appender  appender
 	acker     acker
-	// The read path.
-	fetches     fetches
-	subscribers subscribers
+	*readPath
 
 	trims int // in the commit queue
+}
+
+// readPath holds a partition's waiting fetches and subscriptions. They depend only on the log, so
+// they can move to another serving copy.
+type readPath struct {
+	fetches     fetches
+	subscribers subscribers
+}
+
+// attach makes p the partition that the readers read.
+func (r *readPath) attach(p *partition) {
+	r.fetches.Partition, r.fetches.shard = &p.Partition, &p.machine.fetches
+	r.fetches.written = &p.acker.written
+	r.subscribers.Partition, r.subscribers.shard = &p.Partition, &p.machine.subscriptions
+	p.readPath = r
 }
 
 func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
@@ -40,17 +52,8 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.appender = appender{partitionState: &p.partitionState, acker: &p.acker, owner: p}
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
 	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker, stalled: &m.stalled}
-	p.fetches = fetches{Partition: of, shard: &m.fetches, written: &p.acker.written}
-	p.subscribers = subscribers{Partition: of, shard: &m.subscriptions}
+	new(readPath).attach(p)
 	return p
-}
-
-// begin attaches the log and starts the parts.
-func (p *partition) begin(log *segment.Log, writer replica.Replica) {
-	p.Log, p.Replica, p.started = log, writer, true
-	for _, part := range p.parts {
-		part.Start()
-	}
 }
 
 func (s *partitionState) identity() segment.LogIdentity {
@@ -83,7 +86,7 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 	}
 }
 
-// Advanced is called by the log when an offset has moved. The work is deferred until the turn is
+// Advanced is called when one of the log's offsets has moved. The work is deferred until the turn is
 // flushed, because the log may be in the middle of an operation.
 func (p *partition) Advanced(*segment.Log) {
 	if !p.moved {
@@ -94,7 +97,6 @@ func (p *partition) Advanced(*segment.Log) {
 
 // advance continues the work that waited for a commit, and wakes waiting readers.
 func (p *partition) advance() {
-	p.producers.durable(p.Replica.CommittedOffset(core.DurabilitySync))
 	p.acker.releaseAcks()
 	p.Commits.Advance(&p.Replica)
 	if p.fetches.wake() {
@@ -104,40 +106,6 @@ func (p *partition) advance() {
 		if watcher, ok := part.Part.(port.LogWatcher); ok {
 			watcher.LogAdvanced()
 		}
-	}
-}
-
-// RolledBack is called by the log when everything from next onward has been lost.
-func (p *partition) RolledBack(_ *segment.Log, next core.Offset, err error) {
-	why := port.StorageError(err)
-	p.producers.rollback(next)
-	p.ids.table.RollBack(next)
-	p.acker.failAcks(next, why)
-	p.Commits.Advance(&p.Replica)
-	p.Commits.Fail(why)
-	for _, part := range p.parts {
-		if part, ok := part.Part.(interface {
-			RollBack(core.Index, *proto.Error)
-		}); ok {
-			part.RollBack(p.Replica.LastIndex(), why)
-		}
-	}
-	p.machine.counts.RolledBack++
-	// Readers beyond the new end get a truncation error.
-	p.fetches.truncated(next)
-	p.subscribers.truncated()
-	p.Advanced(p.Log)
-}
-
-// Snapshot appends the derived state at the log's end.
-func (p *partition) Snapshot(b []byte) []byte { return p.AppendState(b) }
-
-// configure applies a changed topic configuration.
-func (p *partition) configure(topic *core.Topic) {
-	p.Topic = topic
-	if p.Log != nil {
-		p.machine.Store.SetOptions(p.Log, logOptions(topic.Config))
-		p.configured()
 	}
 }
 
@@ -152,14 +120,6 @@ func (p *partition) configured() {
 	p.Advanced(p.Log) // a lower durability may already be reached
 }
 
-// drop deletes the partition on a standalone broker.
-func (p *partition) drop() {
-	p.retire(p.deleted())
-	if p.Log != nil {
-		p.machine.Store.DropLog(p.Log, func() {})
-	}
-}
-
 func (p *partition) deleted() *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
@@ -167,7 +127,7 @@ func (p *partition) deleted() *proto.Error {
 // retire stops serving for good. Waiting and later requests fail with why.
 func (p *partition) retire(why *proto.Error) {
 	p.Gone, p.WhyGone = true, why
-	p.acker.failAcks(-1, why)
+	p.acker.failAcks(why)
 	p.stop(why)
 	p.Commits.Fail(why)
 	delete(p.machine.partitions, p.ID)
@@ -182,11 +142,4 @@ func (p *partition) stop(why *proto.Error) {
 	for i := len(p.parts) - 1; i >= 0 && p.started; i-- {
 		p.parts[i].Stop(why)
 	}
-}
-
-func (m *Machine) newPartition(id core.PartitionID, topic *core.Topic,
-	number core.PartitionNumber) *partition {
-	p := newPartition(m, id, topic, number)
-	m.partitions[id] = p
-	return p
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/dedup"
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
@@ -38,10 +39,22 @@ func (s *partitionState) init(m *Machine, id core.PartitionID, topic *core.Topic
 func (s *partitionState) reset() {
 	s.parts, s.replayErr, s.AttributesEnd = nil, nil, 0
 	s.producers = producerTable{expiry: int64(s.Shard.Options.ProducerExpiry)}
-	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids}
+	s.ids = messageIDs{partition: &s.Partition, budget: &s.machine.ids, table: new(dedup.Table)}
 	for i := range partTypes {
 		if t := &partTypes[i]; t.kinds&s.kind != 0 && t.eager {
 			s.part(i)
+		}
+	}
+}
+
+// copyFrom loads the parts of a committed state into a new state.
+func (s *partitionState) copyFrom(from *partitionState) {
+	for _, p := range from.parts {
+		if p.Part == &from.ids && !s.machine.clustered() {
+			from.ids.share(&s.ids)
+		} else if state := p.AppendState(nil); len(state) > 0 {
+			core.Assert(s.part(p.order).Restore(state) == nil,
+				"a state that was just encoded must be readable")
 		}
 	}
 }

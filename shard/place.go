@@ -59,7 +59,7 @@ func (at Place) identity() segment.LogIdentity {
 
 // Places returns the partitions to open on this shard at startup. It blocks.
 func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
-	if m.replicas != nil && !m.registeredIn(metadata) {
+	if m.clustered() && !m.registeredIn(metadata) {
 		return nil
 	}
 	for _, id := range partitionIDs(metadata) {
@@ -69,7 +69,7 @@ func (m *Machine) Places(metadata *cluster.Metadata) (places []Place) {
 		// Also open a replica that this metadata omits. Newer metadata may include it again, which
 		// its promise reveals.
 		at := placeOf(metadata, id)
-		if a := at.appointment(); m.replicas == nil || a.Includes(m.Options.Rules.Node) ||
+		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Has(at.identity()) {
 			places = append(places, at)
 		}

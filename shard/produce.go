@@ -75,9 +75,6 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	}
 	// The store now owns the slab and the batch.
 	if idempotent {
-		if m.Options.Cluster == nil { // a leader that loses entries drops its whole state
-			p.producers.note(last.id, base)
-		}
 		p.producers.append(last, base, m.Stamp)
 	}
 	p.count(records-int64(len(dropped)), bytes)

@@ -21,21 +21,13 @@ type producerTable struct {
 	byID           map[core.ProducerID]*producer // nil until the first producer
 	oldest, newest *producer
 	expiry         int64 // idle nanoseconds after which a producer may be evicted
-
-	// Undo records for batches that are not durable, in offset order.
-	undo      core.Queue[producerUndo]
-	undoFloor core.Offset // undo records below it were dropped; 0 if none were
 }
 
 // producer is one producer's last batches in this partition.
 type producer struct {
 	id             core.ProducerID
 	previous, next *producer
-	producerLast
-}
 
-// producerLast is a producer's mutable state.
-type producerLast struct {
 	appended int64 // append time of the newest batch, nanoseconds since the Unix epoch
 	epoch    int16
 	count    uint8 // batches in use; the last is the newest
@@ -180,9 +172,6 @@ func (t *producerTable) shift(by int64) {
 	for p := t.oldest; p != nil; p = p.next {
 		p.appended += by
 	}
-	for i := range t.undo.Len() {
-		t.undo.At(i).before.appended += by
-	}
 }
 
 // add adds a producer. It first evicts expired producers and, if the table is still full, the one
@@ -202,9 +191,10 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 			p.appended = now
 			continue
 		}
-		t.remove(t.oldest)
+		delete(t.byID, t.oldest.id)
+		t.unlink(t.oldest)
 	}
-	p := &producer{id: id, producerLast: producerLast{epoch: -1}}
+	p := &producer{id: id, epoch: -1}
 	t.byID[id] = p
 	return p
 }
@@ -299,8 +289,7 @@ func (t *producerTable) Restore(state []byte) error {
 		if t.byID == nil {
 			t.byID = make(map[core.ProducerID]*producer, count)
 		}
-		p := &producer{id: id, producerLast: producerLast{appended: appended, epoch: epoch,
-			count: batches}}
+		p := &producer{id: id, appended: appended, epoch: epoch, count: batches}
 		for i := range p.batches[:batches] {
 			p.batches[i] = producerBatch{
 				sequence: int32(binary.BigEndian.Uint32(rest)),

@@ -61,7 +61,7 @@ func (m *Machine) receiveForPartition(r *mail.Request) {
 	switch p := m.partitions[r.Partition]; {
 	case p != nil && p.local != nil:
 		err = p.local.receive(r)
-	case m.replicas != nil && m.replicas.byID[r.Partition] != nil:
+	case m.clustered() && m.replicas.byID[r.Partition] != nil:
 		err = m.replicas.byID[r.Partition].receive(r)
 	default:
 		err = m.dispatch(p, r)
@@ -77,15 +77,15 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageAnswer:
 		m.Answered(r)
 	case mail.MessageFindOffsets:
-		if m.replicas == nil || m.replicas.servesAll(r) {
+		if !m.clustered() || m.replicas.servesAll(r) {
 			m.groups.FindOffsets(r)
 		}
 	case mail.MessageDeleteOffsets:
-		if m.replicas == nil || m.replicas.servesAll(r) {
+		if !m.clustered() || m.replicas.servesAll(r) {
 			m.groups.DeleteOffsets(r)
 		}
 	case mail.MessageListOffsets:
-		if m.replicas == nil || m.replicas.servesAll(r) {
+		if !m.clustered() || m.replicas.servesAll(r) {
 			m.groups.ListOffsets(r)
 		}
 	case mail.MessageScrubReplica:

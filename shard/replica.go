@@ -8,19 +8,22 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// localReplica is this node's replica of a partition in a cluster, as leader or follower.
+// localReplica is this node's replica of a partition: the only one on a single broker, and a leader
+// or follower in a cluster.
 //
-// Its state is derived only from committed entries, so it is never rolled back. A leader serves
-// from a copy of that state, which runs ahead of the commit index and is discarded when the epoch
-// ends. Becoming leader is thus like a startup, and stepping down like a deletion (ADR 34).
+// Its state is derived only from committed entries, so it is never rolled back. Requests are served
+// from a copy of that state, which runs ahead of the commit index. The copy is dropped when the
+// epoch ends or the log loses a write (ADR 34, ADR 68).
 //
 // Invariant: serving is in machine.partitions exactly while it is not nil.
 type localReplica struct {
-	replicas    *replicas
+	replicas *replicas
+	applied  *partitionState // the committed state; handles no requests
+	serving  *partition
+
+	// The remaining fields are used only in a cluster.
 	log         *replica.Replicated // nil while it recovers, and when it could not be opened
-	applied     *partitionState     // the committed state; handles no requests
-	serving     *partition
-	readers     *partition // serves follower reads; nil while the replica leads
+	readers     *partition          // serves follower reads; nil while the replica leads
 	appointment replica.Appointment
 	resigned    bool // resigned from the current appointment
 	holds       bool // a majority has the first entry of the appointment's epoch
@@ -52,27 +55,66 @@ func (r *localReplica) appointed() bool {
 
 func (r *localReplica) logOptions() segment.LogOptions {
 	o := logOptions(r.applied.Topic.Config)
-	o.Replicated, o.Sole = true, r.appointment.Sole(r.machine().Options.Rules.Node)
+	if m := r.machine(); m.clustered() {
+		o.Replicated, o.Sole = true, r.appointment.Sole(m.Options.Rules.Node)
+	}
+	o.ReplayDurable = true
 	return o
 }
 
-// begin attaches the opened log.
+// logOwner returns the receiver of the log's callbacks.
+func (r *localReplica) logOwner() segment.LogOwner {
+	if r.machine().clustered() {
+		return r
+	}
+	return soloReplica{r}
+}
+
+// begin attaches the opened log. A single broker serves immediately.
 func (r *localReplica) begin(log *segment.Log) {
 	s, p := r.replicas, r.applied
+	if p.Log = log; !s.machine.clustered() {
+		p.Replica = replica.New(s.machine.Store, log)
+		r.startServing(p.Replica)
+		return
+	}
 	r.log = s.replicator.Replicate(p.ID, s.machine.Store, log, p.Topic.Config.Durability)
-	p.Log, p.Replica = log, r.log.Replica()
+	p.Replica = r.log.Replica()
 	if int(r.log.Slot) == len(s.bySlot) {
 		s.bySlot = append(s.bySlot, nil)
 	}
 	s.bySlot[r.log.Slot] = r
 }
 
+// startServing serves requests from a new copy of the committed state. The log must have no entries
+// that the committed state lacks.
+func (r *localReplica) startServing(writer replica.Replica) *partition {
+	m, from := r.machine(), r.applied
+	p := newPartition(m, from.ID, from.Topic, from.Number)
+	p.copyFrom(from)
+	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
+	r.serving, m.partitions[p.ID], p.started = p, p, true
+	for _, part := range p.parts {
+		part.Start()
+	}
+	return p
+}
+
+// stopServing drops the serving copy, and fails its requests with why.
+func (r *localReplica) stopServing(why *proto.Error) {
+	p := r.serving
+	r.serving, r.applied.Stats = nil, p.Stats
+	p.retire(why)
+}
+
 // configure applies the topic's current configuration.
 func (r *localReplica) configure(topic *core.Topic) {
 	changed := topic.Config != r.applied.Topic.Config
 	r.applied.Topic = topic
-	if changed && r.log != nil {
+	if changed && r.applied.Log != nil {
 		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
+	}
+	if changed && r.log != nil {
 		r.log.SetDurability(topic.Config.Durability)
 	}
 	if p := r.readers; p != nil {

@@ -42,7 +42,7 @@ func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging
 		questions: make([]port.Question, len(shards))}
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(wait))
 	for i, to := range shards {
-		if m.replicas == nil || !m.Ports.Members.Silent(to.Node) {
+		if !m.clustered() || !m.Ports.Members.Silent(to.Node) {
 			c.open++
 			m.Ask(&c.questions[i], c, &mail.Message{Kind: mail.MessageListLagging, To: to})
 		}
@@ -72,7 +72,7 @@ func (c *laggingCall) Expire() {
 // listLagging answers mail.MessageListLagging.
 func (m *Machine) listLagging(question *mail.Message) {
 	var body []byte
-	for i := 0; m.replicas != nil && i < len(m.replicas.bySlot); i++ {
+	for i := 0; i < len(m.replicas.bySlot); i++ {
 		r := m.replicas.bySlot[i]
 		if r == nil || r.serving == nil {
 			continue

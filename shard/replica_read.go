@@ -56,7 +56,7 @@ func (r *localReplica) endReaders() {
 // readable returns the partition that serves reads here, or nil if there is none.
 func (m *Machine) readable(id core.PartitionID) *partition {
 	p := m.partitions[id]
-	if p == nil && m.replicas != nil && m.replicas.byID[id] != nil {
+	if p == nil && m.replicas.byID[id] != nil {
 		return m.replicas.byID[id].readers
 	}
 	return p

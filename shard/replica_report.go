@@ -134,7 +134,7 @@ func (m *Machine) parseNotes(message *mail.Message) []controller.Note {
 // whether none is left that another node could take.
 func (m *Machine) HandOver() bool {
 	s := m.replicas
-	if s == nil {
+	if !m.clustered() {
 		return true
 	}
 	if !s.leaving {

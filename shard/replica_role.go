@@ -2,7 +2,6 @@ package shard
 
 import (
 	"github.com/pulsemq/pulsemq/cluster/replica"
-	"github.com/pulsemq/pulsemq/core"
 )
 
 // This file covers how a replica becomes leader, steps down and is removed.
@@ -42,12 +41,8 @@ func (r *localReplica) advance() {
 // serve starts serving requests as the leader.
 func (r *localReplica) serve() {
 	r.endReaders()
-	m, from := r.machine(), r.applied
-	p := m.newPartition(from.ID, from.Topic, from.Number)
-	err := p.Restore(from.AppendState(nil))
-	core.Assert(err == nil, "a state that was just encoded must be readable")
-	p.local, p.Stats, p.Unavailable, r.serving = r, from.Stats, from.replayErr, p
-	p.begin(from.Log, r.log.Replica())
+	m := r.machine()
+	r.startServing(r.log.Replica()).local = r
 	m.counts.Elections++
 	// Check before the first request: state that was recovered from a corrupt log is incomplete.
 	r.yieldDamaged()
@@ -60,11 +55,10 @@ func (r *localReplica) stepDown() {
 	r.endScrubs(func(*followerScrub) bool { return true })
 	r.heir, r.yielded, r.doubt = 0, false, 0
 	if p := r.serving; p != nil {
-		r.serving, r.applied.Stats = nil, p.Stats
 		// Other replicas may still commit these batches, and NOT_LEADER would claim that they were
 		// not stored.
-		p.acker.failAcks(-1, errDeposed)
-		p.retire(r.notLeader())
+		p.acker.failAcks(errDeposed)
+		r.stopServing(r.notLeader())
 	}
 	r.release(&r.confirming, func(*heldRequest) bool { return true })
 	r.move()
@@ -80,7 +74,11 @@ func (r *localReplica) remove() {
 	if log := r.log; log != nil {
 		log.Remove()
 		s.bySlot[log.Slot], r.log = nil, nil
-		s.machine.Store.DropLog(r.applied.Log, func() {})
 	}
-	r.move()
+	if log := r.applied.Log; log != nil {
+		s.machine.Store.DropLog(log, func() {})
+	}
+	if s.machine.clustered() {
+		r.move()
+	}
 }

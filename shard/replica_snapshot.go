@@ -20,39 +20,46 @@ type Replication struct {
 
 // snapshot adds all replicas, including followers, since each uses disk space and may be corrupt.
 func (s *replicas) snapshot(to *Snapshot) {
-	now := s.machine.Now
+	if s.sorted == nil {
+		s.sorted = sortedByID(s.byID)
+	}
+	to.Partitions = make([]PartitionSnapshot, len(s.sorted))
+	for i, r := range s.sorted {
+		state := r.applied
+		if r.serving != nil {
+			state = &r.serving.partitionState
+		}
+		to.Partitions[i] = state.stats(s.machine.Now)
+	}
+	if s.machine.clustered() {
+		s.addReplication(to)
+	}
+}
+
+// addReplication adds the metrics that only a cluster has.
+func (s *replicas) addReplication(to *Snapshot) {
 	to.Replicas = len(s.byID)
 	ahead := s.machine.Ports.ClusterClock.Correction()
 	to.ClockSkewNanos = max(ahead, -ahead)
 	if a := s.machine.admin; s.replicator.Stalled() || a != nil && a.member.diskStalled() {
 		to.StalledShards = 1
 	}
-	to.Partitions = make([]PartitionSnapshot, 0, len(s.byID))
-	if s.sorted == nil {
-		s.sorted = sortedByID(s.byID)
-	}
 	// An operator who lowers the default replication factor has chosen to do without failover.
 	nodes, byDefault := len(s.machine.Ports.Members.Load().Brokers()), s.machine.Options.Rules.ReplicasDefault
 	expectsFailover := nodes >= core.FactorAuto && (byDefault == 0 || byDefault >= core.FactorAuto)
-	for _, r := range s.sorted {
+	for i, r := range s.sorted {
 		if r.log != nil && r.log.State().Suspect {
 			to.Suspects++
 		}
 		if r.log != nil && r.log.SetAside() {
 			to.SetAside++
 		}
-		if r.serving != nil {
-			p := r.serving.stats(now)
+		p := &to.Partitions[i]
+		if p.Follower = r.serving == nil; !p.Follower {
 			p.Fragile = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
 				!core.TopicReserved(p.Topic)
-			to.Partitions = append(to.Partitions, p)
 			to.Replication.addLeader(r.serving)
-			continue
-		}
-		p := r.applied.stats(now)
-		p.Follower = true
-		to.Partitions = append(to.Partitions, p)
-		if r.appointed() {
+		} else if r.appointed() {
 			to.Leaderless++
 		}
 	}

@@ -13,6 +13,9 @@ import (
 
 func newReplicas(m *Machine) *replicas {
 	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
+	if !m.clustered() {
+		return s
+	}
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
 	s.replicator.Limits = m.Options.Cluster.Limits
@@ -56,8 +59,8 @@ func (s *replicas) delete(id core.PartitionID) {
 		return
 	}
 	if p := r.serving; p != nil {
-		r.serving, r.doubt = nil, 0
-		p.retire(p.deleted())
+		r.doubt = 0
+		r.stopServing(p.deleted())
 	}
 	r.remove()
 }

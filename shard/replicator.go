@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// replicas holds a shard's replicas on a cluster node, and owns the shard's replicator.
+// replicas holds a shard's replicas. On a single broker it uses only byID and sorted.
 type replicas struct {
 	machine    *Machine
-	replicator *replica.Replicator
+	replicator *replica.Replicator // nil on a single broker
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
 	sorted     []*localReplica // by id, for snapshots; nil after a change
@@ -37,12 +37,7 @@ type replicas struct {
 }
 
 // Replicator returns the receiver of replication traffic, or nil without a cluster.
-func (m *Machine) Replicator() *replica.Replicator {
-	if m.replicas == nil {
-		return nil
-	}
-	return m.replicas.replicator
-}
+func (m *Machine) Replicator() *replica.Replicator { return m.replicas.replicator }
 
 // add makes a replica that has no log yet.
 func (s *replicas) add(at Place) *localReplica {
@@ -106,7 +101,7 @@ func (s *replicas) Outdated(slot replica.Slot) {
 // create makes a replica with an empty log.
 func (s *replicas) create(at Place) *localReplica {
 	r := s.add(at)
-	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), r))
+	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), r.logOwner()))
 	return r
 }
 

@@ -88,15 +88,8 @@ func (m *Machine) Snapshot() *Snapshot {
 	s.Ring, s.Write, s.Sync, s.Total = s.Ring.copied(), s.Write.copied(), s.Sync.copied(),
 		s.Total.copied()
 	var coordinators []*group.Coordinator
-	if m.replicas != nil {
-		m.replicas.snapshot(s)
-	} else {
-		s.Partitions = make([]PartitionSnapshot, 0, len(m.partitions))
-	}
+	m.replicas.snapshot(s)
 	for _, p := range sortedByID(m.partitions) {
-		if m.replicas == nil {
-			s.Partitions = append(s.Partitions, p.stats(m.Now))
-		}
 		if p.acker.ackTimeout.timer.Armed {
 			s.Waiters += p.acker.acks.count - 1 // all acks of a partition have one timer
 		}

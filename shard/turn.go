@@ -37,10 +37,8 @@ func (m *Machine) sweepIDs() {
 	for _, p := range m.partitions {
 		p.ids.sweep()
 	}
-	if m.replicas != nil {
-		for _, r := range m.replicas.byID {
-			r.applied.ids.sweep()
-		}
+	for _, r := range m.replicas.byID {
+		r.applied.ids.sweep()
 	}
 	m.ids.inUse.Store(m.ids.held.Total() > 0)
 }
@@ -91,7 +89,7 @@ func (m *Machine) Busy() bool {
 		return true
 	}
 	return m.AnswersWait() || m.admin != nil && m.admin.busy() ||
-		m.replicas != nil && m.replicas.busy()
+		m.clustered() && m.replicas.busy()
 }
 
 // Wait is how long the loop may park, in nanoseconds, at most limit.
@@ -108,7 +106,7 @@ func (m *Machine) Err() error { return m.fatal }
 
 // advance processes the partitions whose logs have advanced, until none is left.
 func (m *Machine) advance() {
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.flush()
 	}
 	for m.moved.Len() > 0 {

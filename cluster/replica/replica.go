@@ -74,12 +74,7 @@ func (r *Replica) CommittedIndex(level core.Durability) core.Index {
 }
 
 // AppliedIndex returns the last index that is committed and fsynced on this node.
-func (r *Replica) AppliedIndex() core.Index {
-	if r.replicated == nil {
-		return r.log.DurableIndex()
-	}
-	return r.log.AppliedIndex()
-}
+func (r *Replica) AppliedIndex() core.Index { return r.log.AppliedIndex() }
 
 // HighWatermark returns the offset below which consumers may read: committed records that are
 // fsynced on a sync topic, or written on any other.

@@ -40,7 +40,7 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 		}
 	})
 	if room < 0 {
-		t.RollBack(a.Base)
+		t.Truncate(a.Base)
 		return nil, false
 	}
 	return found, true

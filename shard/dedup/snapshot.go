@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sort"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -12,12 +13,13 @@ const entryBytesMax = keyBytes + 2*binary.MaxVarintLen64
 
 var errSnapshot = errors.New("the stored deduplication state is malformed")
 
-// AppendSnapshot appends the table in at most bytesMax bytes, and returns how many of the oldest
-// IDs did not fit.
-func (t *Table) AppendSnapshot(b []byte, bytesMax int) (_ []byte, missing int) {
+// AppendSnapshot appends the IDs below an offset in at most bytesMax bytes, and returns how many of
+// the oldest IDs did not fit.
+func (t *Table) AppendSnapshot(b []byte, below core.Offset, bytesMax int) (_ []byte, missing int) {
 	end, newer := len(b)+bytesMax, entry{}
-	b = slices.Grow(b, t.Len()*(keyBytes+4))
-	for missing = t.Len(); missing > 0 && len(b)+entryBytesMax <= end; missing-- {
+	missing = sort.Search(t.Len(), func(i int) bool { return t.entries.At(i).offset >= int64(below) })
+	b = slices.Grow(b, missing*(keyBytes+4))
+	for ; missing > 0 && len(b)+entryBytesMax <= end; missing-- {
 		e := t.entries.At(missing - 1)
 		b = append(b, e.key[:]...)
 		b = binary.AppendVarint(b, e.offset-newer.offset)

@@ -32,7 +32,7 @@ type entry struct {
 // Table holds one partition's IDs. The zero value is empty.
 //
 // Invariants: entries is in offset order and has at most core.IDsPerPartitionMax items. offsets
-// maps a key to the offset of its newest entry, unless that entry was rolled back.
+// maps a key to the offset of its newest entry, unless that entry was truncated.
 type Table struct {
 	entries core.Queue[entry]
 	offsets map[key]int64
@@ -78,8 +78,8 @@ func (t *Table) Forget(old func(time int64) bool) {
 	}
 }
 
-// RollBack drops the IDs at or after an offset.
-func (t *Table) RollBack(next core.Offset) {
+// Truncate drops the IDs at or after an offset.
+func (t *Table) Truncate(next core.Offset) {
 	for t.Len() > 0 && t.entries.At(t.Len()-1).offset >= int64(next) {
 		t.remove(t.entries.PopBack())
 	}

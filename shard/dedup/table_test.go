@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"strconv"
 	"testing"
 
@@ -35,7 +36,7 @@ func admit(t *testing.T, table *Table, base int64, room int, want string, ids ..
 }
 
 func snapshot(t *Table) []byte {
-	b, _ := t.AppendSnapshot(nil, core.StateOwnerBytesMax)
+	b, _ := t.AppendSnapshot(nil, math.MaxInt64, core.StateOwnerBytesMax)
 	return b
 }
 
@@ -45,7 +46,7 @@ func TestAnIDIsTakenOnceUntilItIsForgotten(t *testing.T) {
 	admit(t, &table, 5, 1, "[] false", "c", "d")
 	admit(t, &table, 5, -1, "[{0 4}] true", "b")
 	admit(t, &table, 6, 9, "[] true", "c", "d")
-	table.RollBack(7)
+	table.Truncate(7)
 	table.Forget(func(at int64) bool { return at < 6 })
 	admit(t, &table, 7, 9, "[{1 6}] true", "a", "c", "d")
 	if got := fmt.Sprint(table.Recall(&records, batchOf("a", "c", "d"), 7)); got != "[{1 6}]" {
@@ -67,7 +68,7 @@ func TestReplayComesToTheSameTable(t *testing.T) {
 			t.Errorf("the snapshot is %s", got)
 		}
 	}
-	if _, missing := leader.AppendSnapshot(nil, entryBytesMax); missing != 1 {
+	if _, missing := leader.AppendSnapshot(nil, math.MaxInt64, entryBytesMax); missing != 1 {
 		t.Errorf("with room for one id %d of 2 are missing", missing)
 	}
 }

@@ -106,7 +106,7 @@ func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 	again := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
 		Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 3, Metadata: "m"}}
 	n.Machines[0].Receive(&again)
-	if p.Cursors.Table.AllDurable() || p.Cursors.Writes != 1 {
+	if p.Cursors.Durable() || p.Cursors.Writes != 1 {
 		t.Error("a repetition is answered before what it repeats is durable")
 	}
 	n.Settle()

@@ -19,8 +19,7 @@ import (
 //	entry    kind u8 (1 record, 2 gone) | name: length uvarint, bytes | body: length uvarint, bytes
 //
 // A command takes effect in memory immediately, but its response waits until the record is durable.
-// Anything a member is told therefore survives the coordinator. If a write fails, groups roll back
-// to their last durable record.
+// Anything a member is told therefore survives the coordinator.
 //
 // Invariants: ByName holds exactly the groups at the end of the log and the dirty ones; replies
 // wait in log order; floor is at least the last epoch of every deleted group.
@@ -36,13 +35,12 @@ type Coordinator struct {
 
 	// groups whose record must be stored, in the order in which they changed
 	dirty   []*coordinated
-	listed  bool                  // in Shard.groupsDirty
-	fresh   []*groupReply         // from this turn; their record is not in a frame yet
-	undo    core.Queue[groupUndo] // for frames that are not durable yet
-	sweep   port.Timer            // expires empty groups
-	asking  int                   // groups whose offsets are being dropped
-	expired []string              // expired groups that are not logged yet
-	swept   string                // the last name that the sweep checked; empty at the start
+	listed  bool          // in Shard.groupsDirty
+	fresh   []*groupReply // from this turn; their record is not in a frame yet
+	sweep   port.Timer    // expires empty groups
+	asking  int           // groups whose offsets are being dropped
+	expired []string      // expired groups that are not logged yet
+	swept   string        // the last name that the sweep checked; empty at the start
 	pending pendingIDs
 
 	limited   bool   // the command that is being handled has a quota on groups
@@ -85,13 +83,6 @@ func (a *groupReply) Committed() { a.group.coordinator.answer(a) }
 
 // Failed responds with an error instead.
 func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refuse(&a.request, err) }
-
-// groupUndo is a group's logged record before a frame.
-type groupUndo struct {
-	index  core.Index
-	name   string
-	before []byte
-}
 
 // heartbeat is a HEARTBEAT that is waiting for a new assignment.
 type heartbeat struct {

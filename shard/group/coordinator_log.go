@@ -59,7 +59,7 @@ func (c *Coordinator) flush() bool {
 	p, m := c.partition, c.shard()
 	for len(c.dirty) > 0 {
 		payload := append(m.cursorPayload[:0], groupFrameVersion)
-		var undo []groupUndo
+		var records [][]byte
 		n := 0
 		for ; n < len(c.dirty); n++ {
 			e := c.dirty[n]
@@ -74,15 +74,11 @@ func (c *Coordinator) flush() bool {
 				break
 			}
 			payload = appendGroupEntry(payload, kind, e.Name, body)
-			undo = append(undo, groupUndo{name: e.Name, before: e.record})
-			e.record = record
+			records = append(records, record)
 		}
 		m.cursorPayload = payload
 		index, err := p.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
 		if err != nil {
-			for i, u := range undo {
-				c.dirty[i].record = u.before
-			}
 			if errors.Is(err, segment.ErrStoreStopping) {
 				c.failFresh(port.StorageError(err))
 				c.dirty = nil
@@ -90,10 +86,8 @@ func (c *Coordinator) flush() bool {
 			}
 			return false
 		}
-		for i, u := range undo {
-			u.index = index
-			c.undo.Push(u)
-			c.dirty[i].dirty, c.dirty[i].Dirty, c.dirty[i].stored = false, false, u.index
+		for i, e := range c.dirty[:n] {
+			e.record, e.dirty, e.Dirty, e.stored = records[i], false, false, index
 		}
 		c.dirty = slices.Delete(c.dirty, 0, n)
 	}
@@ -114,58 +108,6 @@ func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
 	b = append(b, name...)
 	b = binary.AppendUvarint(b, uint64(len(body)))
 	return append(b, body...)
-}
-
-// LogAdvanced drops the undo records of durable frames.
-func (c *Coordinator) LogAdvanced() {
-	durable := c.partition.Replica.CommittedIndex(core.DurabilitySync)
-	for c.undo.Len() > 0 && c.undo.Front().index <= durable {
-		c.undo.Pop()
-	}
-	c.undo.Rest()
-}
-
-// RollBack reverts groups to their state in the log, which now ends at last.
-func (c *Coordinator) RollBack(last core.Index, err *proto.Error) {
-	m := c.shard()
-	back := make(map[string][]byte)
-	for c.undo.Len() > 0 && c.undo.At(c.undo.Len()-1).index > last {
-		u := c.undo.PopBack()
-		back[u.name] = u.before
-	}
-	for _, e := range c.dirty {
-		if _, ok := back[e.Name]; !ok {
-			back[e.Name] = e.record
-		}
-	}
-	c.dirty = nil
-	names := make([]string, 0, len(back))
-	for name := range back {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		var forget *deletion
-		if e := c.ByName[name]; e != nil {
-			m.Wheel.Disarm(&e.timer)
-			e.endBeats(err)
-			c.remove(e)
-			forget = e.deletion
-		}
-		if back[name] == nil {
-			if forget != nil {
-				c.asking--
-			}
-			continue
-		}
-		g, bad := parseRecord(name, back[name], m.Now)
-		core.Assert(bad == nil, "a group record that was just encoded must be readable")
-		e := c.add(g)
-		// The group's last frame may still be in flight.
-		e.record, e.deletion, e.stored = back[name], forget, last
-		c.schedule(e)
-	}
-	c.failFresh(err)
 }
 
 func (c *Coordinator) failFresh(err *proto.Error) {

@@ -165,69 +165,47 @@ func members(n *shardtest.Node, group string) (ids []string) {
 	return ids
 }
 
-// A change that is not stored is answered by nobody as done, and when it is lost it is not seen:
-// the group is again what the log says, and who asked is told.
+// After a lost write, the groups are what the log says, and their members keep their sessions.
 func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
-	n := shardtest.New(t, 1)
+	n := shardtest.NewWithStore(t, segment.Options{FlushBytes: 1})
 	n.Create("orders", 4)
 	n.Groups()
 	a := n.Join("g", "a", "", "orders")
-	n.Join("g", "waiting", "", "orders")
-	b, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version)
-	if err != nil {
-		t.Fatal(err)
+	stored, lost := []string{"a"}, 0
+	for round := 0; lost == 0; round++ {
+		if round == 20 {
+			t.Fatal("no join was lost")
+		}
+		n.Clock.Advance(100 * time.Millisecond)
+		n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
+		names := map[uint64]string{}
+		for i := range 12 { // a slow disk, so that frames wait for the journal when the write fails
+			name := fmt.Sprintf("member-%02d-%02d", round, i)
+			r := n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: name,
+				SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, Topics: []string{"orders"}})
+			n.Send(&r)
+			names[r.ID], n.Held = name, i%3 != 2
+			n.Turn()
+		}
+		n.Settle()
+		for _, answer := range n.Answers() {
+			if answer.Err == nil {
+				stored = append(stored, names[answer.ID])
+			} else {
+				shardtest.WantCode(t, answer.Err, proto.CodeStorageError)
+				lost++
+			}
+			delete(names, answer.ID)
+		}
+		if len(names) > 0 {
+			t.Fatalf("these joins got no response: %v", names)
+		}
 	}
-	c := coordinatorOf(n, "g")
-	other := "other-0"
-	for i := 1; coordinatorOf(n, other) != c; i++ {
-		other = fmt.Sprint("other-", i)
+	if got := members(n, "g"); !slices.Equal(got, stored) {
+		t.Errorf("the group has %v, want %v", got, stored)
 	}
-	last, record, weight := c.Partition().Replica.LastIndex(), string(c.ByName["g"].Record()),
-		c.Weight()
-
-	n.Held = true
-	applied := n.GroupRequest("g", &proto.HeartbeatRequest{Group: "g", MemberID: "a",
-		MemberEpoch: a.MemberEpoch, Applied: b.Assignment.Version, WaitMs: 3000})
-	n.Send(&applied) // gives two partitions up, which go to the other member
-	n.Turn()
-	fresh := n.GroupRequest(other, &proto.JoinGroupRequest{Group: other, MemberID: "c",
-		SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 20_000, Topics: []string{"orders"}})
-	n.Send(&fresh)
-	for range 5 {
-		n.Turn()
-	}
-	if got := n.Answers(); len(got) != 0 || c.Undo().Len() != 2 || c.Waiting().Len() == 0 {
-		t.Fatalf("before anything is stored: %d answers, %d changes, %d wait", len(got),
-			c.Undo().Len(), c.Waiting().Len())
-	}
-	late := n.GroupRequest("g", &proto.LeaveGroupRequest{Group: "g", MemberID: "a",
-		MemberEpoch: a.MemberEpoch})
-	n.Send(&late) // in no frame yet
-	c.Waiting().Fail(proto.CodeStorageError.Errorf("the write failed"))
-	c.RollBack(last, proto.CodeStorageError.Errorf("the write failed"))
-	n.Turn()
-	told := map[uint64]bool{}
-	for _, answer := range n.Answers() {
-		shardtest.WantCode(t, answer.Err, proto.CodeStorageError)
-		told[answer.ID] = true
-	}
-	if len(told) != 3 || !told[applied.ID] || !told[fresh.ID] || !told[late.ID] {
-		t.Errorf("who is told that it is lost: %v, asked %d, %d and %d", told, applied.ID, fresh.ID,
-			late.ID)
-	}
-	if got := members(n, "g"); !slices.Equal(got, []string{"a", "waiting"}) {
-		t.Errorf("the group has %v", got)
-	}
-	if got := members(n, other); got != nil || c.ByName[other] != nil {
-		t.Errorf("a group that was never stored has %v", got)
-	}
-	if e := c.ByName["g"]; string(e.AppendRecord(nil)) != record || string(e.Record()) != record {
-		t.Error("the group is not what the log says")
-	}
-	if c.Weight() != weight || len(c.Sorted()) != len(c.ByName) || c.Undo().Len() != 0 ||
-		c.Waiting().Len() != 0 {
-		t.Errorf("weight %d, before %d; %d names of %d groups; %d changes, %d wait", c.Weight(),
-			weight, len(c.Sorted()), len(c.ByName), c.Undo().Len(), c.Waiting().Len())
+	if _, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
+		t.Errorf("a member's heartbeat fails after the lost write: %v", err)
 	}
 }
 

@@ -92,7 +92,7 @@ func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 	m := cs.Groups
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata &&
-		cs.Table.AllDurable() && !cs.newer(e.Group, known.Owner) &&
+		cs.Durable() && !cs.newer(e.Group, known.Owner) &&
 		(e.Offset < 0 ||
 			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)
 }

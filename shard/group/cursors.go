@@ -36,12 +36,13 @@ type Cursors struct {
 
 	Table       cursor.Table
 	gathered    []*CursorWrite
-	Writes      int  // entries that are gathered or in flight
-	queueFrames int  // frames in flight that have queue group entries
-	Growth      int  // bytes that those writes may add to the table's snapshot
-	Windows     int  // bytes that they may add to the windows' snapshot
-	listed      bool // in Shard.cursorDirty
-	known       bool // in Shard.cursorPartitions
+	Writes      int        // entries that are gathered or in flight
+	queueFrames int        // frames in flight that have queue group entries
+	Growth      int        // bytes that those writes may add to the table's snapshot
+	Windows     int        // bytes that they may add to the windows' snapshot
+	listed      bool       // in Shard.cursorDirty
+	known       bool       // in Shard.cursorPartitions
+	changedBy   core.Index // the last frame that changed Table
 	marks       LagMarks
 }
 
@@ -98,7 +99,6 @@ type QueueGroups interface {
 type QueueTurns interface {
 	Stored()
 	Lost(*proto.Error)
-	Apply(*cursor.Table)
 }
 
 // cursorRequest is a CursorWrite for a client request.
@@ -154,7 +154,7 @@ func (cs *Cursors) Receive(request mail.Request) {
 		return
 	}
 	if e.Kind == cursor.Commit && known.Passed(&e) &&
-		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Table.AllDurable()) {
+		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Durable()) {
 		m.Counts.Commits++
 		// Also a retry. If the topic was raised to sync, this path requires a durable table.
 		cs.answer(r, c.Group, nil)
@@ -292,10 +292,12 @@ func (cs *Cursors) wanted() bool {
 // Committed applies the frame's entries and notifies their waiters.
 func (f *cursorFrame) Committed() {
 	cs := f.cursors
-	undo := f.index > cs.Replica.CommittedIndex(core.DurabilitySync)
 	for _, w := range f.writes {
 		cs.writeDone(w)
-		outcome := cs.Table.Apply(f.index, &w.Entry, undo)
+		outcome := cs.Table.Apply(&w.Entry)
+		if outcome == cursor.Done {
+			cs.changedBy = f.index
+		}
 		if outcome == cursor.Done && w.Entry.Kind != cursor.Commit {
 			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
@@ -329,8 +331,10 @@ func (f *cursorFrame) release() {
 	cursorFrames.Put(shard, f)
 }
 
-// LogAdvanced drops the undo records of durable entries.
-func (cs *Cursors) LogAdvanced() { cs.Table.Durable(cs.Replica.CommittedIndex(core.DurabilitySync)) }
+// Durable reports whether everything in Table would survive a power loss.
+func (cs *Cursors) Durable() bool {
+	return cs.changedBy <= cs.Replica.CommittedIndex(core.DurabilitySync)
+}
 
 // Written responds to the client.
 func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {
@@ -418,14 +422,6 @@ func (m *Shard) Committed(r *mail.Request) {
 	m.Send(r.Reactor)
 }
 
-// RollBack undoes the entries that were lost when the log was truncated.
-func (cs *Cursors) RollBack(last core.Index, err *proto.Error) {
-	cs.Table.Rollback(last)
-	if cs.Queues != nil {
-		cs.Queues.Fail(err) // pending entries may refer to lost records
-	}
-}
-
 // Start makes the restored offsets visible to shard-wide queries.
 func (cs *Cursors) Start() {
 	if cs.Table.Groups() > 0 {
@@ -456,9 +452,9 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 }
 
 // Replay applies a frame from the log, as Committed does.
-func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
+func (cs *Cursors) Replay(_ *format.FrameHeader, payload []byte) error {
 	return cursor.Parse(payload, func(e *cursor.Entry) error {
-		if cs.Table.Apply(h.Index, e, false) == cursor.Unreadable {
+		if cs.Table.Apply(e) == cursor.Unreadable {
 			return fmt.Errorf("stored offsets (%d bytes): this build cannot read a queue group's entry",
 				len(payload))
 		}
@@ -468,34 +464,14 @@ func (cs *Cursors) Replay(h *format.FrameHeader, payload []byte) error {
 
 // AppendState appends the offsets.
 func (cs *Cursors) AppendState(b []byte) []byte {
-	table := cs.Snapshot()
-	if table.Groups() == 0 {
+	if cs.Table.Groups() == 0 {
 		return b
 	}
-	return table.AppendSnapshot(b)
+	return cs.Table.AppendSnapshot(b)
 }
 
 // Restore loads the offsets.
 func (cs *Cursors) Restore(state []byte) error { return cs.Table.Restore(state) }
-
-// Snapshot returns the table as of the end of the log, including entries that are not yet applied.
-func (cs *Cursors) Snapshot() *cursor.Table {
-	if cs.Commits.Len() == 0 {
-		return &cs.Table
-	}
-	at := cs.Table.Clone()
-	for waiter := range cs.Commits.All {
-		if f, ok := waiter.(*cursorFrame); ok {
-			for _, w := range f.writes {
-				at.Apply(f.index, &w.Entry, false)
-			}
-			if f.queues != nil {
-				f.queues.Apply(at)
-			}
-		}
-	}
-	return at
-}
 
 // newer reports whether the group has, or is about to have, an owner with a higher epoch.
 func (cs *Cursors) newer(group string, epoch int64) bool {

@@ -18,17 +18,15 @@ const LooksPerSecond = looksPerSecond
 const ShownMax = shownMax
 const SweepMax = sweepMax
 
-func (x *Coordinator) Add(g *Group) *coordinated    { return x.add(g) }
-func (x *Coordinator) Allow(e *coordinated)         { x.allow(e) }
-func (x *Coordinator) Dirty() []*coordinated        { return x.dirty }
-func (x *Coordinator) Looks() *int                  { return &x.looks }
-func (x *Coordinator) MayLook() bool                { return x.mayLook() }
-func (x *Coordinator) Partition() *port.Partition   { return x.partition }
-func (x *Coordinator) Peak() int                    { return x.peak }
-func (x *Coordinator) Sorted() []string             { return x.sorted }
-func (x *Coordinator) Undo() *core.Queue[groupUndo] { return &x.undo }
-func (x *Coordinator) Waiting() *port.CommitQueue   { return &x.partition.Commits }
-func (x *Coordinator) StampMillis() int64           { return x.stampMillis() }
+func (x *Coordinator) Add(g *Group) *coordinated  { return x.add(g) }
+func (x *Coordinator) Allow(e *coordinated)       { x.allow(e) }
+func (x *Coordinator) Dirty() []*coordinated      { return x.dirty }
+func (x *Coordinator) Looks() *int                { return &x.looks }
+func (x *Coordinator) MayLook() bool              { return x.mayLook() }
+func (x *Coordinator) Partition() *port.Partition { return x.partition }
+func (x *Coordinator) Peak() int                  { return x.peak }
+func (x *Coordinator) Sorted() []string           { return x.sorted }
+func (x *Coordinator) StampMillis() int64         { return x.stampMillis() }
 func (x *Coordinator) Wanted(name string, kind Kind) (*coordinated, *proto.Error) {
 	return x.wanted(name, kind)
 }
@@ -38,7 +36,6 @@ func (x *LagMarks) Learn(base core.Offset, end core.Offset, at int64, now int64)
 }
 func (x *LagMarks) Note(end core.Offset, now int64)                { x.note(end, now) }
 func (x *LagMarks) Trim(oldest core.Offset)                        { x.trim(oldest) }
-func (x *coordinated) Record() []byte                              { return x.record }
 func (x *lagLooks) Reading() int                                   { return x.reading }
 func (x *lagPass) ByName() *map[string]*Lag                        { return &x.byName }
 func (x *lagPass) Looks() *lagLooks                                { return &x.looks }

@@ -134,8 +134,8 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 	for g := range groups {
 		for k := range each {
 			table := &m.Parts(topic.Partitions[(g+k)%partitions].ID).Cursors.Table
-			table.Apply(1, &cursor.Entry{Kind: cursor.Seek, Group: fmt.Sprintf("g-%05d", g),
-				Epoch: 1, Offset: 0}, false)
+			table.Apply(&cursor.Entry{Kind: cursor.Seek, Group: fmt.Sprintf("g-%05d", g),
+				Epoch: 1, Offset: 0})
 		}
 	}
 	looked := func() (entries int) { // by this pass

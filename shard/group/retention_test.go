@@ -158,7 +158,7 @@ func TestManyGroupsLiveAndDie(t *testing.T) {
 		for _, at := range of {
 			p := m.Parts(at.ID)
 			if c := p.Coordinator; c != nil &&
-				(len(c.ByName) != 0 || c.Undo().Len() != 0 || len(c.Dirty()) != 0 ||
+				(len(c.ByName) != 0 || len(c.Dirty()) != 0 ||
 					len(c.AppendState(nil)) != 9) {
 				t.Fatalf("%s: a coordinator holds %d groups, a state of %d bytes", when,
 					len(c.ByName), len(c.AppendState(nil)))

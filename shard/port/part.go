@@ -49,6 +49,13 @@ type ConfigWatcher interface {
 	Configured()
 }
 
+// Inheritor is a part that takes over memory-only state after a single broker has lost a write. Its
+// clients are still connected then, unlike after a restart.
+type Inheritor interface {
+	// Inherit is called after Start with the stopped instance that this one replaces.
+	Inherit(previous Part)
+}
+
 // RetentionHolder is a part that still needs some records, however old they are.
 type RetentionHolder interface {
 	// RetentionHold returns the first offset that retention by age must keep.

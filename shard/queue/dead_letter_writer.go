@@ -45,8 +45,7 @@ type deadLetterSource interface {
 	// ProducerID is the id under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
 	// Resolve submits ops that end dying records. They are applied asynchronously:
-	// deadLetterWriter.schedule is called once they are, or deadLetterWriter.restart if they are
-	// lost.
+	// deadLetterWriter.schedule is called once they are.
 	Resolve([]window.Op)
 }
 
@@ -76,7 +75,6 @@ type deadLetterWriter struct {
 	// No round starts while a record numbered below withoutLetter is still dying. Such a record has
 	// ended without a dead letter, but that is not durable yet.
 	withoutLetter uint64
-	lost          bool // resolving ops were lost, so restart from the first record
 	exact         bool // read from the first record's offset instead of the lowest
 	failures      int
 	timer         port.Timer
@@ -122,12 +120,6 @@ func (b *deadLetterWriter) schedule() {
 	}
 }
 
-// restart starts over after ops passed to Resolve were lost, leaving their records dying.
-func (b *deadLetterWriter) restart() {
-	b.lost = true
-	b.schedule()
-}
-
 // retryNow ends the backoff early, for example because the dead-letter topic has changed.
 func (b *deadLetterWriter) retryNow() {
 	if b.state == deadLetterWaiting {
@@ -170,9 +162,6 @@ func (b *deadLetterWriter) abandoned() bool {
 func (b *deadLetterWriter) begin() {
 	p := b.partition
 	m := p.shard
-	if b.lost {
-		b.lost, b.next, b.withoutLetter = false, 0, 0
-	}
 	if b.withoutLetter > 0 {
 		// Storing a dead letter implies that all lower sequence numbers were stored too. So the
 		// decision to skip a record must be durable first. Otherwise a crash would bring the record

@@ -123,8 +123,8 @@ func TestDeadLetterAgain(t *testing.T) {
 	d := dyingWindow(n, topic.Partitions[0].ID, window.New(0, 1))
 	d.die(1, 2, 3)
 	n.Settle()
-	d.ops = nil // lost
-	d.b.Restart()
+	d = dyingWindow(n, topic.Partitions[0].ID, d.w) // a new writer, without the lost ops
+	d.b.Schedule()
 	n.Settle()
 	d.apply()
 	if got := letters(n, dead.Partitions[0].ID, topic.Partitions[0].ID); !slices.Equal(got,

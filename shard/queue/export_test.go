@@ -41,7 +41,6 @@ const QueueGrace = queueGrace
 const SettleRangesWaitMax = settleRangesWaitMax
 
 func (x *DeadLetterWriter) Partition() *Partition      { return x.partition }
-func (x *DeadLetterWriter) Restart()                   { x.restart() }
 func (x *DeadLetterWriter) RetryNow()                  { x.retryNow() }
 func (x *DeadLetterWriter) Schedule()                  { x.schedule() }
 func (x *DeadLetterWriter) Source() *deadLetterSource  { return &x.source }

@@ -190,50 +190,23 @@ func (q *queueGroup) countDead(ops []window.Op) {
 	}
 }
 
-// Lost reverts the records of a frame that was lost, and fails its waiters.
+// Lost fails the frame's waiters. The partition has stopped, so its windows are not used again.
 func (t *queueTurn) Lost(err *proto.Error) {
 	for t != nil {
 		next := t.next
-		t.queue.revert(t.ops, t.settles, t.grants, err)
+		failWaiters(t.settles, t.grants, err)
 		t.queue.done(t)
 		t = next
 	}
 }
 
-// Apply applies the ops to a copy of the table.
-func (t *queueTurn) Apply(at *cursor.Table) {
-	for ; t != nil; t = t.next {
-		at.ApplyQueue(t.queue.name, t.head, t.ops)
-	}
-}
-
-func (q *queueGroup) revert(ops []window.Op, settles []*settlement, grants []*grant,
-	err *proto.Error) {
-	for _, op := range ops {
-		if addsLevel(op) {
-			q.addingLevels = false
-		} else if int(op.Level) < len(q.levels) {
-			q.levels[op.Level].window.Revert(op.Base, op.Next)
-		}
-	}
-	for _, v := range q.levels {
-		if v.trimmed = 0; v.deadLetters != nil {
-			v.deadLetters.restart()
-		}
-	}
-	q.loadBreaker()
-	if q.begun() && (q.levels[0].scanner != nil || q.lacksLevels()) {
-		q.rescan() // records of other levels may be available again
-		q.stall()
-	}
+func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 	for _, g := range grants {
 		g.lost()
 	}
 	for _, s := range settles {
 		s.lost(err)
 	}
-	q.arm()
-	q.enqueue()
 }
 
 func (q *queueGroup) done(t *queueTurn) {
@@ -241,13 +214,13 @@ func (q *queueGroup) done(t *queueTurn) {
 	q.release()
 }
 
-// Fail reverts all ops that are not in a frame yet, and fails their waiters.
+// Fail drops all ops that are not in a frame yet, and fails their waiters.
 func (p *Partition) Fail(err *proto.Error) {
 	p.keepDirty(func(*queueGroup) bool { return false })
 	for _, q := range slices.Clone(p.list) {
-		ops, settles, grants := q.ops, q.settles, q.grants
+		settles, grants := q.settles, q.grants
 		q.ops, q.settles, q.grants = nil, nil, nil
-		q.revert(ops, settles, grants, err)
+		failWaiters(settles, grants, err)
 	}
 }
 
@@ -312,15 +285,5 @@ func (q *queueGroup) endShares(err *proto.Error) {
 		if s.begun {
 			s.fail(err)
 		}
-	}
-}
-
-// Truncate forgets records that the log has lost.
-func (p *Partition) Truncate(next core.Offset) {
-	for _, q := range p.list {
-		for _, v := range q.levels {
-			v.window.Truncate(int64(next))
-		}
-		q.rescan()
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
-	"github.com/pulsemq/pulsemq/segment/disk/mem"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
@@ -82,48 +81,33 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 	}
 }
 
-// A write before a lease and an outcome fails: the outcome is told so, everything is as before, and
-// goes on.
+// A lost write fails the outcomes in flight and ends the subscription, but not the leases.
 func TestQueueRollsBack(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	shardtest.WantRecords(t, "first", w.Credit(2), shardtest.Records(1, 0, 2))
-	n.Clock.Advance(time.Second)
-	w.Settle()
-	fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
-		Count: 1})
-	// too large for the journal
-	produce := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 700 << 10, Producer: -1})
-	n.Send(&produce)
 	settle := w.Request(mail.RequestSettle)
 	settle.ID, settle.Body = 5, &mail.Settle{Group: "g", Member: "m1",
 		Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
 	credit := w.Request(mail.RequestLeaseCredit)
 	credit.Records = 2
-	n.Machines[0].Receive(&credit)
-	n.Send(&settle)
-	var others []mail.Answer
-	for range 5 {
-		others = append(others, w.Settle()...)
-		n.Clock.Advance(time.Second)
+	answers := w.Take(n.LoseWrite(id, credit, settle))
+	if len(answers) != 1 || len(w.Told) != 1 {
+		t.Fatalf("the ack gets %+v and the subscription %v, want one error each", answers, w.Told)
 	}
-	if fault.Hits() == 0 || n.Machines[0].Snapshot().RolledBack == 0 {
-		t.Fatalf("the fault was hit %d times, rolled back %d times", fault.Hits(),
-			n.Machines[0].Snapshot().RolledBack)
-	}
-	failed := false
-	for _, a := range others {
-		failed = failed || a.ID == settle.ID && a.Err != nil && a.Err.Code == proto.CodeStorageError
-	}
-	if !failed {
-		t.Fatalf("%+v", others)
-	}
-	shardtest.WantRecords(t, "then", w.Fresh(), shardtest.Records(1, 2, 4))
+	shardtest.WantCode(t, answers[0].Err, proto.CodeStorageError)
+	shardtest.WantCode(t, w.Told[0], proto.CodeStorageError)
+	w.Lease(0)
+	w.Settle()
+	shardtest.WantRecords(t, "after the lost write", w.Fresh(), shardtest.Records(1, 2, 4))
 	w.Ack(1, 0, 1)
-	w.WantStands(1, 4, 6, 3, 0, 0)
+	w.Ack(1, 2, 4)
+	shardtest.WantRecords(t, "more", w.Credit(10), shardtest.Records(1, 4, 10))
+	shardtest.WantRecords(t, "during the lease", w.Wait(25*time.Second), nil)
+	shardtest.WantRecords(t, "after the lease", w.Wait(3*time.Second), shardtest.Records(2, 1, 2))
 	shardtest.PowerCut(n)
-	w.WantStands(1, 4, 9, 0, 0, 0)
+	w.WantStands(1, 10, 7, 0, 0, 0)
 }
 
 // A LEASE that comes after its group was deleted leaves nothing behind, and what drops it leaves a

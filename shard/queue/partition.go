@@ -38,7 +38,7 @@ func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
 
 // AppendState appends the windows.
 func (p *Partition) AppendState(b []byte) []byte {
-	table := p.Cursors.Snapshot()
+	table := &p.Cursors.Table
 	if table.Queues() == 0 {
 		return b
 	}
@@ -91,5 +91,14 @@ func (p *Partition) Stop(why *proto.Error) {
 	}
 }
 
-// RollBack forgets the records that the log has lost.
-func (p *Partition) RollBack(core.Index, *proto.Error) { p.Truncate(p.Replica.LogEndOffset()) }
+// Inherit keeps leased jobs from other workers until their leases would have ended. Their workers
+// can still extend or settle them.
+func (p *Partition) Inherit(previous port.Part) {
+	for _, q := range p.list {
+		old := previous.(*Partition).Cursors.Table.Windows(q.name)
+		for i, v := range q.levels[:min(len(q.levels), len(old))] {
+			v.window.InheritLeases(old[i])
+		}
+		q.arm()
+	}
+}

@@ -3,7 +3,6 @@ package schedule
 import (
 	"time"
 
-	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
 	"github.com/pulsemq/pulsemq/segment/format"
@@ -13,7 +12,7 @@ import (
 
 // Scheduler is the port.Part that manages the messages in the partition of a schedule topic.
 type Scheduler struct {
-	Table     state.Table // the state as of the end of the log
+	Table     state.Table
 	shared    *Shard
 	partition *port.Partition
 	engine    *engine // nil until Start; a follower has none
@@ -76,16 +75,6 @@ var ErrScheduleTopic = &proto.Error{Code: proto.CodeInvalidRequest,
 func (s *Scheduler) LogAdvanced() {
 	if s.engine != nil { // a follower that serves reads has none
 		s.engine.wake()
-	}
-}
-
-// RollBack restarts from the part of the log that survived a failed write on a single broker.
-func (s *Scheduler) RollBack(_ core.Index, err *proto.Error) {
-	e, stopped := s.engine, s.engine.ended
-	e.end(err)
-	s.Table = *e.committed
-	if s.Start(); stopped {
-		s.Stop(err)
 	}
 }
 

@@ -16,11 +16,8 @@ import (
 type writer struct {
 	*port.Partition
 	task
-	table *state.Table
-	// committed is the table without the uncommitted frames. A single broker rolls back to it when
-	// a write fails.
-	committed *state.Table
-	change    change
+	table  *state.Table
+	change change
 
 	// Records below this are covered by a committed frame, or never will be.
 	committedEnd   core.Offset
@@ -35,7 +32,6 @@ type writer struct {
 // frame is an appended frame of ops that is not committed yet.
 type frame struct {
 	writer  *writer
-	ops     state.Ops
 	end     core.Offset
 	bytes   int64
 	request *request // nil if no request is waiting
@@ -73,9 +69,6 @@ type record struct {
 func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
 	w := &writer{Partition: p, task: task{shared: shared}, table: table,
 		committedEnd: p.Replica.LogEndOffset()}
-	if p.Shard.Options.Cluster == nil { // a leader that loses entries drops its whole state
-		w.committed = table.Clone()
-	}
 	for _, r := range table.Runs {
 		w.runID = max(w.runID, r.ID)
 	}
@@ -179,7 +172,7 @@ func (w *writer) appendOps(ops state.Ops, r *request) error {
 	core.Assert(w.table.Apply(ops) == nil, "operations that were just encoded must be readable")
 	w.appendedBytes += int64(len(ops))
 	w.Commits.Wait(index, port.CommitDurable,
-		&frame{w, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
+		&frame{w, w.Replica.LogEndOffset(), w.appendedBytes, r})
 	return nil
 }
 
@@ -187,9 +180,6 @@ func (w *writer) appendOps(ops state.Ops, r *request) error {
 func (f *frame) Committed() {
 	w := f.writer
 	w.committedEnd, w.committedBytes = f.end, f.bytes
-	if w.committed != nil {
-		core.Assert(w.committed.Apply(f.ops) == nil, "operations that were just encoded must be readable")
-	}
 	if f.request != nil {
 		f.request.answer(nil)
 	}

@@ -63,9 +63,37 @@ var acknowledgement = []mutant{
 	{
 		Name:  "rolled-back-is-told",
 		Rule:  "Whoever waits for a batch that was rolled back is answered with a retriable error.",
-		Find:  "	p.acker.failAcks(next, why)\n",
+		Find:  "	p.acker.failAcks(why)\n",
 		Put:   "",
 		Tests: []string{"TestFailedWriteRollsBack"},
+	},
+	{
+		Name:  "lost-write-rebuilds",
+		Rule:  "A single broker that loses a write serves again from its committed state.",
+		Find:  "r.serving != nil && log.LostFrames()",
+		Put:   "false",
+		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState", "TestGroupChangeThatIsLostIsNotSeen"},
+	},
+	{
+		Name:  "lost-write-only",
+		Rule:  "A failed write that loses no frame does not interrupt workers.",
+		Find:  "	l.lost = lost\n",
+		Put:   "	l.lost = true\n",
+		Tests: []string{"TestFailedWriteWithoutLossDisturbsNoWorker"},
+	},
+	{
+		Name:  "lost-write-ids",
+		Rule:  "The ID of a lost message does not make its retry a duplicate.",
+		Find:  "	d.table.Truncate(d.partition.AttributesEnd)\n",
+		Put:   "",
+		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState"},
+	},
+	{
+		Name:  "lost-write-leases",
+		Rule:  "A lost write does not give a leased job to another worker early.",
+		Find:  "v.window.InheritLeases(old[i])",
+		Put:   "_, _ = v, old[i]",
+		Tests: []string{"TestQueueRollsBack"},
 	},
 	{
 		Name:  "create-durable-first",

@@ -22,8 +22,8 @@ var failover = []mutant{
 	{
 		Name:  "failover-maybe-stored",
 		Rule:  "A deposed leader does not say of a batch in its log that it is not stored.",
-		Find:  "p.acker.failAcks(-1, errDeposed)",
-		Put:   "p.acker.failAcks(-1, r.notLeader())",
+		Find:  "p.acker.failAcks(errDeposed)",
+		Put:   "p.acker.failAcks(r.notLeader())",
 		Tests: []string{"TestClustersWithCuts"},
 	},
 	{

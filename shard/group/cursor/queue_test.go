@@ -1,6 +1,7 @@
 package cursor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -78,7 +79,7 @@ func TestQueueTableModel(t *testing.T) {
 				}
 				before, _ := table.Get(group)
 				had := table.Window(group) != nil
-				outcome := table.Apply(1, &parsed, false)
+				outcome := table.Apply(&parsed)
 				after, _ := table.Get(group)
 				if outcome == Unreadable || outcome == Stale && before != after {
 					t.Fatalf("%v: %+v became %+v", outcome, before, after)
@@ -104,10 +105,9 @@ func TestQueueTableModel(t *testing.T) {
 					t.Fatal(err)
 				}
 				for i := range log[snapshotAt:] {
-					again.Apply(1, &log[snapshotAt:][i], false)
+					again.Apply(&log[snapshotAt:][i])
 				}
-				for what, other := range map[string]*Table{"a start": &again,
-					"a clone": table.Clone()} {
+				for what, other := range map[string]*Table{"a start": &again} {
 					if string(other.AppendSnapshot(nil)) != string(table.AppendSnapshot(nil)) ||
 						string(other.AppendQueues(nil)) != string(table.AppendQueues(nil)) {
 						t.Fatalf("%s comes to another table", what)
@@ -138,7 +138,7 @@ func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 	var table Table
 	apply := func(want Outcome, e Entry) {
 		t.Helper()
-		if got := table.Apply(1, &e, false); got != want {
+		if got := table.Apply(&e); got != want {
 			t.Errorf("%+v: %v, want %v", e, got, want)
 		}
 	}
@@ -175,11 +175,11 @@ func TestTextRoom(t *testing.T) {
 	for g := range 4 {
 		group := fmt.Sprint(g)
 		e := queueEntry(group, -1, 1, window.Op{Kind: window.Begin})
-		table.Apply(1, &e, false)
+		table.Apply(&e)
 		e = queueEntry(group, -1, 1, window.Op{Kind: window.MarkDead, Next: 300,
 			Reason: window.Rejected,
 			Text:   string(text)})
-		table.Apply(1, &e, false)
+		table.Apply(&e)
 	}
 	if n := table.textRoom(); n != 0 {
 		t.Errorf("there is room for %d bytes", n)
@@ -193,7 +193,7 @@ func FuzzRestoreQueues(f *testing.F) {
 	var table Table
 	e := queueEntry("g", -1, 1, window.Op{Kind: window.Begin},
 		window.Op{Kind: window.MarkDead, Base: 1, Next: 3, Reason: window.Rejected})
-	table.Apply(0, &e, false)
+	table.Apply(&e)
 	state := table.AppendSnapshot(nil)
 	f.Add(table.AppendQueues(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -207,9 +207,11 @@ func FuzzRestoreQueues(f *testing.F) {
 			}
 			return
 		}
-		again := table.Clone()
-		if string(again.AppendQueues(nil)) != string(table.AppendQueues(nil)) {
-			t.Fatal("a clone is another table")
+		var again Table
+		err := errors.Join(again.Restore(table.AppendSnapshot(nil)),
+			again.RestoreQueues(table.AppendQueues(nil)))
+		if err != nil || string(again.AppendQueues(nil)) != string(table.AppendQueues(nil)) {
+			t.Fatalf("a restored copy is another table: %v", err)
 		}
 	})
 }

@@ -44,16 +44,15 @@ const (
 // Table holds the state of all groups in one partition.
 //
 // Invariants: a committed offset only rises, except through Seek. An owner epoch never falls while
-// the group is known, and only Own and Seek raise it. bytes is the size of the snapshot. notes are
-// sorted by index. list and byGroup have the same entries. The committed offset of a group with
-// windows is the lowest of their low offsets.
+// the group is known, and only Own and Seek raise it. bytes is the size of the snapshot. list and
+// byGroup have the same entries. The committed offset of a group with windows
+// is the lowest of their low offsets.
 type Table struct {
 	byGroup map[string]*place
 	peak    int // peak size of byGroup
 	list    []*place
 	walked  int // entries of list visited by the current walk
 	bytes   int
-	notes   []note      // undo records for applied entries that are not durable
 	windows []*place    // groups with a window
 	ops     []window.Op // operations of the entry being applied
 }
@@ -65,14 +64,6 @@ type place struct {
 	at     int              // index in list
 	levels []*window.Window // a started queue group's windows, by priority
 	begun  int64            // owner epoch of the member that started the group
-}
-
-// note is an undo record: a group's state before an entry.
-type note struct {
-	index   core.Index
-	group   string
-	existed bool
-	before  State
 }
 
 // entryBytes is a group's size in a snapshot, excluding its name and metadata.
@@ -138,9 +129,8 @@ func (t *Table) Growth(e *Entry) int {
 	return max(0, len(e.Metadata)-len(s.Metadata))
 }
 
-// Apply applies a stored entry. undo means that its frame may still be lost, so an undo record is
-// kept until Durable reaches the frame's index.
-func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
+// Apply applies a stored entry.
+func (t *Table) Apply(e *Entry) Outcome {
 	now, known := t.Get(e.Group)
 	after := now
 	if t.Window(e.Group) != nil && (e.Kind == Own || e.Kind == Commit) {
@@ -170,20 +160,15 @@ func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
 		if t.Window(e.Group) != nil {
-			core.Assert(!undo, "an entry that changes a queue window must never be undone")
 			t.byGroup[e.Group].reset(e.Offset)
 		}
 	case Forget:
 		if !known {
 			return Done
 		}
-		if undo {
-			t.notes = append(t.notes, note{index, e.Group, true, now})
-		}
 		t.remove(e.Group)
 		return Done
 	case Queue:
-		core.Assert(!undo, "an entry that changes a queue window must never be undone")
 		head, ops, err := window.Parse(e.Queue, t.ops[:0])
 		if t.ops = ops; err != nil {
 			return Unreadable
@@ -192,16 +177,8 @@ func (t *Table) Apply(index core.Index, e *Entry, undo bool) Outcome {
 	default:
 		core.Assert(false, "an offset table must receive only entries of known kinds")
 	}
-	t.set(index, e.Group, now, known, after, undo)
+	t.put(e.Group, after)
 	return Done
-}
-
-func (t *Table) set(index core.Index, group string, before State, existed bool, after State,
-	undo bool) {
-	if undo {
-		t.notes = append(t.notes, note{index, group, existed, before})
-	}
-	t.put(group, after)
 }
 
 func (t *Table) put(group string, after State) {
@@ -241,46 +218,6 @@ func (t *Table) remove(group string) {
 func (t *Table) swap(a, b int) {
 	t.list[a], t.list[b] = t.list[b], t.list[a]
 	t.list[a].at, t.list[b].at = a, b
-}
-
-// Durable drops the undo records of entries up to an index.
-func (t *Table) Durable(index core.Index) {
-	n := 0
-	for n < len(t.notes) && t.notes[n].index <= index {
-		n++
-	}
-	if n > 0 {
-		t.notes = core.ShrinkSlice(slices.Delete(t.notes, 0, n))
-	}
-}
-
-// AllDurable reports whether no applied entry can still be rolled back.
-func (t *Table) AllDurable() bool { return len(t.notes) == 0 }
-
-// Rollback undoes every entry after an index, because their frames were lost.
-func (t *Table) Rollback(index core.Index) {
-	for n := len(t.notes); n > 0 && t.notes[n-1].index > index; n-- {
-		u := t.notes[n-1]
-		t.notes = t.notes[:n-1]
-		switch {
-		case u.existed:
-			t.put(u.group, u.before)
-		case t.byGroup[u.group] != nil:
-			t.remove(u.group)
-		}
-	}
-}
-
-// Clone returns an independent copy without undo records.
-func (t *Table) Clone() *Table {
-	c := &Table{}
-	for _, p := range t.list {
-		c.put(p.group, p.State)
-		for _, w := range p.levels {
-			c.addWindow(c.byGroup[p.group], w.Clone(), p.begun)
-		}
-	}
-	return c
 }
 
 // snapshotVersion is the version of the snapshot's layout:

@@ -7,15 +7,7 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"github.com/pulsemq/pulsemq/core"
 )
-
-// oracle is the table as a list of everything that was stored.
-type stored struct {
-	index core.Index
-	entry Entry
-}
 
 func drawEntry(t *rapid.T) Entry {
 	return Entry{
@@ -30,14 +22,13 @@ func drawEntry(t *rapid.T) Entry {
 	}
 }
 
-// Whatever is stored, lost and started again: offsets and owners never go back but by a seek,
+// Whatever is stored and started again: offsets and owners never go back but by a seek,
 // and a replay from any snapshot comes to the same table.
 func TestCursorModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
-		var log []stored
-		index, durable := core.Index(0), core.Index(0)
-		snapshot, snapshotAt := []byte(nil), core.Index(0)
+		var log []Entry
+		snapshot, snapshotAt := []byte(nil), 0
 		same := func(t *rapid.T, other *Table, what string) {
 			if string(other.AppendSnapshot(nil)) != string(table.AppendSnapshot(nil)) {
 				t.Fatalf("%s comes to another table", what)
@@ -55,9 +46,8 @@ func TestCursorModel(t *testing.T) {
 					func(p *Entry) error { parsed = *p; return nil }); err != nil {
 					t.Fatal(err)
 				}
-				index++
 				before, known := table.Get(e.Group)
-				outcome := table.Apply(index, &parsed, true)
+				outcome := table.Apply(&parsed)
 				after, _ := table.Get(e.Group)
 				if e.Kind != Forget {
 					if after.Owner < before.Owner {
@@ -79,32 +69,18 @@ func TestCursorModel(t *testing.T) {
 						t.Fatalf("the offset is %d after %d was stored", after.Offset, e.Offset)
 					}
 				}
-				log = append(log, stored{index, parsed})
+				log = append(log, parsed)
 			},
-			"sync": func(t *rapid.T) {
-				durable = core.Index(rapid.Uint64Range(uint64(durable), uint64(index)).Draw(t,
-					"durable"))
-				table.Durable(durable)
-			},
-			"lose": func(t *rapid.T) {
-				index = durable
-				table.Rollback(durable)
-				log = log[:durable]
-				if snapshotAt > durable {
-					snapshot, snapshotAt = nil, 0
-				}
-			},
-			"snapshot": func(*rapid.T) { snapshot, snapshotAt = table.AppendSnapshot(nil), index },
+			"snapshot": func(*rapid.T) { snapshot, snapshotAt = table.AppendSnapshot(nil), len(log) },
 			"start": func(t *rapid.T) {
 				var again Table
 				if err := again.Restore(snapshot); err != nil {
 					t.Fatal(err)
 				}
 				for i := range log[snapshotAt:] {
-					again.Apply(log[snapshotAt:][i].index, &log[snapshotAt:][i].entry, false)
+					again.Apply(&log[snapshotAt:][i])
 				}
 				same(t, &again, "a start")
-				same(t, table.Clone(), "a clone")
 			},
 		})
 	})
@@ -135,7 +111,7 @@ func TestLateCommits(t *testing.T) {
 		{Entry{Kind: Commit, Epoch: 7, Offset: 4}, Stale, -1},
 	} {
 		c.e.Group = "g"
-		if got := table.Apply(0, &c.e, false); got != c.want {
+		if got := table.Apply(&c.e); got != c.want {
 			t.Errorf("%+v: %v, want %v", c.e, got, c.want)
 		}
 		if s, _ := table.Get("g"); s.Offset != c.at {
@@ -149,7 +125,7 @@ func FuzzParse(f *testing.F) {
 	e := Entry{Kind: Commit, Group: "g", Epoch: 1, Offset: 2, Metadata: "m"}
 	f.Add(e.Append(AppendHead(nil)))
 	var table Table
-	table.Apply(0, &e, false)
+	table.Apply(&e)
 	f.Add(table.AppendSnapshot(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var again []byte
@@ -184,8 +160,8 @@ func TestWalk(t *testing.T) {
 	var table Table
 	stay, come, there := 0, 0, []int{}
 	set := func(format string, i int, kind Kind) {
-		table.Apply(1, &Entry{Kind: kind, Group: fmt.Sprintf(format, i), Epoch: 1,
-			Offset: int64(i)}, false)
+		table.Apply(&Entry{Kind: kind, Group: fmt.Sprintf(format, i), Epoch: 1,
+			Offset: int64(i)})
 	}
 	for ; stay < 5_000; stay++ {
 		set("stays-%d", stay, Seek)

@@ -34,7 +34,7 @@ func TestLastErrorsSurviveLogsAndSnapshots(t *testing.T) {
 				}
 			}
 		}
-		snapshot := w.Clone().AppendSnapshot(nil)
+		snapshot := w.AppendSnapshot(nil)
 		restored, err := Restore(snapshot)
 		if err != nil || len(snapshot) > w.Bytes() || restored.TextBytes() != w.TextBytes() ||
 			!bytes.Equal(restored.AppendSnapshot(nil), snapshot) {

@@ -118,16 +118,20 @@ func (w *Window) isDead(i slot) bool {
 	return r.state == Dead && r.mark == free
 }
 
-// Revert undoes the marks on [base, next) after their op was lost with the log's tail. Leased
-// records return to their holders.
-func (w *Window) Revert(base, next int64) {
-	for i, to := w.slots(base, next); i < to; i++ {
-		switch r := w.at(i); r.mark {
-		case settling:
-			w.set(i, r, r.state, leased, false)
+// InheritLeases holds back the records that were leased in the window that w replaces, until the
+// same deadlines. They have no holder, as after Started.
+func (w *Window) InheritLeases(old *Window) {
+	for i := old.low; i < old.high; i++ {
+		was := old.at(i)
+		if was.mark != leased && was.mark != settling && was.mark != resting {
+			continue
+		}
+		offset := old.offsetOf(i)
+		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, Nobody, was.attempts) {
+			r := w.at(at)
+			r.at, r.tag = was.at, Nobody
+			w.set(at, r, Available, resting, false)
 			w.leaseDue = min(w.leaseDue, r.at)
-		case closing:
-			w.set(i, r, r.state, free, r.state == Available || r.state == Delayed)
 		}
 	}
 }

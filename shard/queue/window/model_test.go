@@ -243,22 +243,6 @@ func (r *rig) forget(which func(o int64) bool) {
 	}
 }
 
-// lost says that everything that is not stored is gone; the process goes on.
-func (r *rig) lost() {
-	for _, frame := range r.frames {
-		for i := range frame {
-			r.w.Revert(frame[i].Base, frame[i].Next)
-		}
-	}
-	for i := range r.ops {
-		r.w.Revert(r.ops[i].Base, r.ops[i].Next)
-	}
-	for _, f := range r.flights {
-		r.w.Unclaim(f.span.Tag, f.span.Base, f.span.Next)
-	}
-	r.frames, r.ops, r.flights = nil, nil, nil
-}
-
 // A queue group, whatever is leased, settled, given back, forgotten, lost and started again: no
 // record is with two members, none is delivered more often than allowed, what is settled stays
 // settled, and every start comes to the same.
@@ -461,15 +445,12 @@ func TestQueueModel(t *testing.T) {
 					return o < r.w.Low() || r.w.at(r.w.slotOf(o)).state == Settled
 				})
 			},
-			"lose": func(*rapid.T) {
-				r.lost()
-				clear(r.held) // the books of members that were told of an error are open
-				for o := r.w.Low(); o < r.w.High(); o++ {
-					if w := r.w.at(r.w.slotOf(o)); w.mark == leased {
-						r.held[o], r.until[o] = w.tag, w.at
-						r.given[o] = int(w.attempts)
-					}
-				}
+			"lose": func(t *rapid.T) {
+				old := r.w
+				r.w = start(t)
+				r.w.InheritLeases(old)
+				r.frames, r.ops, r.flights = nil, nil, nil
+				clear(r.held)
 			},
 			"snapshot": func(*rapid.T) {
 				snapshot, snapshotAt = r.w.AppendSnapshot(nil), len(r.stored)
@@ -509,11 +490,6 @@ func TestQueueModel(t *testing.T) {
 				if want, got := fmt.Sprintf("%x", r.w.AppendSnapshot(nil)),
 					fmt.Sprintf("%x", again.AppendSnapshot(nil)); want != got {
 					t.Fatalf("a start comes to %s instead of %s", got, want)
-				}
-				clone := r.w.Clone()
-				clone.check(t)
-				if string(clone.AppendSnapshot(nil)) != string(again.AppendSnapshot(nil)) {
-					t.Fatalf("a clone is another window")
 				}
 				dying := r.w.AppendDying(nil, 0, math.MaxInt)
 				if some := r.w.AppendDying(nil, 1, 2); len(dying) > 3 && dying[0].Number == 0 &&

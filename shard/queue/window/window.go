@@ -1,10 +1,8 @@
 package window
 
 import (
-	"maps"
 	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
 )
@@ -399,22 +397,6 @@ func (w *Window) pass(next slot) {
 	w.dying = core.Queue[int64]{} // after a Reset the same offsets may die again
 }
 
-// Truncate forgets records that the log has lost, which have no durable state. Like Reset, it
-// removes the gate.
-func (w *Window) Truncate(next int64) {
-	w.Ungate()
-	for end := max(w.slotOf(next), w.low+slot(len(w.offsets))); w.high > end; {
-		w.high--
-		r := w.at(w.high)
-		w.causes.drop(r)
-		w.forgetError(w.high)
-		w.set(w.high, r, Available, free, false)
-		w.byState[Available]--
-		w.byMark[free]--
-	}
-	w.first = min(w.first, w.high)
-}
-
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying
 // records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
@@ -427,25 +409,3 @@ func (w *Window) Reset(offset int64) {
 
 // TextBytes is the size of the failure reasons that the window keeps.
 func (w *Window) TextBytes() int { return w.causes.bytes + w.errors.bytes }
-
-// Clone returns an independent copy of the window, without marks.
-func (w *Window) Clone() *Window {
-	c := New(int64(w.low), w.identity)
-	c.numbered, c.Since, c.BreakerOpen = w.numbered, w.Since, w.BreakerOpen
-	c.offsets, c.shift = slices.Clone(w.offsets), w.shift
-	c.reach(w.high)
-	for i := w.low; i < w.high; i++ {
-		c.put(i, w.durable(i))
-	}
-	for i := range w.dying.Len() {
-		c.dying.Push(*w.dying.At(i))
-	}
-	for _, p := range w.passed {
-		cause := &w.causes.list[p.tag]
-		p.tag = c.causes.addAll(cause.reason, cause.text, int(p.next-p.base))
-		c.passed = append(c.passed, p)
-	}
-	c.passedCount = w.passedCount
-	c.errors = lastErrors{maps.Clone(w.errors.byOffset), w.errors.bytes}
-	return c
-}

@@ -139,21 +139,6 @@ func TestSettledStaysSettled(t *testing.T) {
 	}
 }
 
-// What the log has lost nobody has.
-func TestTruncate(t *testing.T) {
-	w := New(0, 1)
-	deliver(w, ClaimLimits{Records: 10, End: 10, WindowMax: 100}, 1)
-	w.Truncate(4)
-	w.check(t)
-	if w.High() != 4 || w.Leased() != 4 {
-		t.Fatalf("high %d, %d leased", w.High(), w.Leased())
-	}
-	if s := deliver(w, ClaimLimits{Records: 10, End: 6, WindowMax: 100}, 2); s.Base != 4 ||
-		s.Records != 2 {
-		t.Fatalf("claimed %+v", s)
-	}
-}
-
 func TestSteadyDeliveryAllocatesNothing(t *testing.T) {
 	w := New(0, 1)
 	ops := make([]Op, 0, 64)

@@ -171,10 +171,3 @@ func (t *Table) Snapshot(b []byte) []byte {
 	}
 	return o
 }
-
-// Clone returns a table that shares nothing with this one.
-func (t *Table) Clone() *Table {
-	c := new(Table)
-	core.Assert(c.Apply(t.Snapshot(nil)) == nil, "a state that was just encoded must be readable")
-	return c
-}

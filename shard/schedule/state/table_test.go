@@ -41,7 +41,7 @@ func TestStoredOpsAndTheirSnapshot(t *testing.T) {
 	if err := first.Apply(everyOp()); err != nil {
 		t.Fatal(err)
 	}
-	for _, table := range []*Table{&first, first.Clone()} {
+	for _, table := range []*Table{&first, restored(t, &first)} {
 		count, size := table.InRuns()
 		if count != 3 || size != 40 || table.Needed() != 8 || table.Sorted.Floor() != 20 ||
 			table.Sequence != 4 || table.Schedule("s").Message.DueMs != 60 ||
@@ -57,8 +57,16 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		var table Table
 		if table.Apply(ops) == nil && !bytes.Equal(table.Snapshot(nil),
-			table.Clone().Snapshot(nil)) {
+			restored(t, &table).Snapshot(nil)) {
 			t.Fatal("a snapshot does not restore its table")
 		}
 	})
+}
+
+func restored(t *testing.T, from *Table) *Table {
+	var table Table
+	if err := table.Apply(from.Snapshot(nil)); err != nil {
+		t.Fatal(err)
+	}
+	return &table
 }

@@ -1,0 +1,110 @@
+package shard_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/shard/shardtest"
+)
+
+func batchWithID(id string) proto.Batch {
+	var b proto.BatchBuilder
+	b.UseAttributes()
+	a := proto.Attributes{ID: []byte(id)}
+	_ = b.Append(&proto.Record{Headers: a.AppendHeaders(nil, nil)})
+	batch, _ := b.Build()
+	return batch
+}
+
+func TestLostWriteForgetsOnlyUncommittedState(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "dedup.window.ms", "3600000").Partitions[0].ID
+	sequence := func(sequence int32) mail.Request {
+		return n.ProduceRequest(id,
+			shardtest.BatchSpec{Records: 1, Value: 8, Producer: 3, Sequence: sequence})
+	}
+	commit := func(offset int64) mail.Request {
+		return mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
+			Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: offset}}
+	}
+	n.One(sequence(0))
+	n.One(n.ProduceBatch(id, batchWithID("kept")))
+	n.Own(id, "g", 1)
+	n.One(commit(1))
+
+	answers := n.LoseWrite(id, sequence(1), n.ProduceBatch(id, batchWithID("lost")), commit(2),
+		mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 1})
+	for _, a := range answers {
+		if a.Err == nil || !a.Err.Retriable() {
+			t.Errorf("a lost request gets %+v, want a retriable error", a)
+		}
+	}
+	if len(answers) != 4 {
+		t.Fatalf("%d of 4 lost requests got a response", len(answers))
+	}
+	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorAsk, Group: "g"}); s.Offset != 1 {
+		t.Errorf("the committed offset is %d, want 1", s.Offset)
+	}
+	for i, want := range []bool{true, false} {
+		if a := n.One(sequence(int32(i))); a.Err != nil || a.Duplicate != want {
+			t.Errorf("sequence %d gets %+v, want duplicate = %v", i, a, want)
+		}
+		name := []string{"kept", "lost"}[i]
+		if a := n.One(n.ProduceBatch(id, batchWithID(name))); a.Err != nil || (a.Body != nil) != want {
+			t.Errorf("ID %s gets %+v, want duplicate = %v", name, a, want)
+		}
+	}
+}
+
+func TestSubscriptionOutlivesALostWrite(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1).Partitions[0].ID
+	subscribe(n, id, 0)
+	lend(n, n.Machines[0], 1<<20)
+	if got := n.LoseWrite(id); len(got) != 0 {
+		t.Fatalf("the subscriber gets %+v, want nothing", got)
+	}
+	got := n.Ask(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 8, Producer: -1}))
+	if len(got) != 2 || got[1].Kind != mail.AnswerDeliver || got[1].Err != nil {
+		t.Errorf("a produce causes %+v, want its ack and a push", got)
+	}
+}
+
+// The frames are durable in the journal, so only their copy in the segment has to be written again.
+func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 1)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
+	for range 200 {
+		if n.Machines[0].Counts().RolledBack == 0 {
+			w.Wait(10 * time.Second)
+		}
+	}
+	if n.Machines[0].Counts().RolledBack == 0 || len(w.Told) > 0 {
+		t.Errorf("%d rollbacks, and the worker gets %v; want a rollback and no error",
+			n.Machines[0].Counts().RolledBack, w.Told)
+	}
+}
+
+// A single broker's two states share their message IDs.
+func TestCommittedStateOmitsUncommittedIDs(t *testing.T) {
+	n := shardtest.New(t, 1)
+	id := n.Create("t", 1, "dedup.window.ms", "3600000").Partitions[0].ID
+	n.One(n.ProduceBatch(id, batchWithID("committed")))
+	want := string(n.Machines[0].CommittedState(id))
+	n.Held = true
+	n.Ask(n.ProduceBatch(id, batchWithID("in flight")))
+	if got := string(n.Machines[0].CommittedState(id)); got != want {
+		t.Errorf("the committed state is %x, want %x", got, want)
+	}
+	n.Held = false
+	n.Settle()
+	if got := n.Machines[0].CommittedState(id); len(got) <= len(want) {
+		t.Errorf("the committed state is %x, want it to have the second ID", got)
+	}
+}

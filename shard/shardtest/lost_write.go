@@ -1,0 +1,34 @@
+package shardtest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment/disk/mem"
+)
+
+// LoseWrite makes a partition of a sync topic lose the frames that the requests append. They follow
+// a large batch whose fsync fails. LoseWrite waits until the partition serves again, and returns
+// all responses other than that batch's.
+func (n *Node) LoseWrite(id core.PartitionID, requests ...mail.Request) []mail.Answer {
+	n.T.Helper()
+	n.Clock.Advance(time.Second)
+	n.Settle()
+	before := n.Owner(id).Snapshot().RolledBack
+	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 1})
+	large := n.ProduceRequest(id, BatchSpec{Records: 1, Value: 700 << 10, Producer: -1})
+	n.Send(&large)
+	for i := range requests {
+		n.Send(&requests[i])
+	}
+	for range 8 {
+		n.Settle()
+		n.Clock.Advance(250 * time.Millisecond)
+	}
+	if n.Settle(); n.Owner(id).Snapshot().RolledBack == before {
+		n.T.Fatal("the log was not rolled back")
+	}
+	return slices.DeleteFunc(n.Answers(), func(a mail.Answer) bool { return a.ID == large.ID })
+}
