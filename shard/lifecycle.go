@@ -78,8 +78,8 @@ func (m *Machine) Stop() {
 	for _, p := range sortedByID(m.partitions) {
 		p.stop(port.ErrShuttingDown)
 	}
-	if m.admin != nil {
-		m.admin.stop()
+	if m.metadata != nil {
+		m.metadata.Stop()
 	}
 	if m.clustered() {
 		m.replicas.tickWatched() // rejects the requests that wait for a leader

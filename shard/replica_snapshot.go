@@ -41,7 +41,7 @@ func (s *replicas) addReplication(to *Snapshot) {
 	to.Replicas = len(s.byID)
 	ahead := s.machine.Ports.ClusterClock.Correction()
 	to.ClockSkewNanos = max(ahead, -ahead)
-	if a := s.machine.admin; s.replicator.Stalled() || a != nil && a.member.diskStalled() {
+	if m := s.machine.metadata; s.replicator.Stalled() || m != nil && m.Status().DiskStalled {
 		to.StalledShards = 1
 	}
 	// An operator who lowers the default replication factor has chosen to do without failover.

@@ -51,8 +51,8 @@ func (m *Machine) Flush() {
 	m.runReads()
 	m.queues.RunDeadLetterWriters()
 	m.schedules.Run()
-	if m.admin != nil {
-		m.admin.run()
+	if m.metadata != nil {
+		m.metadata.Run()
 	}
 	m.groups.CheckClaims()
 	m.ReceiveOwn(m.Message)
@@ -88,7 +88,7 @@ func (m *Machine) Busy() bool {
 		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}
-	return m.AnswersWait() || m.admin != nil && m.admin.busy() ||
+	return m.AnswersWait() || m.metadata != nil && m.metadata.Busy() ||
 		m.clustered() && m.replicas.busy()
 }
 
