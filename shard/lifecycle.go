@@ -92,5 +92,8 @@ func (m *Machine) Stopped() bool {
 	if !m.Stopping || !m.Store.Stopped() {
 		return false
 	}
+	if m.clustered() {
+		m.replicas.failUncommitted()
+	}
 	return !m.AnswersWait()
 }
