@@ -29,7 +29,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 		r := m.replicas.add(at)
 		r.appointment = at.appointment()
 		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
-			Options: r.logOptions(), Owner: r.logOwner()}
+			Options: r.logOptions(), Owner: r.newLogOwner()}
 	}
 	m.Store.OpenLogs(logs)
 	for i, r := range replicas {
@@ -41,7 +41,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 				p.ID, err))
 			continue
 		}
-		r.begin(logs[i].Log)
+		r.begin(logs[i].Log, logs[i].Owner)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // localReplica is this node's replica of a partition: the only one on a single broker, and a leader
@@ -62,49 +63,29 @@ func (r *localReplica) logOptions() segment.LogOptions {
 	return o
 }
 
-// logOwner returns the receiver of the log's callbacks.
-func (r *localReplica) logOwner() segment.LogOwner {
+// newLogOwner returns the receiver of the log's callbacks.
+func (r *localReplica) newLogOwner() segment.LogOwner {
 	if r.machine().clustered() {
-		return r
+		return replica.NewReplicated(r)
 	}
-	return soloReplica{r}
+	return r
 }
 
 // begin attaches the opened log. A single broker serves immediately.
-func (r *localReplica) begin(log *segment.Log) {
+func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 	s, p := r.replicas, r.applied
 	if p.Log = log; !s.machine.clustered() {
 		p.Replica = replica.New(s.machine.Store, log)
 		r.startServing(p.Replica)
 		return
 	}
-	r.log = s.replicator.Replicate(p.ID, s.machine.Store, log, p.Topic.Config.Durability)
+	r.log = owner.(*replica.Replicated)
+	s.replicator.Replicate(r.log, p.ID, s.machine.Store, log, p.Topic.Config.Durability)
 	p.Replica = r.log.Replica()
 	if int(r.log.Slot) == len(s.bySlot) {
 		s.bySlot = append(s.bySlot, nil)
 	}
 	s.bySlot[r.log.Slot] = r
-}
-
-// startServing serves requests from a new copy of the committed state. The log must have no entries
-// that the committed state lacks.
-func (r *localReplica) startServing(writer replica.Replica) *partition {
-	m, from := r.machine(), r.applied
-	p := newPartition(m, from.ID, from.Topic, from.Number)
-	p.copyFrom(from)
-	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
-	r.serving, m.partitions[p.ID], p.started = p, p, true
-	for _, part := range p.parts {
-		part.Start()
-	}
-	return p
-}
-
-// stopServing drops the serving copy, and fails its requests with why.
-func (r *localReplica) stopServing(why *proto.Error) {
-	p := r.serving
-	r.serving, r.applied.Stats = nil, p.Stats
-	p.retire(why)
 }
 
 // configure applies the topic's current configuration.
@@ -163,31 +144,25 @@ func (r *localReplica) notLeader() *proto.Error {
 		p.Number, p.TopicLabel(), r.appointment.Voters.Count())
 }
 
-// Advanced is called by the log when entries were written, committed or applied.
+// Advanced is called when entries were written, committed or applied.
 func (r *localReplica) Advanced(log *segment.Log) {
-	if r.log == nil {
-		return
+	if r.log != nil {
+		r.replicas.wrote = true
 	}
-	r.log.Advanced()
-	r.replicas.wrote = true
 	if r.serving != nil {
 		r.serving.Advanced(log)
-	} else if r.log.MayServe() {
+	} else if r.log != nil && r.log.MayServe() {
 		r.move()
 	}
 }
 
-// RolledBack is called by the log when a write has failed. Lost entries are fetched again from the
-// other replicas, if they have them.
-func (r *localReplica) RolledBack(*segment.Log, core.Offset, error) {
-	r.machine().counts.RolledBack++
-	r.log.RolledBack()
-}
-
-// Closed replicates a frame that this leader has completed to its followers.
-func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
-	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame,
-		slab)
+// RolledBack is called after a failed write. In a cluster, a leader has already stepped down.
+func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
+	m := r.machine()
+	m.counts.RolledBack++
+	if !m.clustered() && r.serving != nil && log.LostFrames() {
+		r.rebuild(port.StorageError(err))
+	}
 }
 
 // Snapshot appends the applied state.
@@ -218,5 +193,3 @@ func (r *localReplica) watch() {
 
 // RetentionHold uses the committed state, which every future leader starts from.
 func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }
-
-var _ segment.RetentionHolder = (*localReplica)(nil)

@@ -142,10 +142,9 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	}
 }
 
-// Committed lets the log apply the committed entries and the leader acknowledge them.
+// Committed lets the leader acknowledge the committed entries, and readers see them.
 func (s *replicas) Committed(slot replica.Slot) {
 	r := s.bySlot[slot]
-	r.log.Commit()
 	if p := cmp.Or(r.serving, r.readers); p != nil {
 		p.Advanced(p.Log)
 	}

@@ -101,7 +101,8 @@ func (s *replicas) Outdated(slot replica.Slot) {
 // create makes a replica with an empty log.
 func (s *replicas) create(at Place) *localReplica {
 	r := s.add(at)
-	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), r.logOwner()))
+	owner := r.newLogOwner()
+	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), owner), owner)
 	return r
 }
 

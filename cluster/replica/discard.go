@@ -113,6 +113,6 @@ func (r *Replicator) discardBlocked(s Slot, p *partition) {
 		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
 	case (p.MayDiscard(index, lacks) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):
 		r.ports.Owner.Discarded(s)
-		p.stored.RolledBack()
+		p.stored.lostTail()
 	}
 }

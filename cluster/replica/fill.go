@@ -161,7 +161,7 @@ func (r *Replicator) piece(c *contact, asked want, body []byte) error {
 	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
 		// Only applied entries of this log can fill a gap before the piece.
 		p.Commit(asked.epoch, c.Node, h.Index)
-		f.log.Commit()
+		f.log.partition().applyCommitted()
 		r.touch(s, p)
 	}
 	f.writing, f.movedAt, f.copy.Diverged = true, r.now, f.divergedIn != 0

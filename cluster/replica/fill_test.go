@@ -40,8 +40,9 @@ type storedNode struct {
 
 func (n *storedNode) Submit(j core.Job) bool { n.jobs = append(n.jobs, j); return true }
 
-func (n *storedNode) Advanced(*segment.Log)                       { n.replicator.Advanced(n.Slot) }
-func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) { n.replicator.LostTail(n.Slot) }
+func (n *storedNode) Advanced(*segment.Log)                       {}
+func (n *storedNode) RolledBack(*segment.Log, core.Offset, error) {}
+func (n *storedNode) RetentionHold() core.Offset                  { return segment.NoHold }
 func (n *storedNode) Replay(h *format.FrameHeader, excerpt []byte) {
 	n.sum = 31*n.sum + h.PayloadCRC
 	if format.IsRestored(h, excerpt) {
@@ -60,10 +61,6 @@ func (n *storedNode) Restore(b []byte) error {
 		n.sum = binary.BigEndian.Uint32(b)
 	}
 	return nil
-}
-
-func (n *storedNode) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
-	n.replicator.Closed(n.Slot, Position{term, index}, frame, slab)
 }
 
 func newStored(t *testing.T, voters Voters) *stored {
@@ -85,9 +82,10 @@ func newStored(t *testing.T, voters Voters) *stored {
 		r.Safeguards = true
 		r.Tick(s.now)
 		r.Connected(3-id, 1)
-		n.Replicated = r.Replicate(17, store, store.CreateLog(segment.LogIdentity{Partition: 17},
+		n.Replicated = NewReplicated(n)
+		r.Replicate(n.Replicated, 17, store, store.CreateLog(segment.LogIdentity{Partition: 17},
 			segment.LogOptions{Replicated: true, Durability: core.DurabilitySync,
-				SegmentBytes: 1 << 20}, n), core.DurabilitySync)
+				SegmentBytes: 1 << 20}, n.Replicated), core.DurabilitySync)
 		s.nodes, s.links, s.replicators = append(s.nodes, n), append(s.links, links),
 			append(s.replicators, r)
 	}
@@ -115,7 +113,6 @@ func (s *stored) turn() {
 		}
 		n.store.Flush(s.now)
 		s.deliver(core.NodeID(i + 1))
-		n.Commit()
 		for _, op := range ops[:n.driver.Reap(ops[:])] {
 			op.Owner.Complete(op)
 		}

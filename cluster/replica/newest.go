@@ -77,6 +77,7 @@ func (r *Replicator) endRound(s Slot, p *partition) {
 		return
 	}
 	p.asks = askNone
+	p.applyCommitted()
 	r.ports.Owner.Newest(s, p.round)
 	if p.askAgain {
 		p.askAgain = false

@@ -9,9 +9,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Replicated connects a storage engine log to a replicator. It implements Log, and tells the shard
-// about this node's role.
+// StateMachine is the state that a replicated log's committed entries are applied to. Its Advanced
+// and RolledBack methods are called after the replicator has handled the event.
+type StateMachine interface {
+	segment.LogOwner
+	segment.RetentionHolder
+}
+
+// Replicated owns a storage engine log and connects it to a replicator. It implements Log for the
+// replicator and segment.ReplicaOwner for the store.
 type Replicated struct {
+	StateMachine
 	Slot        Slot
 	replicator  *Replicator
 	store       *segment.Store
@@ -24,10 +32,13 @@ type Replicated struct {
 	removed     bool  // its slot may have been reused
 }
 
-// Replicate adds a new or recovered log to the replicator.
-func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *segment.Log,
-	level core.Durability) *Replicated {
-	l := &Replicated{replicator: r, store: store, log: log, synced: level == core.DurabilitySync}
+// NewReplicated returns the owner with which to create or open a replicated log.
+func NewReplicated(state StateMachine) *Replicated { return &Replicated{StateMachine: state} }
+
+// Replicate adds a new or recovered log to the replicator. l must be the log's owner.
+func (r *Replicator) Replicate(l *Replicated, id core.PartitionID, store *segment.Store,
+	log *segment.Log, level core.Durability) {
+	l.replicator, l.store, l.log, l.synced = r, store, log, level == core.DurabilitySync
 	l.Slot = r.Add(id, l,
 		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
 	l.State().commit = log.CommitIndex()
@@ -38,7 +49,6 @@ func (r *Replicator) Replicate(id core.PartitionID, store *segment.Store, log *s
 	} else {
 		store.SetAside(log, false)
 	}
-	return l
 }
 
 // Remove removes the log from its replicator.
@@ -84,23 +94,40 @@ func (l *Replicated) MayServe() bool {
 	return p.leading() && l.log.AppliedIndex() >= p.first
 }
 
-// Advanced reports that more of the log is durable.
-func (l *Replicated) Advanced() { l.replicator.Advanced(l.Slot) }
+// Advanced is called by the log when entries were written, committed or applied.
+func (l *Replicated) Advanced(log *segment.Log) {
+	if l.log != nil && !l.removed { // the log also calls this while it recovers
+		l.replicator.Advanced(l.Slot)
+		l.StateMachine.Advanced(log)
+	}
+}
+
+// Closed is called by the log with each frame that this leader has completed.
+func (l *Replicated) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
+	l.replicator.Closed(l.Slot, Position{Term: term, Index: index}, frame, slab)
+}
 
 // Trust clears the suspect flag on disk, once the log's current entries are durable.
 func (l *Replicated) Trust() { l.store.Trust(l.log) }
 
-// RolledBack reports that the log has lost its tail, possibly including acked entries.
-func (l *Replicated) RolledBack() {
+// RolledBack is called by the log when a write has failed. Lost entries are fetched again from the
+// other replicas, if they have them.
+func (l *Replicated) RolledBack(log *segment.Log, next core.Offset, err error) {
+	l.lostTail()
+	l.StateMachine.RolledBack(log, next, err)
+}
+
+// lostTail reports that the log has lost its tail, possibly including acked entries.
+func (l *Replicated) lostTail() {
 	if s := l.State(); l.log.Suspect() {
 		s.Suspect, s.met = true, 0
 	}
 	l.replicator.LostTail(l.Slot)
 }
 
-// Commit passes the commit index on to the log.
-func (l *Replicated) Commit() {
-	if p := l.partition(); p.commit > l.log.CommitIndex() {
+// applyCommitted passes the commit index on to the storage engine, which applies the entries.
+func (p *partition) applyCommitted() {
+	if l := p.stored; l != nil && p.commit > l.log.CommitIndex() {
 		l.store.Commit(l.log, p.commit)
 	}
 }

@@ -279,6 +279,7 @@ func (r *Replicator) settle(s Slot, p *partition) {
 	r.endRound(s, p)
 	if p.commit != p.shown {
 		p.shown = p.commit
+		p.applyCommitted()
 		r.ports.Owner.Committed(s)
 	}
 	if !p.held {

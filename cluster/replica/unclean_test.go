@@ -109,10 +109,12 @@ func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*s
 		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}}, segment.Options{})
 	s.must(err)
 	prepare(store)
+	l := NewReplicated(n)
 	log, err := store.OpenLog(segment.LogIdentity{Partition: 17},
-		segment.LogOptions{Replicated: true, Durability: level, SegmentBytes: 1 << 20}, n)
+		segment.LogOptions{Replicated: true, Durability: level, SegmentBytes: 1 << 20}, l)
 	s.must(err)
-	return NewReplicator(1, Ports{}).Replicate(17, store, log, level)
+	NewReplicator(1, Ports{}).Replicate(l, 17, store, log, level)
+	return l
 }
 
 func TestSuspectAllMakesALogSuspect(t *testing.T) {

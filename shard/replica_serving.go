@@ -1,0 +1,58 @@
+package shard
+
+import (
+	"github.com/pulsemq/pulsemq/cluster/replica"
+	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/shard/port"
+)
+
+// This file creates and drops the serving copy of a replica's state.
+
+// startServing serves requests from a new copy of the committed state. The log must have no entries
+// that the committed state lacks.
+func (r *localReplica) startServing(writer replica.Replica) *partition {
+	m, from := r.machine(), r.applied
+	p := newPartition(m, from.ID, from.Topic, from.Number)
+	p.copyFrom(from)
+	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
+	r.serving, m.partitions[p.ID], p.started = p, p, true
+	for _, part := range p.parts {
+		part.Start()
+	}
+	return p
+}
+
+// stopServing drops the serving copy, and fails its requests with why.
+func (r *localReplica) stopServing(why *proto.Error) {
+	p := r.serving
+	r.serving, r.applied.Stats = nil, p.Stats
+	p.retire(why)
+}
+
+// rebuild replaces the serving copy after a single broker has lost a write. The log now ends at the
+// committed state.
+func (r *localReplica) rebuild(why *proto.Error) {
+	old := r.serving
+	// Finish the durable requests first, because STORAGE_FULL means that nothing was stored.
+	old.acker.releaseAcks()
+	old.Commits.Advance(&old.Replica)
+	readers := old.readPath
+	new(readPath).attach(old)
+	r.stopServing(why)
+
+	p := r.startServing(old.Replica)
+	for _, previous := range old.parts {
+		if _, ok := previous.Part.(port.Inheritor); ok {
+			p.part(previous.order).(port.Inheritor).Inherit(previous.Part)
+		}
+	}
+	// Consumers keep reading, unless they are beyond the log's new end.
+	p.acker.appendedBytes = old.acker.appendedBytes
+	readers.attach(p)
+	p.fetches.truncated(p.Replica.LogEndOffset())
+	p.subscribers.truncated()
+	p.Advanced(p.Log)
+	if p.Shard.Stopping {
+		p.stop(port.ErrShuttingDown)
+	}
+}
