@@ -13,6 +13,12 @@
 // with the same clock produce the same responses in the same order. Map iteration order never
 // affects the output.
 //
+// # A partition
+//
+// A localReplica holds a partition's committed state (partitionState), and serves requests from a
+// copy of it (partition). The state consists of the parts that parts.go lists. replica_serving.go
+// creates and drops the copy.
+//
 // # A produce
 //
 // A partition's write path is a chain in which each stage knows only the stages after it.
@@ -32,15 +38,15 @@
 //	                            │  ^
 //	                            │  └── the reactor returned the last chunk: the next
 //	                            v
-//	                         segment.Store.Read ─> answer
+//	                         port.Partition.Read ─> answer
 //
 // A fetch without enough data waits on its partition, with a timer in the shard's timer wheel.
 //
 // # A push
 //
-//	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> segment.Store.Read ─> answer
-//	                         shares with unread  one push,
-//	                         data, in turn       with its memory
+//	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> port.Partition.Read ─> answer
+//	                         partitions with    one push,
+//	                         unread data        with its memory
 //
 // Package push holds the code that subscriptions share with leases. A partition without new data is
 // not in any queue.
@@ -52,7 +58,7 @@
 //
 // # In a cluster
 //
-// The replica*.go files maintain a partition's replica and decide whether it serves. Start with
+// The replica*.go files also give a replica its role and decide whether it serves. Start with
 // replica.go.
 //
 // # Bounds

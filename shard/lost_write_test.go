@@ -74,6 +74,28 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 	}
 }
 
+// Clients retry STORAGE_ERROR, but only producers expect STORAGE_FULL.
+func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
+	n, id := shardtest.NewQueue(t, 4)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(2)
+	w.Take(n.LoseWriteTo(mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: -1,
+		Err: core.ErrDiskFull}, id))
+	if len(w.Told) != 1 || w.Told[0].Code != proto.CodeStorageError {
+		t.Fatalf("the worker gets %v, want STORAGE_ERROR", w.Told)
+	}
+	w.Lease(0)
+	w.Ack(1, 0, 2)
+	w.Wait(5 * time.Second)
+	shardtest.WantRecords(t, "on the full disk", w.Credit(2), shardtest.Records(1, 2, 4))
+	w.Ack(1, 2, 4)
+	a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 4})
+	if a.Err != nil || a.LogStartOffset != 4 || len(w.Told) != 1 {
+		t.Errorf("a trim gets %+v, and the worker %v", a, w.Told)
+	}
+}
+
 // The frames are durable in the journal, so only their copy in the segment has to be written again.
 func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 1)

@@ -6,7 +6,6 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/format"
-	"github.com/pulsemq/pulsemq/shard/port"
 )
 
 // localReplica is this node's replica of a partition: the only one on a single broker, and a leader
@@ -161,7 +160,7 @@ func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
 	m := r.machine()
 	m.counts.RolledBack++
 	if !m.clustered() && r.serving != nil && log.LostFrames() {
-		r.rebuild(port.StorageError(err))
+		r.rebuild(err)
 	}
 }
 

@@ -31,11 +31,17 @@ func (r *localReplica) stopServing(why *proto.Error) {
 
 // rebuild replaces the serving copy after a single broker has lost a write. The log now ends at the
 // committed state.
-func (r *localReplica) rebuild(why *proto.Error) {
+func (r *localReplica) rebuild(cause error) {
 	old := r.serving
 	// Finish the durable requests first, because STORAGE_FULL means that nothing was stored.
 	old.acker.releaseAcks()
 	old.Commits.Advance(&old.Replica)
+	why := port.StorageError(cause)
+	old.acker.failAcks(why)
+	old.inspector.endHeld(why)
+	if why.Code != proto.CodeStorageError { // the protocol allows STORAGE_FULL only for produces
+		why = proto.CodeStorageError.Errorf("a write to the partition failed: %v; try again", cause)
+	}
 	readers := old.readPath
 	new(readPath).attach(old)
 	r.stopServing(why)

@@ -14,10 +14,17 @@ import (
 // all responses other than that batch's.
 func (n *Node) LoseWrite(id core.PartitionID, requests ...mail.Request) []mail.Answer {
 	n.T.Helper()
+	return n.LoseWriteTo(mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 1}, id, requests...)
+}
+
+// LoseWriteTo is LoseWrite with another fault for the large batch.
+func (n *Node) LoseWriteTo(fault mem.Fault, id core.PartitionID,
+	requests ...mail.Request) []mail.Answer {
+	n.T.Helper()
 	n.Clock.Advance(time.Second)
 	n.Settle()
 	before := n.Owner(id).Snapshot().RolledBack
-	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 1})
+	n.Disks[0].Folder.FS.Inject(&fault)
 	large := n.ProduceRequest(id, BatchSpec{Records: 1, Value: 700 << 10, Producer: -1})
 	n.Send(&large)
 	for i := range requests {

@@ -65,13 +65,14 @@ var acknowledgement = []mutant{
 		Rule:  "Whoever waits for a batch that was rolled back is answered with a retriable error.",
 		Find:  "	p.acker.failAcks(why)\n",
 		Put:   "",
+		Also:  []overlay.Edit{{Find: "	old.acker.failAcks(why)\n"}},
 		Tests: []string{"TestFailedWriteRollsBack"},
 	},
 	{
 		Name:  "lost-write-rebuilds",
 		Rule:  "A single broker that loses a write serves again from its committed state.",
-		Find:  "r.serving != nil && log.LostFrames()",
-		Put:   "false",
+		Find:  "r.serving != nil && log.LostFrames() {",
+		Put:   "false {",
 		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState", "TestGroupChangeThatIsLostIsNotSeen"},
 	},
 	{
