@@ -29,9 +29,9 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 	n.GiveBack(id, a.Batches)
 	n.Settle()
 	m := n.Machines[0]
-	if m.Memory.Answers != 0 || m.Held() != 0 || m.Wheel.Armed != 0 {
+	if m.Memory.Answers != 0 || m.Held() != 0 || n.Timers() != 0 {
 		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.Held(),
-			m.Wheel.Armed)
+			n.Timers())
 	}
 	// From the middle of a batch: the whole batch comes.
 	a = n.One(n.FetchRequest(id, 3))
@@ -161,6 +161,7 @@ func TestFetchLimits(t *testing.T) {
 // A read that had begun before the durability was raised shows no more than one that
 // begins afterwards. Its waiting and its memory end like those of any other.
 func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	for _, way := range []string{"fetch", "push"} {
 		n := shardtest.New(t, 1)
 		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")

@@ -61,6 +61,7 @@ func TestLostWriteForgetsOnlyUncommittedState(t *testing.T) {
 }
 
 func TestSubscriptionOutlivesALostWrite(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	subscribe(n, id, 0)
@@ -76,6 +77,7 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 
 // Clients retry STORAGE_ERROR, but only producers expect STORAGE_FULL.
 func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 4)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -98,6 +100,7 @@ func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 
 // The frames are durable in the journal, so only their copy in the segment has to be written again.
 func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n, id := shardtest.NewQueue(t, 1)
 	w := n.Worker(id, 1)
 	w.Lease(0)

@@ -19,6 +19,7 @@ import (
 // other releases read these files and send the same bytes to their replicas. It omits
 // the file headers, which the checksum at the end of each file covers.
 func TestStateFilesAreUnchanged(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "a cluster's logs have other indexes and epochs")
 	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1, FlushBytes: 1})
 	create := func(name string, settings ...string) core.PartitionID {
 		return n.Create(name, 1, settings...).Partitions[0].ID
