@@ -113,7 +113,7 @@ func swapFolders(files core.FS, copied, dir string) error {
 func (c *Copy) install() {
 	s, l, r, state := c.store, c.log, c.log.replica, c.piece.State
 	*l = Log{
-		id: l.id, options: l.options, owner: l.owner, replica: r, follows: true, tail: l.tail,
+		id: l.id, options: l.options, owner: l.owner, replica: r, applier: l.applier, follows: true, tail: l.tail,
 		journal: l.journal, listed: l.listed, scrub: l.scrub, usedAt: s.mono,
 		start: state.LogStart, end: state.NextOffset, written: state.NextOffset,
 		durable: state.NextOffset, index: state.Index, writtenIndex: state.Index,

@@ -149,7 +149,7 @@ func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
 
 func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
 	r := newReplica(t, nil)
-	h := format.FrameHeader{Kind: format.FrameCursor, Partition: replicaID, Index: 1, Term: 1}
+	h := format.FrameHeader{Kind: format.FrameState, Partition: replicaID, Index: 1, Term: 1}
 	r.store.tails.cache.bytes += 3 * r.store.options.CacheBytes // chunks that cannot be flushed
 	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, ErrStoreBusy) {
 		t.Fatalf("with free disk space: got %v, want a busy store", err)

@@ -75,10 +75,23 @@ func TestSubscriptionOutlivesALostWrite(t *testing.T) {
 	}
 }
 
+// With relaxed attempts, the log knows nothing of a lease.
+func TestRelaxedLeasesOutliveALostWrite(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
+	n, id := shardtest.NewQueue(t, 5, "queue.attempts", "relaxed")
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(2)
+	w.Take(n.LoseWrite(id))
+	w.Lease(0)
+	shardtest.WantRecords(t, "after the lost write", w.Credit(5), shardtest.Records(1, 2, 5))
+	w.Ack(1, 0, 5)
+}
+
 // Clients retry STORAGE_ERROR, but only producers expect STORAGE_FULL.
 func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
-	n, id := shardtest.NewQueue(t, 4)
+	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(2)
@@ -101,7 +114,7 @@ func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 // The frames are durable in the journal, so only their copy in the segment has to be written again.
 func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
-	n, id := shardtest.NewQueue(t, 1)
+	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})

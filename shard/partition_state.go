@@ -65,8 +65,11 @@ func (s *partitionState) Excerpt(b []byte, h *format.FrameHeader, payload []byte
 		return append(b, payload...)
 	}
 	for len(payload) > 0 {
-		batch, rest, err := proto.NextBatch(payload)
-		core.Assert(err == nil, "a log replay must return whole batches")
+		// The headers were validated before they were appended.
+		n, ok := proto.BatchBytes(payload)
+		core.Assert(ok && n >= proto.BatchHeaderBytes && n <= int64(len(payload)),
+			"a data frame must hold whole batches")
+		batch, rest := proto.Batch(payload[:n]), payload[n:]
 		if batch.HasAttributes() {
 			b = s.ids.appendExcerpt(append(b, batch[:proto.BatchHeaderBytes]...), batch)
 		} else if batch.ProducerID() != proto.ProducerIDNone {

@@ -42,7 +42,7 @@ func (r *localReplica) advance() {
 func (r *localReplica) serve() {
 	r.endReaders()
 	m := r.machine()
-	r.startServing(r.log.Replica()).local = r
+	r.startServing(r.log.Replica(), nil).local = r
 	m.counts.Elections++
 	// Check before the first request: state that was recovered from a corrupt log is incomplete.
 	r.yieldDamaged()

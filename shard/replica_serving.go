@@ -9,12 +9,17 @@ import (
 // This file creates and drops the serving copy of a replica's state.
 
 // startServing serves requests from a new copy of the committed state. The log must have no entries
-// that the committed state lacks.
-func (r *localReplica) startServing(writer replica.Replica) *partition {
+// that the committed state lacks. previous holds the parts of the copy that a rebuild replaces.
+func (r *localReplica) startServing(writer replica.Replica, previous []hostedPart) *partition {
 	m, from := r.machine(), r.applied
 	p := newPartition(m, from.ID, from.Topic, from.Number)
 	p.copyFrom(from)
 	p.Log, p.Replica, p.Stats, p.Unavailable = from.Log, writer, from.Stats, from.replayErr
+	for _, old := range previous {
+		if _, ok := old.Part.(port.Inheritor); ok {
+			p.part(old.order).(port.Inheritor).Inherit(old.Part)
+		}
+	}
 	r.serving, m.partitions[p.ID], p.started = p, p, true
 	for _, part := range p.parts {
 		part.Start()
@@ -46,12 +51,7 @@ func (r *localReplica) rebuild(cause error) {
 	new(readPath).attach(old)
 	r.stopServing(why)
 
-	p := r.startServing(old.Replica)
-	for _, previous := range old.parts {
-		if _, ok := previous.Part.(port.Inheritor); ok {
-			p.part(previous.order).(port.Inheritor).Inherit(previous.Part)
-		}
-	}
+	p := r.startServing(old.Replica, old.parts)
 	// Consumers keep reading, unless they are beyond the log's new end.
 	p.acker.appendedBytes = old.acker.appendedBytes
 	readers.attach(p)

@@ -85,6 +85,21 @@ func BenchmarkManyPartitions(b *testing.B) {
 	}
 }
 
+func BenchmarkStartup(b *testing.B) {
+	n := shardtest.New(b, 1)
+	for _, p := range n.Create("many", 2000).Partitions {
+		for producer := range int64(4) {
+			r := n.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Value: 8, Producer: producer})
+			n.Send(&r)
+		}
+		n.Settle()
+	}
+	n.Stop()
+	for b.Loop() {
+		n.Restart(n.Disks[0].Folder.FS.Kill(1))
+	}
+}
+
 func heapBytes() float64 {
 	var stats runtime.MemStats
 	runtime.GC()

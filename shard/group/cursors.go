@@ -453,7 +453,7 @@ func (cs *Cursors) failWrites(writes []*CursorWrite, err *proto.Error) {
 
 // Replay applies a frame from the log, as Committed does.
 func (cs *Cursors) Replay(_ *format.FrameHeader, payload []byte) error {
-	return cursor.Parse(payload, func(e *cursor.Entry) error {
+	return cs.Table.Parse(payload, func(e *cursor.Entry) error {
 		if cs.Table.Apply(e) == cursor.Unreadable {
 			return fmt.Errorf("stored offsets (%d bytes): this build cannot read a queue group's entry",
 				len(payload))

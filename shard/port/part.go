@@ -52,7 +52,7 @@ type ConfigWatcher interface {
 // Inheritor is a part that takes over memory-only state after a single broker has lost a write. Its
 // clients are still connected then, unlike after a restart.
 type Inheritor interface {
-	// Inherit is called after Start with the stopped instance that this one replaces.
+	// Inherit is called before Start with the stopped instance that this one replaces.
 	Inherit(previous Part)
 }
 

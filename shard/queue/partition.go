@@ -94,11 +94,11 @@ func (p *Partition) Stop(why *proto.Error) {
 // Inherit keeps leased jobs from other workers until their leases would have ended. Their workers
 // can still extend or settle them.
 func (p *Partition) Inherit(previous port.Part) {
-	for _, q := range p.list {
-		old := previous.(*Partition).Cursors.Table.Windows(q.name)
-		for i, v := range q.levels[:min(len(q.levels), len(old))] {
-			v.window.InheritLeases(old[i])
+	table, old := &p.Cursors.Table, &previous.(*Partition).Cursors.Table
+	for _, name := range table.QueueNames() {
+		windows, before := table.Windows(name), old.Windows(name)
+		for i := range min(len(windows), len(before)) {
+			windows[i].InheritLeases(before[i], int64(p.Replica.LogEndOffset()))
 		}
-		q.arm()
 	}
 }

@@ -92,8 +92,8 @@ var acknowledgement = []mutant{
 	{
 		Name:  "lost-write-leases",
 		Rule:  "A lost write does not give a leased job to another worker early.",
-		Find:  "v.window.InheritLeases(old[i])",
-		Put:   "_, _ = v, old[i]",
+		Find:  "range min(len(windows), len(before))",
+		Put:   "range 0",
 		Tests: []string{"TestQueueRollsBack"},
 	},
 	{

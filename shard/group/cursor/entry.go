@@ -64,14 +64,16 @@ func (e *Entry) Append(b []byte) []byte {
 	return binary.AppendUvarint(b, 0)
 }
 
-// Parse calls each for every entry of a payload, in order.
-func Parse(payload []byte, each func(*Entry) error) error {
+// Parse calls each for every entry of a payload, in order. The entry is valid only during the call.
+// Parse reuses the names of the table's groups, so that replaying their frames allocates nothing.
+func (t *Table) Parse(payload []byte, each func(*Entry) error) error {
 	if len(payload) == 0 || payload[0] != frameVersion {
 		return fmt.Errorf("stored offsets (%d bytes) have an unsupported format; this build reads version %d",
 			len(payload), frameVersion)
 	}
 	for rest := payload[1:]; len(rest) > 0; {
-		e := Entry{Kind: Kind(rest[0]), LastEpoch: -1}
+		e := &t.entry
+		*e = Entry{Kind: Kind(rest[0]), LastEpoch: -1}
 		group, after, ok := cut(rest[1:])
 		if !ok {
 			return fmt.Errorf("stored offsets (%d bytes): an entry is truncated", len(payload))
@@ -81,7 +83,12 @@ func Parse(payload []byte, each func(*Entry) error) error {
 			return fmt.Errorf("stored offsets (%d bytes): an entry's body is truncated",
 				len(payload))
 		}
-		e.Group, rest = string(group), after
+		rest = after
+		if p := t.byGroup[string(group)]; p != nil {
+			e.Group = p.group
+		} else {
+			e.Group = string(group)
+		}
 		switch {
 		case (e.Kind == Commit || e.Kind == Seek) && len(body) >= commitBytes:
 			e.Epoch = int64(binary.BigEndian.Uint64(body))
@@ -98,10 +105,11 @@ func Parse(payload []byte, each func(*Entry) error) error {
 			return fmt.Errorf("stored offsets (%d bytes): this build cannot read an entry of kind %d with a body of %d bytes",
 				len(payload), e.Kind, len(body))
 		}
-		if err := each(&e); err != nil {
+		if err := each(e); err != nil {
 			return err
 		}
 	}
+	t.entry = Entry{} // it refers to the payload
 	return nil
 }
 

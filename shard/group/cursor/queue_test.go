@@ -73,7 +73,7 @@ func TestQueueTableModel(t *testing.T) {
 					e = queueEntry(group, owner, 5, ops...)
 				}
 				var parsed Entry
-				if err := Parse(e.Append(AppendHead(nil)),
+				if err := new(Table).Parse(e.Append(AppendHead(nil)),
 					func(p *Entry) error { parsed = *p; return nil }); err != nil {
 					t.Fatal(err)
 				}

@@ -54,6 +54,7 @@ type Table struct {
 	walked  int // entries of list visited by the current walk
 	bytes   int
 	windows []*place    // groups with a window
+	entry   Entry       // being parsed
 	ops     []window.Op // operations of the entry being applied
 }
 

@@ -42,7 +42,7 @@ func TestCursorModel(t *testing.T) {
 			"store": func(t *rapid.T) {
 				e := drawEntry(t)
 				var parsed Entry
-				if err := Parse(e.Append(AppendHead(nil)),
+				if err := new(Table).Parse(e.Append(AppendHead(nil)),
 					func(p *Entry) error { parsed = *p; return nil }); err != nil {
 					t.Fatal(err)
 				}
@@ -129,13 +129,13 @@ func FuzzParse(f *testing.F) {
 	f.Add(table.AppendSnapshot(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var again []byte
-		if err := Parse(b,
+		if err := new(Table).Parse(b,
 			func(e *Entry) error { again = e.Append(again); return nil }); err == nil {
-			if err := Parse(AppendHead(nil), nil); err != nil {
+			if err := new(Table).Parse(AppendHead(nil), nil); err != nil {
 				t.Fatal(err)
 			}
 			n := 0
-			if err := Parse(append(AppendHead(nil), again...),
+			if err := new(Table).Parse(append(AppendHead(nil), again...),
 				func(*Entry) error { n++; return nil }); err != nil {
 				t.Fatalf("what was parsed does not parse: %v", err)
 			}

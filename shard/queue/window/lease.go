@@ -118,15 +118,16 @@ func (w *Window) isDead(i slot) bool {
 	return r.state == Dead && r.mark == free
 }
 
-// InheritLeases holds back the records that were leased in the window that w replaces, until the
-// same deadlines. They have no holder, as after Started.
-func (w *Window) InheritLeases(old *Window) {
+// InheritLeases holds back the records below end that were leased in the window that w replaces,
+// until the same deadlines. They have no holder, as after Started.
+func (w *Window) InheritLeases(old *Window, end int64) {
 	for i := old.low; i < old.high; i++ {
-		was := old.at(i)
-		if was.mark != leased && was.mark != settling && was.mark != resting {
+		was, offset := old.at(i), old.offsetOf(i)
+		if offset >= end || was.mark != leased && was.mark != settling && was.mark != resting {
 			continue
 		}
-		offset := old.offsetOf(i)
+		// With queue.attempts=relaxed, the attempt is not in the log.
+		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
 		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, Nobody, was.attempts) {
 			r := w.at(at)
 			r.at, r.tag = was.at, Nobody

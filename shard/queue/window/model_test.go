@@ -448,7 +448,7 @@ func TestQueueModel(t *testing.T) {
 			"lose": func(t *rapid.T) {
 				old := r.w
 				r.w = start(t)
-				r.w.InheritLeases(old)
+				r.w.InheritLeases(old, r.end)
 				r.frames, r.ops, r.flights = nil, nil, nil
 				clear(r.held)
 			},
