@@ -332,9 +332,7 @@ func (f *cursorFrame) release() {
 }
 
 // Durable reports whether everything in Table would survive a power loss.
-func (cs *Cursors) Durable() bool {
-	return cs.changedBy <= cs.Replica.CommittedIndex(core.DurabilitySync)
-}
+func (cs *Cursors) Durable() bool { return cs.changedBy <= cs.Replica.AppliedIndex() }
 
 // Written responds to the client.
 func (c *cursorRequest) Written(w *CursorWrite, outcome cursor.Outcome) {

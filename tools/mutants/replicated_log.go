@@ -5,15 +5,15 @@ var replicatedLog = []mutant{
 	{
 		Name:  "log-state-waits-for-commit",
 		Rule:  "A state is taken and written when its index is applied.",
-		Find:  "r != nil && r.applied < l.index {\n\t\tr.state,",
+		Find:  "r != nil && l.AppliedIndex() < l.index {\n\t\tr.state,",
 		Put:   "r != nil && false {\n\t\tr.state,",
 		Tests: []string{"TestStateAndLogStartWaitForTheCommit"},
 	},
 	{
 		Name:  "log-trim-waits-for-commit",
 		Rule:  "The start of a replicated log moves when its frame is applied.",
-		Find:  "\t\treached = l.replica.applied\n",
-		Put:   "",
+		Find:  "n, reached := 0, l.AppliedIndex()",
+		Put:   "n, reached := 0, l.durableIndex",
 		Tests: []string{"TestStateAndLogStartWaitForTheCommit"},
 	},
 	{
