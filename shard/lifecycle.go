@@ -37,8 +37,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable = err
 			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
-				p.Topic.Name,
-				p.ID, err))
+				p.Topic.Name, p.ID, err))
 			continue
 		}
 		r.begin(logs[i].Log, logs[i].Owner)

@@ -56,10 +56,6 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	return p
 }
 
-func (s *partitionState) identity() segment.LogIdentity {
-	return Place{Topic: s.Topic, Number: s.Number}.identity()
-}
-
 // logOptions returns the topic settings that apply to storage.
 func logOptions(c core.TopicConfig) segment.LogOptions {
 	bound := func(n int64) int64 {

@@ -168,9 +168,7 @@ func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
 func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(b) }
 
 // Restore replaces the applied state, at startup or when a full copy is installed.
-func (r *localReplica) Restore(state []byte) error {
-	return r.applied.Restore(state)
-}
+func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
 
 // Excerpt appends the part of a frame that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {

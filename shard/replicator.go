@@ -102,7 +102,7 @@ func (s *replicas) Outdated(slot replica.Slot) {
 func (s *replicas) create(at Place) *localReplica {
 	r := s.add(at)
 	owner := r.newLogOwner()
-	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), owner), owner)
+	r.begin(s.machine.Store.CreateLog(at.identity(), r.logOptions(), owner), owner)
 	return r
 }
 

@@ -48,8 +48,3 @@ func (q *queueGroup) noteBreaker(open bool) {
 	}
 	q.levels[0].add(op)
 }
-
-// loadBreaker reloads the stored breaker state after ops may have been lost.
-func (q *queueGroup) loadBreaker() {
-	q.breakerStored = q.begun() && q.levels[0].window.BreakerOpen
-}

@@ -32,18 +32,6 @@ func (q *queueGroup) endDeadLetters() {
 	}
 }
 
-// RetryDeadLetters retries failed dead-letter writes now, because the topic's settings have
-// changed.
-func (p *Partition) RetryDeadLetters() {
-	for _, q := range p.list {
-		for _, v := range q.levels {
-			if v.deadLetters != nil {
-				v.deadLetters.retryNow()
-			}
-		}
-	}
-}
-
 func (v *level) Pending(list []window.DyingRecord, number uint64,
 	most int) []window.DyingRecord {
 	return v.window.AppendDying(list, number, most)

@@ -54,7 +54,7 @@ func (q *queueGroup) loadLevels() {
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
 	q.addingLevels = false
-	q.loadBreaker()
+	q.breakerStored = q.begun() && q.levels[0].window.BreakerOpen
 	q.rescan()
 	q.beginSearch()
 }

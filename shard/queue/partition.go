@@ -38,11 +38,10 @@ func (p *Partition) Replay(*format.FrameHeader, []byte) error { return nil }
 
 // AppendState appends the windows.
 func (p *Partition) AppendState(b []byte) []byte {
-	table := &p.Cursors.Table
-	if table.Queues() == 0 {
+	if p.Cursors.Table.Queues() == 0 {
 		return b
 	}
-	return table.AppendQueues(b)
+	return p.Cursors.Table.AppendQueues(b)
 }
 
 // Restore loads the windows, after the cursors have been restored.
@@ -70,7 +69,13 @@ func (p *Partition) Receive(r mail.Request) {
 
 // Configured resumes work that a new dead-letter topic, a larger window or more attempts may allow.
 func (p *Partition) Configured() {
-	p.RetryDeadLetters()
+	for _, q := range p.list {
+		for _, v := range q.levels {
+			if v.deadLetters != nil {
+				v.deadLetters.retryNow()
+			}
+		}
+	}
 	p.LogAdvanced()
 }
 
