@@ -20,9 +20,11 @@ func (s *Store) DropLog(l *Log, done func()) {
 	l.dropped = done
 	l.largeBytes, l.placeSync = 0, false // none of its frames will be written
 	delete(s.logs.byID, l.id.Partition)
+	if l.applier != nil {
+		s.states.cancel(l) // its index will never be applied
+	}
 	if l.replica != nil {
 		l.follows = true
-		s.states.cancel(l)
 		if c := l.replica.copy; c != nil {
 			c.Cancel()
 		}

@@ -3,9 +3,11 @@ package shard_test
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/pulsemq/pulsemq/proto"
 	"github.com/pulsemq/pulsemq/ring/mail"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard"
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
@@ -40,4 +42,19 @@ func TestQueueStateFile(t *testing.T) {
 	if w.Settle(); bytes.Equal(n.Machines[0].CommittedState(id), state) {
 		t.Error("the committed state lacks a durable ack")
 	}
+}
+
+// A state file waits for its last frame to be applied, which never happens in a deleted log.
+func TestDeletionDoesNotWaitForAStateFile(t *testing.T) {
+	n := shardtest.NewWithStore(t, segment.Options{StateBytes: 1})
+	id := n.Create("t", 1).Partitions[0].ID
+	large := shardtest.BatchSpec{Records: 1, Value: 700 << 10, Producer: -1}
+	n.One(n.ProduceRequest(id, large))
+	n.Clock.Advance(time.Second)
+	n.Settle()
+	n.Held = true
+	n.Ask(n.ProduceRequest(id, large))
+	n.Drop(id)
+	n.Held = false
+	n.Stop()
 }

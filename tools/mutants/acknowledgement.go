@@ -90,6 +90,13 @@ var acknowledgement = []mutant{
 		Tests: []string{"TestLostWriteForgetsOnlyUncommittedState"},
 	},
 	{
+		Name:  "drop-cancels-state",
+		Rule:  "A deleted log does not wait for a state file whose frames are not applied.",
+		Find:  "	if l.applier != nil {\n		s.states.cancel(l)",
+		Put:   "	if l.replica != nil {\n		s.states.cancel(l)",
+		Tests: []string{"TestDeletionDoesNotWaitForAStateFile"},
+	},
+	{
 		Name:  "lost-write-leases",
 		Rule:  "A lost write does not give a leased job to another worker early.",
 		Find:  "range min(len(windows), len(before))",
