@@ -40,6 +40,7 @@ func (s *Store) rollBack(l *Log) {
 	err, next := l.failure, l.durableIndex+1
 	s.states.cancel(l)
 	lost := l.index >= next
+	l.lost = lost
 	notify := lost || !errors.Is(err, core.ErrDiskFull)
 	if r := l.replica; r != nil {
 		l.following = l.following || notify
@@ -84,8 +85,10 @@ func (s *Store) truncateToDurable(l *Log) {
 		min(l.writing.syncIndex, l.index)
 	l.unsynced, l.unsyncedSince = 0, 0
 	l.epochs.Truncate(next)
+	if l.applier != nil {
+		l.applier.truncate(next)
+	}
 	if l.replica != nil {
-		l.replica.truncate(next)
 		l.replica.epochStart = min(l.replica.epochStart, l.index)
 		l.term = l.lastTerm()
 		s.journal.truncate(l, l.index)

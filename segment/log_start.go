@@ -14,10 +14,7 @@ const trimsMax = 16
 // applyTrims applies the trims that are now durable and committed, and reports whether there were
 // any.
 func (s *logLists) applyTrims(l *Log) bool {
-	n, reached := 0, l.durableIndex
-	if l.replica != nil {
-		reached = l.replica.applied
-	}
+	n, reached := 0, l.AppliedIndex()
 	for n < len(l.trims) && l.trims[n].index <= reached {
 		l.start = max(l.start, l.trims[n].start)
 		n++
@@ -51,4 +48,12 @@ func (l *Log) truncateTrims(next core.Index) {
 	for n := len(l.trims); n > 0 && l.trims[n-1].index >= next; n-- {
 		l.trims = l.trims[:n-1]
 	}
+}
+
+// TrimIndex returns the index of the newest trim that has not taken effect yet, or 0.
+func (l *Log) TrimIndex() core.Index {
+	if n := len(l.trims); n > 0 {
+		return l.trims[n-1].index
+	}
+	return 0
 }

@@ -144,7 +144,7 @@ func (s *Store) releaseIdle(l *Log) bool {
 	}
 	l.chunks = chunkDeque{}
 	l.pending = pendingRing{}
-	if r := l.replica; r != nil && r.applied == l.index {
+	if r := l.applier; r != nil && l.AppliedIndex() == l.index {
 		r.unapplied = unappliedFrames{}
 	}
 	s.tails.reset(l)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/pulsemq/pulsemq/cluster/replica"
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -13,47 +12,35 @@ import (
 // This file covers a shard's lifecycle, from recovery to shutdown.
 
 // New returns a machine without partitions. The store does not have to be started yet.
-func New(ports port.Ports, options port.Options) *Machine {
-	m := &Machine{partitions: make(map[core.PartitionID]*partition)}
-	m.Shard.Init(ports, options)
+func New(store *segment.Store, ports port.Ports, options port.Options) *Machine {
+	m := &Machine{Store: store, partitions: make(map[core.PartitionID]*partition)}
+	m.Shard.Init(store, ports, options)
 	m.subscriptions.Shard, m.groups.Shard, m.queues.Shard = &m.Shard, &m.Shard, &m.Shard
 	m.counts.init()
-	if options.Cluster != nil {
-		m.replicas = newReplicas(m)
-	}
+	m.replicas = newReplicas(m)
 	return m
 }
 
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
 // partition returns PARTITION_UNAVAILABLE, and the others are unaffected. Open blocks.
 func (m *Machine) Open(places []Place, failed func(error)) {
-	partitions, logs := make([]*partition, len(places)), make([]segment.LogRequest, len(places))
+	replicas, logs := make([]*localReplica, len(places)), make([]segment.LogRequest, len(places))
 	for i, at := range places {
-		if m.replicas != nil {
-			r := m.replicas.add(at)
-			r.appointment = at.appointment()
-			partitions[i], logs[i] = r.applied, segment.LogRequest{Identity: at.identity(),
-				Options: r.logOptions(), Owner: r}
-			continue
-		}
-		p := m.newPartition(at.Topic.Partitions[at.Number].ID, at.Topic, at.Number)
-		partitions[i], logs[i] = p, segment.LogRequest{Identity: p.identity(),
-			Options: logOptions(at.Topic.Config), Owner: p}
+		r := m.replicas.add(at)
+		r.appointment = at.appointment()
+		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
+			Options: r.logOptions(), Owner: r.newLogOwner()}
 	}
 	m.Store.OpenLogs(logs)
-	for i, p := range partitions {
+	for i, r := range replicas {
+		p := r.applied
 		if err := cmp.Or(logs[i].Err, p.replayErr); err != nil {
 			p.Unavailable = err
 			failed(fmt.Errorf("cannot open partition %d of topic %s (id %d): %w", p.Number,
-				p.Topic.Name,
-				p.ID, err))
+				p.Topic.Name, p.ID, err))
 			continue
 		}
-		if log := logs[i].Log; m.replicas != nil {
-			m.replicas.byID[p.ID].begin(log)
-		} else {
-			p.begin(log, replica.New(m.Store, log))
-		}
+		r.begin(logs[i].Log, logs[i].Owner)
 	}
 }
 
@@ -68,7 +55,7 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 		return fmt.Errorf("cannot quarantine data of unknown partitions: %w", err)
 	}
 	m.Store.Start()
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.start()
 	}
 	return nil
@@ -88,12 +75,12 @@ func (m *Machine) Stop() {
 	}
 	m.Stopping = true
 	for _, p := range sortedByID(m.partitions) {
-		p.stop()
+		p.stop(port.ErrShuttingDown)
 	}
 	if m.metadata != nil {
 		m.metadata.Stop()
 	}
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.tickWatched() // rejects the requests that wait for a leader
 	}
 	m.Store.Stop()
@@ -104,7 +91,7 @@ func (m *Machine) Stopped() bool {
 	if !m.Stopping || !m.Store.Stopped() {
 		return false
 	}
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
 	return !m.AnswersWait()

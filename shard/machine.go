@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pulsemq/pulsemq/core"
+	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/metadata"
 	"github.com/pulsemq/pulsemq/shard/port"
@@ -15,12 +16,13 @@ import (
 // Machine is one shard. See the package's documentation.
 type Machine struct {
 	port.Shard
+	Store *segment.Store
 
 	ticked   int64 // monotonic, when the store was last ticked
 	requests int   // since the last Tick
 
-	partitions map[core.PartitionID]*partition // in a cluster, only those that it serves
-	replicas   *replicas                       // nil without a cluster
+	partitions map[core.PartitionID]*partition // the serving copies
+	replicas   *replicas
 	// The metadata epoch of the newest change that this shard has received.
 	metadataEpoch uint64
 	metadata      *metadata.Service // nil unless this shard owns the metadata partition
@@ -42,6 +44,8 @@ type Machine struct {
 	counts  Counts
 	fatal   error
 }
+
+func (m *Machine) clustered() bool { return m.Options.Cluster != nil }
 
 // Relieve frees memory that is only cached for readers. It is called when a reactor has no memory
 // for a batch.

@@ -28,7 +28,7 @@ func (at Place) identity() segment.LogIdentity {
 
 // Places returns the partitions to open on this shard at startup. It blocks.
 func (m *Machine) Places(state *cluster.Metadata) (places []Place) {
-	if m.replicas != nil && !metadata.Registered(state, &m.Options) {
+	if m.clustered() && !metadata.Registered(state, &m.Options) {
 		return nil
 	}
 	for _, id := range metadata.PartitionIDs(state) {
@@ -38,7 +38,7 @@ func (m *Machine) Places(state *cluster.Metadata) (places []Place) {
 		// Also open a replica that this metadata omits. Newer metadata may include it again, which
 		// its promise reveals.
 		at := Place(metadata.PlacementOf(state, id))
-		if a := at.appointment(); m.replicas == nil || a.Includes(m.Options.Rules.Node) ||
+		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Has(at.identity()) {
 			places = append(places, at)
 		}

@@ -13,6 +13,9 @@ import (
 
 func newReplicas(m *Machine) *replicas {
 	s := &replicas{machine: m, byID: make(map[core.PartitionID]*localReplica)}
+	if !m.clustered() {
+		return s
+	}
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
 	s.replicator.Limits = m.Options.Cluster.Limits
@@ -56,8 +59,8 @@ func (s *replicas) delete(id core.PartitionID) {
 		return
 	}
 	if p := r.serving; p != nil {
-		r.serving, r.doubt = nil, 0
-		p.retire(p.deleted())
+		r.doubt = 0
+		r.stopServing(p.deleted())
 	}
 	r.remove()
 }
@@ -82,12 +85,12 @@ func (s *replicas) flush() {
 	s.reportWrites()
 }
 
-// failUncommitted ends the offset commits and deliveries that still wait for a quorum after the
+// failUncommitted ends the requests and deliveries that still wait for a quorum after the
 // store has stopped, and frees their memory.
 func (s *replicas) failUncommitted() {
 	for _, r := range s.bySlot {
-		if r != nil && r.serving != nil && r.serving.cursors != nil {
-			r.serving.cursors.Fail(errDeposed)
+		if r != nil && r.serving != nil {
+			r.serving.Commits.Fail(errDeposed)
 		}
 	}
 }
@@ -139,10 +142,9 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	}
 }
 
-// Committed lets the log apply the committed entries and the leader acknowledge them.
+// Committed lets the leader acknowledge the committed entries, and readers see them.
 func (s *replicas) Committed(slot replica.Slot) {
 	r := s.bySlot[slot]
-	r.log.Commit()
 	if p := cmp.Or(r.serving, r.readers); p != nil {
 		p.Advanced(p.Log)
 	}

@@ -9,10 +9,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// replicas holds a shard's replicas on a cluster node, and owns the shard's replicator.
+// replicas holds a shard's replicas. On a single broker it uses only byID and sorted.
 type replicas struct {
 	machine    *Machine
-	replicator *replica.Replicator
+	replicator *replica.Replicator // nil on a single broker
 	byID       map[core.PartitionID]*localReplica
 	bySlot     []*localReplica
 	sorted     []*localReplica // by id, for snapshots; nil after a change
@@ -37,17 +37,13 @@ type replicas struct {
 }
 
 // Replicator returns the receiver of replication traffic, or nil without a cluster.
-func (m *Machine) Replicator() *replica.Replicator {
-	if m.replicas == nil {
-		return nil
-	}
-	return m.replicas.replicator
-}
+func (m *Machine) Replicator() *replica.Replicator { return m.replicas.replicator }
 
 // add makes a replica that has no log yet.
 func (s *replicas) add(at Place) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
-	r := &localReplica{replicas: s, applied: newPartition(s.machine, id, at.Topic, at.Number)}
+	r := &localReplica{replicas: s, applied: new(partitionState)}
+	r.applied.init(s.machine, id, at.Topic, at.Number)
 	s.byID[id], s.sorted = r, nil
 	return r
 }
@@ -105,7 +101,8 @@ func (s *replicas) Outdated(slot replica.Slot) {
 // create makes a replica with an empty log.
 func (s *replicas) create(at Place) *localReplica {
 	r := s.add(at)
-	r.begin(s.machine.Store.CreateLog(r.applied.identity(), r.logOptions(), r))
+	owner := r.newLogOwner()
+	r.begin(s.machine.Store.CreateLog(at.identity(), r.logOptions(), owner), owner)
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 	"github.com/pulsemq/pulsemq/segment/datafolder"
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
+	"github.com/pulsemq/pulsemq/segment/format"
 )
 
 func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
@@ -92,7 +93,7 @@ func TestDivergedReplicaIsCopiedAnew(t *testing.T) {
 	s, returned, leader := diverge(t, core.DurabilityBatch)
 	s.until("the copy", func() bool { return leader.InSync(1) })
 	appender := leader.Replica()
-	_, err := appender.AppendControl([]byte{1}, core.DurabilitySync)
+	_, err := appender.AppendControl(format.FrameState, []byte{1}, core.DurabilitySync)
 	s.must(err)
 	if s.pass(1e9); !s.same() || returned.log.EndOffset() != 0 || returned.Last() != leader.Last() {
 		t.Errorf("the logs end at %v and %v", returned.Last(), leader.Last())
@@ -108,10 +109,12 @@ func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*s
 		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}}, segment.Options{})
 	s.must(err)
 	prepare(store)
+	l := NewReplicated(n)
 	log, err := store.OpenLog(segment.LogIdentity{Partition: 17},
-		segment.LogOptions{Replicated: true, Durability: level, SegmentBytes: 1 << 20}, n)
+		segment.LogOptions{Replicated: true, Durability: level, SegmentBytes: 1 << 20}, l)
 	s.must(err)
-	return NewReplicator(1, Ports{}).Replicate(17, store, log, level)
+	NewReplicator(1, Ports{}).Replicate(l, 17, store, log, level)
+	return l
 }
 
 func TestSuspectAllMakesALogSuspect(t *testing.T) {

@@ -45,8 +45,7 @@ type deadLetterSource interface {
 	// ProducerID is the id under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
 	// Resolve submits ops that end dying records. They are applied asynchronously:
-	// deadLetterWriter.schedule is called once they are, or deadLetterWriter.restart if they are
-	// lost.
+	// deadLetterWriter.schedule is called once they are.
 	Resolve([]window.Op)
 }
 
@@ -76,7 +75,6 @@ type deadLetterWriter struct {
 	// No round starts while a record numbered below withoutLetter is still dying. Such a record has
 	// ended without a dead letter, but that is not durable yet.
 	withoutLetter uint64
-	lost          bool // resolving ops were lost, so restart from the first record
 	exact         bool // read from the first record's offset instead of the lowest
 	failures      int
 	timer         port.Timer
@@ -122,12 +120,6 @@ func (b *deadLetterWriter) schedule() {
 	}
 }
 
-// restart starts over after ops passed to Resolve were lost, leaving their records dying.
-func (b *deadLetterWriter) restart() {
-	b.lost = true
-	b.schedule()
-}
-
 // retryNow ends the backoff early, for example because the dead-letter topic has changed.
 func (b *deadLetterWriter) retryNow() {
 	if b.state == deadLetterWaiting {
@@ -163,16 +155,13 @@ func (m *Shard) RunDeadLetterWriters() {
 
 func (b *deadLetterWriter) abandoned() bool {
 	p := b.partition
-	return b.ended || p.Gone || p.Log == nil || p.shard.Stopping
+	return b.ended || p.Gone || p.shard.Stopping
 }
 
 // begin reads the next records.
 func (b *deadLetterWriter) begin() {
 	p := b.partition
 	m := p.shard
-	if b.lost {
-		b.lost, b.next, b.withoutLetter = false, 0, 0
-	}
 	if b.withoutLetter > 0 {
 		// Storing a dead letter implies that all lower sequence numbers were stored too. So the
 		// decision to skip a record must be durable first. Otherwise a crash would bring the record
@@ -203,11 +192,9 @@ func (b *deadLetterWriter) begin() {
 	b.held = core.AnswerChunkBytesMax
 	m.Memory.Answers += b.held
 	b.state = deadLetterReading
-	b.read.Log, b.read.Offset, b.read.Limit = p.Log, b.readFrom(), p.Replica.LogEndOffset()
+	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
 	b.read.BytesMax, b.read.Owner, b.read.Unseen = core.AnswerChunkBytesMax, b, true
-	if m.Store.Read(&b.read) {
-		b.ReadDone(&b.read)
-	}
+	p.Read(&b.read)
 }
 
 func (b *deadLetterWriter) trimmed(r *window.DyingRecord) bool {
@@ -385,7 +372,7 @@ func (b *deadLetterWriter) send(batch proto.Batch) {
 	b.release()
 	batch.SetProducer(int64(b.source.ProducerID()), 0, int32(b.records[0].Number&0x7fffffff))
 	b.state = deadLetterSent
-	b.partition.shard.Ask(&b.question, b, &mail.Message{Kind: mail.MessageAppendDeadLetters,
+	b.partition.shard.Ask(&b.question, b, &mail.Message{Kind: mail.MessageAppendInternal,
 		Partition: b.job.target, Batch: batch})
 }
 

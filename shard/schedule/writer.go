@@ -5,7 +5,7 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
-	"github.com/pulsemq/pulsemq/segment"
+	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule/state"
 )
@@ -18,12 +18,8 @@ import (
 type writer struct {
 	*port.Partition
 	task
-	table *state.Table
-	// committed is the table without the uncommitted frames. A single broker rolls back to it when
-	// a write fails.
-	committed *state.Table
-	frames    core.Queue[frame]
-	change    change
+	table  *state.Table
+	change change
 
 	// Records below this are covered by a committed frame, or never will be.
 	committedEnd   core.Offset
@@ -37,8 +33,7 @@ type writer struct {
 
 // frame is an appended frame of ops that is not committed yet.
 type frame struct {
-	index   core.Index
-	ops     state.Ops
+	writer  *writer
 	end     core.Offset
 	bytes   int64
 	request *request // nil if no request is waiting
@@ -76,9 +71,6 @@ type record struct {
 func newWriter(shared *Shard, p *port.Partition, table *state.Table) *writer {
 	w := &writer{Partition: p, task: task{shared: shared}, table: table,
 		committedEnd: p.Replica.LogEndOffset()}
-	if p.Shard.Options.Cluster == nil { // a leader that loses entries drops its whole state
-		w.committed = table.Clone()
-	}
 	for _, r := range table.Runs {
 		w.runID = max(w.runID, r.ID)
 	}
@@ -167,19 +159,8 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 	_ = w.builder.Append(&proto.Record{Timestamp: max(0, s.WallMillis()), Value: value})
 	built, err := w.builder.Build()
 	core.Assert(err == nil, "a block must fit in a batch")
-	slab := s.Ports.Slabs.Get(core.BatchRoomBytes + len(built) + core.DiskAlignment)
-	if slab == nil {
-		s.Store.Relieve()
-		return 0, segment.ErrStoreBusy
-	}
-	batch := proto.Batch(slab.Bytes[core.BatchRoomBytes:][:len(built)])
-	copy(batch, built)
-	s.Entry = segment.Entry{Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)),
-		Span: 1, MaxTimestamp: batch.MaxTimestamp(), RecordsCRC: batch.RecordsCRC(),
-		Level: core.DurabilitySync, AppendTime: s.Stamp}
-	at, err := w.Replica.Append(batch, &s.Entry)
+	at, err := w.Append(built, port.AppendOptions{})
 	if err != nil {
-		slab.Release()
 		return 0, err
 	}
 	w.appendedBytes += int64(len(built))
@@ -188,36 +169,29 @@ func (w *writer) appendRecord(value []byte) (core.Offset, error) {
 
 // appendOps appends a frame and applies it. The request, if any, gets its response on commit.
 func (w *writer) appendOps(ops state.Ops, r *request) error {
-	index, err := w.Replica.AppendControl(ops, core.DurabilitySync)
+	index, err := w.Replica.AppendControl(format.FrameState, ops, core.DurabilitySync)
 	if err != nil {
 		return err
 	}
 	core.Assert(w.table.Apply(ops) == nil, "operations that were just encoded must be readable")
 	w.appendedBytes += int64(len(ops))
-	w.frames.Push(frame{index, ops, w.Replica.LogEndOffset(), w.appendedBytes, r})
+	w.Commits.Wait(index, port.CommitDurable,
+		&frame{w, w.Replica.LogEndOffset(), w.appendedBytes, r})
 	return nil
 }
 
-// commit marks the frames up to an index as committed, and responds to their requests.
-func (w *writer) commit(index core.Index) {
-	for w.frames.Len() > 0 && w.frames.Front().index <= index {
-		f := w.frames.Pop()
-		w.committedEnd, w.committedBytes = f.end, f.bytes
-		if w.committed != nil {
-			core.Assert(w.committed.Apply(f.ops) == nil, "operations that were just encoded must be readable")
-		}
-		if f.request != nil {
-			f.request.answer(nil)
-		}
+// Committed records the commit point and responds to the frame's request.
+func (f *frame) Committed() {
+	w := f.writer
+	w.committedEnd, w.committedBytes = f.end, f.bytes
+	if f.request != nil {
+		f.request.answer(nil)
 	}
 }
 
-// fail fails the requests that are waiting for a frame.
-func (w *writer) fail(err *proto.Error) {
-	for i := range w.frames.Len() {
-		if f := w.frames.At(i); f.request != nil {
-			f.request.answer(err)
-			f.request = nil
-		}
+// Failed fails the frame's request.
+func (f *frame) Failed(err *proto.Error) {
+	if f.request != nil {
+		f.request.answer(err)
 	}
 }
