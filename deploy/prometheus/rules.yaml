@@ -58,8 +58,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Node {{ $labels.instance }} has acknowledged messages that the other nodes have lost"
-          description: "A leader's log contradicts a replica on this node, so the replica has stopped replicating and keeps its messages. Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`."
+          summary: "Node {{ $labels.instance }} holds acknowledged messages that the other nodes have lost"
+          description: "A replica on this node has messages that its leader lacks, so it has stopped replicating to preserve them. Stop the node, save its whole data directory, and replace the node with `pulsectl cluster replace`."
       - alert: PulseMQDiskStalled
         expr: |
           sum by (job, instance) (pulsemq_disk_stalled_shards) > 0
@@ -114,7 +114,7 @@ groups:
           severity: critical
         annotations:
           summary: "Retention will soon delete unfinished jobs of queue group {{ $labels.group }}"
-          description: "The group's unfinished jobs take up 75% of retention.bytes, or their age has reached 75% of retention.ms on a topic with retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
+          description: "The group's unfinished jobs have reached 75% of retention.bytes, or 75% of retention.ms if the topic has retention.unfinished=delete. Start or add workers, or raise the topic's retention. To make retention.ms wait for unfinished jobs, set retention.unfinished=keep."
       - alert: PulseMQJobsDeleted
         expr: |
           sum by (job, group) (increase(pulsemq_group_queue_trimmed_total{group!~"dlq-replay\\..*"}[60m])) > 0
@@ -122,7 +122,7 @@ groups:
           severity: critical
         annotations:
           summary: "Unfinished jobs of queue group {{ $labels.group }} were deleted"
-          description: "Retention or a trim deleted jobs in the last hour before the group finished them. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep."
+          description: "In the last hour, retention or a trim deleted jobs that the group had not finished. Find the topic with `pulsectl events`, and send the jobs again if you can. Raise its retention, or set retention.unfinished=keep."
       - alert: PulseMQBreakerOpen
         expr: |
           sum by (job, group) (pulsemq_group_queue_breaker_open_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -212,7 +212,7 @@ groups:
           severity: warning
         annotations:
           summary: "Queue group {{ $labels.group }} is keeping old messages on disk"
-          description: "The group has no workers, and its unfinished jobs keep messages past retention.ms. Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge GROUP`."
+          description: "The group has no workers, so its unfinished jobs are being kept past retention.ms. Start its workers. If the jobs are no longer needed, preview dropping them with `pulsectl queue purge GROUP`."
       - alert: PulseMQQueuePaused
         expr: |
           sum by (job, group) (pulsemq_group_queue_paused_partitions{group!~"dlq-replay\\..*"}) > 0
@@ -284,7 +284,7 @@ groups:
           severity: warning
         annotations:
           summary: "The scrubber on node {{ $labels.instance }} is behind schedule"
-          description: "Some stored data was last checked for corruption more than two scrub intervals ago (storage.scrub-interval). Raise storage.scrub-rate."
+          description: "Some stored data has not been checked for corruption in more than twice storage.scrub-interval. Raise storage.scrub-rate."
       - alert: PulseMQUpgradeNotFinal
         expr: |
           sum by (job, instance) (pulsemq_feature_levels_ahead) > 0

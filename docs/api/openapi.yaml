@@ -217,7 +217,7 @@ components:
       additionalProperties: false
       properties:
         all:
-          description: Cancel all of the topic's scheduled messages, but no cron schedule.
+          description: Cancel all of the topic's scheduled messages. Cron schedules are kept.
           type: boolean
         execute:
           description: Set to true to make the change. The default is a dry run.
@@ -483,7 +483,7 @@ components:
           format: double
           type: number
         blocked_seconds:
-          description: How long the client has not been reading the data sent to it.
+          description: How long ago the client stopped reading its responses.
           format: double
           type: number
         bytes_in:
@@ -613,7 +613,7 @@ components:
           format: int64
           type: integer
         replayed:
-          description: The number of messages that were sent by an unfiltered replay or on their own. The sum of waiting and replayed is the total.
+          description: The number of messages replayed individually or by an unfiltered replay. The fields waiting and replayed add up to the total.
           format: int64
           type: integer
         sources:
@@ -623,7 +623,7 @@ components:
         topic:
           type: string
         waiting:
-          description: The number of messages not yet replayed, ignoring filtered replays. Absent if the groups that store replay progress cannot be read.
+          description: The number of messages not yet replayed, ignoring filtered replays. Absent if replay progress cannot be read.
           format: int64
           type: integer
       required:
@@ -1389,7 +1389,7 @@ components:
       additionalProperties: false
       properties:
         kind:
-          description: stream for a consumer group, or queue for a queue group.
+          description: Either stream (a consumer group) or queue (a queue group).
           type: string
         members:
           format: int64
@@ -1785,7 +1785,7 @@ components:
         receipt:
           type: string
         seconds:
-          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). An ack ignores it, and a reject must not have it."
+          description: "For nack, the retry delay (default: the topic's backoff). For release, how long to snooze the job. For extend, the new lease duration, up to 86400 (default: the previous one). Ignored for ack, and not allowed for reject."
           format: int64
           maximum: 604800
           minimum: 0
@@ -1891,7 +1891,7 @@ components:
           format: int64
           type: integer
         verified:
-          description: All segments that were sealed before this time have been checked for corruption since then.
+          description: Every segment that was closed before this time has since been checked for corruption.
           format: date-time
           type: string
         verifying:
@@ -2089,7 +2089,7 @@ components:
           minimum: 0
           type: integer
         ready:
-          description: All jobs that are waiting for a worker. Unlike available, this includes key_waiting and the jobs beyond queue.window.max. With priorities, it is an estimate.
+          description: "All jobs that are waiting for a worker: those in available, in key_waiting and beyond queue.window.max. With priorities, it is an estimate."
           format: int64
           type: integer
       required:
@@ -2144,7 +2144,7 @@ components:
             type: string
           type: array
         dead_lettered:
-          description: Messages in the dead-letter topics that have not been replayed, including those of other groups that share these topics. Absent if they cannot be counted.
+          description: Dead-lettered messages that have not been replayed, from all groups that share the dead-letter topics. Absent if they cannot be counted.
           format: int64
           type: integer
         dying:
@@ -2276,7 +2276,7 @@ components:
         reason:
           type: string
         replayed:
-          description: How many of these messages were replayed. A filtered replay counts only if its filters are exactly this topic, group, reason and text. Absent if the groups that store replay progress cannot be read.
+          description: How many of these messages were replayed. A filtered replay counts only if it filtered on exactly this topic, group, reason and text. Absent if replay progress cannot be read.
           format: int64
           type: integer
         text:
@@ -2408,11 +2408,11 @@ components:
             $ref: "#/components/schemas/ReplayTarget"
           type: array
         repeats:
-          description: How many of the records were already sent by another replay, so that their jobs run again.
+          description: How many of these messages another replay has already sent. Their jobs run again.
           format: int64
           type: integer
         singles:
-          description: Messages that are skipped because they were already replayed on their own.
+          description: Messages skipped because they were already replayed individually.
           format: int64
           type: integer
         targets:
@@ -2467,7 +2467,7 @@ components:
           format: date-time
           type: string
         error:
-          description: The reason of the last nack, or that the lease was lost.
+          description: The last nack's reason, or a note that the lease was lost.
           type: string
         offset:
           format: int64
@@ -2533,7 +2533,7 @@ components:
           format: int64
           type: integer
         cancels_pending:
-          description: True if waiting and bytes may still include canceled messages.
+          description: True if the waiting and bytes fields may include canceled messages.
           type: boolean
         items:
           items:
@@ -2658,13 +2658,13 @@ components:
       additionalProperties: false
       properties:
         state:
-          description: The identity provider returns this value with the browser.
+          description: The identity provider includes this value in its redirect.
           type: string
         url:
           description: Where to send the browser.
           type: string
         verifier:
-          description: The secret that finishes this attempt. Keep it in the browser tab.
+          description: The secret needed to finish this sign-in. Keep it in the browser tab.
           type: string
       required:
         - url
@@ -2773,7 +2773,7 @@ components:
             $ref: "#/components/schemas/Partition"
           type: array
         records:
-          description: The number of offsets between the start and end of all partitions. After compaction, there are fewer messages than offsets.
+          description: The total number of offsets in all partitions. After compaction, there are fewer messages than offsets.
           format: int64
           type: integer
         replicas:
@@ -2921,7 +2921,7 @@ components:
           minimum: 0
           type: integer
         lag:
-          description: How many metadata changes the node is behind the newest node, or 0 if it is unreachable.
+          description: How many metadata changes the node is missing, or 0 if it is unreachable.
           format: int64
           minimum: 0
           type: integer
@@ -3088,7 +3088,7 @@ paths:
               schema:
                 $ref: "#/components/schemas/Problem"
           description: Error
-      summary: Give up a failed node's data, so that the node can rejoin with an empty disk
+      summary: Discard a failed node's data, so that it can rejoin with an empty disk
       tags:
         - brokers
   /api/v1/brokers/{node}/restart:
