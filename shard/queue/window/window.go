@@ -155,15 +155,10 @@ func (w *Window) at(i slot) *record { return &w.ring[int(i)&(len(w.ring)-1)] }
 // set is the only way in which a record changes its state, its mark or its readiness.
 func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 	delayed := r.state == Delayed && r.mark == free
-	// Most calls change only one of the two. Updating the same counter twice would stall the CPU.
-	if r.state != s {
-		w.byState[r.state]--
-		w.byState[s]++
-	}
-	if r.mark != m {
-		w.byMark[r.mark]--
-		w.byMark[m]++
-	}
+	w.byState[r.state]--
+	w.byState[s]++
+	w.byMark[r.mark]--
+	w.byMark[m]++
 	r.state, r.mark = s, m
 	var was bool
 	if w.gate == nil {
