@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Net;
@@ -25,6 +26,9 @@ public sealed class TestBroker : IDisposable
         "storage.journal-file-size=4MiB",
         "kafka.port=off",
     ];
+
+    // A port looks free until its broker has bound it, and again while that broker is down.
+    private static readonly ConcurrentDictionary<int, bool> UsedPorts = new();
 
     private readonly DirectoryInfo directory = Directory.CreateTempSubdirectory("pulsemq");
     private readonly string[] settings;
@@ -106,10 +110,16 @@ public sealed class TestBroker : IDisposable
     /// <summary>Picks a port below the ephemeral range, so that a restart can reuse it.</summary>
     internal static string FreeAddress()
     {
+        var port = Random.Shared.Next(10_000, 32_000);
+        if (!UsedPorts.TryAdd(port, true))
+        {
+            return FreeAddress();
+        }
+
         using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, default);
         try
         {
-            socket.Bind(new IPEndPoint(IPAddress.Loopback, Random.Shared.Next(10_000, 32_000)));
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
             return $"{socket.LocalEndPoint}";
         }
         catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)

@@ -12,7 +12,9 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -33,6 +35,9 @@ public final class TestBroker implements AutoCloseable {
           "storage.journal-size=16MiB",
           "storage.journal-file-size=4MiB",
           "kafka.port=off");
+
+  // A port looks free until its broker has bound it, and again while that broker is down.
+  private static final Set<Integer> USED_PORTS = ConcurrentHashMap.newKeySet();
 
   private final List<String> settings;
   private final Path folder;
@@ -62,7 +67,7 @@ public final class TestBroker implements AutoCloseable {
 
   /** Starts a cluster and waits until all of its brokers are ready. */
   public static List<TestBroker> startCluster(int size) {
-    List<String> seeds = Stream.generate(TestBroker::freeAddress).distinct().limit(size).toList();
+    List<String> seeds = Stream.generate(TestBroker::freeAddress).limit(size).toList();
     // Side by side: each waits for the others.
     Executor thread = task -> new Thread(task).start();
     List<CompletableFuture<TestBroker>> starting = new ArrayList<>();
@@ -78,10 +83,13 @@ public final class TestBroker implements AutoCloseable {
     return starting.stream().map(CompletableFuture::join).toList();
   }
 
-  /** Below the ports that the system gives to connections: none takes it during a restart. */
+  /** Picks a new port below the ephemeral range, so that a restart can reuse it. */
   private static String freeAddress() {
     while (true) {
       int port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
+      if (!USED_PORTS.add(port)) {
+        continue;
+      }
       try (var socket = new ServerSocket(port, 1, InetAddress.getByName("127.0.0.1"))) {
         return "127.0.0.1:" + socket.getLocalPort();
       } catch (BindException expected) {
