@@ -21,6 +21,10 @@ type Scrape struct {
 const (
 	scrapeTopic      = "t"
 	scrapeConcurrent = 16 // groups that commit at one time
+
+	// scrapeStaleMax is how long the metrics may take to reflect all commits. Scrapes that don't
+	// reflect them yet are repeated.
+	scrapeStaleMax = 30 * time.Second
 )
 
 // Run measures on a broker that has no topic yet. It returns how long the slowest page took.
@@ -50,14 +54,14 @@ func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Dura
 	}
 	var took []time.Duration
 	var bytes, series, groups int
-	lag := 0.0
-	for i := range s.Pages {
+	lag, want := 0.0, float64(s.Groups*s.Each)
+	for deadline := time.Now().Add(scrapeStaleMax); ; {
 		began := time.Now()
 		page, err := b.Page(ctx, "/metrics")
 		if err != nil {
 			return 0, err
 		}
-		took = append(took, time.Since(began))
+		elapsed := time.Since(began)
 		bytes, series, groups = len(page), 0, 0
 		for line := range strings.Lines(string(page)) {
 			if !strings.HasPrefix(line, "#") {
@@ -68,7 +72,12 @@ func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Dura
 			}
 		}
 		lag = page.sum("pulsemq_group_lag_records")
-		if i == s.Pages-1 {
+		if lag == want {
+			took = append(took, elapsed)
+		} else if time.Now().After(deadline) {
+			return 0, fmt.Errorf("the lag is %.0f records, want %.0f", lag, want)
+		}
+		if len(took) >= max(s.Pages, 1) {
 			break
 		}
 		select {
@@ -83,9 +92,6 @@ func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Dura
 		s.Partitions, s.Groups, s.Each, float64(bytes)/1e6, series, groups, lag,
 		took[len(took)/2].Round(100*time.Microsecond),
 		took[len(took)-1].Round(100*time.Microsecond))
-	if want := float64(s.Groups * s.Each); lag != want {
-		return 0, fmt.Errorf("the lag is %.0f records, want %.0f", lag, want)
-	}
 	return took[len(took)-1], nil
 }
 

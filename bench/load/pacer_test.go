@@ -21,12 +21,14 @@ import (
 type slowServer struct {
 	delay time.Duration
 	stall time.Duration // for which the last connection reads nothing at first
+	busy  time.Duration // for which every request is rejected at first
 }
 
 func (server slowServer) serve(conn net.Conn, stall time.Duration) {
 	var responses sync.WaitGroup
 	defer responses.Wait()
 	hello(conn)
+	busyUntil := time.Now().Add(server.busy)
 	time.Sleep(stall)
 	header := make([]byte, proto.FrameHeaderBytes)
 	for {
@@ -40,6 +42,8 @@ func (server slowServer) serve(conn net.Conn, stall time.Duration) {
 			response = &proto.ListOffsetsResponse{}
 		} else if h.RequestID&slotMask == slotNone {
 			continue
+		} else if time.Now().Before(busyUntil) {
+			response = &proto.Error{Code: proto.CodeOverloaded, WaitMs: 50}
 		}
 		responses.Go(func() {
 			time.Sleep(server.delay)
@@ -147,6 +151,20 @@ func TestUntilEndsARunEarly(t *testing.T) {
 			if sum.Requests != want || sum.Unsent != 0 {
 				t.Errorf("after %v: %d requests were acknowledged and %d not sent, want %d and 0",
 					after, sum.Requests, sum.Unsent, want)
+			}
+		})
+	}
+}
+
+func TestNeedAckRetriesPastTheEnd(t *testing.T) {
+	for needAck, want := range map[bool]int64{false: 0, true: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			sum := Merge(slowServer{delay: time.Millisecond, busy: time.Second}.run(t,
+				SendingSpec{Rate: 100, InFlight: 1, Connections: 1, Acks: proto.AcksDurable,
+					Duration: 200 * time.Millisecond, NeedAck: needAck}, fakeTimer{}.new))
+			if sum.Requests != want || sum.Errors.Load() == 0 {
+				t.Errorf("NeedAck %v: %d requests were acknowledged and %d rejected, want %d and some",
+					needAck, sum.Requests, sum.Errors.Load(), want)
 			}
 		})
 	}

@@ -35,6 +35,7 @@ type SendingSpec struct {
 	Records     int64         // rounded up to whole batches; 0: for Duration
 	Clock       Clock
 	Until       context.Context // ends the schedules early; may be nil
+	NeedAck     bool            // see SenderSpec; ignored without acknowledgments
 }
 
 // Sending is a set of senders.
@@ -95,6 +96,7 @@ func (s *Sending) prepare() {
 			InFlight: s.spec.InFlight,
 			Budget:   budget,
 			Until:    s.spec.Until,
+			NeedAck:  s.spec.NeedAck && s.spec.Acks != proto.AcksNone,
 		})
 		s.senders = append(s.senders, sender)
 		s.tallies = append(s.tallies, sender.Tally())

@@ -54,6 +54,9 @@ type SenderSpec struct {
 	Schedule Schedule
 	Budget   *Budget         // nil: until the schedule ends
 	Until    context.Context // ends the schedule early; may be nil
+	// NeedAck keeps retrying rejected requests past the end of the schedule, until one request has
+	// been acknowledged. Otherwise a short run on a busy broker could end without a result.
+	NeedAck bool
 }
 
 // slot waits for the answer to one request.
@@ -184,6 +187,9 @@ func (s *Sender) checkDone() (done bool, err error) {
 
 // over reports whether nothing more will be sent.
 func (s *Sender) over(now int64) bool {
+	if s.spec.NeedAck && s.tally.Requests == 0 && s.refusals.Len() > 0 {
+		return false
+	}
 	return s.exhausted && s.refusals.Len() == 0 || s.spec.Schedule.Over(now)
 }
 

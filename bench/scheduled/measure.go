@@ -69,11 +69,21 @@ func restart(ctx context.Context, broker *host.Server, count int) (time.Duration
 		return 0, err
 	}
 	took := time.Since(began)
-	left, err := client.Admin().DescribeScheduled(ctx, topic, 0, nil)
-	if err == nil && left.Waiting != int64(count) {
-		err = fmt.Errorf("%d of %d messages are pending after the restart", left.Waiting, count)
+	return took, awaitPending(ctx, client.Admin(), count)
+}
+
+// awaitPending waits until exactly count messages are pending. A message may still be counted just
+// after a consumer has received it.
+func awaitPending(ctx context.Context, admin *pulsemq.Admin, count int) error {
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+		left, err := admin.DescribeScheduled(ctx, topic, 0, nil)
+		if err != nil || left.Waiting == int64(count) {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%d of %d messages are pending after the restart", left.Waiting, count)
+		}
 	}
-	return took, err
 }
 
 // Accuracy is how late a consumer receives scheduled messages.

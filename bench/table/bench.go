@@ -119,7 +119,7 @@ func (b *Bench) prepare(ctx context.Context,
 		s.nodes = host.Nodes{s.server}
 	}
 	w.NoReadBack, w.Admin, w.Until = s.noOp, s.server.Admin, s.until
-	w.CountOnly = s.countOnly
+	w.CountOnly, w.NeedAck = s.countOnly, !s.allowEmpty
 	w.ServerCPUTime, w.ServerThreads = s.nodes.CPUTime, s.nodes.ThreadTimes
 	debug.FreeOSMemory() // what the last run has left is no burden of this one
 	if err := b.awaitQuietDisk(ctx, s.server.Data); err != nil {

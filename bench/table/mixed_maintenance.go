@@ -77,8 +77,9 @@ func fillForCompaction(ctx context.Context, client *pulsemq.Client, bytes int64)
 	return errors.Join(err, producer.Close(ctx))
 }
 
-// compact turns on compaction, and waits until the log has shrunk by a fifth. It does not use the
-// metrics, because they can be a second old.
+// compact turns on compaction, and waits until the log has shrunk by 2%. The log starts to shrink
+// only after a pass has rewritten all its segments. The final size is unpredictable, because a pass
+// skips the newest segments. The metrics are no help here, because they can be a second old.
 func compact(ctx context.Context, admin *pulsemq.Admin) error {
 	before, err := admin.DescribeTopic(ctx, compactionTopic)
 	if err != nil {
@@ -93,7 +94,7 @@ func compact(ctx context.Context, admin *pulsemq.Admin) error {
 		if err != nil {
 			return fmt.Errorf("wait for compaction: %w", err)
 		}
-		if now.Partitions[0].SizeBytes < before.Partitions[0].SizeBytes/5*4 {
+		if now.Partitions[0].SizeBytes < before.Partitions[0].SizeBytes/50*49 {
 			return nil
 		}
 	}

@@ -97,6 +97,7 @@ func (r *Run) openSending(ctx context.Context) (sending, error) {
 		Records: r.Records,
 		Clock:   r.Clock,
 		Until:   r.Until,
+		NeedAck: r.NeedAck,
 	})
 }
 

@@ -46,6 +46,7 @@ type Workload struct {
 	Duration     time.Duration // 0: Records end the run
 	Records      int64
 	Until        context.Context // ends raw sending early, without an error; may be nil
+	NeedAck      bool            // see load.SenderSpec
 	ReadDuration time.Duration   // bounds reading a topic; 0: its end does
 
 	Connections int // raw load
