@@ -6,17 +6,17 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// sectorBytes is what sizes and places of direct I/O are multiples of; so are the broker's.
+// sectorBytes is the alignment of sizes and offsets for direct I/O. The broker uses the same.
 const sectorBytes = 4096
 
-// Align rounds a size up to what direct I/O takes.
+// Align rounds a size up to the alignment that direct I/O requires.
 func Align(bytes int) int { return (bytes + sectorBytes - 1) / sectorBytes * sectorBytes }
 
-// Disk says what is measured of a disk.
+// Disk configures a disk measurement.
 type Disk struct {
 	Dir string
-	// of the file that is written round and round; it is written once before, as the broker's
-	// journal is
+	// FileBytes is the size of the test file. Like the broker's journal, the file is filled once
+	// and then overwritten in a loop.
 	FileBytes int64
 	Duration  time.Duration
 }
@@ -24,49 +24,50 @@ type Disk struct {
 // Operation is one kind of access.
 type Operation int
 
-// What is done again and again.
+// The operations that can be measured.
 const (
 	Write     Operation = iota // with O_DIRECT
-	WriteSync                  // the same, with an fdatasync behind it
+	WriteSync                  // with O_DIRECT, followed by fdatasync
 	Read                       // with O_DIRECT
 )
 
-// Access is how a disk is used.
+// Access is an I/O pattern.
 type Access struct {
 	Operation Operation
-	Bytes     int // of each, a multiple of sectorBytes
+	Bytes     int // per operation; a multiple of sectorBytes
 	InFlight  int
 }
 
-// NewFiles says how files are written that nothing has been written to: their room is reserved, and
-// the drive may have to find it only now. So are the broker's segments.
+// NewFiles measures writes to files that are preallocated but were never written, like the broker's
+// segments. The drive may have to allocate their blocks during the write.
 type NewFiles struct {
 	Dir       string
-	Files     int   // written to in turns, from their beginnings on
-	FileBytes int64 // of each; when all are full the measurement ends
+	Files     int   // written round robin, each from its start
+	FileBytes int64 // per file; the measurement ends when all are full
 }
 
-// Retained says how logs are written that keep a size: one set of new files after the other.
+// Retained measures writes to logs with size-based retention, as one set of new files after
+// another.
 type Retained struct {
 	NewFiles
-	Kept int // full sets that stay beside the one that is written
+	Kept int // full sets to keep besides the one being written
 }
 
-// Measure is what was found.
+// Measure is the result of a measurement.
 type Measure struct {
 	Operations int64
 	Bytes      int64
 	Took       time.Duration
 	Latency    *hdrhistogram.Histogram // of each operation, in microseconds
-	BySecond   []int64                 // operations begun in each whole second, of Retained
+	BySecond   []int64                 // operations started in each full second; only for Retained
 }
 
-// MegabytesPerSecond counts a million bytes each.
+// MegabytesPerSecond returns the throughput, where 1 MB is a million bytes.
 func (m *Measure) MegabytesPerSecond() float64 {
 	return float64(m.Bytes) / 1e6 / max(m.Took.Seconds(), 1e-9)
 }
 
-// OperationsPerSecond is how many there were each second.
+// OperationsPerSecond returns the operation rate.
 func (m *Measure) OperationsPerSecond() float64 {
 	return float64(m.Operations) / max(m.Took.Seconds(), 1e-9)
 }

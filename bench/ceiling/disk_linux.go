@@ -16,18 +16,17 @@ import (
 	"github.com/pulsemq/pulsemq/bench/load"
 )
 
-// zeroBytes is how much is written at once when a file is made.
+// zeroBytes is the size of the writes that fill a new file.
 const zeroBytes = 1 << 20
 
-// File is a file that is all written, so that no write of a measurement has to find room or touch
-// what the file system notes about it. It has no name any more: nothing is left of it whatever
-// happens.
+// File is a fully written test file, so measured writes never allocate blocks or update metadata.
+// It is unlinked, so even a crash leaves nothing behind.
 type File struct {
 	fd    int
 	bytes int64
 }
 
-// create makes a file without a name.
+// create creates an unlinked file.
 func create(dir string, number int) (*File, error) {
 	name := filepath.Join(dir, fmt.Sprintf(".pulsebench-ceiling-%d-%d", os.Getpid(), number))
 	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_DIRECT|unix.O_CLOEXEC,
@@ -43,7 +42,7 @@ func create(dir string, number int) (*File, error) {
 	return f, nil
 }
 
-// Open makes the file.
+// Open creates and fills the file.
 func (d Disk) Open(ctx context.Context) (*File, error) {
 	f, err := create(d.Dir, 0)
 	if err != nil {
@@ -84,10 +83,10 @@ func (f *File) fill(ctx context.Context) error {
 	return unix.Fdatasync(f.fd)
 }
 
-// Close gives the room back.
+// Close frees the file's disk space.
 func (f *File) Close() error { return unix.Close(f.fd) }
 
-// Measure does one kind of access for a time: each of those in flight at least once.
+// Measure runs an I/O pattern for a duration. Each worker does at least one operation.
 func (f *File) Measure(ctx context.Context, a Access, duration time.Duration) (*Measure, error) {
 	blocks := f.bytes / int64(a.Bytes)
 	if a.Bytes%sectorBytes != 0 || a.Bytes == 0 || blocks == 0 || a.InFlight < 1 {
@@ -99,7 +98,8 @@ func (f *File) Measure(ctx context.Context, a Access, duration time.Duration) (*
 	})
 }
 
-// measure does accesses for a time, each where place says, until it says that there are no more.
+// measure runs operations at the locations that place returns, until the time is up or place has no
+// more.
 func measure(ctx context.Context, a Access, duration time.Duration,
 	place func(i int64) (f *File, at int64, more bool)) (*Measure, error) {
 	var next, operations atomic.Int64
@@ -140,7 +140,7 @@ func measure(ctx context.Context, a Access, duration time.Duration,
 	return sum, failed
 }
 
-// work is one of those in flight.
+// work runs one worker, which has one operation in flight.
 func work(a Access, next func() (f *File, at int64, more bool),
 	done func(took time.Duration)) error {
 	block, err := unix.Mmap(-1, 0, a.Bytes, unix.PROT_READ|unix.PROT_WRITE,
@@ -174,7 +174,7 @@ func work(a Access, next func() (f *File, at int64, more bool),
 	}
 }
 
-// whole makes a short read or write an error: the sizes are such that none comes.
+// whole turns a short read or write into an error. With these sizes, none is expected.
 func whole(n int, err error) func(want int) error {
 	return func(want int) error {
 		if err == nil && n != want {

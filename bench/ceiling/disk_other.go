@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// File is there on Linux only: other systems have no O_DIRECT, and a cache would be measured
-// instead of a disk.
+// File is supported only on Linux. Other systems lack O_DIRECT, so the result would measure the
+// page cache instead of the disk.
 type File struct{}
 
 var errNoDirect = errors.New("disk baselines require Linux")

@@ -1,11 +1,9 @@
-// Package ceiling measures what a machine can do with the frames and sizes of a workload when no
-// broker does any work:
+// Package ceiling measures the machine's limits for a workload, without a broker.
 //
-//	echo.go      a server of frames that reads PRODUCE, keeps nothing and acknowledges it: what loopback, the
-//	             kernel's TCP and the load client leave to a broker
-//	disk.go      what is measured of a disk, and how it is summed up
-//	disk_linux.go writes with O_DIRECT, writes with an fdatasync behind each, reads with O_DIRECT
+//	echo.go       a no-op server that acknowledges PRODUCE and stores nothing; it shows the limit
+//	              set by loopback TCP and the load generator
+//	disk.go       disk measurements and their results
+//	disk_linux.go direct writes, with and without fdatasync, and direct reads
 //
-// A figure of a broker means little by itself: it is read as a share of these, measured in the same
-// run.
+// A broker's result is reported relative to these baselines, measured in the same run.
 package ceiling

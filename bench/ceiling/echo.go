@@ -19,22 +19,21 @@ import (
 )
 
 const (
-	// echoReadBytes is what one read of a socket takes at most: as much as in the broker.
+	// echoReadBytes is the maximum size of a socket read. The broker uses the same.
 	echoReadBytes = 128 << 10
 
 	// echoBodyBytesMax bounds a request other than PRODUCE. All of them are small.
 	echoBodyBytesMax = 1 << 20
 
-	// Limits that the server announces. They are wide, so that it is never the window that holds
-	// the client back.
+	// Limits that the server announces. They are high, so flow control never slows the client.
 	echoFrameBytesMax  = 64 << 20
 	echoWindowBytes    = 256 << 20
 	echoWindowRequests = 1 << 16
 )
 
-// Echo is a server that answers PRODUCE with an acknowledgement as soon as it has read it, and
-// keeps nothing; FETCH it answers out of memory. It knows just as much of the protocol as a
-// producer and a consumer need; every topic exists and has the same number of partitions.
+// Echo is a no-op server. It acknowledges PRODUCE immediately, stores nothing, and serves FETCH
+// from memory. It implements only the requests that a producer and a consumer need. Every topic
+// exists and has the same number of partitions.
 type Echo struct {
 	listener   *net.TCPListener
 	partitions int
@@ -42,18 +41,18 @@ type Echo struct {
 	client     *gnet.Client
 	accepting  sync.WaitGroup
 	producers  atomic.Int64
-	offset     atomic.Int64 // of the next batch; one for all partitions, because nobody reads them
+	offset     atomic.Int64 // of the next batch; shared by all partitions
 }
 
-// EchoSpec says what an echo server shows, and how it serves.
+// EchoSpec configures a no-op server.
 type EchoSpec struct {
 	Address    string
 	Loops      int // event loops
 	Partitions int
-	Records    int64 // that FETCH finds in each partition
+	Records    int64 // available to FETCH in each partition
 }
 
-// StartEcho listens and serves.
+// StartEcho starts a no-op server.
 func StartEcho(spec EchoSpec) (*Echo, error) {
 	log, err := newShownLog(spec.Records)
 	if err != nil {
@@ -78,10 +77,10 @@ func StartEcho(spec EchoSpec) (*Echo, error) {
 	return e, nil
 }
 
-// Address is where it listens.
+// Address returns the listen address.
 func (e *Echo) Address() string { return e.listener.Addr().String() }
 
-// Close ends it and its connections.
+// Close stops the server and closes its connections.
 func (e *Echo) Close() error {
 	err := e.listener.Close()
 	e.accepting.Wait()
@@ -94,8 +93,8 @@ func (e *Echo) accept() {
 		if err != nil {
 			return
 		}
-		// gnet puts the zone of an address into a pool of byte slices when it closes a connection,
-		// as if it had allocated it; these strings are not its to reuse.
+		// When gnet closes a connection, it puts the address's zone into its pool of byte slices,
+		// although it does not own that string.
 		conn.LocalAddr().(*net.TCPAddr).Zone = ""
 		conn.RemoteAddr().(*net.TCPAddr).Zone = ""
 		if _, err := e.client.EnrollContext(conn, &echoConn{echo: e}); err != nil {
@@ -104,8 +103,8 @@ func (e *Echo) accept() {
 	}
 }
 
-// Serve is what the process of its own does: it says in one line of JSON where it listens, as a
-// broker's log does, and serves until ctx ends.
+// Serve runs the server until ctx is done. Like a broker, it first logs its address as a line of
+// JSON.
 func Serve(ctx context.Context, log io.Writer, spec EchoSpec) error {
 	e, err := StartEcho(spec)
 	if err != nil {
@@ -124,16 +123,16 @@ func Serve(ctx context.Context, log io.Writer, spec EchoSpec) error {
 	return errors.Join(err, e.Close())
 }
 
-// echoEvents is what gnet calls.
+// echoEvents implements gnet's event handlers.
 type echoEvents struct {
 	gnet.BuiltinEventEngine
 	echo *Echo
 }
 
-// OnTraffic takes what has arrived.
+// OnTraffic handles incoming data.
 func (*echoEvents) OnTraffic(c gnet.Conn) gnet.Action {
 	at := c.Context().(*echoConn)
-	b, _ := c.Next(-1) // without an error: all that there is
+	b, _ := c.Next(-1) // returns all buffered data and cannot fail
 	at.conn = c
 	if err := at.take(b); err != nil {
 		slog.Error("the no-op server closed a connection", "error", err)
@@ -143,10 +142,10 @@ func (*echoEvents) OnTraffic(c gnet.Conn) gnet.Action {
 	return gnet.None
 }
 
-// flush sends what was gathered.
+// flush sends the buffered responses.
 func (c *echoConn) flush() {
 	if len(c.out) > 0 {
-		_, _ = c.conn.Write(c.out) // a connection that is gone is told to OnClose
+		_, _ = c.conn.Write(c.out) // OnClose handles a lost connection
 		c.out = c.out[:0]
 	}
 }
@@ -154,21 +153,21 @@ func (c *echoConn) flush() {
 // echoConn is one connection. It belongs to its event loop.
 type echoConn struct {
 	echo   *Echo
-	head   []byte // of a frame that has arrived in part
+	head   []byte // of a partially received frame
 	header proto.FrameHeader
 	body   []byte // of a request other than PRODUCE
-	left   int    // bytes of the frame that are still to come
-	inside bool   // header is that of a frame that has begun
+	left   int    // remaining bytes of the frame
+	inside bool   // header belongs to an incomplete frame
 	out    []byte
 	answer proto.ProduceResponse
 
 	conn  gnet.Conn
 	fetch proto.FetchRequest
-	heads []byte   // of the batches of one answer
-	parts [][]byte // of one answer
+	heads []byte   // of the batches in one response
+	parts [][]byte // of one response
 }
 
-// take goes through what has arrived.
+// take parses incoming data.
 func (c *echoConn) take(b []byte) error {
 	for len(b) > 0 {
 		if !c.inside {
@@ -203,7 +202,7 @@ func (c *echoConn) take(b []byte) error {
 	return nil
 }
 
-// answerFrame answers a request that has arrived as a whole.
+// answerFrame responds to a complete request.
 func (c *echoConn) answerFrame() error {
 	id := c.header.RequestID
 	if c.header.Command == proto.CommandProduce {
@@ -219,7 +218,7 @@ func (c *echoConn) answerFrame() error {
 		if err := c.fetch.Decode(c.body); err != nil {
 			return err
 		}
-		c.flush() // answers keep the order of their requests
+		c.flush() // responses stay in request order
 		c.heads, c.parts = c.echo.log.answer(id, &c.fetch, c.heads, c.parts)
 		_, _ = c.conn.Writev(c.parts)
 		return nil
@@ -232,7 +231,7 @@ func (c *echoConn) answerFrame() error {
 	return nil
 }
 
-// reply answers what a client asks before it produces.
+// reply responds to the requests that a client sends before it produces.
 func (e *Echo) reply(command proto.Command, body []byte) (proto.Message, error) {
 	switch command {
 	case proto.CommandHello:
@@ -305,7 +304,7 @@ func (e *Echo) metadata(body []byte) (proto.Message, error) {
 	return answer, nil
 }
 
-// silentLog drops what gnet says: that connections came and went.
+// silentLog discards gnet's log, which only reports connects and disconnects.
 type silentLog struct{}
 
 func (silentLog) Debugf(string, ...any) {}

@@ -6,23 +6,22 @@ import (
 )
 
 const (
-	// Batches that the server shows are as large as those that the broker's side of a comparison
-	// was filled with.
+	// The server's batches are the same size as those that fill the broker it is compared with.
 	logBatchRecords = 1000
 	logRecordBytes  = 256
 
-	// logBatchesMax bounds what one answer holds; a socket takes far fewer at once.
+	// logBatchesMax limits the batches in one response. A socket accepts far fewer at once.
 	logBatchesMax = 256
 )
 
-// shownLog is what FETCH finds in each partition: batches that are made as they are asked for, out
-// of a head of their own and one body. They can be verified as those of any run can.
+// shownLog is the log that FETCH reads from each partition. Batches are generated on demand from
+// their own head and a shared body, and can be verified like those of any run.
 type shownLog struct {
 	template *payload.Template
 	records  int64 // in each partition, a multiple of logBatchRecords
 }
 
-// newShownLog rounds the records of each partition up to whole batches; 0 shows empty partitions.
+// newShownLog rounds records up to whole batches. With 0, the partitions are empty.
 func newShownLog(records int64) (*shownLog, error) {
 	template, err := payload.NewTemplate(payload.Spec{Run: 1, Records: logBatchRecords,
 		RecordBytes: logRecordBytes})
@@ -33,7 +32,7 @@ func newShownLog(records int64) (*shownLog, error) {
 		records: (records + logBatchRecords - 1) / logBatchRecords * logBatchRecords}, nil
 }
 
-// answer is a whole frame, in parts that stay as they are until heads is used again.
+// answer returns a complete frame in parts, which are valid until heads is reused.
 func (l *shownLog) answer(id uint64, request *proto.FetchRequest, heads []byte,
 	parts [][]byte) ([]byte, [][]byte) {
 	from := max(request.Offset, 0) / logBatchRecords
@@ -43,7 +42,7 @@ func (l *shownLog) answer(id uint64, request *proto.FetchRequest, heads []byte,
 		LogEndOffset: l.records}
 	header := proto.FrameHeader{Version: proto.CommandFetch.Version(), Command: proto.CommandFetch,
 		Answer: true, RequestID: id}
-	// Parts must not move: everything that is appended here has its room beforehand.
+	// Reserve the capacity first, because appending must not move the parts.
 	if need := proto.FrameHeaderBytes + response.HeadSize() +
 		int(batches)*l.template.HeadBytes(); cap(heads) < need {
 		heads = make([]byte, 0, need)

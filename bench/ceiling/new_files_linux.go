@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Measure writes for a time, or until all files are full. They have no names by then.
+// Measure writes for a duration, or until all files are full. The files are unlinked.
 func (n NewFiles) Measure(ctx context.Context, a Access, duration time.Duration) (*Measure, error) {
 	blocks, err := n.blocks(a)
 	if err != nil {
@@ -27,7 +27,7 @@ func (n NewFiles) Measure(ctx context.Context, a Access, duration time.Duration)
 	})
 }
 
-// blocks is how many accesses fill each file.
+// blocks returns the number of writes that fill a file.
 func (n NewFiles) blocks(a Access) (int64, error) {
 	blocks := n.FileBytes / int64(max(a.Bytes, 1))
 	if n.Files < 1 || blocks == 0 || a.Operation == Read {
@@ -37,7 +37,7 @@ func (n NewFiles) blocks(a Access) (int64, error) {
 	return blocks, nil
 }
 
-// reserve makes the files. Those that it returns are to be closed, also after an error.
+// reserve creates the files. The caller must close the returned files, even after an error.
 func (n NewFiles) reserve() (files []*File, _ error) {
 	for i := range n.Files {
 		f, err := create(n.Dir, i)

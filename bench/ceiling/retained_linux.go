@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Measure writes for a time, and removes what is too old beside that.
+// Measure writes for a duration, and removes old files in the background.
 func (r Retained) Measure(ctx context.Context, a Access, duration time.Duration) (*Measure, error) {
 	blocks, err := r.blocks(a)
 	if err != nil {
@@ -46,22 +46,22 @@ func (r Retained) Measure(ctx context.Context, a Access, duration time.Duration)
 	return m, nil
 }
 
-// fileSets are all files of a measurement. Old ones are emptied and stay open, since a slow write
-// may still be on its way to them.
+// fileSets holds all files of a measurement. Old files are truncated but stay open, because a slow
+// write to them may still be in flight.
 type fileSets struct {
 	Retained
 	sets     [][]*File
 	emptying sync.WaitGroup
 }
 
-// add begins the next set. It waits until the one that was due to go before has gone.
+// add starts the next set, after the previous removal has finished.
 func (s *fileSets) add() error {
 	s.emptying.Wait()
 	if old := len(s.sets) - s.Kept - 1; old >= 0 {
 		files := s.sets[old]
 		s.emptying.Go(func() {
 			for _, f := range files {
-				_ = unix.Ftruncate(f.fd, 0) // if not, a later set finds no room
+				_ = unix.Ftruncate(f.fd, 0) // if this fails, a later set runs out of space
 			}
 		})
 	}

@@ -5,20 +5,20 @@ import (
 	"strconv"
 )
 
-// Bar is one figure with its spread.
+// Bar is one value with its range.
 type Bar struct {
 	Name             string
 	Value, Low, High float64
 }
 
-// Bars are figures of one unit below each other.
+// Bars is a horizontal bar chart whose values share a unit.
 type Bars struct {
 	Title string
 	Unit  string
 	Bars  []Bar
 }
 
-// Where things lie on the picture.
+// Layout of the chart.
 const (
 	barsWidth           = 860
 	barsLeft, barsRight = 170, 80
@@ -26,7 +26,7 @@ const (
 	barStep, barHeight  = 34, 20
 )
 
-// WriteBars draws them.
+// WriteBars writes the chart as SVG.
 func WriteBars(w io.Writer, bars Bars) error {
 	bottom := float64(barsTop + barStep*max(len(bars.Bars), 1))
 	c := newCanvas(barsWidth, bottom+barsBottom, bars.Title)

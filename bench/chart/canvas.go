@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// style is the look of every picture. The second half is for readers who prefer dark pages.
+// style is the CSS of every chart. The second half is for dark mode.
 const style = `<style>
 .page{fill:#ffffff}.ink{fill:#1f2328}.soft{fill:#59636e}.grid{stroke:#d1d9e0;stroke-width:1}.axis{stroke:#59636e;stroke-width:1.2}
 .s0{stroke:#0969da}.s1{stroke:#bc4c00}.s2{stroke:#8250df}.f0{fill:#0969da}.f1{fill:#bc4c00}.f2{fill:#8250df}.mark{stroke:#1a7f37}.markink{fill:#1a7f37}.spread{stroke:#1f2328;stroke-width:2}.bar{fill:#54aeff}
@@ -19,7 +19,7 @@ text{font-family:system-ui,-apple-system,"Segoe UI",Helvetica,Arial,sans-serif;f
 .s0{stroke:#58a6ff}.s1{stroke:#f0883e}.s2{stroke:#bc8cff}.f0{fill:#58a6ff}.f1{fill:#f0883e}.f2{fill:#bc8cff}.mark{stroke:#3fb950}.markink{fill:#3fb950}.spread{stroke:#e6edf3}.bar{fill:#1f6feb}}
 </style>`
 
-// canvas gathers the elements of a picture.
+// canvas collects the elements of a chart.
 type canvas struct {
 	b             strings.Builder
 	width, height float64
@@ -67,7 +67,7 @@ func (c *canvas) text(class, anchor string, x, y float64, text string) {
 		anchor, num(x), num(y), escape(text))
 }
 
-// textUp writes one that is read from bottom to top.
+// textUp writes vertical text, which reads from bottom to top.
 func (c *canvas) textUp(class string, x, y float64, text string) {
 	fmt.Fprintf(&c.b,
 		`<text class="%s" text-anchor="middle" transform="translate(%s %s) rotate(-90)">%s</text>`+"\n",
@@ -81,11 +81,11 @@ func num(v float64) string { return strconv.FormatFloat(math.Round(v*10)/10, 'f'
 
 func escape(text string) string {
 	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(text)) // a Builder takes everything
+	_ = xml.EscapeText(&b, []byte(text)) // writing to a Builder cannot fail
 	return b.String()
 }
 
-// short writes a number with k or M behind it.
+// short formats a number with a k or M suffix.
 func short(v float64) string {
 	switch {
 	case math.Abs(v) >= 1e6:
@@ -96,7 +96,7 @@ func short(v float64) string {
 	return strconv.FormatFloat(v, 'g', 3, 64)
 }
 
-// ticks are round values from 0 up to at least most, about as many as asked for.
+// ticks returns roughly the requested number of round values, from 0 to at least most.
 func ticks(most float64, about int) []float64 {
 	if most <= 0 {
 		most = 1

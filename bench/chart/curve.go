@@ -8,19 +8,19 @@ import (
 
 // Point is one rate that was tried.
 type Point struct {
-	Rate    float64    // records per second that went through
+	Rate    float64    // achieved records per second
 	Latency [3]float64 // p50, p99 and p99.9, in milliseconds
 }
 
 // Curve is throughput against latency.
 type Curve struct {
 	Title  string
-	Points []Point // by their rate
-	Knee   float64 // the highest rate that is good; 0 for none
-	Bound  float64 // milliseconds that p99 has to stay below; 0 for none
+	Points []Point // sorted by rate
+	Knee   float64 // the highest rate that passed, or 0
+	Bound  float64 // the p99 limit in milliseconds, or 0
 }
 
-// Where things lie on the picture.
+// Layout of the chart.
 const (
 	curveWidth, curveHeight        = 860, 480
 	curveLeft, curveRight          = 76, 24
@@ -31,7 +31,7 @@ const (
 
 var curveNames = [3]string{"p50", "p99", "p99.9"}
 
-// WriteCurve draws it.
+// WriteCurve writes the chart as SVG.
 func WriteCurve(w io.Writer, curve Curve) error {
 	c := newCanvas(curveWidth, curveHeight, curve.Title)
 	c.text("ink title", "start", curveLeft, 28, curve.Title)

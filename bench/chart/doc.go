@@ -1,4 +1,3 @@
-// Package chart draws what runs have found as SVG: lines over a rate, with latency on a logarithmic
-// axis, and bars with their spread. A picture stands by itself: it needs no font, no script and no
-// other file, and its colours suit a light and a dark page alike, by the reader's preference.
+// Package chart draws benchmark results as SVG: latency curves on a logarithmic axis, and bars with
+// ranges. A chart needs no font, script or other file, and supports light and dark mode.
 package chart

@@ -25,7 +25,7 @@ var blocks = []struct {
 	{performance, "nats", nats},
 }
 
-// rawSync is the figure of a write and fsync without a broker.
+// rawSync names the result for a write and fsync without a broker.
 const rawSync = "raw write+fdatasync, p50"
 
 func headline(r *results) string {

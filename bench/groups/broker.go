@@ -28,7 +28,7 @@ func (b *Broker) connect(ctx context.Context) (*pulsemq.Client, error) {
 	return pulsemq.Connect(ctx, b.Address, pulsemq.ClientName("groups"))
 }
 
-// each calls do for the numbers below count, from several goroutines, until the first failure.
+// each calls do concurrently for each number below count, and stops at the first error.
 func each(ctx context.Context, workers, count int, do func(i int) error) error {
 	var all sync.WaitGroup
 	numbers, failures := make(chan int), make(chan error, workers)
@@ -60,8 +60,8 @@ func each(ctx context.Context, workers, count int, do func(i int) error) error {
 	return failed
 }
 
-// Memory is what the broker holds: of resident, payload is what lies in its arenas, which does
-// not follow from how many groups there are.
+// Memory is the broker's memory use. Payload is the part of resident memory that is in arenas,
+// which does not depend on the number of groups.
 type Memory struct {
 	Heap, Resident, Payload int64 // bytes
 	Groups                  int64
@@ -72,10 +72,10 @@ func (m Memory) String() string {
 		float64(m.Heap)/(1<<20), float64(m.Resident)/(1<<20), float64(m.Payload)/(1<<20), m.Groups)
 }
 
-// memory looks at the broker after a collection of its garbage, once a page shows so many groups;
-// -1 is any number. Pages are up to a second old.
+// memory measures the broker after a garbage collection. It first waits until the metrics, which
+// can be a second old, show the given number of groups. -1 matches any number.
 func (b *Broker) memory(ctx context.Context, groups int) (Memory, error) {
-	for range 2 { // the second frees what the first has finalized
+	for range 2 { // the second collection frees finalized objects
 		if _, err := b.Page(ctx, "/debug/pprof/heap?gc=1"); err != nil {
 			return Memory{}, err
 		}
@@ -98,10 +98,10 @@ func (b *Broker) memory(ctx context.Context, groups int) (Memory, error) {
 	}
 }
 
-// Page is a page of the operators' port.
+// Page is a response body from the admin port.
 type Page []byte
 
-// Page fetches one.
+// Page fetches a path from the admin port.
 func (b *Broker) Page(ctx context.Context, path string) (Page, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+b.Admin+path, nil)
 	if err != nil {
@@ -119,7 +119,7 @@ func (b *Broker) Page(ctx context.Context, path string) (Page, error) {
 	return text, err
 }
 
-// sum adds up the series of a family.
+// sum adds up all series of a metric.
 func (p Page) sum(family string) (sum float64) {
 	lines := bufio.NewScanner(strings.NewReader(string(p)))
 	for lines.Scan() {

@@ -9,14 +9,14 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Lives has many groups join, read, commit and leave, and then be forgotten: because they are
-// deleted, or because their time is over.
+// Lives runs many groups through their life cycle: each joins, reads, commits and leaves, and is
+// then deleted or expires.
 type Lives struct {
 	Groups int
-	// that do so before the first look, so that what the broker keeps once is there
+	// Warm groups run before the baseline is measured, so that it includes one-time allocations.
 	Warm       int
-	Concurrent int // that live side by side
-	// how long the broker keeps offsets, at least 1s; 0 deletes the groups instead
+	Concurrent int // groups that run at the same time
+	// Expire is the offset retention, at least 1s. With 0, the groups are deleted instead.
 	Expire time.Duration
 }
 
@@ -31,12 +31,12 @@ func (l *Lives) BrokerArguments() []string {
 	return arguments
 }
 
-// Memories is what the broker held before, while and after groups lived.
+// Memories is the broker's memory use before, while and after the groups existed.
 type Memories struct{ Base, Living, After Memory }
 
 const livesTopic = "t"
 
-// Run measures on a broker that has no topic yet and shows profiles, and says how far it is.
+// Run measures a broker that has no topics yet and has profiling enabled.
 func (l *Lives) Run(ctx context.Context, b *Broker, logf Logf) (*Memories, error) {
 	client, err := b.connect(ctx)
 	if err != nil {
@@ -64,7 +64,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, logf Logf) (*Memories, error
 	took := time.Since(began)
 	alive := l.Groups
 	if l.Expire != 0 {
-		alive = -1 // some are gone already
+		alive = -1 // some have already expired
 	}
 	if m.Living, err = b.memory(ctx, alive); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (l *Lives) Run(ctx context.Context, b *Broker, logf Logf) (*Memories, error
 	return &m, nil
 }
 
-// prepare makes the topic that groups read, with the record that each of them gets.
+// prepare creates the topic, with one record for every group to read.
 func (l *Lives) prepare(ctx context.Context, client *pulsemq.Client) error {
 	if _, err := client.Admin().CreateTopic(ctx,
 		pulsemq.TopicSpec{Name: livesTopic, Partitions: 1}); err != nil {
@@ -97,7 +97,7 @@ func (l *Lives) prepare(ctx context.Context, client *pulsemq.Client) error {
 	return errors.Join(err, producer.Close(ctx))
 }
 
-// many lets groups live, some side by side.
+// many runs groups concurrently.
 func (l *Lives) many(ctx context.Context, client *pulsemq.Client, name string, groups int) error {
 	return each(ctx, l.Concurrent, groups, func(i int) error {
 		g, err := client.NewGroupConsumer(fmt.Sprintf("%s-%06d", name, i),
@@ -112,7 +112,7 @@ func (l *Lives) many(ctx context.Context, client *pulsemq.Client, name string, g
 	})
 }
 
-// end deletes the groups, or waits until their time is over.
+// end deletes the groups, or waits until they expire.
 func (l *Lives) end(ctx context.Context, b *Broker, client *pulsemq.Client, name string,
 	groups int) error {
 	if l.Expire == 0 {
@@ -120,7 +120,7 @@ func (l *Lives) end(ctx context.Context, b *Broker, client *pulsemq.Client, name
 		return each(ctx, l.Concurrent, groups, func(i int) error {
 			for {
 				err := admin.DeleteGroup(ctx, fmt.Sprintf("%s-%06d", name, i))
-				if !pulsemq.Retriable(err) { // OVERLOADED says to come back
+				if !pulsemq.Retriable(err) { // retry after OVERLOADED
 					return err
 				}
 			}

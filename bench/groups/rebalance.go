@@ -13,31 +13,31 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Rebalance has a group of many members read many partitions to which records come all the time,
-// and lets a member join and leave. A record says when it was sent, so a partition that pauses
-// shows as a record that was late.
+// Rebalance measures a large group under a steady load while one member joins and leaves. Each
+// record carries its send time, so a paused partition shows up as a late record.
 type Rebalance struct {
-	Members, Partitions, Rounds int           // a round is one that joins and one that leaves
-	Every                       time.Duration // between two records of a partition
-	Quiet                       time.Duration // for which nothing changes first, to compare with
+	Members, Partitions, Rounds int           // each round is one join and one leave
+	Every                       time.Duration // time between two records of a partition
+	// length of the baseline period before the first change
+	Quiet time.Duration
 }
 
-// Change is what a member that joins or leaves costs.
+// Change is the cost of one join or leave.
 type Change struct {
 	What    string
-	Settled time.Duration // until every partition was read again, evenly
-	// by which the latest record of a partition that stays was late, in the change and the second
-	// behind it
+	Settled time.Duration // until all partitions were being read again, evenly
+	// Stayed is the longest delay on a partition that kept its owner, during the change and the
+	// following second.
 	Stayed time.Duration
-	Moved  time.Duration // the same of those that move
+	Moved  time.Duration // the same for partitions that moved
 }
 
 const rebalanceTopic = "t"
 
-// readers is who reads each partition, and how late its records were.
+// readers tracks the owner of each partition and the delay of its records.
 type readers struct {
 	mu      sync.Mutex
-	of      []int       // member, by partition; -1 nobody
+	of      []int       // member by partition, or -1
 	moved   []bool      // in this window
 	count   map[int]int // partitions, by member
 	changed chan struct{}
@@ -71,7 +71,7 @@ func (r *readers) release(member int, partitions []pulsemq.GroupPartition) {
 	}
 }
 
-// settled waits until every partition is read and so many members share them evenly.
+// settled waits until the given number of members read all partitions and share them evenly.
 func (r *readers) settled(ctx context.Context, members int) error {
 	for {
 		r.mu.Lock()
@@ -100,7 +100,7 @@ func (r *readers) settled(ctx context.Context, members int) error {
 	}
 }
 
-// window begins to watch anew.
+// window starts a new measurement window.
 func (r *readers) window() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,8 +110,8 @@ func (r *readers) window() {
 	}
 }
 
-// pauses are how late the latest record of each partition was: of those that stayed, and of those
-// that moved.
+// pauses returns each partition's longest delay, separately for those that stayed and those that
+// moved.
 func (r *readers) pauses() (stayed, moved []time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,7 +128,7 @@ func (r *readers) pauses() (stayed, moved []time.Duration) {
 	return stayed, moved
 }
 
-// groupReader is one member that runs.
+// groupReader is a running group member.
 type groupReader struct {
 	client *pulsemq.Client
 	group  *pulsemq.GroupConsumer
@@ -187,7 +187,7 @@ func (g *groupReader) leave(ctx context.Context) error {
 	return errors.Join(err, g.client.Close())
 }
 
-// Run measures on a broker that has no topic yet, and says how far it is. It returns every change.
+// Run measures a broker that has no topics yet, and returns every change.
 func (r *Rebalance) Run(ctx context.Context, b *Broker, logf Logf) (changes []Change, err error) {
 	client, err := b.connect(ctx)
 	if err != nil {
@@ -236,7 +236,7 @@ func (r *Rebalance) Run(ctx context.Context, b *Broker, logf Logf) (changes []Ch
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		took := time.Since(began)
-		// a measured stretch: what was sent meanwhile arrives
+		// Wait for the records that were sent during the change.
 		time.Sleep(max(r.Every*5, 250*time.Millisecond))
 		stayed, moved := all.pauses()
 		rate := float64(all.received.Load()-before) / time.Since(began).Seconds()
@@ -299,7 +299,7 @@ func (r *Rebalance) Run(ctx context.Context, b *Broker, logf Logf) (changes []Ch
 	return changes, errors.Join(append(failed, sendErr)...)
 }
 
-// part is the value below which a part of the values lies.
+// part returns a quantile of the values.
 func part(sorted []time.Duration, part float64) time.Duration {
 	if len(sorted) == 0 {
 		return 0
@@ -307,7 +307,7 @@ func part(sorted []time.Duration, part float64) time.Duration {
 	return sorted[min(len(sorted)-1, int(part*float64(len(sorted))))].Round(100 * time.Microsecond)
 }
 
-// send sends a record to every partition again and again, spread over the time between.
+// send repeatedly sends a record to every partition, spread evenly over the interval.
 func (r *Rebalance) send(ctx context.Context, client *pulsemq.Client) error {
 	producer, err := client.NewProducer(pulsemq.ProducerLinger(0))
 	if err != nil {

@@ -11,23 +11,23 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// Scrape has many groups commit to many partitions, and measures the page of metrics.
+// Scrape measures /metrics after many groups have committed to many partitions.
 type Scrape struct {
 	Partitions, Groups int
-	Each               int // partitions that a group has committed to
-	Pages              int // to fetch, one a second
+	Each               int // partitions that each group commits to
+	Pages              int // number of scrapes, one per second
 }
 
 const (
 	scrapeTopic      = "t"
-	scrapeConcurrent = 16 // groups that commit at one time
+	scrapeConcurrent = 16 // groups that commit concurrently
 
 	// scrapeStaleMax is how long the metrics may take to reflect all commits. Scrapes that don't
 	// reflect them yet are repeated.
 	scrapeStaleMax = 30 * time.Second
 )
 
-// Run measures on a broker that has no topic yet. It returns how long the slowest page took.
+// Run measures a broker that has no topics yet. It returns the duration of the slowest scrape.
 func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Duration, err error) {
 	client, err := b.connect(ctx)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *Scrape) Run(ctx context.Context, b *Broker, logf Logf) (worst time.Dura
 		}
 		select {
 		case <-time.After(1100 * time.Millisecond):
-			// a page a second is made anew; earlier it is the same
+			// The broker caches the metrics for a second.
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		}

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropCache drops what the kernel keeps of a file.
+// dropCache evicts a file from the page cache.
 func dropCache(name string) error {
 	file, err := os.Open(name)
 	if err != nil {
@@ -14,7 +14,7 @@ func dropCache(name string) error {
 	}
 	defer file.Close()
 	fd := int(file.Fd())
-	if err := unix.Fdatasync(fd); err != nil { // what is not on the disk yet cannot be dropped
+	if err := unix.Fdatasync(fd); err != nil { // dirty pages cannot be evicted
 		return err
 	}
 	return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED)

@@ -1,3 +1,3 @@
-// Package host is about the processes that a comparison measures beside each other on this machine:
-// the broker, the echo server, and what they take of processor and memory.
+// Package host starts the processes that a benchmark compares, the broker and the no-op server, and
+// reads their CPU and memory use.
 package host

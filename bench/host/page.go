@@ -13,19 +13,18 @@ import (
 )
 
 const (
-	// pageTimeout bounds reading a metrics page, and pageBytesMax its size: with many partitions it
-	// has megabytes.
+	// pageTimeout and pageBytesMax limit a scrape. With many partitions, the metrics take
+	// megabytes.
 	pageTimeout  = 10 * time.Second
 	pageBytesMax = 256 << 20
 
 	settingsBytesMax = 1 << 20
 )
 
-// Page is a broker's metrics page: the series without labels, and the sums of those with labels
-// under their name.
+// Page holds a broker's metrics by name. Series with labels are summed.
 type Page map[string]float64
 
-// ReadPage reads the page of an admin address.
+// ReadPage scrapes the metrics from an admin address.
 func ReadPage(ctx context.Context, admin string) (Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
@@ -44,7 +43,7 @@ func ReadPage(ctx context.Context, admin string) (Page, error) {
 	return parsePage(io.LimitReader(answer.Body, pageBytesMax))
 }
 
-// ReadSettings asks a broker at its admin address for the settings that it runs with, by key.
+// ReadSettings returns a broker's effective settings by key.
 func ReadSettings(ctx context.Context, admin string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
@@ -85,7 +84,7 @@ func parsePage(r io.Reader) (Page, error) {
 	return page, lines.Err()
 }
 
-// Usage is what the broker says that it has taken.
+// Usage returns the resource use that the broker reports.
 func (p Page) Usage() Usage {
 	return Usage{
 		CPU:      time.Duration(p["process_cpu_seconds_total"] * float64(time.Second)),

@@ -7,26 +7,24 @@ import (
 )
 
 const (
-	// quietMost is how long a disk is waited for: a broker gives the space of what was deleted back
-	// within half of it.
+	// quietMost limits the wait for a disk. A broker frees deleted data within half this time.
 	quietMost = time.Minute
 
-	// quietLook is the time between two looks, of which quietLooks in a row have to find nothing.
+	// quietLook is the time between checks. The disk is quiet after quietLooks idle checks in a
+	// row.
 	quietLook  = 40 * time.Millisecond
 	quietLooks = 5
 
-	// quietBytes is how much may become free between two looks while nothing is being removed.
+	// quietBytes is how much the free space may grow between two checks on an idle disk.
 	quietBytes = 4 << 20
 
-	// A sync of a quiet disk takes at most quietTimes as long as the shortest that was seen, and
-	// quietSlack.
+	// On a quiet disk, an fsync takes at most quietTimes the fastest one seen, plus quietSlack.
 	quietTimes = 4
 	quietSlack = time.Millisecond
 )
 
-// Quiet waits until the disk of a folder is done with what was removed from it: gigabytes that a
-// broker, or the file system, gives back in the background keep the drive busy for seconds. After
-// quietMost it goes on anyway.
+// Quiet waits up to quietMost until a directory's disk has finished earlier deletions. Freeing
+// gigabytes in the background keeps a drive busy for seconds.
 func Quiet(ctx context.Context, dir string) error {
 	file, err := os.CreateTemp(dir, ".pulsebench-quiet-")
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FreeBytes is how much room the disk of a folder has for programs without privileges.
+// FreeBytes returns the space available to unprivileged users on a directory's disk.
 func FreeBytes(dir string) (uint64, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {

@@ -4,5 +4,5 @@ package host
 
 import "golang.org/x/sys/unix"
 
-// blockUnit is what Statfs counts blocks in.
+// blockUnit returns the unit of Statfs's block counts.
 func blockUnit(stat *unix.Statfs_t) uint64 { return uint64(stat.Bsize) }

@@ -11,20 +11,19 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process"
 )
 
-// Server is one side of a comparison: a process that this one has started, or a broker that
-// somebody else runs.
+// Server is a server under test: either a child process or an external broker.
 type Server struct {
 	Address string // for clients
-	Admin   string // for metrics; empty when there are none
-	Data    string // folder of the broker; empty when it is not known
+	Admin   string // for metrics; may be empty
+	Data    string // the broker's data directory; empty if unknown
 
 	program   string
 	arguments []string
-	dir       string // of its own, removed with it
+	dir       string // temporary; removed with the server
 	process   *process.Process
 }
 
-// StartBroker starts a broker on free ports, with new data in a folder of its own under folder.
+// StartBroker starts a broker on free ports, with its data in a new temporary directory.
 func StartBroker(program, dir string, more ...string) (*Server, error) {
 	own, err := os.MkdirTemp(dir, "pulsebench-broker-")
 	if err != nil {
@@ -40,12 +39,12 @@ func StartBroker(program, dir string, more ...string) (*Server, error) {
 	return s, nil
 }
 
-// NodeServer is a running node of a cluster, which whoever has started it also ends.
+// NodeServer wraps a running cluster node. The caller remains responsible for stopping it.
 func NodeServer(n *process.Node) *Server {
 	return &Server{Address: n.Clients, Admin: n.Admin, Data: n.Data, process: n.Process}
 }
 
-// StartEcho starts this program as an echo server.
+// StartEcho starts this program as a no-op server.
 func StartEcho(dir string, arguments ...string) (*Server, error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -63,7 +62,7 @@ func StartEcho(dir string, arguments ...string) (*Server, error) {
 	return s, nil
 }
 
-// Start starts the process, again after Kill or Terminate. The ports are other ones then.
+// Start starts the process, or restarts it on new ports after Kill or Terminate.
 func (s *Server) Start() error {
 	p, err := process.Start(s.program, filepath.Join(s.dir, "log"), s.arguments...)
 	if err != nil {
@@ -73,13 +72,13 @@ func (s *Server) Start() error {
 	return nil
 }
 
-// Kill ends the process as a crash does.
+// Kill ends the process abruptly, like a crash.
 func (s *Server) Kill() error { return s.process.Kill() }
 
-// Terminate ends it as an operator does.
+// Terminate shuts the process down cleanly.
 func (s *Server) Terminate() error { return s.process.Terminate() }
 
-// Stop ends what was started and removes its files. A broker of somebody else is left alone.
+// Stop stops the process and removes its files. It leaves an external broker alone.
 func (s *Server) Stop() error {
 	if s.process == nil {
 		return nil
@@ -91,7 +90,7 @@ func (s *Server) Stop() error {
 	return errors.Join(err, os.RemoveAll(s.dir))
 }
 
-// Destroy ends it whatever state it is in, and removes its files.
+// Destroy ends the process in any state, and removes its files.
 func (s *Server) Destroy() {
 	if s.process == nil {
 		return
@@ -100,7 +99,7 @@ func (s *Server) Destroy() {
 	os.RemoveAll(s.dir)
 }
 
-// Usage is what the server has taken so far; false when nobody can say.
+// Usage returns the server's resource use so far, or false if it is unknown.
 func (s *Server) Usage(ctx context.Context) (Usage, bool) {
 	if s.process != nil {
 		if u, err := UsageOf(s.process.PID()); err == nil {
@@ -114,14 +113,13 @@ func (s *Server) Usage(ctx context.Context) (Usage, bool) {
 	return page.Usage(), err == nil
 }
 
-// CPUTime is that of Usage, or 0.
+// CPUTime returns the server's CPU time so far, or 0 if it is unknown.
 func (s *Server) CPUTime() time.Duration {
 	u, _ := s.Usage(context.Background())
 	return u.CPU
 }
 
-// DropCaches has the kernel forget what it keeps in memory of the broker's files, so that they are
-// read from the disk.
+// DropCaches evicts the broker's files from the page cache, so that reads go to the disk.
 func (s *Server) DropCaches() error {
 	return filepath.WalkDir(s.Data, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {

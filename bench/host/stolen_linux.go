@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// stolenAt is where the first line of /proc/stat says what the host has taken, behind the word
-// "cpu".
+// stolenAt is the position of the steal field in the first line of /proc/stat, after "cpu".
 const stolenAt = 7
 
-// Stolen is the processor time, of all processors since the machine started, in which something was
-// to run here and the host ran something else.
+// Stolen returns the CPU steal time since boot, summed over all CPUs. This is time in which the
+// hypervisor ran something else although this machine had work.
 func Stolen() (time.Duration, error) {
 	text, err := os.ReadFile("/proc/stat")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Stolen is for Linux.
+// Stolen is supported only on Linux.
 func Stolen() (time.Duration, error) {
 	return 0, errors.New("reading CPU steal requires Linux")
 }

@@ -2,8 +2,8 @@ package host
 
 import "time"
 
-// Usage is what a process has taken so far.
+// Usage is a process's resource use so far.
 type Usage struct {
 	CPU      time.Duration
-	Resident int64 // bytes of memory now
+	Resident int64 // current resident memory in bytes
 }

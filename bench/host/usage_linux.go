@@ -12,14 +12,14 @@ import (
 // ticksPerSecond is the unit of times in /proc on every architecture that Go runs on.
 const ticksPerSecond = 100
 
-// Where fields lie behind the name of the program, which may hold anything, in /proc/PID/stat.
+// Field positions in /proc/PID/stat, counted after the program name, which may contain anything.
 const (
 	statUserAt   = 11
 	statSystemAt = 12
 	statRSSAt    = 21
 )
 
-// UsageOf asks the kernel about a process.
+// UsageOf reads a process's resource use from /proc.
 func UsageOf(pid int) (Usage, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

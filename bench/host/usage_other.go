@@ -4,7 +4,7 @@ package host
 
 import "errors"
 
-// UsageOf is for Linux.
+// UsageOf is supported only on Linux.
 func UsageOf(int) (Usage, error) {
 	return Usage{}, errors.New("reading a process's resource use requires Linux")
 }

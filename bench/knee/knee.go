@@ -1,5 +1,5 @@
-// Package knee finds the highest rate that a broker bears: the last one before its latency, or what
-// goes through, gives way.
+// Package knee finds a broker's saturation point: the highest rate at which its latency and
+// throughput still meet their limits.
 package knee
 
 import (
@@ -7,22 +7,22 @@ import (
 	"math"
 )
 
-// Search says how to look for the knee.
+// Search configures the search for the saturation point.
 type Search struct {
 	From float64 // the first rate
-	// how much better a bad rate next to the knee may be: 0.05 is five in a hundred
+	// Precision is the largest relative gap between the result and a failing rate: 0.05 is 5%.
 	Precision float64
-	StepsMax  int // rates that are tried at most
+	StepsMax  int // maximum number of rates to try
 }
 
-// Downward, a rate that is bad even at fromShareMin of the first ends the search.
+// The search gives up if even fromShareMin of the first rate fails.
 const fromShareMin = 1.0 / 1024
 
-// Find doubles the rate until one is bad, then halves the distance between the last good and the
-// first bad one. It returns the highest rate that was good, or 0.
+// Find doubles the rate until one fails, and then bisects between the last pass and the first
+// failure. It returns the highest rate that passed, or 0.
 //
-// A rate that is bad once is taken for bad: a broker that is not stopped by chance does better at
-// the next, lower one, and the knee is what can be relied on.
+// A failed rate is never retried, because the result should be a rate that the broker sustains
+// reliably.
 func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, error) {
 	if s.From <= 0 || s.Precision <= 0 || s.StepsMax < 1 {
 		return 0, fmt.Errorf("start rate %v, precision %v and step limit %d must all be positive",
@@ -56,8 +56,8 @@ func (s Search) Find(try func(rate float64) (good bool, err error)) (float64, er
 	return low, nil
 }
 
-// Confirm goes down from a rate that shorter tries have found, by the same share each time, until
-// one is good at full length. It returns that one, or 0 when none of so many is.
+// Confirm verifies a rate that short runs have found. It lowers the rate by a fixed fraction until
+// a full-length run passes, and returns that rate, or 0 if no attempt passes.
 func Confirm(rate, share float64, triesMax int,
 	try func(rate float64) (good bool, err error)) (float64, error) {
 	if rate <= 0 || share <= 0 || triesMax < 1 {

@@ -1,7 +1,7 @@
 package main
 
-// A language has shell commands, which run in the repository's root. $WORK is a folder for what
-// they install, and $KAFKA that of the programs for clients of Kafka.
+// A language has shell commands, which run in the repository's root. $WORK is the directory that
+// they install into, and $KAFKA holds the programs that use Kafka clients.
 type language struct {
 	name    string
 	records int // enough for a few seconds
@@ -13,7 +13,7 @@ type language struct {
 // "consume SECONDS".
 type client struct{ name, command string }
 
-// dotnet is the machine's, or the one that `make sdks` has installed.
+// dotnet is the system's installation, or the one from `make sdks`.
 const dotnet = `PATH="$PATH:$PWD/clients/dotnet/.sdk/lib/dotnet" DOTNET_LTTNG=0 dotnet `
 
 var languages = []language{

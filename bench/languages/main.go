@@ -1,5 +1,5 @@
-// Languages measures each SDK through its public API, beside a client of Kafka in the same language
-// on the same broker. It is `make bench ROWS=sdks`; the README says what is measured.
+// Languages compares each SDK's public API with a Kafka client in the same language, on the same
+// broker. Run it with `make bench ROWS=sdks`. The README describes the workload.
 package main
 
 import (

@@ -31,7 +31,7 @@ func (l language) shell(command string) ([]byte, error) {
 	return shell.Output()
 }
 
-// measure gives the rows of a language. Its clients take turns, so that they meet the same machine.
+// measure returns a language's rows. Its clients take turns, so they run under the same conditions.
 func (b bench) measure(l language) (rows string, _ error) {
 	if b.build {
 		if said, err := l.shell(l.build); err != nil {
@@ -62,7 +62,7 @@ func spread(rates []float64) string {
 	return fmt.Sprintf("%.0f (%.0f to %.0f)", median/1e3, rates[0]/1e3, rates[last]/1e3)
 }
 
-// run gives records per second, on a new broker.
+// run measures records per second on a new broker.
 func (b bench) run(l language, c client) (produce, consume float64, err error) {
 	folder, err := os.MkdirTemp(b.dir, "pulsebench-languages-")
 	if err != nil {

@@ -1,9 +1,9 @@
 package ledger
 
-// bits is a set of small numbers that grows with the largest one.
+// bits is a bit set that grows as needed.
 type bits struct{ words []uint64 }
 
-// add puts n in; false when it was there.
+// add inserts n, and returns false if it was already present.
 func (b *bits) add(n uint64) bool {
 	word, bit := n/64, uint64(1)<<(n%64)
 	for word >= uint64(len(b.words)) {
@@ -16,7 +16,7 @@ func (b *bits) add(n uint64) bool {
 	return true
 }
 
-// remove takes n out; false when it was not there.
+// remove deletes n, and returns false if it was not present.
 func (b *bits) remove(n uint64) bool {
 	if !b.has(n) {
 		return false

@@ -5,16 +5,15 @@ import (
 	"sync"
 )
 
-// damageListMax bounds how many places are remembered.
+// damageListMax limits the number of locations that are remembered.
 const damageListMax = 16
 
-// damage is what a log holds that is not what was sent, and where: whoever looks into it has to
-// know the place.
+// damage records where a log differs from what was sent, to help with debugging.
 type damage struct {
 	mu      sync.Mutex
 	damaged uint64 // batches
 	holes   uint64 // offsets
-	again   uint64 // offsets that came once more
+	again   uint64 // repeated offsets
 	places  []string
 }
 

@@ -2,8 +2,8 @@ package ledger
 
 import "sync"
 
-// Deliveries is an account of offsets that come in any order, as those of a queue group do. It is
-// safe for use by many goroutines.
+// Deliveries tracks offsets that arrive in any order, as they do in a queue group. It is safe for
+// concurrent use.
 type Deliveries struct {
 	from  []int64 // by partition
 	parts []deliveredPart
@@ -11,21 +11,21 @@ type Deliveries struct {
 
 type deliveredPart struct {
 	mu   sync.Mutex
-	seen bits // from from on
+	seen bits // relative to from
 }
 
-// NewDeliveries makes an account of what lies from some offset of each partition on.
+// NewDeliveries tracks each partition from the given offset.
 func NewDeliveries(from []int64) *Deliveries {
 	return &Deliveries{from: from, parts: make([]deliveredPart, len(from))}
 }
 
-// Knows reports whether a place is one that can be delivered.
+// Knows reports whether a position is in the tracked range.
 func (d *Deliveries) Knows(at Place) bool {
 	return int(at.Partition) < len(d.parts) && at.BaseOffset >= d.from[at.Partition]
 }
 
-// Deliver writes an offset down; false when it was delivered before. The place is one that is
-// known.
+// Deliver records an offset, and returns false for a duplicate. The position must be in the tracked
+// range.
 func (d *Deliveries) Deliver(at Place) bool {
 	p := &d.parts[at.Partition]
 	p.mu.Lock()
@@ -33,8 +33,8 @@ func (d *Deliveries) Deliver(at Place) bool {
 	return p.seen.add(uint64(at.BaseOffset - d.from[at.Partition]))
 }
 
-// Holes calls hole with every range up to some offset of each partition that was not delivered, and
-// the place behind it.
+// Holes calls hole for every undelivered range below each partition's given end, with the position
+// that follows the range.
 func (d *Deliveries) Holes(to []int64, hole func(behind Place, offsets int64)) {
 	for i := range d.parts {
 		p := &d.parts[i]

@@ -1,17 +1,14 @@
-// Package ledger holds what a run was promised against what the log turns out to hold.
+// Package ledger compares a run's acknowledgments with the contents of the log.
 //
-// Producers write down which marks were acknowledged and where; readers write down every mark that
-// they find. Both may happen at the same time, and in any order: an end-to-end run often reads a
-// batch before its producer has the answer.
+// Producers record which marks were acknowledged, and at which offsets. Readers record every mark
+// that they find. This may happen concurrently and in any order: an end-to-end run often reads a
+// batch before its producer gets the acknowledgment.
 //
-//	acknowledged, not found        lost
-//	found more than once           duplicated
-//	found behind a later mark of   reordered: a connection's batches for one partition keep their order
-//	the same producer, in the
-//	same partition
-//	found somewhere else than      misplaced: an acknowledgement says where the first record lies
-//	acknowledged
-//	found, never sent              unknown
+//	lost        acknowledged, but not found
+//	duplicated  found more than once
+//	reordered   found after a later mark of the same producer in the same partition
+//	misplaced   found at a different offset than was acknowledged
+//	unknown     found, but never sent
 //
-// What was sent and refused, or never answered, may be there once or not at all.
+// A batch that was rejected or got no response may be in the log once or not at all.
 package ledger

@@ -8,27 +8,27 @@ import (
 	"github.com/pulsemq/pulsemq/bench/payload"
 )
 
-// Ledger is the account of one run. It is safe for use by many goroutines.
+// Ledger tracks the marks of one run. It is safe for concurrent use.
 type Ledger struct {
 	run        payload.Run
-	records    uint64 // that each mark speaks for
+	records    uint64 // records per mark
 	partitions uint32
 	streams    []*Stream // by producer
 
-	found  atomic.Uint64 // marks of this run, however often
+	found  atomic.Uint64 // marks of this run, including duplicates
 	damage damage
 }
 
-// Shape says how large a run is.
+// Shape describes the size of a run.
 type Shape struct {
 	Run            payload.Run
 	Producers      int
 	Partitions     uint32
 	RecordsPerMark int
-	Unordered      bool // what was sent may be found in any order
+	Unordered      bool // records may be read in any order
 }
 
-// New opens the account of a run.
+// New creates the ledger for a run.
 func New(shape Shape) *Ledger {
 	l := &Ledger{run: shape.Run, records: uint64(shape.RecordsPerMark),
 		partitions: shape.Partitions}
@@ -39,11 +39,10 @@ func New(shape Shape) *Ledger {
 	return l
 }
 
-// Stream is the account of a producer.
+// Stream returns a producer's part of the ledger.
 func (l *Ledger) Stream(producer int) *Stream { return l.streams[producer] }
 
-// Find writes down a mark that was read. It is false when the mark is another run's, which is none
-// of this account's business.
+// Find records a mark that was read. It returns false for a mark from another run.
 func (l *Ledger) Find(mark payload.Mark, at Place) bool {
 	if mark.Run != l.run {
 		return false
@@ -57,16 +56,16 @@ func (l *Ledger) Find(mark payload.Mark, at Place) bool {
 	return true
 }
 
-// Damage writes down a batch of this run that is not as it was sent.
+// Damage records a batch of this run that differs from what was sent.
 func (l *Ledger) Damage(at Place, problem string) { l.damage.add(at, problem) }
 
-// Hole writes down offsets that are missing in front of a batch.
+// Hole records offsets that are missing before a batch.
 func (l *Ledger) Hole(at Place, offsets int64) { l.damage.hole(at, offsets) }
 
-// Again writes down offsets that were read once more, from a place on.
+// Again records a range of offsets that were read again.
 func (l *Ledger) Again(at Place, offsets int64) { l.damage.repeat(at, offsets) }
 
-// Damages says where what is damaged or missing lies, up to a bound.
+// Damages returns the first locations of corrupt or missing data.
 func (l *Ledger) Damages() []string { return l.damage.list() }
 
 // Found is the number of marks read so far.
@@ -94,20 +93,20 @@ func (l *Ledger) Acked() uint64 {
 	return n * l.records
 }
 
-// Verdict is what the log turned out to hold, in records unless stated. The zero value is a clean
-// log.
+// Verdict is the result of verifying the log. Counts are in records unless noted. The zero value is
+// a clean log.
 type Verdict struct {
 	Lost       uint64 `json:"lost"`
 	Duplicated uint64 `json:"duplicated"`
 	Reordered  uint64 `json:"reordered"`
-	// producers of whose records some lie elsewhere than acknowledged
+	// producers that have records at different offsets than were acknowledged
 	Misplaced uint64 `json:"misplaced"`
 	Unknown   uint64 `json:"unknown"`
-	Damaged   uint64 `json:"damaged"` // batches with other bytes than were sent
-	Holes     uint64 `json:"holes"`   // offsets that no record has
+	Damaged   uint64 `json:"damaged"` // batches that differ from what was sent
+	Holes     uint64 `json:"holes"`   // offsets without a record
 }
 
-// Verdict closes the account: what has not been found is lost.
+// Verdict returns the final result. Marks that have not been found count as lost.
 func (l *Ledger) Verdict() Verdict {
 	v := l.damage.verdict()
 	for _, s := range l.streams {
@@ -127,7 +126,7 @@ func (l *Ledger) Verdict() Verdict {
 // Clean reports whether nothing is wrong.
 func (v Verdict) Clean() bool { return v == Verdict{} }
 
-// String says what is wrong, in one line.
+// String summarizes the verdict in one line.
 func (v Verdict) String() string {
 	if v.Clean() {
 		return "0 lost, 0 duplicated, 0 reordered"

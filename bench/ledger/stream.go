@@ -2,7 +2,7 @@ package ledger
 
 import "sync"
 
-// Place is where a mark's first record lies.
+// Place is the position of a mark's first record.
 type Place struct {
 	Partition  uint32
 	BaseOffset int64
@@ -17,25 +17,25 @@ type Stream struct {
 	seen  bits
 	next  []uint64 // by partition: one more than the highest counter found there
 
-	unordered bool // marks may be found in any order
+	unordered bool // marks may be read in any order
 
-	sent       uint64 // counters given out
+	sent       uint64 // counters assigned
 	ackedCount uint64
-	seenCount  uint64 // different marks found
+	seenCount  uint64 // distinct marks found
 	missing    uint64
 	duplicated uint64
 	reordered  uint64
 	unknown    uint64
 
-	// The sums of a hash of every mark with its place tell whether all were found where they were
-	// acknowledged, without a place being kept for each.
+	// Summing a hash of each mark and its position shows whether all marks were found where they
+	// were acknowledged, without storing every position.
 	ackedPlaces uint64
 	seenPlaces  uint64
-	placed      bool // acknowledgements say where
-	unplaced    bool // and some do not
+	placed      bool // some acknowledgments had a position
+	unplaced    bool // some marks have no known position
 }
 
-// Send gives out the next counter.
+// Send returns the next counter.
 func (s *Stream) Send() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,7 +43,7 @@ func (s *Stream) Send() uint64 {
 	return s.sent - 1
 }
 
-// Ack writes down that a mark was acknowledged.
+// Ack records that a mark was acknowledged.
 func (s *Stream) Ack(counter uint64, at Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,8 +52,8 @@ func (s *Stream) Ack(counter uint64, at Place) {
 	s.expect(counter)
 }
 
-// Expect writes down that a mark has to be found although nobody said where: it was sent without
-// asking for an answer.
+// Expect records that a mark must be in the log at an unknown position, because it was sent without
+// requesting an acknowledgment.
 func (s *Stream) Expect(counter uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *Stream) expect(counter uint64) {
 	}
 }
 
-// Refuse takes back an Expect.
+// Refuse undoes an Expect.
 func (s *Stream) Refuse(counter uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ func (s *Stream) Refuse(counter uint64) {
 	}
 }
 
-// find writes down that a mark was found.
+// find records that a mark was found.
 func (s *Stream) find(counter uint64, at Place) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,16 +108,16 @@ func (s *Stream) find(counter uint64, at Place) {
 	}
 }
 
-// misplaced reports whether marks were found elsewhere than they were acknowledged. It can tell
-// only when the marks found are those acknowledged, no more and no less; else something worse has
-// been counted already, or a mark that was found has no known place.
+// misplaced reports whether marks were found at different positions than were acknowledged. The
+// check works only if exactly the acknowledged marks were found. Otherwise, either a worse problem
+// has already been counted, or a mark has no known position.
 func (s *Stream) misplaced() bool {
 	comparable := s.placed && !s.unplaced && s.missing == 0 && s.seenCount == s.ackedCount
 	return comparable && s.ackedPlaces != s.seenPlaces
 }
 
-// placeHash is a number that differs, as good as always, when mark or place differ, also in a sum
-// with others.
+// placeHash hashes a mark and its position. Collisions are very unlikely, even between sums of
+// hashes.
 func placeHash(counter uint64, at Place) uint64 {
 	h := counter*0x9e3779b97f4a7c15 ^ uint64(at.Partition)*0xc2b2ae3d27d4eb4f ^ uint64(at.BaseOffset)*0x165667b19e3779f9
 	h ^= h >> 32

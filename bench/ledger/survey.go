@@ -7,14 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/bench/payload"
 )
 
-// surveyCounterMax bounds the counters that a survey keeps account of, and so its memory. No run
-// sends as many batches.
+// surveyCounterMax limits the counters that a survey tracks, and so its memory. No run sends this
+// many batches.
 const surveyCounterMax = 1 << 34
 
-// Survey is an account of a log that nobody knows the contents of: it can tell what is there twice
-// or out of order, and which offsets are missing, but not what else should be there.
+// Survey verifies a log with unknown contents. It detects duplicates, reordering and missing
+// offsets, but cannot know what else should be there.
 type Survey struct {
-	Unordered bool // what was sent may be found in any order
+	Unordered bool // records may be read in any order
 
 	mu      sync.Mutex
 	streams map[surveyKey]*surveyStream
@@ -33,10 +33,10 @@ type surveyStream struct {
 	next map[uint32]uint64 // by partition: one more than the highest counter found there
 }
 
-// NewSurvey makes an empty one.
+// NewSurvey returns an empty survey.
 func NewSurvey() *Survey { return &Survey{streams: make(map[surveyKey]*surveyStream)} }
 
-// Find writes down a mark, of any run.
+// Find records a mark from any run.
 func (v *Survey) Find(mark payload.Mark, at Place) bool {
 	if mark.Counter > surveyCounterMax {
 		v.Damage(at, fmt.Sprintf("the record's counter (%d) is too large to come from a benchmark run", mark.Counter))
@@ -62,19 +62,19 @@ func (v *Survey) Find(mark payload.Mark, at Place) bool {
 	return true
 }
 
-// Damage writes down a batch that cannot be what was sent.
+// Damage records a corrupt batch.
 func (v *Survey) Damage(at Place, problem string) { v.damage.add(at, problem) }
 
-// Hole writes down offsets that are missing in front of a batch.
+// Hole records offsets that are missing before a batch.
 func (v *Survey) Hole(at Place, offsets int64) { v.damage.hole(at, offsets) }
 
-// Again writes down offsets that were read once more, from a place on.
+// Again records a range of offsets that were read again.
 func (v *Survey) Again(at Place, offsets int64) { v.damage.repeat(at, offsets) }
 
-// Damages says where what is damaged or missing lies, up to a bound.
+// Damages returns the first locations of corrupt or missing data.
 func (v *Survey) Damages() []string { return v.damage.list() }
 
-// Verdict is what was found. An offset without a record is a record lost.
+// Verdict returns the result. An offset without a record counts as a lost record.
 func (v *Survey) Verdict() Verdict {
 	v.mu.Lock()
 	defer v.mu.Unlock()

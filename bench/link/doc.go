@@ -1,10 +1,8 @@
-// Package link is a connection to a broker for those who speak the protocol themselves: it frames,
-// keeps to the window that the broker grants, and answers its PINGs, and leaves it to its user what
-// to send and when.
+// Package link is a low-level connection to a broker. It handles framing, flow control and PINGs.
+// The caller decides what to send and when.
 //
-// Nothing here has a goroutine. One goroutine reads: Fill blocks for more bytes, Next hands out the
-// whole frames that have arrived, as slices of the read buffer. Frames to send are gathered by
-// Append and Tail and leave together with Flush, in one system call however many there are. Next
-// takes notice of windows and PINGs and so touches what Append touches: a user with more than one
-// goroutine puts its own lock around everything but Fill.
+// The package starts no goroutines. One goroutine reads: Fill blocks for more bytes, and Next
+// returns complete frames as slices of the read buffer. Append and Tail buffer outgoing frames, and
+// Flush sends them in one system call. Next handles flow control and PINGs, so it shares state with
+// Append. A caller with several goroutines must therefore lock around everything except Fill.
 package link

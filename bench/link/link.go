@@ -10,26 +10,23 @@ import (
 )
 
 const (
-	// readBufferBytes holds many answers to PRODUCE; it grows for the larger ones of FETCH.
+	// readBufferBytes fits many PRODUCE responses. The buffer grows for larger FETCH responses.
 	readBufferBytes = 64 << 10
 
-	// readBufferFrames is how many frames of a size the buffer holds once one has come that it had
-	// no room for. The more, the seldomer the part of a frame at its end has to be moved to its
-	// front.
+	// When a frame does not fit, the buffer grows to readBufferFrames times its size. A larger
+	// buffer moves a partial frame to the front less often.
 	readBufferFrames = 4
 
-	// copyBytesMax is the size up to which the end of a frame is copied behind its head. A longer
-	// one is sent from where it lies: that costs an entry in the list of pieces instead of the
-	// copy.
+	// copyBytesMax is the largest frame tail that is copied after its head. A longer tail is sent
+	// in place, at the cost of an entry in the list of pieces.
 	copyBytesMax = 4 << 10
 
-	// frameBytesSlack is how much longer than the longest request an answer may be. Answers carry
-	// batches that were sent in requests, under a head of their own.
+	// frameBytesSlack is how much a response may exceed the largest request, because it adds its
+	// own header to the batches.
 	frameBytesSlack = 1 << 20
 )
 
-// Frame is a frame that has arrived. Payload is a slice of the link's buffer, valid until the next
-// Fill.
+// Frame is a received frame. Payload is a slice of the link's buffer, valid until the next Fill.
 type Frame struct {
 	proto.FrameHeader
 	Payload []byte
@@ -44,15 +41,15 @@ type Link struct {
 	nextID   uint64
 
 	in          []byte
-	read, wrote int // in[read:wrote] has arrived and has not been handed out
+	read, wrote int // in[read:wrote] is received but not yet returned
 
-	out    []byte      // gathered heads and small frames
+	out    []byte      // buffered heads and small frames
 	cut    int         // out[cut:] is not in pieces yet
-	pieces net.Buffers // what goes before out[cut:]
-	spare  net.Buffers // the array of pieces, used again
+	pieces net.Buffers // sent before out[cut:]
+	spare  net.Buffers // backing array of pieces, for reuse
 }
 
-// Dial connects and shakes hands; ctx bounds both.
+// Dial connects and performs the handshake. ctx limits both.
 func Dial(ctx context.Context, address, version string) (*Link, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
@@ -66,7 +63,7 @@ func Dial(ctx context.Context, address, version string) (*Link, error) {
 	return l, nil
 }
 
-// Open shakes hands on a connection, which stays the caller's when it fails.
+// Open performs the handshake on a connection. If it fails, the caller must close the connection.
 func Open(ctx context.Context, conn net.Conn, version string) (*Link, error) {
 	l := &Link{conn: conn, in: make([]byte, readBufferBytes), frameMax: readBufferBytes}
 	l.window.requestsMax = 1
@@ -101,41 +98,41 @@ func (l *Link) serves(command proto.Command) bool {
 	return false
 }
 
-// Hello is what the broker said of itself.
+// Hello returns the broker's handshake response.
 func (l *Link) Hello() *proto.HelloResponse { return &l.hello }
 
 // Close closes the connection.
 func (l *Link) Close() error { return l.conn.Close() }
 
-// SetReadDeadline bounds Fill. A time that has passed ends one that waits.
+// SetReadDeadline sets the deadline for Fill. A time in the past interrupts a blocked Fill.
 func (l *Link) SetReadDeadline(t time.Time) error { return l.conn.SetReadDeadline(t) }
 
-// NextID gives out a request id. Those of Call are among them, so a user that makes its own ids
-// sets aside the low 48 bits for them.
+// NextID returns a new request ID. Call uses these IDs too, so a caller that generates its own must
+// leave the low 48 bits to them.
 func (l *Link) NextID() uint64 {
 	l.nextID++
 	return l.nextID
 }
 
-// Admits reports whether the window has room for a request of so many payload bytes.
+// Admits reports whether the window has room for a request with this payload size.
 func (l *Link) Admits(payloadBytes int) bool { return l.window.admits(payloadBytes) }
 
 // Take counts a request that is being sent against the window.
 func (l *Link) Take(payloadBytes int) { l.window.take(payloadBytes) }
 
-// Release counts the last frame of its answer.
+// Release frees a request's share of the window after the last frame of its response.
 func (l *Link) Release(payloadBytes int) { l.window.release(payloadBytes) }
 
-// Out is where heads of frames are appended to; SetOut hands the longer slice back.
+// Out returns the buffer to append frame heads to. Pass the result to SetOut.
 func (l *Link) Out() []byte { return l.out }
 
-// SetOut hands back what Out gave, with more behind it.
+// SetOut stores the buffer from Out after the caller has appended to it.
 func (l *Link) SetOut(b []byte) { l.out = b }
 
-// Append gathers a message.
+// Append buffers a message.
 func (l *Link) Append(id uint64, m proto.Message) { l.out = proto.AppendFrame(l.out, id, m) }
 
-// Tail gathers the end of a frame whose head has been appended. Tail must not change until Flush
+// Tail buffers the rest of a frame whose head was appended. The bytes must not change until Flush
 // returns.
 func (l *Link) Tail(tail []byte) {
 	if len(tail) <= copyBytesMax {
@@ -146,7 +143,7 @@ func (l *Link) Tail(tail []byte) {
 	l.cut = len(l.out)
 }
 
-// Flush sends what has been gathered.
+// Flush sends the buffered frames.
 func (l *Link) Flush() error {
 	if len(l.pieces) == 0 {
 		if len(l.out) == 0 {
@@ -159,7 +156,7 @@ func (l *Link) Flush() error {
 	if len(l.out) > l.cut {
 		l.pieces = append(l.pieces, l.out[l.cut:])
 	}
-	l.spare = l.pieces[:0] // WriteTo moves pieces along its array
+	l.spare = l.pieces[:0] // WriteTo advances the slice
 	_, err := l.pieces.WriteTo(l.conn)
 	l.pieces, l.out, l.cut = l.spare, l.out[:0], 0
 	return err
@@ -181,10 +178,10 @@ func (l *Link) Fill() error {
 	return err
 }
 
-// Buffered is how many bytes have arrived that Next has not handed out.
+// Buffered returns the number of received bytes that Next has not returned yet.
 func (l *Link) Buffered() int { return l.wrote - l.read }
 
-// makeRoom moves a frame that has arrived in part to the front of the buffer, or into a larger one.
+// makeRoom moves a partial frame to the front of the buffer, or into a larger buffer.
 func (l *Link) makeRoom() {
 	into := l.in
 	if h, ok, _ := proto.DecodeFrameHeader(l.in[l.read:l.wrote], l.frameMax); ok &&
@@ -195,9 +192,8 @@ func (l *Link) makeRoom() {
 	l.read, l.in = 0, into
 }
 
-// Next hands out a frame; false when none has arrived as a whole. PINGs are answered, with the next
-// Flush, and CREDIT is heeded before it looks further. An ERROR about the connection as a whole is
-// an error.
+// Next returns the next frame, or false if none is complete. It applies CREDIT frames and queues
+// replies to PINGs for the next Flush. A connection-level ERROR is returned as an error.
 func (l *Link) Next() (Frame, bool, error) {
 	for {
 		b := l.in[l.read:l.wrote]
@@ -215,7 +211,7 @@ func (l *Link) Next() (Frame, bool, error) {
 	}
 }
 
-// control handles the frames that are about the connection.
+// control handles connection-level frames.
 func (l *Link) control(f *Frame) (bool, error) {
 	switch {
 	case f.Command == proto.CommandPing && !f.Answer:
@@ -247,7 +243,7 @@ func DecodeError(payload []byte) error {
 	return refusal
 }
 
-// Call sends a request and waits for its answer. Nothing else may be unanswered.
+// Call sends a request and waits for its response. No other request may be in flight.
 func (l *Link) Call(ctx context.Context, request, answer proto.Message) error {
 	stop := context.AfterFunc(ctx, func() { l.conn.SetReadDeadline(time.Unix(1, 0)) })
 	defer func() {
@@ -267,7 +263,7 @@ func (l *Link) Call(ctx context.Context, request, answer proto.Message) error {
 			return err
 		}
 		if !ok {
-			if err := l.Flush(); err != nil { // a PING's answer
+			if err := l.Flush(); err != nil { // the reply to a PING
 				return err
 			}
 			if err := l.Fill(); err != nil {

@@ -10,18 +10,18 @@ import (
 	"github.com/pulsemq/pulsemq/proto/sasl"
 )
 
-// Security is how the connections of a run encrypt and log in. It travels in the run's context, as
-// credentials of a call do; the zero value is plain and anonymous.
+// Security holds the TLS and authentication settings of a run, and is passed in its context. The
+// zero value is plaintext and anonymous.
 type Security struct {
 	TLS   *tls.Config
 	Login sasl.Login
-	// Client says the same to the Go client.
+	// Client holds the same settings for the Go SDK.
 	Client []pulsemq.ClientOption
 }
 
 type securityKey struct{}
 
-// WithSecurity has Dial and Connect use s.
+// WithSecurity returns a context that makes Dial and Connect use s.
 func WithSecurity(ctx context.Context, s Security) context.Context {
 	return context.WithValue(ctx, securityKey{}, s)
 }
@@ -31,7 +31,7 @@ func securityOf(ctx context.Context) Security {
 	return s
 }
 
-// Connect is pulsemq.Connect with the security of the run.
+// Connect calls pulsemq.Connect with the run's security settings.
 func Connect(ctx context.Context, brokers string, options ...pulsemq.ClientOption) (*pulsemq.Client,
 	error) {
 	return pulsemq.Connect(ctx, brokers, append(options, securityOf(ctx).Client...)...)

@@ -1,10 +1,9 @@
 package link
 
-// window is what the broker allows to be unanswered on a connection.
+// window is the broker's limit on a connection's requests in flight.
 //
-// Invariant: bytes and requests count what was sent and not answered yet. They may be above their
-// bounds only after the broker has lowered them, or by one request that was larger than the whole
-// window and sent alone.
+// Invariant: bytes and requests count the requests in flight. They exceed their limits only after
+// the broker has lowered them, or for a single request that is larger than the whole window.
 type window struct {
 	bytesMax    uint64
 	requestsMax uint32
@@ -12,8 +11,8 @@ type window struct {
 	requests    uint32
 }
 
-// admits reports whether a request may be sent now. One that is larger than the window goes when
-// nothing else does.
+// admits reports whether a request may be sent now. A request larger than the window is sent when
+// nothing else is in flight.
 func (w *window) admits(payloadBytes int) bool {
 	if w.requests == 0 {
 		return true

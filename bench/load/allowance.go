@@ -2,18 +2,19 @@ package load
 
 import "time"
 
-// Allowance says when a reader that keeps to a rate may ask for more. How many records an answer
-// holds is known only once it has come, so a request is due when those that were read, and those
-// that the answers on their way are likely to hold, should have been read.
+// Allowance paces a rate-limited reader. The size of a response is unknown until it arrives, so the
+// next request is due when the records read so far, plus an estimate for the requests in flight,
+// should have been read.
 type Allowance struct {
 	start int64   // on the run's clock
-	rate  float64 // records per second; 0 flat out
+	rate  float64 // records per second; 0 is unlimited
 }
 
-// NewAllowance begins now.
+// NewAllowance returns an allowance that starts now.
 func NewAllowance(now int64, rate float64) Allowance { return Allowance{start: now, rate: rate} }
 
-// Due is when the next request is, with so many in flight. Flat out that is now.
+// Due returns when the next request is due, given the number in flight. Without a rate limit, that
+// is now.
 func (a *Allowance) Due(now int64, t *Tally, inFlight int) int64 {
 	if a.rate == 0 {
 		return now

@@ -2,18 +2,17 @@ package load
 
 import "sync/atomic"
 
-// Budget is how many requests the senders of a run may still make together. A nil budget has no
-// end.
+// Budget is the number of requests that a run's senders may still send. A nil budget is unlimited.
 type Budget struct{ left atomic.Int64 }
 
-// NewBudget makes a budget for as many requests.
+// NewBudget returns a budget for the given number of requests.
 func NewBudget(requests int64) *Budget {
 	b := new(Budget)
 	b.left.Store(requests)
 	return b
 }
 
-// Take uses one up; false when there is none left.
+// Take uses one request, and returns false if none is left.
 func (b *Budget) Take() bool {
 	if b == nil {
 		return true
@@ -25,8 +24,7 @@ func (b *Budget) Take() bool {
 	return false
 }
 
-// Return gives one back that was used up in vain: what the Go client could not deliver is made
-// again, under another counter.
+// Return refunds a request that the Go SDK could not deliver. It is sent again with a new counter.
 func (b *Budget) Return() {
 	if b != nil {
 		b.left.Add(1)

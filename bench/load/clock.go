@@ -2,7 +2,7 @@ package load
 
 import "time"
 
-// Clock is the run's clock: nanoseconds since it was made, never going back.
+// Clock returns the monotonic time in nanoseconds since the clock was created.
 type Clock func() int64
 
 // NewClock starts a clock.

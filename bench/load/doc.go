@@ -1,22 +1,22 @@
-// Package load puts load on a broker over raw connections and measures what comes back.
+// Package load generates load over raw connections and measures the responses.
 //
-//	topic.go      what a run sends to: the partitions, who leads them, where their logs end
-//	schedule.go   when requests are due: at a rate, or at once
-//	sender.go     one connection that sends PRODUCE, many at a time
+//	topic.go      the run's partitions, their leaders and their end offsets
+//	schedule.go   when requests are due
+//	sender.go     one connection that sends pipelined PRODUCE requests
 //	pacer.go      signals senders when a request is due; one goroutine and one timer for a run
 //	fetcher.go    one connection that reads partitions with FETCH
-//	reader.go     what a fetcher's batches mean: marks for the ledger, times for the histogram
-//	produce.go    a run of senders; readback.go the verification behind it
-//	consume.go    a run of fetchers; endtoend.go both at once
+//	reader.go     extracts marks and latencies from fetched batches
+//	produce.go    a set of senders
+//	readback.go   a set of fetchers, and the verification after a run
+//	endtoend.go   sending and reading at the same time
 //
-// Latency is measured from the time a request was due, not from the time it was sent: when the
-// broker stalls for a second, a schedule of a thousand requests a second has a thousand requests
-// that waited up to a second, and all of them count, although only as many as may be in flight were
-// sent. Flat out a request is due when there is room for it. What was refused for a while and is
-// sent again is due since the first try.
+// Latency is measured from the time a request was due, not from the time it was sent, which avoids
+// coordinated omission. If the broker stalls for a second at 1,000 requests per second, all 1,000
+// delayed requests count, even those that could not be sent. Without a rate limit, a request is due
+// when there is room for it. A retry keeps the due time of its first attempt.
 //
-// A sender has one lock and at most two goroutines that take it: the one that reads answers sends
-// what they make room for, because handing that to another goroutine costs more than the sending;
-// at a fixed rate, the other sends the requests that the pacer signals. Neither allocates for a
+// A sender has one lock and at most two goroutines. The goroutine that reads responses also sends
+// the requests that they make room for, because a handoff would cost more than the send. At a fixed
+// rate, a second goroutine sends the requests that the pacer signals. Neither allocates per
 // request.
 package load

@@ -6,13 +6,13 @@ import (
 	"github.com/pulsemq/pulsemq/bench/ledger"
 )
 
-// Runner is what sends or reads until it is done, or until ctx ends.
+// Runner sends or reads until it finishes or ctx is done.
 type Runner interface {
 	Run(ctx context.Context) error
 }
 
-// EndToEnd sends while it reads, and goes on reading until everything acknowledged has been found,
-// or nothing more comes.
+// EndToEnd sends and reads concurrently. It keeps reading until it has found every acknowledged
+// record, or no more records arrive.
 func EndToEnd(ctx context.Context, sending, reading Runner, l *ledger.Ledger) error {
 	return follow(ctx, reading, func(ctx context.Context) error {
 		if err := sending.Run(ctx); err != nil {

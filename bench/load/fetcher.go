@@ -13,49 +13,49 @@ import (
 )
 
 const (
-	// FetchBytesDefault is what one FETCH asks for when nothing else is said.
+	// FetchBytesDefault is the default size of a FETCH.
 	FetchBytesDefault = 4 << 20
 
-	// fetchWaitMs is how long the broker holds a FETCH of a fetcher that follows the log.
+	// fetchWaitMs is how long the broker may delay a FETCH at the end of the log.
 	fetchWaitMs = 500
 )
 
-// Cursor is how far a partition has been read.
+// Cursor is the read position in a partition.
 type Cursor struct {
 	Partition
 	Next int64 // offset of the next record
-	End  int64 // where a fetcher that does not follow stops
-	due  int64 // when the FETCH that is unanswered was due to be sent
-	late bool  // it was refused for a while, and the next one is due since then
+	End  int64 // where to stop, unless following the log
+	due  int64 // when the FETCH in flight was due
+	late bool  // the last FETCH was rejected, so the retry keeps its due time
 }
 
-// FetcherSpec is what one fetcher does.
+// FetcherSpec configures a fetcher.
 type FetcherSpec struct {
 	Connection
 	Cursors  []*Cursor
 	InFlight int
-	Bytes    int     // that one FETCH asks for; 0 takes the default
-	Follow   bool    // go on at the end of the log until told to stop
-	Rate     float64 // records per second; 0 flat out
+	Bytes    int     // per FETCH; 0 uses the default
+	Follow   bool    // wait for new records until stopped
+	Rate     float64 // records per second; 0 is unlimited
 	Reader   *Reader
 }
 
-// Fetcher reads partitions over one connection, several at a time and each with one FETCH. It has
-// one goroutine.
+// Fetcher reads partitions over one connection, with one FETCH in flight per partition. It has one
+// goroutine.
 type Fetcher struct {
 	spec      FetcherSpec
 	tally     *Tally
-	ready     []int // cursors without a FETCH, the next one first
+	ready     []int // cursors without a FETCH in flight, in order
 	inFlight  int
-	partial   map[int]bool // cursors whose answer has begun and not ended
+	partial   map[int]bool // cursors with an incomplete response
 	checked   time.Time
 	payload   int
 	sequence  uint64
 	allowance Allowance
-	heard     int64 // when the last answer came
+	heard     int64 // when the last response arrived
 }
 
-// NewFetcher makes a fetcher; Run runs it.
+// NewFetcher creates a fetcher. Run starts it.
 func NewFetcher(spec FetcherSpec) *Fetcher {
 	if spec.Bytes == 0 {
 		spec.Bytes = FetchBytesDefault
@@ -70,12 +70,12 @@ func NewFetcher(spec FetcherSpec) *Fetcher {
 	return f
 }
 
-// Tally is what the fetcher has done. Its times are those of requests, from FETCH to the last frame
-// of the answer.
+// Tally returns the fetcher's statistics. Latency is from a FETCH to the last frame of its
+// response.
 func (f *Fetcher) Tally() *Tally { return f.tally }
 
-// Run reads until every partition is at its end, or, following, until ctx ends; the error is then
-// that of ctx.
+// Run reads every partition to its end. When following the log, it runs until ctx is done and
+// returns ctx's error.
 func (f *Fetcher) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = f.spec.Link.SetReadDeadline(time.Unix(1, 0)) })()
 	f.heard = f.spec.Clock()
@@ -96,7 +96,7 @@ func (f *Fetcher) Run(ctx context.Context) error {
 			continue
 		}
 		if wait > 0 {
-			// The next request is due before an answer may come.
+			// The next request may be due before a response arrives.
 			f.checked = time.Time{}
 			if err := f.spec.Link.SetReadDeadline(time.Now().Add(wait)); err != nil {
 				return err
@@ -138,9 +138,10 @@ func (f *Fetcher) Run(ctx context.Context) error {
 	}
 }
 
-// send asks for as many partitions as are ready, due and have room, and returns how long it is
-// until the next one is due when that is all that it waits for. A fetcher that follows asks for
-// all: one that is not asked for would not be read while the others wait at the broker.
+// send fetches every partition that is ready and due, as far as the window allows. If only the rate
+// limit holds it back, it returns the time until the next request is due. When following the log,
+// it fetches all partitions, because one that was left out would starve while the others wait at
+// the broker.
 func (f *Fetcher) send() (wait time.Duration) {
 	for len(f.ready) > 0 && (f.spec.Follow || f.inFlight < f.spec.InFlight) &&
 		f.spec.Link.Admits(f.payload) {
@@ -173,7 +174,7 @@ func (f *Fetcher) send() (wait time.Duration) {
 	return 0
 }
 
-// handle takes one frame of an answer.
+// handle processes one frame of a response.
 func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 	index := int(frame.RequestID & slotMask)
 	if index >= len(f.spec.Cursors) || frame.RequestID>>slotBits == 0 {
@@ -208,7 +209,7 @@ func (f *Fetcher) handle(ctx context.Context, frame *link.Frame) error {
 		f.partial[index] = true
 		return nil
 	}
-	// A FETCH that found nothing measures how long the broker was told to wait.
+	// The latency of an empty FETCH is only the requested wait time.
 	if records > 0 || f.partial[index] {
 		Record(f.tally.Latency, now-c.due)
 		f.tally.Requests++
@@ -226,8 +227,7 @@ func (f *Fetcher) answered(index int) {
 	f.spec.Link.Release(f.payload)
 }
 
-// refused takes a refusal. Damaged records are what a run wants to know of, and reading goes on
-// behind them.
+// refused handles an error response. Corrupt records are counted and skipped.
 func (f *Fetcher) refused(ctx context.Context, err error, index int) error {
 	var refusal *proto.Error
 	if !errors.As(err, &refusal) {
@@ -243,7 +243,7 @@ func (f *Fetcher) refused(ctx context.Context, err error, index int) error {
 		c.Next = refusal.Damage.NextOffset
 	case refusal.Code == proto.CodeOffsetOutOfRange && refusal.Offsets != nil &&
 		refusal.Offsets.Earliest > c.Next:
-		// Retention was quicker than this run.
+		// Retention deleted the records before this run read them.
 		f.spec.Reader.Account.Hole(ledger.Place{Partition: c.Number,
 			BaseOffset: refusal.Offsets.Earliest}, refusal.Offsets.Earliest-c.Next)
 		c.Next = refusal.Offsets.Earliest

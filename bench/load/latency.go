@@ -5,11 +5,10 @@ import (
 )
 
 const (
-	// latencyMax is the largest time that is told apart, in microseconds: ten minutes. Longer ones
-	// count as this.
+	// latencyMax is ten minutes in microseconds. Longer latencies are recorded as this value.
 	latencyMax = 600_000_000
 
-	// latencyDigits keeps an error of at most a thousandth.
+	// latencyDigits gives a precision of 0.1%.
 	latencyDigits = 3
 )
 
@@ -18,6 +17,6 @@ func NewLatency() *hdrhistogram.Histogram { return hdrhistogram.New(1, latencyMa
 
 // Record adds a time in nanoseconds.
 func Record(h *hdrhistogram.Histogram, nanoseconds int64) {
-	// The bounds are kept here, so there is nothing left that RecordValue could refuse.
+	// RecordValue cannot fail, because the value is clamped to the histogram's range.
 	_ = h.RecordValue(min(max(nanoseconds/1000, 1), latencyMax))
 }

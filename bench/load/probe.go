@@ -11,10 +11,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// probeWait is the pause before a broker is asked again that was not ready.
+// probeWait is the pause before retrying a broker that was not ready.
 const probeWait = 5 * time.Millisecond
 
-// Probe returns once every partition of a topic has stored a record and shown it to a reader.
+// Probe returns once every partition of a topic has stored a record and served it to a reader.
 func Probe(ctx context.Context, brokers, version, name string) error {
 	topic, err := probeTopic(ctx, brokers, version, name)
 	if err != nil {
@@ -52,7 +52,7 @@ func probeTopic(ctx context.Context, brokers, version, name string) (*Topic, err
 	}
 }
 
-// pause waits a little after a refusal that may go away. Any other error ends the probe.
+// pause waits briefly after a retriable error. Any other error ends the probe.
 func pause(ctx context.Context, err error) error {
 	if code, known := proto.CodeOf(err); known && !code.Retriable() {
 		return err
@@ -65,7 +65,7 @@ func pause(ctx context.Context, err error) error {
 	}
 }
 
-// probeLeader asks one broker for all of its partitions.
+// probeLeader probes all partitions that one broker leads.
 func probeLeader(ctx context.Context, topic *Topic, leader, version string, batch []byte) error {
 	l, err := dial(ctx, leader, version)
 	if err != nil {
@@ -80,8 +80,7 @@ func probeLeader(ctx context.Context, topic *Topic, leader, version string, batc
 	}
 	for len(asking) > 0 {
 		var left []*probed
-		// As many as the window takes are asked at once: one after the other would measure round
-		// trips.
+		// Fill the window, because sequential requests would measure round trips.
 		for len(asking) > 0 {
 			n, err := probeSome(ctx, l, topic, asking, batch)
 			if err != nil {
@@ -99,16 +98,16 @@ func probeLeader(ctx context.Context, topic *Topic, leader, version string, batc
 	return nil
 }
 
-// probed is how far a partition has come.
+// probed is a partition's progress.
 type probed struct {
 	Partition
 	stored, fetched bool
 	offset          int64
-	bytes           int // of the request that is unanswered
+	bytes           int // of the request in flight
 }
 
-// probeSome takes the first of the partitions one step further, as many as there is room for, and
-// returns how many.
+// probeSome advances as many of the first partitions as fit in the window by one step, and returns
+// their number.
 func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed,
 	batch []byte) (int, error) {
 	waiting := make(map[uint64]*probed)
@@ -167,7 +166,7 @@ func probeSome(ctx context.Context, l *link.Link, topic *Topic, asking []*probed
 	return count, nil
 }
 
-// answered takes an answer; last is false when more frames of it follow.
+// answered handles a response frame. last is false if more frames follow.
 func (p *probed) answered(f *link.Frame) (last bool, err error) {
 	switch {
 	case f.Command == proto.CommandError:

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// dialTimeout bounds connecting and shaking hands.
+// dialTimeout limits connecting and the handshake.
 const dialTimeout = 10 * time.Second
 
 func dial(ctx context.Context, address, version string) (*link.Link, error) {
@@ -21,7 +21,7 @@ func dial(ctx context.Context, address, version string) (*link.Link, error) {
 	return link.Dial(ctx, address, version)
 }
 
-// SendingSpec says what senders do together.
+// SendingSpec configures a set of senders.
 type SendingSpec struct {
 	Topic       *Topic
 	Version     string // of this program, for HELLO
@@ -30,7 +30,7 @@ type SendingSpec struct {
 	Connections int
 	InFlight    int
 	Acks        proto.Acks
-	Rate        float64       // records per second; 0 flat out
+	Rate        float64       // records per second; 0 is unlimited
 	Duration    time.Duration // 0: until Records are stored
 	Records     int64         // rounded up to whole batches; 0: for Duration
 	Clock       Clock
@@ -50,7 +50,7 @@ type Sending struct {
 	newTimer func() (timer, error)
 }
 
-// OpenSending connects and checks that the broker takes such batches.
+// OpenSending connects, and checks the batch against the broker's limits.
 func OpenSending(ctx context.Context, spec SendingSpec) (*Sending, error) {
 	shares, err := spec.Topic.SharesForSending(spec.Connections)
 	if err != nil {
@@ -78,7 +78,7 @@ func OpenSending(ctx context.Context, spec SendingSpec) (*Sending, error) {
 	return s, nil
 }
 
-// prepare makes the senders. Their schedules begin with Run.
+// prepare creates the senders. Run starts their schedules.
 func (s *Sending) prepare() {
 	var budget *Budget
 	if s.spec.Records > 0 {
@@ -116,7 +116,7 @@ func (s *Sending) schedule() {
 // Start is when the first request was due.
 func (s *Sending) Start() int64 { return s.start }
 
-// Tallies are those of the connections.
+// Tallies returns each connection's statistics.
 func (s *Sending) Tallies() []*Tally { return s.tallies }
 
 // Run sends until the schedule or the records end, or one sender fails.

@@ -12,16 +12,14 @@ import (
 )
 
 const (
-	// missingWait is how long a reader that follows the log waits for what is not there, after the
-	// last record came.
+	// missingWait is how long a reader waits for missing records after the last record arrived.
 	missingWait = 5 * time.Second
 
-	// missingCheck is how often it looks.
+	// missingCheck is the time between checks for missing records.
 	missingCheck = 5 * time.Millisecond
 )
 
-// ErrEnough is the cause with which what follows the log is stopped once there is nothing more to
-// wait for.
+// ErrEnough is the cancellation cause for a reader that has nothing left to wait for.
 var ErrEnough = errors.New("everything has been read")
 
 // Reading is a set of fetchers over all partitions of a topic.
@@ -30,25 +28,24 @@ type Reading struct {
 	readers  []*Reader
 }
 
-// ReadingSpec says how to read a topic.
+// ReadingSpec configures how a topic is read.
 type ReadingSpec struct {
 	Topic       *Topic
 	Version     string // of this program, for HELLO
 	Connections int
 	InFlight    int
-	Bytes       int     // that one FETCH asks for; 0 takes the default
+	Bytes       int     // per FETCH; 0 uses the default
 	From        []int64 // by partition
-	To          []int64 // by partition, for a reading that does not follow; nil for all there is
+	To          []int64 // by partition, unless following; nil reads to the end
 	Follow      bool
 	Account     Account
 	Template    *payload.Template
 	Filler      []byte
-	// records per second over all connections that a reading asks for that does not follow; 0 flat
-	// out
+	// Rate is the total records per second, unless following the log. 0 is unlimited.
 	Rate     float64
 	EndToEnd bool // measure from the time in each mark
-	// what was sent may not be shown yet: it is still on its way, or was acknowledged before it is
-	// written
+	// Hidden means that records may not be readable yet, because they are still in transit or were
+	// acknowledged before being written.
 	Hidden bool
 	Clock  Clock
 }
@@ -98,7 +95,7 @@ func (r *Reading) Run(ctx context.Context) error {
 	for _, f := range r.fetchers {
 		running.Go(func() {
 			if err := f.Run(ctx); err != nil {
-				cancel(err) // the first one is what went wrong
+				cancel(err) // the first error is the cause
 			}
 		})
 	}
@@ -116,7 +113,7 @@ func (r *Reading) Close() {
 	}
 }
 
-// Tally adds up what was read.
+// Tally returns the combined statistics.
 func (r *Reading) Tally() *Tally {
 	tallies := r.Tallies()
 	sum := Merge(tallies)
@@ -131,7 +128,7 @@ func (r *Reading) Tally() *Tally {
 	return sum
 }
 
-// Tallies are those of the connections, for watching them.
+// Tallies returns each connection's statistics, for progress reports.
 func (r *Reading) Tallies() []*Tally {
 	var tallies []*Tally
 	for _, f := range r.fetchers {
@@ -166,9 +163,9 @@ func awaitMissing(ctx context.Context, l *ledger.Ledger) {
 	}
 }
 
-// ReadBack reads what a run has written, from where the logs ended before it, and returns how fast
-// that was. What was acknowledged as written has to be there at once; what may be hidden is given
-// some time to appear.
+// ReadBack reads the records that a run has written, and returns the statistics of that read.
+// Durably acknowledged records must be readable immediately. Hidden records get some time to
+// appear.
 func ReadBack(ctx context.Context, spec ReadingSpec, l *ledger.Ledger) (*Tally, error) {
 	spec.Account = l
 	first, err := OpenReading(ctx, spec)
@@ -203,7 +200,7 @@ func ReadBack(ctx context.Context, spec ReadingSpec, l *ledger.Ledger) (*Tally, 
 	return Merge([]*Tally{tally, second.Tally()}), nil
 }
 
-// follow lets a reading follow the log while do runs, and stops it then.
+// follow reads new records while do runs, and then stops.
 func follow(ctx context.Context, r Runner, do func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

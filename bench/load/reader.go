@@ -10,35 +10,36 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// decompressedBytesMax bounds what one batch becomes.
+// decompressedBytesMax limits the size of a decompressed batch.
 const decompressedBytesMax = 256 << 20
 
-// Account is told what lies in the log: a ledger, or a survey when nobody knows what should be
-// there.
+// Account receives the contents of a log. It is a ledger, or a survey if the expected contents are
+// unknown.
 type Account interface {
-	// Find takes a mark; false when it is of no interest.
+	// Find records a mark, and returns false if it is from an unrelated run.
 	Find(mark payload.Mark, at ledger.Place) bool
-	// Damage takes a batch that is not as it was sent.
+	// Damage records a batch that differs from what was sent.
 	Damage(at ledger.Place, problem string)
-	// Hole takes offsets that are missing in front of a place.
+	// Hole records offsets that are missing before a position.
 	Hole(at ledger.Place, offsets int64)
-	// Again takes offsets that were read once more, from a place on.
+	// Again records a range of offsets that were read again.
 	Again(at ledger.Place, offsets int64)
 }
 
-// Reader looks at what one fetcher reads. It belongs to that fetcher.
+// Reader verifies the batches of one fetcher. Only that fetcher may use it.
 type Reader struct {
 	Account  Account
-	Template *payload.Template // recognises the run's own batches quickly; may be nil
-	// what follows the mark in each record of a run without batches of its own; may be nil
+	Template *payload.Template // fast path for the run's own batches; may be nil
+	// Filler is the expected value after the mark, in a run without prebuilt batches. It may be
+	// nil.
 	Filler   []byte
 	Latency  *hdrhistogram.Histogram // end to end; nil when it is not measured
 	Foreign  int64                   // records that no run of this program sent
 	iterator proto.RecordIterator
 }
 
-// Read takes whole batches of a partition, one after the other, and moves the cursor behind them.
-// It returns how many records they hold from the cursor on, and how many batches that are.
+// Read verifies a partition's consecutive batches and advances the cursor past them. It returns the
+// number of records from the cursor on, and the number of batches.
 func (r *Reader) Read(c *Cursor, batches []byte, now int64) (records, count int64, err error) {
 	for len(batches) > 0 {
 		batch, rest, err := proto.NextBatch(batches)
@@ -60,7 +61,7 @@ func (r *Reader) Read(c *Cursor, batches []byte, now int64) (records, count int6
 	return records, count, nil
 }
 
-// batch recognises one batch.
+// batch verifies one batch.
 func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
 	at := ledger.Place{Partition: c.Number, BaseOffset: batch.BaseOffset()}
 	if r.Template != nil {
@@ -87,8 +88,8 @@ func (r *Reader) batch(c *Cursor, batch proto.Batch, now int64) {
 	}
 }
 
-// record recognises one record of a batch that the template did not make; false when the rest of
-// the batch needs no look.
+// record verifies one record of a batch that does not match the template. It returns false if the
+// rest of the batch can be skipped.
 func (r *Reader) record(c *Cursor, now int64) (more bool) {
 	record := r.iterator.Record()
 	at := ledger.Place{Partition: c.Number, BaseOffset: record.Offset}
@@ -108,7 +109,7 @@ func (r *Reader) record(c *Cursor, now int64) (more bool) {
 	case mark.Index == 0:
 		r.found(mark, at, now)
 	}
-	// The other records of a mark say nothing that its checksum has not said.
+	// The checksum already covers the mark's other records.
 	return mark.Records <= 1
 }
 

@@ -4,29 +4,28 @@ import "time"
 
 // Schedule says when the requests of one connection are due.
 //
-// At a rate, requests of all connections are due one after the other at equal distances, and each
-// connection has every n-th of them. Flat out, interval is 0 and a request is due whenever there is
-// room for it.
+// At a fixed rate, requests are evenly spaced and assigned to the connections round robin. Without
+// a rate limit, interval is 0 and a request is due whenever there is room for it.
 type Schedule struct {
 	start    int64 // on the run's clock: when the first request of this connection is due
-	interval int64 // nanoseconds between requests of this connection; 0 flat out
+	interval int64 // nanoseconds between this connection's requests; 0 is unlimited
 	end      int64 // nothing is due from here on
 	sent     int64 // requests that have been sent
 }
 
-// Pace is what the schedules of all connections have in common.
+// Pace holds the settings that all connections' schedules share.
 type Pace struct {
 	Start       int64
 	Duration    time.Duration
-	Rate        float64 // records per second over all connections; 0 flat out
+	Rate        float64 // total records per second; 0 is unlimited
 	Records     int     // per request
 	Connections int
 }
 
-// foreverMax stands for the duration of a run that only its records end.
+// foreverMax is the duration of a run that has only a record limit.
 const foreverMax = time.Duration(1 << 61)
 
-// NewPace begins at start; a duration of 0 has no end.
+// NewPace returns a pace that begins at start. A duration of 0 is unlimited.
 func NewPace(start int64, duration time.Duration, rate float64, records, connections int) Pace {
 	if duration == 0 {
 		duration = foreverMax
@@ -35,7 +34,7 @@ func NewPace(start int64, duration time.Duration, rate float64, records, connect
 		Connections: connections}
 }
 
-// Schedule is that of one connection.
+// Schedule returns one connection's schedule.
 func (p Pace) Schedule(connection int) Schedule {
 	s := Schedule{start: p.Start, end: p.Start + int64(p.Duration)}
 	if p.Rate > 0 {
@@ -46,7 +45,7 @@ func (p Pace) Schedule(connection int) Schedule {
 	return s
 }
 
-// Next is when the next request is due, and whether that is now.
+// Next returns when the next request is due, and whether it can be sent now.
 func (s *Schedule) Next(now int64) (due int64, ready bool) {
 	if s.interval == 0 {
 		return now, now < s.end
@@ -58,11 +57,10 @@ func (s *Schedule) Next(now int64) (due int64, ready bool) {
 // Sent moves on to the next request.
 func (s *Schedule) Sent() { s.sent++ }
 
-// Over reports whether nothing is due any more: the end has come, also for what could not be sent
-// in time.
+// Over reports whether the schedule has ended. Overdue requests are no longer sent after that.
 func (s *Schedule) Over(now int64) bool { return now >= s.end }
 
-// Wake is the first time after now at which a request becomes due; false when none does.
+// Wake returns the first time after now at which a request is due, or false if there is none.
 func (s *Schedule) Wake(now int64) (int64, bool) {
 	if s.interval == 0 {
 		return 0, false

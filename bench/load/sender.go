@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// silenceMax is how long a broker may leave requests unanswered before a run gives up.
+	// silenceMax is how long a run waits for a response before it fails.
 	silenceMax = 30 * time.Second
 
-	// silenceCheck is how often the deadline for that is moved: not for every read, because that
-	// costs a timer each.
+	// silenceCheck is how often the read deadline is extended. Doing so for every read would be
+	// expensive.
 	silenceCheck = time.Second
 
 	// overloadedWaitMin is the pause after OVERLOADED when the broker does not say how long.
 	overloadedWaitMin = 5 * time.Millisecond
 
-	// Request ids carry the counter of the mark, above the slot that waits for the answer.
+	// A request ID has the mark's counter in its high bits and the slot index in its low bits.
 	slotBits = 16
 	slotMask = 1<<slotBits - 1
-	slotNone = slotMask // acks none: no slot waits
+	slotNone = slotMask // for requests without an acknowledgment
 
-	// InFlightMax is the most requests of one connection.
+	// InFlightMax limits the requests in flight on one connection.
 	InFlightMax = 1 << 14
 )
 
-// Connection is what a sender and a fetcher are given to work with.
+// Connection holds the state that senders and fetchers both need.
 type Connection struct {
 	Link    *link.Link
 	TopicID [16]byte
@@ -43,12 +43,12 @@ type Connection struct {
 	Clock   Clock
 }
 
-// SenderSpec is what one sender does.
+// SenderSpec configures a sender.
 type SenderSpec struct {
 	Connection
 	Template *payload.Template
 	Stream   *ledger.Stream
-	Producer int // its number among the senders; where it begins among the partitions depends on it
+	Producer int // the sender's index, which also selects its first partition
 	Acks     proto.Acks
 	InFlight int
 	Schedule Schedule
@@ -59,7 +59,7 @@ type SenderSpec struct {
 	NeedAck bool
 }
 
-// slot waits for the answer to one request.
+// slot tracks one request in flight.
 type slot struct {
 	counter   uint64
 	partition uint32
@@ -69,38 +69,38 @@ type slot struct {
 
 // Sender sends batches over one connection.
 //
-// Invariants: inFlight is the number of slots in use, and free holds the others.
-//
-//	with acknowledgements, refused and in flight are together at most as many as there are slots.
+// Invariants: inFlight is the number of slots in use, and free holds the others. With
+// acknowledgments, pending retries plus requests in flight never exceed the number of slots.
 type Sender struct {
 	spec  SenderSpec
 	tally *Tally
-	// time.AfterFunc, but for tests whose clock stands still
+	// afterFunc is time.AfterFunc, except in tests with a fake clock.
 	afterFunc func(wait time.Duration, do func())
 	due       chan struct{} // the pacer's signal
 
-	mu       sync.Mutex // around everything below, and the link but for Fill
+	mu       sync.Mutex // guards the fields below, and the link except for Fill
 	slots    []slot
 	free     []uint16
 	inFlight int
-	turn     int // of the partitions
+	turn     int // selects the next partition
 	paused   int64
-	// when each refused batch was due first: others are sent in their place before anything new
+	// refusals holds the original due times of rejected batches. Retries are sent before new
+	// requests.
 	refusals   core.Queue[int64]
 	exhausted  bool // the budget is used up
 	barrier    uint64
-	passed     bool // the barrier's answer has come
+	passed     bool // the barrier's response has arrived
 	deadlineAt int64
 	answer     proto.ProduceResponse
 	request    proto.ProduceRequest
 	payload    int // bytes of each request
-	// of the records of one send, in milliseconds: to ask for the time of each costs more than to
-	// build its head
+	// stamp is the timestamp in milliseconds for all batches of one send. Reading the clock for
+	// each batch would cost more than building its head.
 	stamp int64
 	err   error
 }
 
-// NewSender makes a sender; Run runs it.
+// NewSender creates a sender. Run starts it.
 func NewSender(spec SenderSpec) *Sender {
 	s := &Sender{spec: spec, tally: NewTally(), slots: make([]slot, spec.InFlight),
 		turn: spec.Producer, due: make(chan struct{}, 1)}
@@ -113,10 +113,10 @@ func NewSender(spec SenderSpec) *Sender {
 	return s
 }
 
-// Tally is what the sender has done.
+// Tally returns the sender's statistics.
 func (s *Sender) Tally() *Tally { return s.tally }
 
-// Run sends until the schedule or the budget ends and everything is answered. At a fixed rate, it
+// Run sends until the schedule or the budget ends, and waits for all responses. At a fixed rate, it
 // needs a pacer.
 func (s *Sender) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { s.fail(context.Cause(ctx)) })()
@@ -169,8 +169,7 @@ func (s *Sender) wake() {
 	_ = s.spec.Link.SetReadDeadline(time.Unix(1, 0))
 }
 
-// checkDone reports whether the sender is done. When it is not it moves the deadline for the next
-// answer.
+// checkDone reports whether the sender is done. If not, it extends the read deadline.
 func (s *Sender) checkDone() (done bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,7 +192,7 @@ func (s *Sender) over(now int64) bool {
 	return s.exhausted && s.refusals.Len() == 0 || s.spec.Schedule.Over(now)
 }
 
-// finished reports whether nothing more will be sent and nothing more will be answered.
+// finished reports whether sending is over and all responses have arrived.
 func (s *Sender) finished(now int64) bool {
 	if !s.over(now) || s.inFlight > 0 {
 		return false
@@ -215,7 +214,7 @@ func (s *Sender) trySend() {
 	}
 }
 
-// take handles what Fill has read, or its error, and sends what there is room for now.
+// take handles the result of Fill, and then sends the requests that now fit.
 func (s *Sender) take(readErr error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -246,7 +245,7 @@ func (s *Sender) take(readErr error) error {
 	}
 }
 
-// send sends what is due and has room, and the barrier once there is nothing more.
+// send sends the requests that are due and fit, and the barrier after the last one.
 func (s *Sender) send(now int64) error {
 	s.stamp = time.Now().UnixMilli()
 	for range s.slots {
@@ -260,7 +259,7 @@ func (s *Sender) send(now int64) error {
 	return s.spec.Link.Flush()
 }
 
-// sendNext gathers one request; false when none is due, or there is no room for it.
+// sendNext buffers one request. It returns false if none is due or there is no room.
 func (s *Sender) sendNext(now int64) bool {
 	if s.err != nil || now < s.paused || s.over(now) {
 		return false
@@ -306,7 +305,7 @@ func (s *Sender) sendNext(now int64) bool {
 	return true
 }
 
-// appendRequest gathers the frame.
+// appendRequest buffers a PRODUCE frame.
 func (s *Sender) appendRequest(id uint64, partition *Partition, mark payload.Mark) {
 	s.request.Partition, s.request.LeaderEpoch = partition.Number, partition.LeaderEpoch
 	header := proto.FrameHeader{Version: proto.CommandProduce.Version(),
@@ -318,8 +317,8 @@ func (s *Sender) appendRequest(id uint64, partition *Partition, mark payload.Mar
 	s.spec.Link.Tail(s.spec.Template.Tail())
 }
 
-// sendBarrier asks something that the broker can only answer once it has dealt with every request
-// before it: an offset of each partition.
+// sendBarrier requests every partition's offset. The broker can respond only after it has handled
+// all earlier requests.
 func (s *Sender) sendBarrier() {
 	var request proto.ListOffsetsRequest
 	for _, p := range s.spec.Share.Partitions {
@@ -331,7 +330,7 @@ func (s *Sender) sendBarrier() {
 	s.spec.Link.Append(s.barrier, &request)
 }
 
-// handle takes an answer.
+// handle processes a response.
 func (s *Sender) handle(f *link.Frame, now int64) error {
 	if s.barrier != 0 && f.RequestID == s.barrier {
 		s.passed, s.tally.Last = true, now
@@ -375,8 +374,8 @@ func (s *Sender) handle(f *link.Frame, now int64) error {
 	return nil
 }
 
-// refused takes a refusal. One that may go away is counted and another batch takes the place, as
-// late as the refused one is by then; with any other the whole run makes no sense.
+// refused handles an error response. A retriable error is counted, and a new batch with the same
+// due time replaces the rejected one. Any other error ends the run.
 func (s *Sender) refused(f *link.Frame, due, now int64) error {
 	err := link.DecodeError(f.Payload)
 	var refusal *proto.Error
@@ -386,7 +385,7 @@ func (s *Sender) refused(f *link.Frame, due, now int64) error {
 	s.tally.Refuse(refusal.Code)
 	s.refusals.Push(due)
 	if !s.over(now) {
-		s.barrier, s.passed = 0, false // what follows needs one of its own
+		s.barrier, s.passed = 0, false // the retry needs a new barrier
 	}
 	if !refusal.Retriable() {
 		return refusal
@@ -401,7 +400,7 @@ func (s *Sender) refused(f *link.Frame, due, now int64) error {
 	return nil
 }
 
-// finish accounts for what was due and never taken: it has waited until now, and longer.
+// finish records the wait so far of requests that were due but never accepted.
 func (s *Sender) finish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

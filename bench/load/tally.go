@@ -9,37 +9,37 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Tally is what one connection has done. Records and Errors may be read while it works, the rest
-// only afterwards.
+// Tally holds one connection's statistics. Records and Errors may be read during the run, and the
+// other fields only afterward.
 type Tally struct {
 	Records atomic.Int64 // acknowledged or read
-	Errors  atomic.Int64 // requests refused
+	Errors  atomic.Int64 // rejected requests
 
-	Requests int64 // answered well
+	Requests int64 // that succeeded
 	Bytes    int64 // of record batches
 	Batches  int64 // read
 	ByCode   map[proto.Code]int64
 	Latency  *hdrhistogram.Histogram
-	EndToEnd *hdrhistogram.Histogram // only in sums of what was read, when it was measured
-	Last     int64                   // on the run's clock: when the last good answer came
+	EndToEnd *hdrhistogram.Histogram // only in merged tallies of readers, if measured
+	Last     int64                   // time of the last successful response, on the run's clock
 	// requests that were due before the end and could not be sent
 	Unsent     int64
-	Durability proto.Durability // the lowest that an answer named
+	Durability proto.Durability // the lowest in any acknowledgment
 }
 
-// NewTally makes an empty one.
+// NewTally returns an empty tally.
 func NewTally() *Tally {
 	return &Tally{ByCode: make(map[proto.Code]int64), Latency: NewLatency(),
 		Durability: proto.DurabilitySync}
 }
 
-// Refuse counts a refusal.
+// Refuse counts a rejected request.
 func (t *Tally) Refuse(code proto.Code) {
 	t.Errors.Add(1)
 	t.ByCode[code]++
 }
 
-// Merge adds up what several connections have done.
+// Merge combines the tallies of several connections.
 func Merge(tallies []*Tally) *Tally {
 	sum := NewTally()
 	for _, t := range tallies {

@@ -17,15 +17,15 @@ import (
 // leadersWaitMax bounds the wait for every partition of a new topic to have a leader.
 const leadersWaitMax = 10 * time.Second
 
-// TopicSpec names the topic of a run, and what it is created with when it is missing.
+// TopicSpec names a run's topic, and the settings to create it with if it is missing.
 type TopicSpec struct {
 	Name       string
-	Partitions uint32 // 0 takes what there is, or the broker's default
-	Replicas   uint16 // the same
-	Durability string // empty takes what there is, or the broker's default
+	Partitions uint32 // 0 uses the topic's value or the broker's default
+	Replicas   uint16 // likewise
+	Durability string // likewise, if empty
 }
 
-// Partition is a partition and who leads it.
+// Partition is a partition and its leader.
 type Partition struct {
 	Number      uint32
 	Leader      string // address
@@ -37,13 +37,13 @@ type Topic struct {
 	Name       string
 	ID         [16]byte
 	Created    bool        // by this run
-	Partitions []Partition // by their number
+	Partitions []Partition // indexed by number
 	Replicas   uint16
 	Configs    []proto.TopicConfigEntry
-	Hello      proto.HelloResponse // of the broker that was asked
+	Hello      proto.HelloResponse // from the bootstrap broker
 }
 
-// Config is the value of a setting; empty when the broker has none of that name.
+// Config returns a topic setting, or "" if the broker does not have it.
 func (t *Topic) Config(key string) string {
 	for i := range t.Configs {
 		if t.Configs[i].Key == key {
@@ -53,8 +53,7 @@ func (t *Topic) Config(key string) string {
 	return ""
 }
 
-// Leaders are the addresses of the brokers that lead partitions, each once, in the order of the
-// partitions.
+// Leaders returns the distinct addresses of the partition leaders, in partition order.
 func (t *Topic) Leaders() []string {
 	var leaders []string
 	seen := make(map[string]bool)
@@ -108,7 +107,7 @@ func OpenTopic(ctx context.Context, brokers, version string, spec TopicSpec) (*T
 
 // dialAny connects to one of the brokers.
 func dialAny(ctx context.Context, brokers, version string) (*link.Link, error) {
-	brokers = strings.TrimPrefix(brokers, "mqs://") // link.Security has the TLS
+	brokers = strings.TrimPrefix(brokers, "mqs://") // TLS comes from link.Security
 	addresses := strings.Split(strings.TrimPrefix(brokers, "mq://"), ",")
 	rand.Shuffle(len(addresses), func(i, j int) {
 		addresses[i], addresses[j] = addresses[j], addresses[i]
@@ -133,14 +132,14 @@ func (t *Topic) create(ctx context.Context, l *link.Link, spec TopicSpec) error 
 	}
 	var created proto.CreateTopicResponse
 	err := l.Call(ctx, &request, &created)
-	if errors.Is(err, proto.ErrTopicExists) { // somebody else was quicker
+	if errors.Is(err, proto.ErrTopicExists) { // another client created it first
 		return nil
 	}
 	t.Created = err == nil
 	return err
 }
 
-// Delete deletes the topic, and all that a run has written into it.
+// Delete deletes the topic and its records.
 func (t *Topic) Delete(ctx context.Context, brokers, version string) error {
 	l, err := dialAny(ctx, brokers, version)
 	if err != nil {
@@ -154,7 +153,7 @@ func (t *Topic) Delete(ctx context.Context, brokers, version string) error {
 	return nil
 }
 
-// load asks for the partitions until each has a leader.
+// load polls the metadata until every partition has a leader.
 func (t *Topic) load(ctx context.Context, l *link.Link) error {
 	ctx, cancel := context.WithTimeout(ctx, leadersWaitMax)
 	defer cancel()
@@ -199,8 +198,7 @@ func (t *Topic) metadata(ctx context.Context, l *link.Link) (leaderless int, err
 	return leaderless, nil
 }
 
-// Offsets asks every leader for one kind of offset of its partitions, and returns them by the
-// partition's number.
+// Offsets asks the leaders for one kind of offset, and returns the offsets indexed by partition.
 func (t *Topic) Offsets(ctx context.Context, version string, kind proto.OffsetKind) ([]int64,
 	error) {
 	offsets := make([]int64, len(t.Partitions))
@@ -244,14 +242,13 @@ func (t *Topic) offsetsOf(ctx context.Context, leader, version string, kind prot
 	return nil
 }
 
-// Share is what one connection works on.
+// Share is the set of partitions that one connection uses.
 type Share struct {
 	Leader     string
 	Partitions []Partition
 }
 
-// SharesForSending gives each connection a leader and all of its partitions: a sender spreads what
-// it sends.
+// SharesForSending assigns each connection a leader and all of that leader's partitions.
 func (t *Topic) SharesForSending(connections int) ([]Share, error) {
 	leaders := t.Leaders()
 	if connections < len(leaders) {
@@ -270,14 +267,14 @@ func (t *Topic) SharesForSending(connections int) ([]Share, error) {
 	return shares, nil
 }
 
-// SharesForReading gives each partition to one connection; there are no more connections than
-// partitions.
+// SharesForReading assigns each partition to one connection. It uses at most one connection per
+// partition.
 func (t *Topic) SharesForReading(connections int) ([]Share, error) {
 	sending, err := t.SharesForSending(connections)
 	if err != nil {
 		return nil, err
 	}
-	of := make(map[string][]int) // leader: its connections
+	of := make(map[string][]int) // connections by leader
 	for i, s := range sending {
 		of[s.Leader] = append(of[s.Leader], i)
 		sending[i].Partitions = nil

@@ -8,7 +8,7 @@ const MarkBytes = 40
 // markMagic begins every record of a run: "PMQB" in ASCII.
 const markMagic = 0x504d5142
 
-// Where the fields of a mark lie.
+// Offsets of a mark's fields.
 const (
 	markRecordsAt  = 4
 	markRunAt      = 8
@@ -18,17 +18,17 @@ const (
 	markSentAt     = 32
 )
 
-// Run tells the records of one call of pulsebench from those of all others.
+// Run identifies the records of one invocation of pulsebench.
 type Run uint64
 
-// Mark is what a record says about itself.
+// Mark identifies a record.
 type Mark struct {
-	Records  uint32 // records that this mark speaks for: this one and those behind it in the batch
+	Records  uint32 // records covered by this mark, starting with this one
 	Run      Run
 	Producer uint32 // from 0
-	Index    uint32 // place of the record among those that the mark speaks for
-	Counter  uint64 // from 0 for each producer, one more with each mark
-	Sent     int64  // nanoseconds on the run's clock, when it was due to be sent
+	Index    uint32 // the record's position among those that the mark covers
+	Counter  uint64 // counts each producer's marks from 0
+	Sent     int64  // scheduled send time, in nanoseconds on the run's clock
 }
 
 // Put writes the mark over the first MarkBytes of a value.
@@ -44,7 +44,7 @@ func (m *Mark) Put(value []byte) {
 	be.PutUint64(value[markSentAt:], uint64(m.Sent))
 }
 
-// ReadMark reads the mark of a record's value; false when it has none.
+// ReadMark reads the mark from a record's value, and returns false if there is none.
 func ReadMark(value []byte) (Mark, bool) {
 	be := binary.BigEndian
 	if len(value) < MarkBytes || be.Uint32(value) != markMagic {
@@ -60,12 +60,10 @@ func ReadMark(value []byte) (Mark, bool) {
 	}, true
 }
 
-// fillerAlphabet has sixteen letters, so that what a compressor can gain is the same in every run:
-// about half.
+// fillerAlphabet has sixteen letters, so the filler always compresses to about half its size.
 const fillerAlphabet = "pulsemqdrainbtgo"
 
-// fill writes letters that look random and are the same for every run, so that figures can be
-// compared.
+// fill writes pseudorandom letters. They are the same in every run, so results are comparable.
 func fill(value []byte, seed uint64) {
 	state := seed*0x9e3779b97f4a7c15 + 1
 	for i := range value {
@@ -76,8 +74,8 @@ func fill(value []byte, seed uint64) {
 	}
 }
 
-// NewValue makes a record's value of the given size with room for a mark at its front; the index
-// makes its filler differ from that of other records.
+// NewValue returns a record value of the given size that starts with space for a mark. Each index
+// gives a different filler.
 func NewValue(bytes int, index uint32) []byte {
 	value := make([]byte, bytes)
 	fill(value, uint64(index))

@@ -7,21 +7,20 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// storedBytesMax bounds what appendStored takes: below what one literal, block or frame of any
-// codec can hold.
+// storedBytesMax limits the input of appendStored, so that it fits in one literal, block or frame
+// of every codec.
 const storedBytesMax = 250
 
-// xerialHeaderBytes is how many bytes begin a Snappy record area before its first block.
+// xerialHeaderBytes is the size of the header before the first Snappy block.
 const xerialHeaderBytes = 16
 
-// appendStored appends plain bytes in the format of a codec without compressing them, so that they
-// can be patched where they lie. What proto.Compress makes of the rest may follow, and decompresses
-// to one run of bytes with them; of Snappy's that is without its xerial header, which has come
-// first.
+// appendStored appends bytes in a codec's format without compressing them, so they can be patched
+// in place. The output of proto.Compress may follow, and the two decompress as one sequence. For
+// Snappy, the xerial header comes first and is left out of that output.
 //
-//	gzip    a member whose deflate stream is one stored block, with the crc-32 of plain
+//	gzip    a member whose deflate stream is one stored block, with the CRC-32 of plain
 //	snappy  a block that is one literal
-//	lz4     a frame with one block that is not compressed; it has no checksum of its content
+//	lz4     a frame with one uncompressed block and no content checksum
 //	zstd    a frame with one raw block
 func appendStored(b []byte, codec proto.Codec, plain []byte) []byte {
 	n := len(plain)
@@ -64,7 +63,7 @@ func appendStored(b []byte, codec proto.Codec, plain []byte) []byte {
 	}
 }
 
-// storedTrailerBytes is how many bytes appendStored writes behind the plain ones.
+// storedTrailerBytes returns the number of bytes that appendStored writes after the plain bytes.
 func storedTrailerBytes(codec proto.Codec) int {
 	switch codec {
 	case proto.CodecGzip:

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Where the fields that a template patches lie in a batch; package proto draws the whole header.
+// Offsets of the batch fields that a template patches. Package proto documents the whole header.
 const (
 	batchLengthAt        = 8
 	batchLeaderEpochAt   = 12
@@ -20,11 +20,11 @@ const (
 	batchMaxTimestampAt  = 35
 )
 
-// combineTailMin is the size from which on it is quicker to combine the checksum of the tail than
-// to compute it anew: combining costs a few multiplications of polynomials whatever the size.
+// combineTailMin is the tail size above which combining checksums is faster than recomputing them.
+// Combining costs a few polynomial multiplications regardless of size.
 const combineTailMin = 4 << 10
 
-// Spec says what the batches of a run look like.
+// Spec describes the batches of a run.
 type Spec struct {
 	Run         Run
 	Records     int // per batch
@@ -32,17 +32,17 @@ type Spec struct {
 	Codec       proto.Codec
 }
 
-// Template is a batch that is sent again and again with another mark. It is never written to after
-// NewTemplate and may be used by many goroutines.
+// Template is a batch that is sent repeatedly with different marks. It is immutable and safe for
+// concurrent use.
 //
-// Invariant: head + tail is a valid batch but for the fields that AppendHead patches, and
+// Invariant: head + tail is a valid batch except for the fields that AppendHead patches, and
 // BatchHeaderBytes <= plainAt <= markAt <= len(head) - MarkBytes.
 type Template struct {
 	spec    Spec
-	codec   proto.Codec // what the batch has: none when compressing gains nothing
-	head    []byte      // header of the batch, and the front of its records as appendStored has it
-	plainAt int         // where the front's own bytes begin in head; they end with the mark
-	markAt  int         // where the mark begins in head
+	codec   proto.Codec // none if compression saves nothing
+	head    []byte      // the batch header and the start of the records, from appendStored
+	plainAt int         // offset in head of the uncompressed bytes, which end with the mark
+	markAt  int         // offset in head of the mark
 	tail    []byte
 	tailCRC uint32
 }
@@ -91,8 +91,8 @@ func NewTemplate(spec Spec) (*Template, error) {
 	return t, nil
 }
 
-// setFront makes the head out of the header, what a codec's format begins with, and the front of
-// the records.
+// setFront builds the head from the batch header, the codec's preamble and the start of the
+// records.
 func (t *Template) setFront(whole proto.Batch, codec proto.Codec, lead, plain []byte) {
 	t.codec = codec
 	t.head = append([]byte(nil), whole[:proto.BatchHeaderBytes]...)
@@ -103,8 +103,8 @@ func (t *Template) setFront(whole proto.Batch, codec proto.Codec, lead, plain []
 	t.head = append(t.head, stored...)
 }
 
-// compress packs the records; when that gains nothing the template stays uncompressed, as the
-// protocol wants it.
+// compress compresses the records. If that saves nothing, the template stays uncompressed, as the
+// protocol requires.
 func (t *Template) compress(whole proto.Batch, plain []byte) error {
 	codec := t.spec.Codec
 	packed, err := proto.Compress(nil, codec, t.tail)
@@ -122,10 +122,10 @@ func (t *Template) compress(whole proto.Batch, plain []byte) error {
 	return nil
 }
 
-// Spec is what the template was made from.
+// Spec returns the template's specification.
 func (t *Template) Spec() Spec { return t.spec }
 
-// Codec is the compression that the batches have; none when compressing them gains nothing.
+// Codec returns the effective compression, which is none if compression saves nothing.
 func (t *Template) Codec() proto.Codec { return t.codec }
 
 // BatchBytes is the size of a batch, as it is sent and stored.
@@ -134,7 +134,7 @@ func (t *Template) BatchBytes() int { return len(t.head) + len(t.tail) }
 // HeadBytes is the size of what AppendHead appends.
 func (t *Template) HeadBytes() int { return len(t.head) }
 
-// Tail is what follows the head in every batch. It must not be changed.
+// Tail returns the bytes that follow the head in every batch. The caller must not modify them.
 func (t *Template) Tail() []byte { return t.tail }
 
 // AppendHead appends the front of a batch that carries the mark's producer, counter and time; the
@@ -163,13 +163,14 @@ func (t *Template) crc(head []byte) uint32 {
 	return proto.CRCCombine(crc, t.tailCRC, len(t.tail))
 }
 
-// gzipCRC is the checksum that gzip's format wants behind the front.
+// gzipCRC returns the checksum for gzip's trailer after the uncompressed part.
 func (t *Template) gzipCRC(batch []byte) uint32 {
 	return crc32.ChecksumIEEE(batch[t.plainAt : t.markAt+MarkBytes])
 }
 
-// Match reads the mark of a batch that this template made. It is false when as much as one byte is
-// not as it was sent, but for what a broker sets. The tail is compared, so its checksum is known.
+// Match returns the mark of a batch built from this template. It returns false if any byte differs
+// from what was sent, except in the fields that a broker sets. The tail is compared directly, so
+// its checksum need not be recomputed.
 func (t *Template) Match(batch proto.Batch) (Mark, bool) {
 	front, markEnd := len(t.head), t.markAt+MarkBytes
 	if len(batch) != t.BatchBytes() || batch.Codec() != t.codec ||

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// kafkaJVMs are Kafka's broker and java/Load.java. Unlike other contestants they stay from their
-// first turn to the end of the call: a JVM takes seconds to start, and more to compile its code.
+// kafkaJVMs are Kafka's broker and java/Load.java. Unlike other contestants, they keep running
+// between turns, because a JVM takes seconds to start and longer to compile its code.
 type kafkaJVMs struct {
-	clients string        // folder that tools/kafka/install has filled
-	warmup  time.Duration // once for each size of batch
+	clients string        // directory populated by tools/kafka/install
+	warmup  time.Duration // once per batch size
 
 	dir      string
 	broker   *server
@@ -25,7 +25,7 @@ type kafkaJVMs struct {
 	loadLog  bytes.Buffer
 	requests io.Writer
 	answers  *json.Decoder
-	warm     map[int]bool // by records in a batch
+	warm     map[int]bool // by records per batch
 	topics   int
 }
 
@@ -38,7 +38,7 @@ func (k *kafkaJVMs) start(ctx context.Context, parent string) (err error) {
 		return err
 	}
 	k.broker, err = startServer(ctx, "tools/kafka/run-kafka", k.clients, k.dir, ports[0],
-		ports[1], "metadata.max.idle.interval.ms=0", // no writes during the turns of others
+		ports[1], "metadata.max.idle.interval.ms=0", // no writes during other contestants' turns
 		"log.retention.check.interval.ms=1000", "log.segment.delete.delay.ms=200",
 		"log.initial.task.delay.ms=0", "auto.create.topics.enable=false")
 	if err != nil {
@@ -62,7 +62,7 @@ func (k *kafkaJVMs) start(ctx context.Context, parent string) (err error) {
 	return nil
 }
 
-// run has a topic created, filled, counted and deleted.
+// run creates, fills, counts and deletes a topic.
 func (k *kafkaJVMs) run(ctx context.Context, w Workload, flushMessages int) (Outcome, error) {
 	process := k.load.Process
 	defer context.AfterFunc(ctx, func() { _ = process.Kill() })()
@@ -82,7 +82,7 @@ func (k *kafkaJVMs) run(ctx context.Context, w Workload, flushMessages int) (Out
 	return answer.Outcome, errors.Join(answer.counts(answer.Stored), k.awaitDeletion(ctx))
 }
 
-// awaitDeletion keeps the removal of a topic's files out of the next turn.
+// awaitDeletion waits for a topic's files to be removed, so that this does not slow the next turn.
 func (k *kafkaJVMs) awaitDeletion(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stopWait)
 	defer cancel()
@@ -94,7 +94,7 @@ func (k *kafkaJVMs) awaitDeletion(ctx context.Context) error {
 	return fmt.Errorf("wait for a deleted topic's files to be removed: %w", context.Cause(ctx))
 }
 
-// stop ends whatever start has begun.
+// stop stops the processes that start launched.
 func (k *kafkaJVMs) stop() error {
 	if k.load != nil {
 		_, _ = k.load.Process.Kill(), k.load.Wait()
@@ -108,7 +108,7 @@ func (k *kafkaJVMs) stop() error {
 type apacheKafka struct {
 	selfChecked
 	jvms          *kafkaJVMs
-	flushMessages int // 0: its default, which leaves it to the kernel
+	flushMessages int // 0 is Kafka's default, which leaves flushing to the kernel
 }
 
 func (k *apacheKafka) Start(ctx context.Context, dir string) error {
@@ -120,7 +120,7 @@ func (k *apacheKafka) Start(ctx context.Context, dir string) error {
 	return nil
 }
 
-// Prepare has the JVMs compile what a workload needs.
+// Prepare warms up the JVMs for a workload.
 func (k *apacheKafka) Prepare(ctx context.Context, w Workload) error {
 	if k.jvms.warm[w.BatchRecords] || k.jvms.warmup == 0 {
 		return nil
@@ -135,5 +135,5 @@ func (k *apacheKafka) Publish(ctx context.Context, w Workload) (Outcome, error) 
 	return k.jvms.run(ctx, w, k.flushMessages)
 }
 
-// Stop leaves the JVMs for the next turn.
+// Stop leaves the JVMs running for the next turn.
 func (k *apacheKafka) Stop() error { return nil }

@@ -12,17 +12,16 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// What the machine does without a broker takes its turns as a broker does.
+// The baselines without a broker take turns like any other contestant.
 
 const (
-	recordOverhead = 8 // about what a record of a batch takes beside its value
+	recordOverhead = 8 // approximate bytes per record besides its value
 	journalBytes   = 64 << 20
 	segmentBytes   = 1 << 30
 )
 
-// disk makes one direct write for each request: single messages over a file that exists, as a
-// journal is written, and batches into new files, as segments are, of which as many stay as
-// retention leaves to a broker.
+// disk does one direct write per request. Single messages overwrite an existing file, like a
+// journal. Batches go to new files, like segments, with the same retention as a broker.
 type disk struct {
 	selfChecked
 	operation ceiling.Operation
@@ -62,10 +61,10 @@ func (d *disk) Publish(ctx context.Context, w Workload) (o Outcome, _ error) {
 
 func (d *disk) Stop() error { return nil }
 
-// echo is pulsebench's server that acknowledges and keeps nothing.
+// echo is pulsebench's no-op server.
 type echo struct {
 	selfChecked
-	programs string // folder
+	programs string // directory
 	server   *server
 }
 

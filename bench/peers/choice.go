@@ -12,10 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// choice is the flags that have to be parsed further.
+// choice holds the flags that need further parsing.
 type choice struct{ contests, peers, streams, burst, keepFree string }
 
-// choose validates what was asked for, every fault at once.
+// choose validates the flags, and reports all errors at once.
 func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 	errs := s.complete(c)
 	all := contests(*s)
@@ -54,7 +54,7 @@ func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 	return chosen, errors.Join(errs...)
 }
 
-// choosePeers reads a list of keys. An empty one is all whose programs were given.
+// choosePeers parses a list of keys. An empty list selects all peers whose programs are available.
 func (s *Settings) choosePeers(list string) (keys []string, err error) {
 	lacking := func(key string) bool {
 		return key == "iggy" && s.Iggy == "" ||

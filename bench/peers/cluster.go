@@ -10,8 +10,9 @@ import (
 // servers are the processes of one contestant: a broker, or the nodes of a cluster.
 type servers []*server
 
-// startServers starts nodes at the same time, since they wait for each other. arguments is told
-// free addresses for each node, for its peers and its clients. Stop them, also after an error.
+// startServers starts the nodes concurrently, because they wait for each other. It passes arguments
+// each node's free peer and client addresses. The caller must stop the servers, even after an
+// error.
 func startServers(ctx context.Context, program string, nodes int,
 	arguments func(node int, peers, clients []string) []string) (servers, error) {
 	addresses, err := freeAddresses(2 * nodes)
@@ -36,13 +37,13 @@ func freeAddresses(count int) (addresses []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // not before the others have theirs
+		defer l.Close() // hold the port until all nodes have theirs
 		addresses = append(addresses, l.Addr().String())
 	}
 	return addresses, nil
 }
 
-// addresses are those for clients.
+// addresses returns the client addresses.
 func (all servers) addresses() (list []string) {
 	for _, s := range all {
 		list = append(list, s.address)

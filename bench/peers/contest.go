@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Contest is a workload and who takes part. Ours come first.
+// Contest is a workload and its contestants. PulseMQ comes first.
 type Contest struct {
 	Name        string
-	Workload    string // for people
+	Workload    string // description
 	Shape       Workload
 	Contestants []Contestant
 	Floors      []Floor
 }
 
-// run has everybody take a turn, run by run.
+// run gives every contestant one turn per run.
 func (c Contest) run(ctx context.Context, s Settings) ([]Standing, error) {
 	standings := make([]Standing, len(c.Contestants))
 	for i, one := range c.Contestants {
@@ -46,7 +46,7 @@ func (c Contest) run(ctx context.Context, s Settings) ([]Standing, error) {
 					time.Since(began).Seconds())
 			case ctx.Err() != nil || i == 0 || errors.Is(err, errDiskShort):
 				return nil, fmt.Errorf("%s: %w", who, err)
-			default: // what a peer cannot do in one setting is a result too, and the others go on
+			default: // a peer's failure is a result too, so the others continue
 				standing.Failed = err.Error()
 				s.Logf("%s: %s: %v", c.Name, who, err)
 			}

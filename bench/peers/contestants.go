@@ -5,20 +5,20 @@ import (
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 )
 
-// Contestant is a broker in one setting.
+// Contestant is a broker with one configuration.
 type Contestant struct {
-	Key string // in -peers and in floors
-	// Those of one name are tried with different numbers of partitions, and the best counts.
+	Key string // used in -peers and in thresholds
+	// Contestants with the same name differ in their partition count. The best result counts.
 	Name       string
 	Partitions int // or streams
 	Make       func() Peer
 }
 
-// peerKeys are the keys of all contestants, ours first.
+// peerKeys are the keys of all contestants, starting with PulseMQ.
 var peerKeys = []string{"none", "batch", "sync", "iggy", "kafka", "kafka-flush", "nats",
 	"nats-always", "nats-fast", "disk", "disk-sync", "echo"}
 
-// contestants makes those with the given keys, each with every number of partitions.
+// contestants returns the contestants with the given keys, once per partition count.
 func (s Settings) contestants(nodes int, partitions []int, keys ...string) (all []Contestant) {
 	for _, n := range partitions {
 		for _, key := range keys {

@@ -13,7 +13,7 @@ const (
 	sustainedRetention  = 2 << 30
 )
 
-// contests are all that there are.
+// contests returns all contests.
 func contests(s Settings) []Contest {
 	single := func(partitions int, keys ...string) []Contestant {
 		return s.contestants(1, []int{partitions}, keys...)
@@ -49,7 +49,7 @@ func contests(s Settings) []Contest {
 			shape(1000, 8, 8),
 			append(single(partitions, "sync"), s.contestants(1, s.Streams, "nats-fast")...),
 			[]Floor{{"sync", "nats-fast", rateTimes, 15}}},
-		// Both sides replicate each partition by itself, so both get the same numbers of them.
+		// Both brokers replicate each partition separately, so both get the same partition counts.
 		{"cluster", pipelined + "three replicas on three nodes", shape(1, 64, 32),
 			s.contestants(3, s.Streams, "sync", "batch", "nats-always", "nats"),
 			[]Floor{{"sync", "nats-always", rateTimes, 30}, {"sync", "nats", rateTimes, 3}}},

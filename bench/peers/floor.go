@@ -2,14 +2,14 @@ package main
 
 import "fmt"
 
-// Floor bounds a figure of one contestant against another's of the same run.
+// Floor is a regression threshold that compares two contestants in the same run.
 type Floor struct {
 	Ours, Against string // keys
 	Figure        *figure
 	Bound         float64
 }
 
-// figure is what a floor bounds: a rate from below, a latency from above.
+// figure is the quantity that a threshold limits: a minimum rate or a maximum latency.
 type figure struct {
 	words, unit string
 	of          func(ours, other *Standing, run int) float64
@@ -35,8 +35,8 @@ func (f *figure) values(ours, other *Standing) (values []float64) {
 	return values
 }
 
-// judge finds the best standing of each key, and holds those against the floors. A floor gets no
-// verdict when one of its sides has failed or was left out.
+// judge checks each key's best standing against the thresholds. A threshold gets no verdict if one
+// of its contestants failed or was left out.
 func judge(standings []Standing, floors []Floor) {
 	best := make(map[string]*Standing)
 	for i, s := range standings {

@@ -12,33 +12,36 @@ import (
 )
 
 const (
-	// iggyLogin allows for hashing one producer's password, which holds up a shard of the server.
+	// iggyLogin is the time allowed for hashing one producer's password, which blocks a server
+	// shard.
 	iggyLogin = 25 * time.Millisecond
 
-	// iggyPinnedMax is how many producers begin and end at nearly the same time by themselves.
+	// iggyPinnedMax is the most producers that start and finish at about the same time without
+	// balancing.
 	iggyPinnedMax = 4
 
-	// iggySinglesMin for each balanced producer lasts until all have begun. iggy-bench fails when
-	// nothing is left for one of them.
+	// iggySinglesMin messages per balanced producer last until all producers have started.
+	// iggy-bench fails if no messages are left for one of them.
 	iggySinglesMin = 1500
 
-	// iggyForesight is how long a rate is trusted: it falls once the page cache is full.
+	// iggyForesight is how far ahead a measured rate is extrapolated. The rate drops once the page
+	// cache is full.
 	iggyForesight = 10 * time.Second
 
-	// iggySegmentSlack allows for segments that close a batch past their size; without it
-	// retention would keep one segment less than the other brokers do.
+	// iggySegmentSlack allows for segments that exceed their size by one batch. Without it,
+	// retention would keep one segment fewer than the other brokers do.
 	iggySegmentSlack = 64 << 20
 )
 
 // iggy is Apache Iggy with its default durability, driven by its own iggy-bench over TCP.
 type iggy struct {
 	selfChecked
-	programs string // absolute folder of iggy-server and iggy-bench
+	programs string // absolute path of the directory with iggy-server and iggy-bench
 
 	dir, address, password string
 	server                 *server
 	rate                   float64 // messages a second in the last call of iggy-bench
-	stored                 int64   // by the server's count after it
+	stored                 int64   // the server's message count after that call
 }
 
 func (g *iggy) Start(ctx context.Context, dir string) error {
@@ -48,7 +51,7 @@ func (g *iggy) Start(ctx context.Context, dir string) error {
 	}
 	g.dir, g.address, g.password = dir, addresses[0], rand.Text()
 	command := exec.Command(filepath.Join(g.programs, "iggy-server"))
-	// Neither the caller's environment nor a file of settings gets a say.
+	// Ignore the caller's environment and any configuration file.
 	command.Dir = dir
 	command.Env = []string{"IGGY_ENV_PATH=" + os.DevNull, "IGGY_SYSTEM_PATH=data",
 		"IGGY_ROOT_USERNAME=peers", "IGGY_ROOT_PASSWORD=" + g.password,
@@ -59,8 +62,9 @@ func (g *iggy) Start(ctx context.Context, dir string) error {
 	return err
 }
 
-// Publish turns a time into a number of messages, which is all that iggy-bench takes. A long run
-// is a few calls, each for half of the time that is left, and has the latencies of the longest.
+// Publish converts a duration to a message count, because iggy-bench accepts only a count. A long
+// run is split into several calls, each for half of the remaining time, and reports the latencies
+// of the longest call.
 func (g *iggy) Publish(ctx context.Context, w Workload) (sum Outcome, _ error) {
 	if w.Records > 0 {
 		return g.send(ctx, w, w.Records)
@@ -103,9 +107,9 @@ func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, er
 		return Outcome{}, err
 	}
 	o, stored, err := parseIggyReport(text, iggyBalanced(w))
-	if err == nil && w.RetentionBytes == 0 { // its count is of what retention has left
+	if err == nil && w.RetentionBytes == 0 { // the count covers only retained messages
 		grown := stored - g.stored
-		if w.BatchRecords == 1 { // what was sent during the logins is not reported
+		if w.BatchRecords == 1 { // messages sent during authentication are not reported
 			grown = min(grown, o.Acked)
 		}
 		err = o.counts(grown)
@@ -114,13 +118,13 @@ func (g *iggy) send(ctx context.Context, w Workload, records int64) (Outcome, er
 	return o, err
 }
 
-// iggyBalanced reports whether producers share all partitions and one number of messages, so that
-// they end together. Otherwise each is pinned to a partition and has a number of its own.
+// iggyBalanced reports whether producers share all partitions and one message count, so that they
+// finish together. Otherwise, each has its own partition and count.
 func iggyBalanced(w Workload) bool {
 	return w.Partitions != w.Connections || w.Connections > iggyPinnedMax
 }
 
-// warmsItself is true where the time allowed for logins is a warm-up of its own.
+// warmsItself reports whether the time allowed for authentication also serves as the warmup.
 func (g *iggy) warmsItself(w Workload) bool { return w.BatchRecords == 1 && iggyBalanced(w) }
 
 func (g *iggy) arguments(w Workload, records int64) []string {
@@ -133,7 +137,7 @@ func (g *iggy) arguments(w Workload, records int64) []string {
 		"--messages-per-batch", strconv.Itoa(w.BatchRecords),
 		"--message-batches", fmt.Sprint(batches),
 		"--sampling-time", "1s", "--moving-average-window", "1"}
-	if w.BatchRecords == 1 { // or the first requests would wait behind the logins of others
+	if w.BatchRecords == 1 { // otherwise the first requests would wait for other producers' logins
 		list = append(list, "--warmup-time",
 			fmt.Sprint(int64(w.Connections)*iggyLogin.Milliseconds(), "ms"))
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// iggyReport is what is read of iggy-bench's report.json.
+// iggyReport holds the fields that are read from iggy-bench's report.json.
 type iggyReport struct {
 	Server struct {
 		Messages int64  `json:"messages_count"`
@@ -40,9 +40,9 @@ type iggyReport struct {
 	} `json:"individual_metrics"`
 }
 
-// parseIggyReport also returns how many messages the server holds. Each producer has its own
-// clock. Their rates add up when they end together; when some finish early and leave the machine
-// to the others, the rate is all messages over the time of the slowest.
+// parseIggyReport also returns the server's message count. Each producer has its own clock, so the
+// rates are summed only if the producers finish together. Otherwise, the rate is the total number
+// of messages divided by the slowest producer's time.
 func parseIggyReport(text []byte, endTogether bool) (o Outcome, stored int64, _ error) {
 	var r iggyReport
 	if err := json.Unmarshal(text, &r); err != nil {
@@ -51,7 +51,7 @@ func parseIggyReport(text []byte, endTogether bool) (o Outcome, stored int64, _ 
 	rate, shortest := 0.0, math.Inf(1)
 	for _, p := range r.Producers {
 		if p.Summary.Seconds <= 0 {
-			continue // the others had sent everything before it began
+			continue // the others sent everything before it started
 		}
 		rate += float64(p.Summary.Messages) / p.Summary.Seconds
 		shortest = min(shortest, p.Summary.Seconds)
@@ -69,7 +69,7 @@ func parseIggyReport(text []byte, endTogether bool) (o Outcome, stored int64, _ 
 	group := r.Groups[0]
 	o.setLatency(&report.Latency{P50: group.Latency.Percentiles.P50,
 		P99: group.Latency.Percentiles.P99, P999: group.Summary.P999})
-	o.BySecond = make([]float64, int(shortest)) // while all of them sent
+	o.BySecond = make([]float64, int(shortest)) // while all producers were sending
 	for _, p := range group.Rates.Points {
 		if at := int(p.Second); at >= 0 && at < len(o.BySecond) {
 			o.BySecond[at] = p.Value

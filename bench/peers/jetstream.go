@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/peers/nats"
 )
 
-// jetstream is NATS JetStream on files: this program again, as a server.
+// jetstream is NATS JetStream with file storage. This program runs itself as the server.
 type jetstream struct {
 	sync    string // nats.SyncAlways or nats.SyncDefault
 	streams int

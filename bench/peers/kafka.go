@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// Kafka and PulseMQ speak one protocol, so they are measured by the same programs: Kafka's and
-// librdkafka's own (kafka_load.go). Those send a number of records, where a Peer sends for a time.
+// Kafka and PulseMQ speak the same protocol, so both are measured with Kafka's and librdkafka's own
+// tools (kafka_load.go). Those send a fixed number of records, whereas a Peer sends for a duration.
 
-// The brokers. The last one differs only in how it writes, and takes only ProducerPerformance.
+// The brokers. The last one differs only in its flush setting, and runs only ProducerPerformance.
 const (
 	sideOurs = iota
 	sideKafka
@@ -70,8 +70,8 @@ func runKafka(ctx context.Context, args []string, out, log io.Writer) (err error
 	return err
 }
 
-// measure has the brokers take turns. They keep running, and the first round does not count, so
-// that Kafka's code is compiled when it is measured.
+// measure alternates between the brokers, which keep running. The first round is a warmup for
+// Kafka's JIT compiler and does not count.
 func (o *kafkaOptions) measure(ctx context.Context, table *kafkaTable) (err error) {
 	var loads []*kafkaLoad
 	for side := range kafkaSides {
@@ -131,7 +131,7 @@ func (t *kafkaTable) add(name string, side int, value float64) {
 	t.rows[i].values[side] = append(t.rows[i].values[side], value)
 }
 
-// String shows medians with their spreads, and ours as a multiple of each other's.
+// String formats the medians and ranges, and PulseMQ's ratio to each other broker.
 func (t *kafkaTable) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "| | %s |\n|%s\n", strings.Join(kafkaSides[:t.sides], " | "),

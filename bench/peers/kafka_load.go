@@ -22,7 +22,8 @@ type kafkaLoad struct {
 	err    error
 }
 
-// The summaries of the programs: %d is the number of records; then records a second, and the p99.
+// Patterns for the programs' summaries. %d is the record count, and the groups are records per
+// second and p99.
 const (
 	javaProduced    = `(?m)^%d records sent, ([\d.]+) records/sec.* (\d+) ms 99th`
 	javaConsumed    = `(?m), %d, .*, ([\d.]+)$` // without the time to join
@@ -56,10 +57,10 @@ func (l *kafkaLoad) create(ctx context.Context, topic string, partitions int) st
 	return topic
 }
 
-// rate runs a program, which has to handle all records. The processor times tell whether the
-// client or the broker was the limit.
+// rate runs a program, which must handle all records. The CPU times show whether the client or the
+// broker was the bottleneck.
 func (l *kafkaLoad) rate(name, summary string, command *exec.Cmd) {
-	syscall.Sync() // what Kafka has left in the page cache would be written during another's turn
+	syscall.Sync() // otherwise Kafka's page cache would be written in another turn
 	before := l.cpuTime()
 	numbers := l.numbers(command, summary)
 	broker := l.cpuTime() - before
@@ -75,8 +76,7 @@ func (l *kafkaLoad) rate(name, summary string, command *exec.Cmd) {
 	l.table.add(name+", client's CPU ns per record", l.side, float64(client)/float64(l.records))
 }
 
-// idleShare measures the percentage of a core that the broker takes for a group with nothing to
-// read.
+// idleShare measures the broker's CPU use, as a percentage of a core, for an idle consumer group.
 func (l *kafkaLoad) idleShare(ctx context.Context) {
 	l.create(ctx, "idle", 10*l.idle)
 	for i := 0; i < l.idle && l.err == nil; i++ {
@@ -98,7 +98,7 @@ func (l *kafkaLoad) idleShare(ctx context.Context) {
 	l.awaitIdleGroup(ctx, 1)
 }
 
-// awaitIdleGroup fails unless all consumers are a stable group within so many looks.
+// awaitIdleGroup fails unless all consumers form a stable group within the given number of checks.
 func (l *kafkaLoad) awaitIdleGroup(ctx context.Context, looks int) {
 	stable, state := regexp.MustCompile(fmt.Sprintf(`Stable +%d\b`, l.idle)), ""
 	for range looks {
@@ -147,7 +147,7 @@ func (l *kafkaLoad) numbers(command *exec.Cmd, pattern string) []float64 {
 	return numbers
 }
 
-// cpuTime is what the broker has used so far.
+// cpuTime returns the broker's CPU time so far.
 func (l *kafkaLoad) cpuTime() time.Duration {
 	var usage host.Usage
 	if l.err == nil {

@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 )
 
-// startKafka starts one node of Apache Kafka with its data in folder and some KEY=VALUE beside its
-// defaults. clients is what tools/kafka/install has filled; the working directory is the
-// repository's root.
+// startKafka starts one Apache Kafka node with additional KEY=VALUE settings. clients is the
+// directory populated by tools/kafka/install. The working directory must be the repository's root.
 func startKafka(ctx context.Context, clients, dir string, settings ...string) (*server, error) {
 	ports, err := freePorts(2)
 	if err != nil {
@@ -22,7 +21,7 @@ func startKafka(ctx context.Context, clients, dir string, settings ...string) (*
 	return s, err
 }
 
-// startForKafka starts PulseMQ. The server's address is that for clients of Kafka.
+// startForKafka starts PulseMQ, and uses its Kafka port as the server's address.
 func startForKafka(ctx context.Context, programs, dir string, more ...string) (*server, error) {
 	ports, err := freePorts(1)
 	if err != nil {

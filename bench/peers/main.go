@@ -43,7 +43,7 @@ func exit(err error) {
 	os.Exit(1)
 }
 
-// run is one call.
+// run runs one invocation.
 func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(log)
@@ -93,7 +93,7 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 			return fmt.Errorf("%s: %w", contest.Name, err)
 		}
 		result.add(Table{Name: contest.Name, Workload: contest.Workload, Standings: standings})
-		if *dir != "" { // after each, so that what was measured is there when a later one fails
+		if *dir != "" { // after each contest, in case a later one fails
 			if err := result.save(*dir); err != nil {
 				return err
 			}
@@ -105,8 +105,8 @@ func run(ctx context.Context, args []string, out, log io.Writer) (err error) {
 	return result.WriteTable(out)
 }
 
-// again is the command that measures the same again, without the folders of this machine: make
-// bench-peers, unless something was asked for that it has no variable for.
+// again returns the command that repeats the measurement, without local paths. It is make
+// bench-peers, unless an option has no make variable.
 func again(flags *flag.FlagSet) string {
 	makes, own, plain := "make bench-peers", "bin/peers", true
 	flags.Visit(func(f *flag.Flag) {
@@ -147,7 +147,7 @@ func (r *Result) save(dir string) error {
 	return nil
 }
 
-// versions names the peers that are linked in, and PulseMQ as it was built.
+// versions returns the versions of PulseMQ and of the peers that are linked in.
 func versions() string {
 	parts := []string{"PulseMQ of this repository"}
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -10,13 +10,14 @@ import (
 
 const runsMax = 100
 
-// partitions is how many our topics have where the other side has none.
+// partitions is PulseMQ's partition count when the other broker has no equivalent.
 const partitions = 128
 
-// Workload is what every broker is given.
+// Workload is the load that every broker receives.
 type Workload struct {
 	RecordBytes int
-	// 1: every message is a request of its own; 0: the client's defaults decide, also on InFlight
+	// With 1, each message is its own request. With 0, the client's defaults apply, also to
+	// InFlight.
 	BatchRecords   int
 	Connections    int
 	InFlight       int // on each connection
@@ -26,14 +27,14 @@ type Workload struct {
 	Records        int64         // 0: Duration does
 }
 
-// Outcome is what a broker has acknowledged.
+// Outcome is the result of a broker's run.
 type Outcome struct {
 	Acked          int64
 	Took           time.Duration
 	P50, P99, P999 time.Duration // of a request; 0 when it was not measured
-	BySecond       []float64     // messages in each whole second, where the client tells
-	Refused        int64         // requests
-	DiskBytes      uint64        // the most that the turn took
+	BySecond       []float64     // messages in each full second, if the client reports them
+	Refused        int64         // rejected requests
+	DiskBytes      uint64        // peak disk use during the turn
 	Version        string        // of a broker that is not linked in
 }
 
@@ -58,27 +59,26 @@ func (o Outcome) counts(stored int64) error {
 	return nil
 }
 
-// PerSecond is the rate.
+// PerSecond returns the message rate.
 func (o Outcome) PerSecond() float64 { return float64(o.Acked) / max(o.Took.Seconds(), 1e-9) }
 
-// Peer is a broker in one setting. Its methods are called in this order, Publish and Verify as
-// often as there are warm-ups and runs.
+// Peer is a broker with one configuration. Its methods are called in this order, with Publish and
+// Verify repeated for each warmup and run.
 type Peer interface {
-	// Start starts the broker as a process of its own with new data in a folder, and returns when
-	// it serves.
+	// Start starts the broker as a separate process with new data, and returns when it is ready.
 	Start(ctx context.Context, dir string) error
 
-	// Prepare makes what a run publishes into.
+	// Prepare creates the topic or streams for a run.
 	Prepare(ctx context.Context, w Workload) error
 
-	// Publish publishes until the workload is over and everything is answered.
+	// Publish runs the workload and waits for all responses.
 	Publish(ctx context.Context, w Workload) (Outcome, error)
 
-	// Verify reads everything back and fails unless each acknowledged message is there once and in
-	// its producer's order. It removes what Prepare has made.
+	// Verify reads everything back, and fails unless each acknowledged message is stored once and
+	// in its producer's order. It removes what Prepare created.
 	Verify(ctx context.Context, o Outcome) error
 
-	// Stop ends the process. It is called also when something has failed.
+	// Stop stops the process. It is also called after a failure.
 	Stop() error
 }
 

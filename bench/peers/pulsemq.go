@@ -21,23 +21,23 @@ import (
 // pulsemq is PulseMQ, driven and verified by pulsebench.
 type pulsemq struct {
 	selfChecked
-	programs   string   // folder
+	programs   string   // directory
 	set        []string // KEY=VALUE
-	spare      string   // where an emptied data folder waits for the next turn
+	spare      string   // keeps an emptied data directory for the next turn
 	durability string
 	nodes      int // each has a replica
 
 	servers servers
 	topics  int
-	data    string // folder of the first node
-	light   bool   // the load has written so little that the folder can be emptied at once
+	data    string // the first node's data directory
+	light   bool   // the data is small enough to delete immediately
 }
 
 func (p *pulsemq) Start(ctx context.Context, dir string) (err error) {
 	if p.data = filepath.Join(dir, "data-0"); p.nodes == 1 {
-		_ = os.Rename(p.spare, p.data) // without one the broker makes a new one
+		_ = os.Rename(p.spare, p.data) // if there is none, the broker creates one
 	}
-	// The nodes share what one broker takes by default: half of the machine.
+	// The nodes share one broker's default, which is half of the machine.
 	memory := int64(report.NewEnvironment("", "").Memory) / 2 / int64(p.nodes)
 	p.servers, err = startServers(ctx, filepath.Join(p.programs, "pulsemq"), p.nodes,
 		func(node int, peers, clients []string) []string {
@@ -60,14 +60,14 @@ func (p *pulsemq) Start(ctx context.Context, dir string) (err error) {
 	return err
 }
 
-// awaitJournals returns when a folder grows no more. A new broker serves while it still fills its
-// journal with zeros, and every sync of a short run would wait behind those writes.
+// awaitJournals waits until a data directory stops growing. A new broker serves requests while it
+// is still zeroing its journal, and those writes would delay every fsync of a short run.
 func awaitJournals(ctx context.Context, dir string) {
 	const pauseMax = 300 * time.Millisecond // between two of its writes
 	for before := int64(0); ctx.Err() == nil; time.Sleep(pauseMax) {
 		var size int64
 		_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
-			if err == nil { // files are renamed meanwhile
+			if err == nil { // files may be renamed during the walk
 				size += info.Size()
 			}
 			return nil
@@ -81,8 +81,8 @@ func awaitJournals(ctx context.Context, dir string) {
 
 func (p *pulsemq) topic() string { return fmt.Sprint("peers-", p.topics) }
 
-// Prepare creates the topic. In a cluster it waits until every replica follows its leader, as
-// JetStream's streams have their leaders before their time counts.
+// Prepare creates the topic. In a cluster, it waits until all replicas are in sync, just as
+// JetStream's streams elect their leaders before timing starts.
 func (p *pulsemq) Prepare(ctx context.Context, w Workload) error {
 	c, err := client.Connect(ctx, p.servers[0].address)
 	if err != nil {
@@ -110,8 +110,7 @@ func (p *pulsemq) Prepare(ctx context.Context, w Workload) error {
 	return settle()
 }
 
-// Publish publishes and verifies: pulsebench does both, and fails when the log does not hold what
-// was acknowledged.
+// Publish runs pulsebench, which also verifies that the log holds every acknowledged record.
 func (p *pulsemq) Publish(ctx context.Context, w Workload) (Outcome, error) {
 	command := exec.CommandContext(ctx, filepath.Join(p.programs, "pulsebench"), p.arguments(w)...)
 	var errors bytes.Buffer
@@ -153,8 +152,8 @@ func (p *pulsemq) arguments(w Workload) []string {
 	return list
 }
 
-// Stop keeps the folder of a light load without its topics: to create a journal takes longer than
-// a short run does.
+// Stop keeps the data directory of a light load, without its topics, because creating a journal
+// takes longer than a short run.
 func (p *pulsemq) Stop() error {
 	if !p.light || p.deleteTopics() != nil {
 		return p.servers.stop()

@@ -21,12 +21,12 @@ const (
 	logLinesMax = 20
 )
 
-// server is a broker's process. Its output has a line
-// {"msg":"ready","address":"HOST:PORT"}, or the one with which Kafka or Iggy says so.
+// server is a broker's process. It is ready when it prints {"msg":"ready","address":"HOST:PORT"},
+// or Kafka's or Iggy's equivalent.
 type server struct {
 	address string
 	command *exec.Cmd
-	log     []string      // its end; read only once exited is closed
+	log     []string      // the last lines; read only after exited is closed
 	exited  chan struct{} // closed when the process has ended
 	err     error
 }
@@ -37,7 +37,7 @@ func startServer(ctx context.Context, program string, arguments ...string) (*ser
 
 func startCommand(ctx context.Context, command *exec.Cmd) (*server, error) {
 	s, program := &server{command: command, exited: make(chan struct{})}, command.Path
-	// the terminal's interrupt is not its business
+	// Don't let it receive the terminal's interrupt signal.
 	s.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, err := s.command.StderrPipe()
 	if err != nil {
@@ -82,18 +82,18 @@ func (s *server) follow(output io.Reader, ready chan<- string) {
 			strings.Contains(lines.Text(), "listeners started") {
 			select {
 			case ready <- line.Address:
-			default: // it has said so before
+			default: // already reported as ready
 			}
 		}
 	}
-	// after a line that is too long, so that the broker is not held up
+	// Keep draining after an overlong line, so that the broker does not block.
 	_, _ = io.Copy(io.Discard, output)
 }
 
-// stop ends the process with SIGTERM, and with SIGKILL when that does not do.
+// stop sends SIGTERM, and then SIGKILL if the process does not exit.
 func (s *server) stop() error { return s.end(syscall.SIGTERM) }
 
-// kill spares the time of an orderly end where the data is removed anyway.
+// kill skips the clean shutdown, for data that is about to be removed.
 func (s *server) kill() error { return s.end(syscall.SIGKILL) }
 
 func (s *server) end(signal syscall.Signal) error {

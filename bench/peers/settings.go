@@ -9,27 +9,27 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Settings are what a caller decides.
+// Settings holds the command-line options.
 type Settings struct {
-	Programs string     // folder of pulsemq and pulsebench
-	Iggy     string     // folder of iggy-server and iggy-bench
+	Programs string     // directory with pulsemq and pulsebench
+	Iggy     string     // directory with iggy-server and iggy-bench
 	Kafka    *kafkaJVMs // shared by all of Kafka's turns
-	Set      []string   // KEY=VALUE for our brokers
+	Set      []string   // KEY=VALUE settings for PulseMQ
 	Dir      string     // on the disk that is measured
-	KeepFree core.Size  // of that disk
+	KeepFree core.Size  // minimum free space on that disk
 
 	Runs      int
 	Duration  time.Duration
-	Sustained time.Duration // instead of Duration in the contest of that name
-	Burst     core.Size     // of values in the contest of that name
+	Sustained time.Duration // duration of the sustained contest
+	Burst     core.Size     // payload size of the burst contest
 	Warmup    time.Duration // 0: none
-	// before each turn: the drive may still be told of what the one before has left
+	// Rest is the pause before each turn, while the drive finishes the previous turn's work.
 	Rest    time.Duration
-	Streams []int // of JetStream; the best of them counts
+	Streams []int // JetStream stream counts to try; the best result counts
 	Logf    func(format string, args ...any)
 }
 
-// spareDir is where a data folder of ours lies between turns.
+// spareDir returns where PulseMQ's data directory is kept between turns.
 func (s Settings) spareDir() string {
 	return filepath.Join(s.Dir, fmt.Sprint("pulsemq-peers-spare-", os.Getpid()))
 }

@@ -2,7 +2,7 @@ package main
 
 import "slices"
 
-// Standing is what a contestant came to. Lists have a value for each run.
+// Standing is a contestant's result. Each list has one value per run.
 type Standing struct {
 	Key     string    `json:"key"`
 	Name    string    `json:"name"`
@@ -16,23 +16,24 @@ type Standing struct {
 	P999    []float64 `json:"p999_ms"`
 
 	BySecond  [][]float64 `json:"messages_by_second"`
-	Refused   int64       `json:"refused"`         // requests, in all runs
+	Refused   int64       `json:"refused"`         // rejected requests in all runs
 	DiskBytes uint64      `json:"disk_bytes_peak"` // of all runs
 
-	Ratios   []float64 `json:"ours_times"` // the contest's first in the same run, divided by this
-	Ratio    float64   `json:"ours_times_median"`
-	Best     bool      `json:"best"`                          // of those of the same name
-	Floor    float64   `json:"ours_times_at_least,omitempty"` // of Ratio
+	Ratios []float64 `json:"ours_times"` // the first contestant's rate divided by this one's
+	Ratio  float64   `json:"ours_times_median"`
+	// among contestants with the same name
+	Best     bool      `json:"best"`
+	Floor    float64   `json:"ours_times_at_least,omitempty"` // threshold for Ratio
 	FloorMet bool      `json:"floor_met"`
-	Verdicts []Verdict `json:"floors,omitempty"` // all that compare with this one
-	Failed   string    `json:"failed,omitempty"` // why there are no figures
+	Verdicts []Verdict `json:"floors,omitempty"` // thresholds that compare with this contestant
+	Failed   string    `json:"failed,omitempty"` // why there is no result
 }
 
-// Verdict is a floor with what was measured.
+// Verdict is a threshold and its measured values.
 type Verdict struct {
 	Floor  string    `json:"floor"`
 	Unit   string    `json:"unit"`
-	Values []float64 `json:"values"` // of each run; their median counts
+	Values []float64 `json:"values"` // one per run; the median counts
 	Met    bool      `json:"met"`
 }
 
@@ -44,7 +45,8 @@ func (s *Standing) add(o Outcome) {
 	s.Median, s.Version = median(s.Rates), o.Version
 }
 
-// slowestSeconds is the slowest second as a share of the rate, for each run that had several.
+// slowestSeconds returns each run's slowest second as a fraction of its average rate. It skips runs
+// that are too short.
 func (s *Standing) slowestSeconds() (shares []float64) {
 	for run, seconds := range s.BySecond {
 		if len(seconds) > 1 {

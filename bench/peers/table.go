@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Result is one call's.
+// Result is the result of one invocation.
 type Result struct {
 	Time     time.Time `json:"time"`
 	Machine  string    `json:"machine"`
@@ -26,7 +26,7 @@ type Result struct {
 	Contests []Table   `json:"contests"`
 }
 
-// Table is one contest's.
+// Table is the result of one contest.
 type Table struct {
 	Name      string     `json:"name"`
 	Workload  string     `json:"workload"`
@@ -39,7 +39,7 @@ func newResult(s Settings, command string) *Result {
 		Runs: s.Runs, Seconds: s.Duration.Seconds()}
 }
 
-// machine names what the figures were measured on, as far as this system says it.
+// machine describes the host, as far as the operating system reveals it.
 func machine() string {
 	model := "unknown CPU"
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
@@ -52,14 +52,13 @@ func machine() string {
 		}
 	}
 	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	// behind it somebody's own name for a build
+	// Drop the suffix, which may be a private build name.
 	kernel, _, _ := strings.Cut(strings.TrimSpace(string(release)), "-")
 	return fmt.Sprintf("%s, %d cores, %s %s %s", model, runtime.NumCPU(), runtime.GOOS, kernel,
 		runtime.GOARCH)
 }
 
-// fileSystem is the kind of what a folder lies on: that of the mount with the longest name above
-// it.
+// fileSystem returns the file system type of the longest mount point that contains a directory.
 func fileSystem(dir string) string {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -81,7 +80,7 @@ func fileSystem(dir string) string {
 	return kind
 }
 
-// unknown stands for what this system does not say.
+// unknown is shown for values that the operating system does not report.
 const unknown = "unknown file system"
 
 // WriteJSON writes everything as one object.
@@ -144,7 +143,7 @@ func (v Verdict) text() string {
 	return text + ", not met"
 }
 
-// WriteTable prints the contests for people.
+// WriteTable prints the contests as text tables.
 func (r *Result) WriteTable(w io.Writer) error {
 	for _, table := range r.Contests {
 		fmt.Fprintf(w, "\n%s; %s\n", table.Workload, medians(r.Runs))
@@ -160,7 +159,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 	return nil
 }
 
-// WriteMarkdown writes them as a page.
+// WriteMarkdown writes the contests as a Markdown page.
 func (r *Result) WriteMarkdown(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b,
@@ -182,7 +181,7 @@ func (r *Result) WriteMarkdown(w io.Writer) error {
 	return err
 }
 
-// medians says how a figure comes about.
+// medians describes how the runs are combined.
 func medians(runs int) string {
 	if runs == 1 {
 		return "one run"
@@ -201,7 +200,7 @@ func spread(values []float64) string {
 	return grouped(low) + " to " + grouped(high)
 }
 
-// grouped writes a whole number with its thousands apart.
+// grouped formats an integer with thousands separators.
 func grouped(v float64) string {
 	text := strconv.FormatInt(int64(v+0.5), 10)
 	for at := len(text) - 3; at > 0; at -= 3 {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// warmupRecords bounds the warm-up of a burst or a long run, which would otherwise use up the
-	// memory or the disk that the run is given.
+	// warmupRecords limits the warmup of a burst or sustained run, which would otherwise use up the
+	// run's memory or disk space.
 	warmupRecords = 1_000_000
 
 	diskCheck = 250 * time.Millisecond
@@ -20,7 +20,8 @@ const (
 
 var errDiskShort = errors.New("low disk space")
 
-// turn is one run of one contestant: a new process with new data, a warm-up, and what counts.
+// turn does one run of one contestant: it starts a process with new data, warms it up and measures
+// it.
 func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err error) {
 	select {
 	case <-ctx.Done():
@@ -37,7 +38,7 @@ func turn(ctx context.Context, s Settings, p Peer, w Workload) (o Outcome, err e
 	go func() { used <- watchDisk(ctx, s, cancel) }()
 	defer func() {
 		if ctx.Err() != nil {
-			err = context.Cause(ctx) // rather than that a client was killed
+			err = context.Cause(ctx) // more useful than a killed client's error
 		}
 		cancel(nil)
 		o.DiskBytes = <-used
@@ -63,7 +64,7 @@ func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, erro
 	if err := p.Prepare(ctx, w); err != nil {
 		return Outcome{}, fmt.Errorf("prepare: %w", err)
 	}
-	if s.Rest > 0 && w.BatchRecords != 1 { // the turn before has removed gigabytes
+	if s.Rest > 0 && w.BatchRecords != 1 { // the previous turn deleted gigabytes
 		if err := host.Quiet(ctx, s.Dir); err != nil {
 			return Outcome{}, err
 		}
@@ -81,7 +82,7 @@ func measure(ctx context.Context, s Settings, p Peer, w Workload) (Outcome, erro
 	return o, nil
 }
 
-// watchDisk ends a turn that leaves too little room. It returns the most that the room has shrunk.
+// watchDisk ends a turn when free space runs low. It returns the peak disk use.
 func watchDisk(ctx context.Context, s Settings, cancel context.CancelCauseFunc) (used uint64) {
 	for most := uint64(0); ; {
 		free, err := host.FreeBytes(s.Dir)

@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// Row is what one workload came to.
+// Row is the result of one workload.
 type Row struct {
 	Name     string   `json:"name"`
-	Workload string   `json:"workload"`          // for people
-	Commands []string `json:"commands"`          // repeat the broker's side
-	Skipped  string   `json:"skipped,omitempty"` // why there are no figures
+	Workload string   `json:"workload"`          // description
+	Commands []string `json:"commands"`          // that reproduce the broker's runs
+	Skipped  string   `json:"skipped,omitempty"` // why there is no result
 	Figures  []Figure `json:"figures"`
-	Notes    []string `json:"notes,omitempty"` // what has to be said with the figures
-	Seconds  float64  `json:"seconds"`         // that the row took
+	Notes    []string `json:"notes,omitempty"` // caveats
+	Seconds  float64  `json:"seconds"`         // time taken by the row
 }
 
 // Add adds a figure.
@@ -25,7 +25,7 @@ func (r *Row) Add(what, unit string, values []float64, floor *Bound) {
 	r.Figures = append(r.Figures, NewFigure(what, unit, values, floor))
 }
 
-// Figure is the one of that name; nil when there is none.
+// Figure returns the figure with a name, or nil.
 func (r *Row) Figure(what string) *Figure {
 	for i := range r.Figures {
 		if r.Figures[i].What == what {
@@ -35,7 +35,7 @@ func (r *Row) Figure(what string) *Figure {
 	return nil
 }
 
-// Comparison is a table of rows that were measured in one call.
+// Comparison is a table of rows that were measured in one invocation.
 type Comparison struct {
 	Title       string      `json:"title"`
 	Runs        int         `json:"runs"` // of each row
@@ -43,12 +43,11 @@ type Comparison struct {
 	Rows        []Row       `json:"rows"`
 	Environment Environment `json:"environment"`
 
-	// BrokerArguments are the settings that the broker was started with, beside its addresses and
-	// its data folder.
+	// BrokerArguments are the broker's arguments, except for its addresses and data directory.
 	BrokerArguments []string `json:"broker_arguments"`
 }
 
-// NewComparison begins one.
+// NewComparison returns an empty comparison.
 func NewComparison(title string, runs int, each time.Duration,
 	environment Environment) *Comparison {
 	return &Comparison{Title: title, Runs: runs, Duration: each.Seconds(), Environment: environment}
@@ -62,7 +61,7 @@ func (c *Comparison) WriteJSON(w io.Writer) error {
 	return encoder.Encode(c)
 }
 
-// WriteTable prints the table for people.
+// WriteTable prints the comparison as a text table.
 func (c *Comparison) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "workload\tfigure\tmedian of %d\trange\tregression threshold\t\n", c.Runs)
@@ -82,7 +81,7 @@ func (c *Comparison) WriteTable(w io.Writer) error {
 	return t.Flush()
 }
 
-// firstLine is what a cell of a table takes of a longer text.
+// firstLine shortens a text to fit in a table cell.
 func firstLine(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
 	return text

@@ -1,3 +1,3 @@
-// Package report says what a run has found, to people and to scripts, together with everything that
-// has to be known to judge its figures or to repeat it.
+// Package report formats benchmark results as text, Markdown and JSON, with the context needed to
+// interpret and reproduce them.
 package report

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Environment is where a run took place.
+// Environment describes where a run took place.
 type Environment struct {
 	Time     time.Time `json:"time"` // when it began
 	CPUModel string    `json:"cpu_model"`
@@ -19,7 +19,7 @@ type Environment struct {
 	OS       string    `json:"os"`
 	Arch     string    `json:"arch"`
 	Kernel   string    `json:"kernel"`
-	// of the broker's data folder; empty when it is not known
+	// of the broker's data directory; empty if unknown
 	FileSystem string `json:"file_system"`
 	DataFolder string `json:"data_folder,omitempty"`
 	Go         string `json:"go_version"`
@@ -31,11 +31,11 @@ type Environment struct {
 // placeKey matches the settings that name an address or a path.
 var placeKey = regexp.MustCompile(`(hosts?|port|dir|file|url|issuer|listen|seeds|advertised)$`)
 
-// Public is the environment as a page may show it that others read: without what names this
-// machine, its folders and its addresses. command stands for the arguments, which name them too.
+// Public returns the environment without host names, paths and addresses, for publication. command
+// replaces the arguments, which contain them too.
 func (e Environment) Public(command string) Environment {
 	e.FileSystem, _, _ = strings.Cut(e.FileSystem, " on ")
-	e.Kernel, _, _ = strings.Cut(e.Kernel, "-") // behind it somebody's own name for a build
+	e.Kernel, _, _ = strings.Cut(e.Kernel, "-") // the suffix may be a private build name
 	e.DataFolder, e.Command = "", command
 	e.Broker.Addresses, e.Broker.ClusterID = "", ""
 	settings := make(map[string]string)
@@ -48,7 +48,7 @@ func (e Environment) Public(command string) Environment {
 	return e
 }
 
-// Broker is what the broker says of itself.
+// Broker holds the information that the broker reports about itself.
 type Broker struct {
 	Addresses      string            `json:"addresses"`
 	Version        string            `json:"version"`
@@ -57,15 +57,15 @@ type Broker struct {
 	BatchBytesMax  uint32            `json:"batch_bytes_max"`
 	WindowBytes    uint64            `json:"window_bytes"`
 	WindowRequests uint32            `json:"window_requests"`
-	TopicConfig    map[string]string `json:"topic_config"` // every setting in force
-	// the settings that are the topic's own
+	TopicConfig    map[string]string `json:"topic_config"` // all effective settings
+	// the settings that the topic overrides
 	TopicConfigSet []string `json:"topic_config_set,omitempty"`
-	// the broker's own, by key, where its metrics port is known
+	// the broker's settings by key, if its admin port is known
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
-// NewEnvironment looks at this machine. dataFolder is the broker's, when it is on this machine;
-// else it is empty.
+// NewEnvironment inspects this machine. The broker's data directory is empty if the broker is
+// remote.
 func NewEnvironment(version, dataDir string) Environment {
 	return Environment{
 		Time:       time.Now().UTC().Truncate(time.Second),
@@ -83,7 +83,7 @@ func NewEnvironment(version, dataDir string) Environment {
 	}
 }
 
-// NewBroker takes what HELLO and DESCRIBE_TOPIC said.
+// NewBroker builds a Broker from the HELLO and DESCRIBE_TOPIC responses.
 func NewBroker(addresses string, hello *proto.HelloResponse,
 	configs []proto.TopicConfigEntry) Broker {
 	b := Broker{
@@ -102,7 +102,7 @@ func NewBroker(addresses string, hello *proto.HelloResponse,
 	return b
 }
 
-// CommandLine quotes arguments so that a shell takes them for the same.
+// CommandLine quotes arguments for a shell.
 func CommandLine(args []string) string {
 	quoted := make([]string, len(args))
 	for i, arg := range args {

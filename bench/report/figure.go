@@ -11,15 +11,15 @@ import (
 type Figure struct {
 	What   string    `json:"what"`
 	Unit   string    `json:"unit"`
-	Values []float64 `json:"values"` // one of each run, in their order
+	Values []float64 `json:"values"` // one per run, in order
 	Median float64   `json:"median"`
 	Low    float64   `json:"low"`
 	High   float64   `json:"high"`
-	Floor  *Bound    `json:"floor,omitempty"` // what the median is held against
-	Held   *bool     `json:"held,omitempty"`  // nil without a floor
+	Floor  *Bound    `json:"floor,omitempty"` // threshold for the median
+	Held   *bool     `json:"held,omitempty"`  // nil without a threshold
 }
 
-// Bound is the least or the most that a figure may be; the other one is nil.
+// Bound is a minimum or a maximum for a figure. The other field is nil.
 type Bound struct {
 	Least *float64 `json:"at_least,omitempty"`
 	Most  *float64 `json:"at_most,omitempty"`
@@ -31,7 +31,7 @@ func AtLeast(v float64) *Bound { return &Bound{Least: &v} }
 // AtMost bounds a figure from above.
 func AtMost(v float64) *Bound { return &Bound{Most: &v} }
 
-// Names of units, as they are written.
+// Units, as they appear in the output.
 const (
 	UnitRecords    = "records/s"
 	UnitBytes      = "MB/s"
@@ -39,15 +39,15 @@ const (
 	UnitMicros     = "µs"
 	UnitSeconds    = "s"
 	UnitCores      = "cores"
-	UnitShare      = "x" // one figure divided by another
+	UnitShare      = "x" // a ratio
 	UnitMemory     = "MB"
 	UnitRequests   = "requests"
 	UnitObjects    = "objects/request"
 	UnitOperations = "operations/s"
 )
 
-// NewFigure takes the median of the values: the mean of the two in the middle when their number is
-// even.
+// NewFigure computes the median and range of the values. For an even count, the median is the mean
+// of the middle two.
 func NewFigure(what, unit string, values []float64, floor *Bound) Figure {
 	f := Figure{What: what, Unit: unit, Values: values, Floor: floor}
 	if len(values) == 0 {
@@ -64,7 +64,7 @@ func NewFigure(what, unit string, values []float64, floor *Bound) Figure {
 	return f
 }
 
-// Text is a bound as it stands in a table; empty without one.
+// Text formats a bound for a table. It returns "" for nil.
 func (b *Bound) Text(unit string) string {
 	word, value := "at most", 0.0
 	switch {
@@ -82,7 +82,7 @@ func (b *Bound) Text(unit string) string {
 	return word + " " + text + " " + unit
 }
 
-// amount writes a value with as many digits as its unit deserves.
+// amount formats a value with a precision that suits its unit.
 func amount(v float64, unit string) string {
 	switch {
 	case math.IsNaN(v):
@@ -115,7 +115,7 @@ func (f *Figure) spread() string {
 	return amount(f.Low, f.Unit) + " to " + amount(f.High, f.Unit)
 }
 
-// verdict says whether the floor is held.
+// verdict says whether the threshold is met.
 func (f *Figure) verdict() string {
 	switch {
 	case f.Held == nil:

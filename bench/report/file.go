@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// WriteFile writes a file as a whole or says what failed.
+// WriteFile creates a file and fills it by calling write.
 func WriteFile(name string, write func(io.Writer) error) error {
 	file, err := os.Create(name)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // hdrTicks is how many lines the percentile file has for each halving of the distance to 100 %.
 const hdrTicks = 5
 
-// Latency is the shape of a histogram of microseconds, in milliseconds.
+// Latency holds the percentiles of a histogram, in milliseconds.
 type Latency struct {
 	P50   float64 `json:"p50"`
 	P95   float64 `json:"p95"`
@@ -21,7 +21,7 @@ type Latency struct {
 	Count int64   `json:"count"`
 }
 
-// LatencyOf is nil when nothing was measured.
+// LatencyOf summarizes a histogram of microseconds. It returns nil if the histogram is empty.
 func LatencyOf(h *hdrhistogram.Histogram) *Latency {
 	if h == nil || h.TotalCount() == 0 {
 		return nil

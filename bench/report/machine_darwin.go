@@ -26,7 +26,7 @@ func kernel() string {
 	return unix.ByteSliceToString(name.Sysname[:]) + " " + unix.ByteSliceToString(name.Release[:])
 }
 
-// fileSystem names the file system of a folder; empty when that cannot be known.
+// fileSystem returns a directory's file system type, or "" if it is unknown.
 func fileSystem(dir string) string {
 	var stat unix.Statfs_t
 	if dir == "" || unix.Statfs(dir, &stat) != nil {

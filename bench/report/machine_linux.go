@@ -10,8 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cpuModel is what the kernel calls the processor; empty when it does not say, as on many ARM
-// machines.
+// cpuModel returns the CPU model, or "" if the kernel does not report it, as on many ARM machines.
 func cpuModel() string {
 	text, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
@@ -42,8 +41,8 @@ func kernel() string {
 	return unix.ByteSliceToString(name.Sysname[:]) + " " + unix.ByteSliceToString(name.Release[:])
 }
 
-// fileSystem names the file system of a folder and what it is on: "ext4 on /dev/vda1". It is empty
-// when that cannot be known.
+// fileSystem returns a directory's file system and device, such as "ext4 on /dev/vda1", or "" if
+// they are unknown.
 func fileSystem(dir string) string {
 	if dir == "" {
 		return ""
@@ -62,7 +61,7 @@ func fileSystem(dir string) string {
 	return mountOf(mounts, dir)
 }
 
-// mountOf finds the mount that a folder lies on: the last of those with the longest mount point.
+// mountOf finds the mount that contains a directory: the last one with the longest mount point.
 //
 //	36 35 98:0 /root /mount/point rw,noatime master:1 - ext4 /dev/vda1 rw
 func mountOf(mountinfo []byte, dir string) string {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// grouped writes a whole number with its thousands apart.
+// grouped formats an integer with thousands separators.
 func grouped(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	first := 0
@@ -18,7 +18,7 @@ func grouped(n int64) string {
 	return text
 }
 
-// bytesText writes a size with a unit of two to the tenth.
+// bytesText formats a size in binary units.
 func bytesText(n float64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	unit := 0
@@ -32,7 +32,7 @@ func bytesText(n float64) string {
 	return fmt.Sprintf("%.1f %s", n, units[unit])
 }
 
-// millis writes milliseconds so that three digits count.
+// millis formats milliseconds with three significant digits.
 func millis(ms float64) string {
 	switch {
 	case ms < 10:

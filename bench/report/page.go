@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Picture is an image file that lies beside a page, and what it shows.
+// Picture is an image file next to a page, and its description.
 type Picture struct {
 	Name string
 	Of   string
@@ -33,7 +33,7 @@ func (c *Comparison) WriteMarkdown(w io.Writer, pictures ...Picture) error {
 	return err
 }
 
-// writeContext says what the figures depend on.
+// writeContext describes the machine and the method.
 func (c *Comparison) writeContext(b *strings.Builder) {
 	env := &c.Environment
 	fmt.Fprintf(b,
@@ -48,7 +48,7 @@ func (c *Comparison) writeContext(b *strings.Builder) {
 		settings(c.BrokerArguments), env.Command)
 }
 
-// medians says how a figure comes about.
+// medians describes how the runs are combined.
 func medians(runs int) string {
 	if runs == 1 {
 		return "A single run"
@@ -56,7 +56,7 @@ func medians(runs int) string {
 	return fmt.Sprintf("Medians of %d runs", runs)
 }
 
-// settings names what the broker was told beside its addresses and its data folder.
+// settings lists the broker's arguments, except for its addresses and data directory.
 func settings(arguments []string) string {
 	if len(arguments) == 0 {
 		return "its default settings"
@@ -83,5 +83,5 @@ func (c *Comparison) writeFigures(b *strings.Builder) {
 	}
 }
 
-// cell is a text that does not end the cell of a table that it stands in.
+// cell escapes text for a Markdown table cell.
 func cell(text string) string { return strings.ReplaceAll(firstLine(text), "|", "\\|") }

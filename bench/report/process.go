@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// CPUTime is how long this process has kept processors busy so far. Beside a broker on the
-// same machine it tells how much of the load is the load client's own.
+// CPUTime returns this process's CPU time so far. It shows the load generator's share when the
+// broker runs on the same machine.
 func CPUTime() time.Duration {
 	var usage syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
@@ -16,7 +16,7 @@ func CPUTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// ResidentPeak is the most memory that this process has had so far, in bytes.
+// ResidentPeak returns this process's peak resident memory in bytes.
 func ResidentPeak() int64 {
 	var usage syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// progressEvery is how often the line is drawn anew.
+// progressEvery is how often the line is redrawn.
 const progressEvery = 500 * time.Millisecond
 
-// Progress is the line on a terminal that shows what is going on.
+// Progress is a progress line on a terminal.
 type Progress struct {
-	out     io.Writer // nil: nobody is looking
+	out     io.Writer // nil without a terminal
 	stop    chan struct{}
 	stopped sync.WaitGroup
 }
@@ -29,8 +29,8 @@ func Terminal(w io.Writer) io.Writer {
 	return nil
 }
 
-// StartProgress begins to draw. count says how many records and refusals there are by now; it is
-// called from another goroutine.
+// StartProgress starts drawing the line. count returns the records and errors so far, and is called
+// from another goroutine.
 func StartProgress(out io.Writer, what string, count func() (records, errors int64)) *Progress {
 	p := &Progress{out: out, stop: make(chan struct{})}
 	if out == nil {
@@ -40,7 +40,7 @@ func StartProgress(out io.Writer, what string, count func() (records, errors int
 	return p
 }
 
-// Stop takes the line away.
+// Stop erases the line.
 func (p *Progress) Stop() {
 	close(p.stop)
 	p.stopped.Wait()

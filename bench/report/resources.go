@@ -1,7 +1,7 @@
 package report
 
-// Resources is what one broker has used during a run beside its processors, by its own metrics.
-// Whatever other clients did meanwhile is part of it.
+// Resources is a broker's memory, network and disk use during a run, from its own metrics. It
+// includes the work of any other clients.
 type Resources struct {
 	Resident        int64 `json:"resident_bytes"`         // at the end
 	NetworkReceived int64 `json:"network_received_bytes"` // from clients
@@ -9,7 +9,7 @@ type Resources struct {
 	DiskWritten     int64 `json:"disk_written_bytes"`
 	DiskRead        int64 `json:"disk_read_bytes"`
 	AtRisk          int64 `json:"at_risk_bytes"`         // accepted and not durable at the end
-	ReplicationLag  int64 `json:"replication_lag_bytes"` // what its followers lack at the end
+	ReplicationLag  int64 `json:"replication_lag_bytes"` // follower lag at the end
 }
 
 // ResourcesBetween compares the metrics before and after a run.

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/ledger"
 )
 
-// Workload is what a run was asked to do, with every default filled in.
+// Workload describes a run, with all defaults filled in.
 type Workload struct {
 	Command    string `json:"command"` // produce, consume or e2e
 	Client     string `json:"client"`  // raw or sdk
@@ -17,44 +17,46 @@ type Workload struct {
 	Replicas   int    `json:"replicas"`
 	CountOnly  bool   `json:"count_only,omitempty"` // nothing was read back
 	Durability string `json:"durability"`           // the topic's setting
-	// the lowest that an acknowledgement named; empty when none did
+	// the lowest durability in any acknowledgment; empty if there was none
 	Reached      string  `json:"durability_reached"`
-	Acks         string  `json:"acks,omitempty"`      // of what was sent
-	RecordBytes  int     `json:"record_bytes"`        // value of each record
-	BatchRecords float64 `json:"batch_records"`       // effective: the mean
-	BatchBytes   float64 `json:"batch_bytes"`         // effective: the mean, as sent and stored
-	Compression  string  `json:"compression"`         // effective: none when packing gained nothing
-	Connections  int     `json:"connections"`         // raw
-	InFlight     int     `json:"in_flight,omitempty"` // requests of each connection
-	Producers    int     `json:"producers,omitempty"` // sdk
-	Consumers    int     `json:"consumers,omitempty"` // sdk
-	Group        string  `json:"group,omitempty"`     // whose members the consumers are
-	Queue        string  `json:"queue,omitempty"`     // a queue group, instead
-	Rate         float64 `json:"rate"`                // records per second asked for; 0 flat out
-	LatencyOf    string  `json:"latency_of"`          // what latency_ms measures
+	Acks         string  `json:"acks,omitempty"` // of what was sent
+	RecordBytes  int     `json:"record_bytes"`   // value of each record
+	BatchRecords float64 `json:"batch_records"`  // effective: the mean
+	BatchBytes   float64 `json:"batch_bytes"`    // effective: the mean, as sent and stored
+	// effective: none if compression saved nothing
+	Compression string `json:"compression"`
+	Connections int    `json:"connections"`         // raw
+	InFlight    int    `json:"in_flight,omitempty"` // requests of each connection
+	Producers   int    `json:"producers,omitempty"` // sdk
+	Consumers   int    `json:"consumers,omitempty"` // sdk
+	Group       string `json:"group,omitempty"`     // the consumer group
+	Queue       string `json:"queue,omitempty"`     // the queue group
+	// requested records per second; 0 is unlimited
+	Rate      float64 `json:"rate"`
+	LatencyOf string  `json:"latency_of"` // what latency_ms measures
 }
 
-// Result is what a run has found. Its JSON form is a contract that scripts rely on.
+// Result is the result of a run. Scripts rely on its JSON form.
 type Result struct {
 	RecordsPerSecond float64 `json:"records_per_second"`
-	// a million bytes each: of record values, or of whole batches when their values are not known
+	// 1 MB is a million bytes of record values, or of whole batches if the values are unknown.
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`
-	// null when nothing was answered
+	// null if there were no responses
 	Latency *Latency `json:"latency_ms"`
 	// of an end-to-end run
 	ProduceLatency *Latency         `json:"produce_latency_ms,omitempty"`
-	Errors         int64            `json:"errors"` // requests refused
+	Errors         int64            `json:"errors"` // rejected requests
 	ErrorsByCode   map[string]int64 `json:"errors_by_code,omitempty"`
 	Verified       ledger.Verdict   `json:"verified"`
-	// why the run ended early: the figures are of the time before, and nothing is verified
+	// why the run ended early; the results cover the time until then, and are not verified
 	Failure string `json:"failure,omitempty"`
-	// where the first of what is damaged or missing lies
+	// the first locations of corrupt or missing data
 	Damages  []string `json:"damages,omitempty"`
 	Records  int64    `json:"records"`
 	Requests int64    `json:"requests,omitempty"`
 	// requests that were due and could not be sent in time
 	Unsent int64 `json:"unsent"`
-	// read, and of no run of this program
+	// records that were read but not sent by pulsebench
 	ForeignRecords int64   `json:"foreign_records"`
 	Seconds        float64 `json:"seconds"`
 	Usage
@@ -63,11 +65,11 @@ type Result struct {
 	Environment Environment `json:"environment"`
 }
 
-// Usage is what is observed while the measured part of a run goes on.
+// Usage is the resource use during the measured part of a run.
 type Usage struct {
-	// processor time that pulsebench itself took meanwhile
+	// pulsebench's own CPU time
 	CPUSeconds float64 `json:"cpu_seconds"`
-	// the same of the broker, where it could be read
+	// the broker's CPU time, if available
 	BrokerCPUSeconds float64    `json:"broker_cpu_seconds,omitempty"`
 	ResidentPeak     int64      `json:"resident_peak_bytes"` // of pulsebench itself
 	BrokerResources  *Resources `json:"broker_resources,omitempty"`
@@ -84,7 +86,7 @@ type ReadBack struct {
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`
 }
 
-// NewReadBack works out the rates.
+// NewReadBack computes the rates.
 func NewReadBack(records, bytes int64, took time.Duration) *ReadBack {
 	r := &ReadBack{Records: records, Seconds: took.Seconds()}
 	r.RecordsPerSecond, r.MegabytesPerSecond = rates(records, bytes, took)

@@ -10,32 +10,33 @@ import (
 // Step is one rate of a sweep.
 type Step struct {
 	Offered  float64 `json:"offered"`  // records per second
-	Seconds  float64 `json:"seconds"`  // that it was offered for
-	Achieved float64 `json:"achieved"` // share of it that went through in the time
+	Seconds  float64 `json:"seconds"`  // duration of the step
+	Achieved float64 `json:"achieved"` // fraction of the offered rate that was achieved
 	Good     bool    `json:"good"`
-	Why      string  `json:"why,omitempty"` // it is not good
+	Why      string  `json:"why,omitempty"` // the reason for a failure
 	Result   *Result `json:"result"`
 }
 
-// Sweep is a row of rates, and the highest that was good.
+// Sweep is a series of rates, and the highest one that passed.
 type Sweep struct {
-	Knee        float64 `json:"knee_records_per_second"` // 0 when none was good
-	AchievedMin float64 `json:"achieved_min"`            // what a good step achieves at least
-	P99Max      float64 `json:"p99_max_ms"`              // what its p99 stays below
-	// how long a rate has to last to be the knee
+	Knee float64 `json:"knee_records_per_second"` // 0 if none passed
+	// minimum fraction that a step must achieve
+	AchievedMin float64 `json:"achieved_min"`
+	P99Max      float64 `json:"p99_max_ms"` // p99 limit for a step
+	// how long a rate must be sustained to count as the saturation point
 	StepSeconds float64 `json:"step_seconds"`
-	// a higher rate would not have fitted on the disk: the knee may be higher
+	// a higher rate would not have fit on the disk, so the saturation point may be higher
 	Omitted bool `json:"omitted_for_room"`
 	// in the order in which they were tried
 	Steps       []Step      `json:"steps"`
 	Environment Environment `json:"environment"`
 }
 
-// Judge adds the outcome of a rate that was offered for so many seconds and says whether it is
-// good. Only one that has lasted as long as it has to can be the knee.
+// Judge adds the result of a step, and reports whether it passed. Only a full-length step can set
+// the saturation point.
 func (s *Sweep) Judge(offered, seconds float64, result *Result) *Step {
 	step := Step{Offered: offered, Seconds: seconds, Result: result, Good: true}
-	// What came after the end of the step was late, and what took longer did not keep to the rate.
+	// A run that outlasted its step did not sustain the rate.
 	step.Achieved = float64(result.Records) / (offered * max(seconds, result.Seconds))
 	switch {
 	case step.Achieved < s.AchievedMin:
@@ -52,14 +53,14 @@ func (s *Sweep) Judge(offered, seconds float64, result *Result) *Step {
 	return &s.Steps[len(s.Steps)-1]
 }
 
-// Omit adds a rate that was not tried, because what it sends does not fit on the disk.
+// Omit adds a rate that was skipped because its data would not fit on the disk.
 func (s *Sweep) Omit(offered, seconds float64, why string) {
 	s.Omitted = true
 	s.Steps = append(s.Steps, Step{Offered: offered, Seconds: seconds, Why: why,
 		Result: new(Result)})
 }
 
-// Public is the sweep as a page may show it that others read.
+// Public returns the sweep without host names, paths and addresses, for publication.
 func (s *Sweep) Public(command string) *Sweep {
 	public := *s
 	public.Environment = s.Environment.Public(command)

@@ -9,10 +9,10 @@ import (
 	"text/tabwriter"
 )
 
-// unknown stands for what could not be found out.
+// unknown is shown for values that could not be determined.
 const unknown = "unknown"
 
-// WriteTable prints the result for people.
+// WriteTable prints the result as a text table.
 func (r *Result) WriteTable(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) {
@@ -97,8 +97,7 @@ func (r *Result) WriteTable(w io.Writer) error {
 	return t.Flush()
 }
 
-// settingsShown are those of the broker's settings that a person wants to see with a figure; its
-// JSON has all of them.
+// settingsShown are the broker settings that the table shows. The JSON output has all of them.
 var settingsShown = []string{"broker.shards", "broker.reactors", "memory.limit",
 	"storage.journal-size", "storage.tail-cache", "storage.disk"}
 
@@ -160,7 +159,7 @@ func (r *Result) client() string {
 		load.InFlight, pace)
 }
 
-// reached names the durability of the acknowledgements where it is not the topic's.
+// reached describes the acknowledgments' durability if it differs from the topic's.
 func (w *Workload) reached() string {
 	switch w.Reached {
 	case "", w.Durability:

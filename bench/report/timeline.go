@@ -10,8 +10,8 @@ import (
 // Timeline is the rate of records in each whole second of a run.
 type Timeline []float64
 
-// RecordTimeline calls count at each tick until stop is called. It divides by the time that has
-// passed on the clock, in nanoseconds, so that a tick that is handled late makes no peak.
+// RecordTimeline calls count at each tick until stop is called. It divides by the elapsed time on
+// the clock, which is in nanoseconds, so a late tick does not cause a spike.
 func RecordTimeline(ticks <-chan time.Time, clock, count func() int64) (stop func() Timeline) {
 	done := make(chan Timeline)
 	last, before := clock(), count()
@@ -33,7 +33,7 @@ func RecordTimeline(ticks <-chan time.Time, clock, count func() int64) (stop fun
 	return func() Timeline { return <-done }
 }
 
-// summary says how even a timeline is that is not empty.
+// summary describes how much a nonempty timeline varies.
 func (t Timeline) summary() string {
 	sorted := slices.Sorted(slices.Values(t))
 	n := len(sorted)

@@ -15,8 +15,8 @@ import (
 // outageMax is how long a message of a Canary may take.
 const outageMax = 2 * time.Minute
 
-// Canary writes numbered messages to every partition of a topic of its own, one at a time, and so
-// finds out for how long an application could not write.
+// Canary measures how long an application cannot write. It sends numbered messages, one at a time,
+// to every partition of its own topic.
 type Canary struct {
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
@@ -31,8 +31,7 @@ type Canary struct {
 	failed  error
 }
 
-// StartCanary creates the topic and begins to write, with a pause behind each message. Stop ends
-// it.
+// StartCanary creates the topic and starts writing, with a pause after each message, until Stop.
 func StartCanary(ctx context.Context, client *pulsemq.Client, topic pulsemq.TopicSpec,
 	pause time.Duration) (*Canary, error) {
 	created, err := client.Admin().CreateTopic(ctx, topic)
@@ -72,8 +71,8 @@ func (c *Canary) write(ctx context.Context, partition uint32, pause time.Duratio
 	}
 }
 
-// Outage causes a fault, waits until every partition has taken a message that was sent after it,
-// and returns the longest that any message has waited meanwhile.
+// Outage injects a fault, waits until every partition has accepted a message sent after it, and
+// returns the longest wait of any message.
 func (c *Canary) Outage(ctx context.Context, fault func() error) (time.Duration, error) {
 	if _, err := c.round(ctx); err != nil {
 		return 0, err
@@ -84,7 +83,8 @@ func (c *Canary) Outage(ctx context.Context, fault func() error) (time.Duration,
 	return c.round(ctx)
 }
 
-// round waits for a new message in every partition, and returns the longest wait since the last.
+// round waits for a new message in every partition, and returns the longest wait since the previous
+// round.
 func (c *Canary) round(ctx context.Context) (time.Duration, error) {
 	for since := time.Now(); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 		c.mu.Lock()
@@ -106,8 +106,8 @@ func (c *Canary) Stop() {
 	c.writers.Wait()
 }
 
-// Verify stops, and reads the topic: each acknowledged message has to be there, once and in order.
-// It returns how many these are.
+// Verify stops the canary and reads the topic. Each acknowledged message must be there once and in
+// order. It returns their number.
 func (c *Canary) Verify(ctx context.Context) (messages int64, err error) {
 	c.Stop()
 	if err := errors.Join(c.failed, c.producer.Close(ctx)); err != nil {

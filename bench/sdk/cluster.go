@@ -8,11 +8,11 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// settleWait bounds the wait for a cluster. The machine may be busy with other things.
+// settleWait limits the wait for a cluster. It is long because the machine may be busy.
 const settleWait = 2 * time.Minute
 
-// Settled waits until all nodes are up, every partition has its replicas in sync and nothing moves.
-// It returns the controller.
+// Settled waits until all nodes are up, all replicas are in sync and no move is in progress. It
+// returns the controller.
 func Settled(ctx context.Context, a *pulsemq.Admin) (controller uint32, err error) {
 	for deadline := time.Now().Add(settleWait); ; time.Sleep(100 * time.Millisecond) {
 		look, cancel := context.WithTimeout(ctx, settleWait)
@@ -55,7 +55,7 @@ func settled(ctx context.Context, a *pulsemq.Admin) (uint32, error) {
 	return d.Controller, err
 }
 
-// Transfer lets a node lead a partition, and returns when it is appointed.
+// Transfer moves a partition's leadership to a node, and returns once that node is the leader.
 func Transfer(ctx context.Context, a *pulsemq.Admin, topic string, partition, to uint32) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWait)
 	defer cancel()

@@ -18,26 +18,27 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// ConsumersSpec is what consumers do together.
+// ConsumersSpec configures a set of consumers.
 type ConsumersSpec struct {
 	Brokers string
 	Version string
 	Topic   string
-	// whose members the consumers are, from From on; empty: each reads partitions of its own
+	// Group is the consumer group to join, starting at From. If it is empty, partitions are
+	// assigned manually.
 	Group     string
 	Consumers int
-	From      []int64 // by partition; it says how many partitions there are
-	Follow    bool    // go on at the end of the log until told to stop
-	Rate      float64 // records per second over all consumers; 0 flat out
-	Records   int64   // stop after about so many; 0 reads to the end
+	From      []int64 // by partition; its length is the partition count
+	Follow    bool    // wait for new records until stopped
+	Rate      float64 // total records per second; 0 is unlimited
+	Records   int64   // approximate limit; 0 reads to the end
 	Account   load.Account
-	Filler    []byte // what follows the mark in each record of the run; nil when it is not known
-	Reuse     bool   // the memory of records is used again with the next Poll
+	Filler    []byte // the expected value after the mark; nil if unknown
+	Reuse     bool   // the next Poll reuses the records' memory
 	EndToEnd  bool
 	Clock     load.Clock
 }
 
-// Consumers is a set of consumers, each with a client of its own, that share the partitions.
+// Consumers is a set of consumers that share the partitions. Each has its own client.
 type Consumers struct {
 	spec      ConsumersSpec
 	consumers []*consumer
@@ -45,8 +46,7 @@ type Consumers struct {
 	read      atomic.Int64
 }
 
-// place is how far a partition has been read. Members of a group that hand a partition on meet
-// here.
+// place is a partition's read position. Group members share it when the partition moves.
 type place struct {
 	mu   sync.Mutex
 	next int64
@@ -62,13 +62,13 @@ type consumer struct {
 	foreign int64
 }
 
-// reader is a consumer of the Go client: one that was given its partitions, or a member of a group.
+// reader is a Go SDK consumer, either with assigned partitions or in a group.
 type reader interface {
 	Poll(ctx context.Context) ([]pulsemq.Record, error)
 }
 
-// OpenConsumers connects them, and gives them their partitions or has them join their group.
-// Without a group there are no more consumers than partitions.
+// OpenConsumers connects the consumers, and assigns their partitions or joins their group. Without
+// a group, it uses at most one consumer per partition.
 func OpenConsumers(ctx context.Context, spec ConsumersSpec) (_ *Consumers, err error) {
 	c := &Consumers{spec: spec, places: make([]place, len(spec.From))}
 	defer func() {
@@ -101,8 +101,7 @@ func OpenConsumers(ctx context.Context, spec ConsumersSpec) (_ *Consumers, err e
 		}
 	}
 	if spec.Group != "" {
-		// They join when all are connected, so that the group is not shared out anew for each of
-		// them.
+		// Join only after all are connected, to avoid a rebalance for each one.
 		for _, one := range c.consumers {
 			if err := c.join(one); err != nil {
 				return nil, err
@@ -112,7 +111,7 @@ func OpenConsumers(ctx context.Context, spec ConsumersSpec) (_ *Consumers, err e
 	return c, nil
 }
 
-// options are those of every consumer.
+// options returns the options for every consumer.
 func (c *Consumers) options() (options []pulsemq.ConsumerOption) {
 	if c.spec.Reuse {
 		options = append(options, pulsemq.ConsumerReuse())
@@ -140,7 +139,7 @@ func (c *Consumers) assign(ctx context.Context, one *consumer, i int) error {
 	return nil
 }
 
-// join makes a consumer a member.
+// join adds a consumer to the group.
 func (c *Consumers) join(one *consumer) error {
 	member, err := one.client.NewGroupConsumer(c.spec.Group, pulsemq.GroupTopics(c.spec.Topic),
 		pulsemq.GroupClientName("pulsebench"),
@@ -152,7 +151,8 @@ func (c *Consumers) join(one *consumer) error {
 	return nil
 }
 
-// Run reads until the end of the log, or as much as was asked for, or, following, until ctx ends.
+// Run reads to the end of the log or to the record limit. When following the log, it runs until ctx
+// is done.
 func (c *Consumers) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -182,7 +182,7 @@ func (c *Consumers) Run(ctx context.Context) error {
 	return nil
 }
 
-// enough reports whether as much as was asked for has been read.
+// enough reports whether the record limit has been reached.
 func (c *Consumers) enough() bool { return c.spec.Records > 0 && c.read.Load() >= c.spec.Records }
 
 func (c *Consumers) poll(ctx context.Context, one *consumer) error {
@@ -224,7 +224,7 @@ func (c *Consumers) poll(ctx context.Context, one *consumer) error {
 	return nil
 }
 
-// take recognises the records of one call of Poll, which are of one partition.
+// take verifies the records of one Poll, which are all from one partition.
 func (c *Consumers) take(one *consumer, records []pulsemq.Record, now int64) error {
 	first, last := &records[0], &records[len(records)-1]
 	if int(first.Partition) >= len(c.places) {
@@ -256,7 +256,7 @@ func (c *Consumers) take(one *consumer, records []pulsemq.Record, now int64) err
 	return nil
 }
 
-// record recognises one record.
+// record verifies one record.
 func (c *Consumers) record(one *consumer, r *pulsemq.Record, now int64) {
 	one.tally.Bytes += int64(len(r.Value))
 	mark, ok := payload.ReadMark(r.Value)
@@ -277,7 +277,7 @@ func (c *Consumers) record(one *consumer, r *pulsemq.Record, now int64) {
 	}
 }
 
-// Tally adds up what was read. Its times are those of Poll.
+// Tally returns the combined statistics. Latency is the duration of Poll.
 func (c *Consumers) Tally() *load.Tally {
 	sum := load.Merge(c.Tallies())
 	if c.spec.EndToEnd {
@@ -289,7 +289,7 @@ func (c *Consumers) Tally() *load.Tally {
 	return sum
 }
 
-// Tallies are those of the consumers.
+// Tallies returns each consumer's statistics.
 func (c *Consumers) Tallies() []*load.Tally {
 	var tallies []*load.Tally
 	for _, one := range c.consumers {
@@ -306,8 +306,8 @@ func (c *Consumers) Foreign() (n int64) {
 	return n
 }
 
-// Close closes the consumers, members side by side as they would leave a machine that is shut down,
-// and their clients.
+// Close closes the consumers and their clients. Group members leave concurrently, as they would in
+// a shutdown.
 func (c *Consumers) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
@@ -315,7 +315,7 @@ func (c *Consumers) Close() {
 	for _, one := range c.consumers {
 		closing.Go(func() {
 			if one.close != nil {
-				_ = one.close(ctx) // what was read is known without them
+				_ = one.close(ctx) // an error does not affect the result
 			}
 			one.client.Close()
 		})

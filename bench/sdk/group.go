@@ -9,18 +9,18 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// What members of groups of both kinds have in common.
+// Code shared by consumer groups and queue groups.
 const (
 	// closeWait is how long members may take to leave their group.
 	closeWait = 10 * time.Second
 
-	// stallWait is how long a group may read nothing: members wait for what is not there, as they
-	// would for what is to come.
+	// stallWait is how long a group may make no progress. Without it, members would wait forever
+	// for missing records.
 	stallWait  = 30 * time.Second
 	stallCheck = 100 * time.Millisecond
 )
 
-// seek sets a group to where reading begins.
+// seek resets a group's offsets to the start of the run.
 func seek(ctx context.Context, client *pulsemq.Client, group, topic string, from []int64) error {
 	offsets := make(map[uint32]int64)
 	for p, offset := range from {
@@ -29,7 +29,7 @@ func seek(ctx context.Context, client *pulsemq.Client, group, topic string, from
 	return client.Admin().SeekGroup(ctx, group, topic, offsets, false)
 }
 
-// watchStall ends a run whose group has not come further for too long.
+// watchStall ends a run whose group has made no progress for too long.
 func watchStall(ctx context.Context, cancel context.CancelCauseFunc, done *atomic.Int64, who string,
 	of int64) {
 	ticker := time.NewTicker(stallCheck)

@@ -15,10 +15,10 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// closeTimeout bounds the wait for the results of what was sent.
+// closeTimeout limits the wait for outstanding results.
 const closeTimeout = 60 * time.Second
 
-// ProducerSpec is what each producer does.
+// ProducerSpec configures a producer.
 type ProducerSpec struct {
 	Brokers      string
 	Version      string // of this program
@@ -27,28 +27,27 @@ type ProducerSpec struct {
 	Number       int
 	RecordBytes  int
 	Compression  pulsemq.Compression
-	BatchRecords int // 0 takes the client's default
-	InFlight     int // batches per partition; 0 takes the client's default
+	BatchRecords int // 0 uses the SDK's default
+	InFlight     int // batches per partition; 0 uses the SDK's default
 	Stream       *ledger.Stream
 	Pace         load.Pace
 	Budget       *load.Budget // in records
 	Clock        load.Clock
 }
 
-// producer sends records from one goroutine; the client calls back with their results from others.
+// producer sends records from one goroutine. The SDK reports their results on other goroutines.
 type producer struct {
 	spec     ProducerSpec
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 	tally    *load.Tally
 
-	mu   sync.Mutex // around what the callbacks touch: the tally but for its counters, and idle
+	mu   sync.Mutex // guards idle, and the tally except for its atomic counters
 	idle []*pending
 	err  error
 }
 
-// pending is a record without a result. It is used again and again, so that the callback costs no
-// allocation.
+// pending is a record that awaits its result. It is reused, so the callback does not allocate.
 type pending struct {
 	owner   *producer
 	counter uint64
@@ -56,7 +55,7 @@ type pending struct {
 	done    func(pulsemq.Result, error)
 }
 
-// connectProducer connects a client of its own, so that producers do not share connections.
+// connectProducer creates a separate client, so that producers do not share connections.
 func connectProducer(ctx context.Context, spec ProducerSpec) (*producer, error) {
 	client, err := link.Connect(ctx, spec.Brokers, pulsemq.ClientName("pulsebench"),
 		pulsemq.ClientVersion(spec.Version))
@@ -88,7 +87,7 @@ func (p *producer) run(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if sendErr == nil && !schedule.Over(p.spec.Clock()) {
-		return errors.Join(p.err, closeErr) // the records ended before the time
+		return errors.Join(p.err, closeErr) // the record limit was reached first
 	}
 	now := p.spec.Clock()
 	schedule.Late(now, func(due int64) {
@@ -135,7 +134,7 @@ func (p *producer) send(ctx context.Context, schedule *load.Schedule) error {
 	}
 }
 
-// take gives out a pending record, or the error that ended the run.
+// take returns a free pending record, or the error that ended the run.
 func (p *producer) take() (*pending, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -152,7 +151,7 @@ func (p *producer) take() (*pending, error) {
 	return waiting, nil
 }
 
-// result takes the result of a record.
+// result handles a record's result.
 func (w *pending) result(r pulsemq.Result, err error) {
 	p := w.owner
 	now := p.spec.Clock()

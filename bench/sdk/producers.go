@@ -11,7 +11,7 @@ import (
 	pulsemq "github.com/pulsemq/pulsemq/clients/go"
 )
 
-// ProducersSpec is what producers do together.
+// ProducersSpec configures a set of producers.
 type ProducersSpec struct {
 	Brokers      string
 	Version      string
@@ -29,14 +29,14 @@ type ProducersSpec struct {
 	Clock        load.Clock
 }
 
-// Producers is a set of producers, each with a client of its own.
+// Producers is a set of producers, each with its own client.
 type Producers struct {
 	spec      ProducersSpec
 	producers []*producer
 	start     int64
 }
 
-// OpenProducers connects them.
+// OpenProducers connects the producers.
 func OpenProducers(ctx context.Context, spec ProducersSpec) (*Producers, error) {
 	p := &Producers{spec: spec}
 	var budget *load.Budget
@@ -82,7 +82,7 @@ func (p *Producers) Run(ctx context.Context) error {
 // Start is when the first record was due.
 func (p *Producers) Start() int64 { return p.start }
 
-// Tallies are those of the producers.
+// Tallies returns each producer's statistics.
 func (p *Producers) Tallies() []*load.Tally {
 	var tallies []*load.Tally
 	for _, one := range p.producers {

@@ -19,37 +19,37 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// acksMax bounds the acknowledgements of a member that are on their way.
+// acksMax limits a worker's acknowledgments in flight.
 const acksMax = 1 << 14
 
-// QueueSpec is what the members of a queue group do together.
+// QueueSpec configures the workers of a queue group.
 type QueueSpec struct {
 	Brokers string
 	Version string
 	Topic   string
 	Queue   string // the group's name
 	Members int
-	// messages that are leased to a member at a time; 0 leaves the client its default
+	// messages leased to each worker at a time; 0 uses the SDK's default
 	Prefetch int
-	From     []int64 // by partition, where the group begins; it says how many partitions there are
-	To       []int64 // by partition, where it ends; nil: go on until told to stop
+	From     []int64 // start offset by partition; its length is the partition count
+	To       []int64 // end offset by partition; nil runs until stopped
 	Account  load.Account
-	Filler   []byte // what follows the mark in each record of the run; nil when it is not known
+	Filler   []byte // the expected value after the mark; nil if unknown
 	EndToEnd bool
 	Clock    load.Clock
 }
 
-// Queue is a queue group whose members, each with a client of its own, acknowledge each message by
-// itself.
+// Queue is a queue group whose workers acknowledge each message individually. Each has its own
+// client.
 type Queue struct {
 	spec       QueueSpec
 	members    []*queueMember
 	deliveries *ledger.Deliveries
-	records    int64 // to be acknowledged; 0: no end
+	records    int64 // to acknowledge; 0 is unlimited
 	acked      atomic.Int64
 }
 
-// queueMember is a member. What is not marked belongs to the goroutine that polls.
+// queueMember is a worker. Unless noted, its fields belong to the polling goroutine.
 type queueMember struct {
 	client  *pulsemq.Client
 	queue   *pulsemq.QueueConsumer
@@ -60,14 +60,14 @@ type queueMember struct {
 	tally *load.Tally // of the goroutine that waits for acknowledgements
 }
 
-// ack is an acknowledgement on its way.
+// ack is an acknowledgment in flight.
 type ack struct {
 	settling *pulsemq.Settling
 	bytes    int
 	at       int64 // on the run's clock
 }
 
-// OpenQueue sets the group to where it begins, and has its members join.
+// OpenQueue resets the group's offsets to the start of the run, and joins its workers.
 func OpenQueue(ctx context.Context, spec QueueSpec) (_ *Queue, err error) {
 	q := &Queue{spec: spec, deliveries: ledger.NewDeliveries(spec.From)}
 	defer func() {
@@ -105,11 +105,11 @@ func OpenQueue(ctx context.Context, spec QueueSpec) (_ *Queue, err error) {
 	return q, nil
 }
 
-// joinCheck is how often a member that joins is looked at.
+// joinCheck is the time between checks on a joining worker.
 const joinCheck = 5 * time.Millisecond
 
-// beginQueue sets the group to where the run begins. A member makes it first, and leaves: what is
-// set before a group has had a member is a stream group.
+// beginQueue resets the group's offsets. A worker first joins and leaves to create the group,
+// because setting offsets for an unknown group would create a consumer group.
 func beginQueue(ctx context.Context, client *pulsemq.Client, spec QueueSpec) error {
 	first, err := client.NewQueueConsumer(spec.Queue, pulsemq.QueueTopics(spec.Topic),
 		pulsemq.QueueStartNone())
@@ -133,11 +133,12 @@ func beginQueue(ctx context.Context, client *pulsemq.Client, spec QueueSpec) err
 	return seek(ctx, client, spec.Queue, spec.Topic, spec.From)
 }
 
-// Run has the members work until everything is acknowledged, or, without an end, until ctx ends.
+// Run runs the workers until everything is acknowledged. Without end offsets, it runs until ctx is
+// done.
 func (q *Queue) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// What was acknowledged before the end is waited for behind it.
+	// Acknowledgments that are in flight at the end are still awaited.
 	waiting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(closeWait, stop) })()
@@ -171,7 +172,7 @@ func (q *Queue) Run(ctx context.Context) error {
 	return nil
 }
 
-// poll takes one message after the other, and acknowledges it. It returns why it could not go on.
+// poll receives and acknowledges messages. It returns the error that stopped it.
 func (q *Queue) poll(ctx context.Context, m *queueMember) error {
 	for {
 		message, err := m.queue.Poll(ctx)
@@ -193,7 +194,7 @@ func (q *Queue) poll(ctx context.Context, m *queueMember) error {
 	}
 }
 
-// record recognises a message.
+// record verifies a message.
 func (q *Queue) record(m *queueMember, message *pulsemq.QueueMessage, at ledger.Place, now int64) {
 	mark, ok := payload.ReadMark(message.Value)
 	if !ok {
@@ -230,8 +231,8 @@ func (q *Queue) await(ctx context.Context, m *queueMember, a ack, cancel context
 	}
 }
 
-// Tally adds up what was acknowledged. Its times are those from taking a message to its
-// acknowledgement on disk.
+// Tally returns the combined statistics. Latency is from receiving a message until its
+// acknowledgment is on disk.
 func (q *Queue) Tally() *load.Tally {
 	sum := load.Merge(q.Tallies())
 	if q.spec.EndToEnd {
@@ -243,7 +244,7 @@ func (q *Queue) Tally() *load.Tally {
 	return sum
 }
 
-// Tallies are those of the members.
+// Tallies returns each worker's statistics.
 func (q *Queue) Tallies() []*load.Tally {
 	var tallies []*load.Tally
 	for _, m := range q.members {
@@ -260,7 +261,7 @@ func (q *Queue) Foreign() (n int64) {
 	return n
 }
 
-// Close has the members leave, side by side, and closes their clients.
+// Close stops the workers concurrently, and closes their clients.
 func (q *Queue) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
@@ -268,7 +269,7 @@ func (q *Queue) Close() {
 	for _, m := range q.members {
 		closing.Go(func() {
 			if m.queue != nil {
-				_ = m.queue.Close(ctx) // what was acknowledged is known without them
+				_ = m.queue.Close(ctx) // an error does not affect the result
 			}
 			m.client.Close()
 		})

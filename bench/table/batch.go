@@ -8,9 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// What the disk of the batch rows is asked for beside the broker: as many files as there are
-// partitions, made a moment before, and writes as large as a batch. More of them in flight bring no
-// more.
+// The disk baseline of the batch rows writes batch-sized blocks to one new file per partition. More
+// writes in flight don't increase its throughput.
 const (
 	newFiles        = 128
 	newFileBytes    = 32 << 20
@@ -18,7 +17,8 @@ const (
 	batchFrameBytes = 1000 * (256 + recordOverhead)
 )
 
-// batched is a row of echo and broker in turns, and of what the disk takes without either.
+// batched returns a row that alternates between the no-op server and the broker, and also measures
+// the raw disk.
 func batched(durability string) func(context.Context, *Table, *report.Row) error {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
 		if err := t.pairs(ctx, row, with(batchArgs, "--durability="+durability),

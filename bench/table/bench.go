@@ -28,27 +28,27 @@ import (
 	"github.com/pulsemq/pulsemq/bench/workload"
 )
 
-// Bench is what is said of everything that measures several runs of several sides.
+// Bench holds the settings of a benchmark that compares servers over several runs.
 type Bench struct {
-	Log      io.Writer // for people: how far the work is
-	Dir      string    // for data of brokers that are started, and for files of the ceiling
-	Program  string    // the broker's
-	Brokers  string    // of a broker that runs already; none is started then
-	Admin    string    // its metrics port
+	Log      io.Writer // for progress messages
+	Dir      string    // for broker data and disk test files
+	Program  string    // the broker binary
+	Brokers  string    // a running broker to use instead of starting one
+	Admin    string    // its admin port
 	Runs     int
 	Duration time.Duration // of each run
-	Warmup   time.Duration // of a run of each side that comes first and does not count
-	Settings []string      // of brokers that are started, as key=value
+	Warmup   time.Duration // of each server's untimed first run
+	Settings []string      // key=value, for the brokers that are started
 
-	// Workload reads arguments as pulsebench does: they are what a page tells its readers to
-	// repeat.
+	// Workload parses pulsebench arguments. Rows use it so that the commands in their reports
+	// reproduce them.
 	Workload func(args []string) (*workload.Workload, error)
 
-	topics int            // that runs have been given so far
-	seen   *report.Broker // what the last broker that was measured says of itself; nil before
+	topics int            // number of topic names generated
+	seen   *report.Broker // the last broker that was measured, or nil
 }
 
-// broker is the broker that is measured: a new one, or the one that runs.
+// broker starts a new broker, or returns the one from --brokers.
 func (b *Bench) broker() (*host.Server, error) {
 	if b.Brokers != "" {
 		return &host.Server{Address: b.Brokers, Admin: b.Admin}, nil
@@ -56,7 +56,7 @@ func (b *Bench) broker() (*host.Server, error) {
 	return host.StartBroker(b.Program, b.Dir, b.BrokerArguments()...)
 }
 
-// BrokerArguments are those of a broker that is started, beside its addresses and its data folder.
+// BrokerArguments returns a new broker's arguments, except for its addresses and data directory.
 func (b *Bench) BrokerArguments() []string {
 	var arguments []string
 	for _, setting := range b.Settings {
@@ -68,7 +68,7 @@ func (b *Bench) BrokerArguments() []string {
 // logf reports progress.
 func (b *Bench) logf(format string, args ...any) { fmt.Fprintf(b.Log, format+"\n", args...) }
 
-// newTopic is a name that no other run has.
+// newTopic returns a unique topic name.
 func (b *Bench) newTopic() string {
 	b.topics++
 	return fmt.Sprintf("pulsebench-%d-%d", os.Getpid(), b.topics)
@@ -78,17 +78,16 @@ func (b *Bench) newTopic() string {
 type runSpec struct {
 	server *host.Server
 	nodes  host.Nodes // whose CPU time is measured; nil for the server alone
-	args   []string   // of pulsebench, but for --brokers
-	noOp   bool       // an echo: nothing can be read back
-	keep   bool       // leave the topic
-	// nothing may go through: that is a finding, as in a sweep, or does not matter, as in a warm-up
+	args   []string   // for pulsebench, without --brokers
+	noOp   bool       // a no-op server: nothing can be read back
+	keep   bool       // don't delete the topic
+	// allowEmpty accepts a run without records, as in a sweep or a warmup.
 	allowEmpty bool
 	countOnly  bool            // check the end offsets instead of reading the records back
 	until      context.Context // ends the sending early; may be nil
 }
 
-// measure does one run. One that does not verify, or moves nothing, is an error: its figures mean
-// nothing.
+// measure does one run. It returns an error if verification fails or no records were transferred.
 func (b *Bench) measure(ctx context.Context, s runSpec) (*report.Result, error) {
 	run, err := b.prepare(ctx, s)
 	if err != nil {
@@ -121,7 +120,7 @@ func (b *Bench) prepare(ctx context.Context,
 	w.NoReadBack, w.Admin, w.Until = s.noOp, s.server.Admin, s.until
 	w.CountOnly, w.NeedAck = s.countOnly, !s.allowEmpty
 	w.ServerCPUTime, w.ServerThreads = s.nodes.CPUTime, s.nodes.ThreadTimes
-	debug.FreeOSMemory() // what the last run has left is no burden of this one
+	debug.FreeOSMemory() // so that the last run's garbage does not slow this one
 	if err := b.awaitQuietDisk(ctx, s.server.Data); err != nil {
 		return nil, err
 	}
@@ -138,7 +137,8 @@ func (s *runSpec) run(ctx context.Context, r *workload.Run) (*report.Result, err
 		error){"produce": r.Produce, "consume": r.Consume, "e2e": r.EndToEnd}[s.args[0]]
 	result, _, err := measure(ctx)
 	if !s.noOp && !s.keep {
-		// Also after a failure, and when ctx has ended: the broker may be somebody else's.
+		// Delete the topic even after a failure or cancellation, because the broker may be
+		// external.
 		err = errors.Join(err, r.Delete(context.WithoutCancel(ctx)))
 	}
 	if err == nil && !(s.allowEmpty && result.Records == 0) {
@@ -162,7 +162,7 @@ func (b *Bench) awaitQuietDisk(ctx context.Context, dir string) error {
 	return host.Quiet(ctx, dir)
 }
 
-// cores is how many processors a time is of a run's.
+// cores converts a run's CPU time to the average number of busy cores.
 func cores(cpuSeconds float64, result *report.Result) float64 {
 	return cpuSeconds / max(result.Seconds, 1e-9)
 }
@@ -170,5 +170,5 @@ func cores(cpuSeconds float64, result *report.Result) float64 {
 // durationArgs returns the arguments that set the duration of a run.
 func durationArgs(d time.Duration) []string { return []string{"--duration", d.String()} }
 
-// number is a number as an argument.
+// number formats an integer as an argument.
 func number(n int64) string { return strconv.FormatInt(n, 10) }

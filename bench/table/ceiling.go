@@ -11,11 +11,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// groupBytes are the sizes of write+fdatasync: from one small record to a group of many large
-// batches.
+// groupBytes are the sizes for write+fdatasync, from one small record to a group commit of many
+// large batches.
 var groupBytes = []int{4 << 10, 16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20}
 
-// directDepth is how many writes and reads are in flight where one does not keep a disk busy.
+// directDepth is the queue depth for reads and writes, where one alone does not saturate the disk.
 const directDepth = 4
 
 // readBytes is the size of the broker's large reads.
@@ -26,12 +26,12 @@ type Ceiling struct {
 	Bench
 	FileBytes  int64
 	DiskOnly   bool
-	Loops      int      // event loops of the echo server
-	Partitions int      // that the echo's requests name in turns
-	Frames     []string // arguments of a produce with such frames
+	Loops      int      // event loops of the no-op server
+	Partitions int      // that the requests cycle through
+	Frames     []string // produce arguments that define the requests
 }
 
-// Measure measures the echo, then the disk.
+// Measure measures the no-op server, then the disk.
 func (c *Ceiling) Measure(ctx context.Context) (*report.Comparison, error) {
 	out := report.NewComparison("Hardware limits", c.Runs, c.Duration,
 		report.NewEnvironment(core.Version, c.Dir))
@@ -128,7 +128,7 @@ func (c *Ceiling) disk(ctx context.Context, out *report.Comparison) error {
 	return nil
 }
 
-// recordOverhead is about what a record of a batch takes beside its value.
+// recordOverhead is the approximate size of a record besides its value.
 const recordOverhead = 8
 
 // fillDisk turns runs into figures.

@@ -20,7 +20,7 @@ const (
 	clusterNodes = 3
 )
 
-// clusterRows have three nodes and the client on this machine, and on one disk.
+// clusterRows returns the rows that run three nodes and the client on one machine and one disk.
 func clusterRows() []Row {
 	const singles = "256 B single-message requests, 64 connections x 32 in flight"
 	rows := []Row{
@@ -60,8 +60,8 @@ type cluster struct {
 
 type measureFunc = func(context.Context, *Table, *report.Row) error
 
-// onCluster is a row that gets a new cluster. The nodes are not pinned: each would take the same
-// processors.
+// onCluster returns a row that runs on a new cluster. Threads are not pinned, because all nodes
+// would pick the same CPUs.
 func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) error) measureFunc {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
 		dir, err := os.MkdirTemp(t.Dir, "pulsebench-cluster-")
@@ -91,7 +91,7 @@ func onCluster(measure func(context.Context, *Table, *cluster, *report.Row) erro
 	}
 }
 
-// server is a node as one side of a run. Load is led to the others from there.
+// server returns a node as the bootstrap server of a run.
 func (c *cluster) server(node int) *host.Server {
 	return host.NodeServer(c.Nodes[node])
 }
@@ -175,7 +175,7 @@ func measureClusterOne(ctx context.Context, t *Table, c *cluster, row *report.Ro
 	return t.againstRaw(ctx, row, c.servers(), with(oneArgs, "--replicas=3"))
 }
 
-// measureClusterIdle looks at one node in each run, at each in its turn.
+// measureClusterIdle measures one node per run, in rotation.
 func measureClusterIdle(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 	row.Workload = fmt.Sprintf("%d idle partitions, each with a record, factor 3, per node",
 		t.IdlePartitions)

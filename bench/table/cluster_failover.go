@@ -14,16 +14,16 @@ import (
 const (
 	failoverPartitions = 128
 
-	// failoverPause is the time between two messages to a partition. A wait may be measured too
-	// short by as much.
+	// failoverPause is the time between two messages to a partition. An outage may be
+	// underestimated by this much.
 	failoverPause = 5 * time.Millisecond
 
 	// transfersPerRun is how many partitions get another leader; the longest wait counts.
 	transfersPerRun = 10
 )
 
-// measureFailover takes the worst node away: the controller, which leads a third of the partitions
-// too. A process that stands still is as silent to the others as one that is cut off.
+// measureFailover fails the controller, which is the worst case because it also leads a third of
+// the partitions. To the other nodes, a frozen process looks like a network partition.
 func measureFailover(ctx context.Context, t *Table, c *cluster, row *report.Row) error {
 	topic, admin := t.newTopic(), c.client.Admin()
 	canary, err := sdk.StartCanary(ctx, c.client, pulsemq.TopicSpec{Name: topic,

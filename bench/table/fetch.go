@@ -23,7 +23,7 @@ const (
 	tailInFlight     = 8
 )
 
-// fill produces what is to be read.
+// fill produces the records to be read.
 func (t *Table) fill(ctx context.Context, broker *host.Server, bytes int64,
 	batchRecords int) error {
 	_, err := t.measure(ctx, runSpec{server: broker, keep: true,
@@ -35,8 +35,8 @@ func (t *Table) fill(ctx context.Context, broker *host.Server, bytes int64,
 	return err
 }
 
-// measureFetchCold reads a log whose bytes are on the disk alone: the broker has just started, and
-// the kernel has dropped what it kept of the files.
+// measureFetchCold reads a log from the disk, after restarting the broker and dropping the page
+// cache.
 func measureFetchCold(ctx context.Context, t *Table, row *report.Row) error {
 	file, err := (ceiling.Disk{Dir: t.Dir, FileBytes: t.FileBytes,
 		Duration: t.Duration}).Open(ctx)
@@ -96,7 +96,7 @@ func cpuUse(row *report.Row, results []*report.Result) {
 		each(results, func(r *report.Result) float64 { return cores(r.CPUSeconds, r) }), nil)
 }
 
-// measureFetchTail reads the newest records, which are in the broker's memory, again and again.
+// measureFetchTail repeatedly reads the newest records, which are in the broker's cache.
 func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {
@@ -140,14 +140,13 @@ func measureFetchTail(ctx context.Context, t *Table, row *report.Row) error {
 	return errors.Join(t.deleteTopic(ctx, broker, fetchTopic), broker.Stop(), echo.Stop())
 }
 
-// echoLog starts an echo server that shows as many bytes as the broker's topic has, out of memory.
+// echoLog starts a no-op server that serves as many bytes from memory as the broker's topic has.
 func (t *Table) echoLog(bytes int64) (*host.Server, error) {
 	return host.StartEcho(t.Dir, fmt.Sprintf("--partitions=%d", fetchPartitions),
 		"--records="+number(bytes/fetchRecordBytes/fetchPartitions))
 }
 
-// readTail reads the last bytes of the topic over one connection, again and again until the time of
-// a run is over.
+// readTail repeatedly reads the end of the topic over one connection, for the duration of a run.
 func (t *Table) readTail(ctx context.Context, broker *host.Server) (bytes int64, took time.Duration,
 	err error) {
 	topic, err := load.OpenTopic(ctx, broker.Address, core.Version,
@@ -200,8 +199,7 @@ func (t *Table) deleteTopic(ctx context.Context, broker *host.Server, name strin
 	return topic.Delete(ctx, broker.Address, core.Version)
 }
 
-// measureFetchSDK reads a log through the Go client, record by record, by an application that keeps
-// no record, and for comparison by one that may.
+// measureFetchSDK reads a log through the Go SDK, with and without reusing the records' memory.
 func measureFetchSDK(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {

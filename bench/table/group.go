@@ -16,26 +16,23 @@ const (
 	groupPartitions = 128
 	groupMembers    = 16
 
-	// The change of a large group: how often one joins and one leaves, how often each partition
-	// gets a record, and how long the group is watched at rest first. A short --duration shortens
-	// both times.
+	// The group-change row: the number of joins and leaves, the interval between a partition's
+	// records, and the baseline period. A short --duration shortens both times.
 	rebalanceRounds = 5
 	rebalanceEvery  = 200 * time.Millisecond
 	rebalanceQuiet  = 2 * time.Second
 
-	// Groups that live side by side, and as a share of all those that do so before the first look
-	// at memory.
+	// The number of concurrent groups, and the divisor for the groups that run as a warmup.
 	livesConcurrent = 64
 	livesWarmShare  = 50
 )
 
-// groupArgs are consumers of the Go client that share the partitions. They keep no record beyond
-// the next call of Poll.
+// groupArgs are Go SDK consumers that share the partitions and reuse their records' memory.
 var groupArgs = []string{"consume", "--sdk", "--reuse", "--topic=" + groupTopic,
 	fmt.Sprintf("--consumers=%d", groupMembers)}
 
-// measureGroup reads a log through the members of a stream group, and in turns through as many
-// consumers without one.
+// measureGroup reads a log alternately with a consumer group and with the same number of standalone
+// consumers.
 func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {
@@ -81,7 +78,7 @@ func measureGroup(ctx context.Context, t *Table, row *report.Row) error {
 	return errors.Join(t.deleteTopic(ctx, broker, groupTopic), broker.Stop())
 }
 
-// measureRebalance has one member join and leave a large group again and again.
+// measureRebalance measures a large group while one member repeatedly joins and leaves.
 func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 	row.Workload = fmt.Sprintf("consumer group, %d members, %s partitions: one joins, one leaves, %d times",
 		t.GroupMembers, number(int64(t.GroupPartitions)), rebalanceRounds)

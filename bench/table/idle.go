@@ -15,7 +15,7 @@ import (
 // idleTopicPartitions is how many partitions each idle topic has.
 const idleTopicPartitions = 100
 
-// measureIdle looks at a new broker that nobody talks to.
+// measureIdle measures a new broker without clients.
 func measureIdle(ctx context.Context, t *Table, row *report.Row) error {
 	var busy, resident []float64
 	for i := range t.Runs {
@@ -37,10 +37,10 @@ func measureIdle(ctx context.Context, t *Table, row *report.Row) error {
 	return nil
 }
 
-// watchIdle lets a broker be, and returns what it took of a processor and its memory at the end.
+// watchIdle observes an idle broker, and returns its CPU use and final memory use.
 func (t *Table) watchIdle(ctx context.Context, broker *host.Server) (cores, megabytes float64,
 	err error) {
-	// What a start leaves to be done is not what idling costs.
+	// Let startup work finish first.
 	if err := t.waitSettleTime(ctx); err != nil {
 		return 0, 0, err
 	}
@@ -67,7 +67,7 @@ func (t *Table) waitSettleTime(ctx context.Context) error {
 	}
 }
 
-// measureIdlePartitions looks at a broker with many partitions that nobody uses.
+// measureIdlePartitions measures a broker with many unused partitions.
 func measureIdlePartitions(ctx context.Context, t *Table, row *report.Row) error {
 	row.Workload = fmt.Sprintf("%d idle partitions, each with a record", t.IdlePartitions)
 	var busy, resident []float64
@@ -95,8 +95,8 @@ func measureIdlePartitions(ctx context.Context, t *Table, row *report.Row) error
 	return nil
 }
 
-// createIdle makes the partitions, and has each store a record and show it: one that was never used
-// is not there yet.
+// createIdle creates the partitions, and writes and reads a record in each, because partitions are
+// opened lazily.
 func (t *Table) createIdle(ctx context.Context, broker *host.Server) error {
 	for left := t.IdlePartitions; left > 0; left -= idleTopicPartitions {
 		spec := load.TopicSpec{Name: t.newTopic(),

@@ -12,20 +12,19 @@ import (
 	"github.com/pulsemq/pulsemq/bench/workload"
 )
 
-// objectsBatchRecords makes batches that several of fit into a request's answer.
+// objectsBatchRecords is small enough for several batches to fit in one response.
 const objectsBatchRecords = 100
 
-// What the metrics page calls them.
+// Metric names.
 const (
 	objectsSeries = "pulsemq_heap_objects_total"
 	framesSeries  = "pulsemq_frames_received_total"
 )
 
-// allocation is what a broker has allocated while requests came.
+// allocation counts a broker's allocations and requests over a period.
 type allocation struct{ objects, requests float64 }
 
-// measureObjects counts the objects that the whole broker process puts on its heap for each
-// request.
+// measureObjects counts the whole broker process's heap allocations per request.
 func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {
@@ -41,7 +40,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	lasts := "--duration=" + t.Duration.String()
 	sides := []struct {
 		name       string
-		args, warm []string // warm reaches what is made once: files, and memory up to its limits
+		args, warm []string // the warmup covers one-time allocations for files and buffers
 	}{
 		{figureBatches, with(batchArgs, "--durability=sync", lasts),
 			with(batchArgs, "--durability=sync",
@@ -74,7 +73,7 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 		}
 		row.Add(s.name, report.UnitObjects, values, thresholdOf(row.Name, s.name))
 	}
-	// Only now: deleting goes on in the background, and its objects are no request's.
+	// Delete the topic only now, because background deletion allocates too.
 	for _, topic := range topics {
 		if err := t.deleteTopic(ctx, broker, topic); err != nil {
 			return err
@@ -83,9 +82,8 @@ func measureObjects(ctx context.Context, t *Table, row *report.Row) error {
 	return broker.Stop()
 }
 
-// allocated measures one side, less what reading the metrics page itself allocates. It looks once
-// the connections are open and again before they are closed: what is allocated once for a
-// connection or a topic is no cost of a request.
+// allocated measures one workload, minus the allocations of the scrape itself. It samples while the
+// connections are open, to exclude one-time allocations for connections and topics.
 func (t *Table) allocated(ctx context.Context, broker *host.Server, args []string) (allocation,
 	error) {
 	args = append(args[:len(args):len(args)], "--brokers", broker.Address)
@@ -93,7 +91,7 @@ func (t *Table) allocated(ctx context.Context, broker *host.Server, args []strin
 	if err != nil {
 		return allocation{}, err
 	}
-	var before, after host.Page // the next ones are those of reading back
+	var before, after host.Page // later requests belong to the read-back
 	var cost float64
 	var failed error
 	w.ServerCPUTime = func() time.Duration {
@@ -126,12 +124,11 @@ func (t *Table) allocated(ctx context.Context, broker *host.Server, args []strin
 		requests: after[framesSeries] - before[framesSeries]}, nil
 }
 
-// pagesRead is how often the page is read to learn what that costs.
+// pagesRead is the number of scrapes used to measure a scrape's cost.
 const pagesRead = 5
 
-// pageObjects reads the metrics page several times, and returns the last one and how many objects
-// reading it puts on the heap: the least of all, because a reading after a garbage collection has
-// to make its buffers anew.
+// pageObjects scrapes the metrics several times, and returns the last result and the fewest
+// allocations of any scrape. A scrape after a garbage collection has to reallocate its buffers.
 func pageObjects(ctx context.Context, broker *host.Server) (last host.Page, cost float64,
 	err error) {
 	cost = math.Inf(1)

@@ -10,12 +10,11 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// oneArgs is one record at a time: nothing is gathered, and each request waits for its own sync.
+// oneArgs sends one record at a time, so each request waits for its own fsync.
 var oneArgs = []string{"produce", "--record-size=256", "--batch-records=1", "--connections=1",
 	"--in-flight=1", "--partitions=1", "--durability=sync"}
 
-// measureOne measures one write with its fdatasync on the bare disk, and one request at a broker,
-// in turns.
+// measureOne alternates between a raw write+fdatasync and a single request to a broker.
 func measureOne(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {

@@ -10,16 +10,15 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// openArgs is the load of the open loop. There is room in flight for half a second of the highest
-// rates, so that it is the broker that holds the load back and not the client.
+// openArgs is the open-loop load. It allows half a second of the highest rates in flight, so that
+// the client is never the limit.
 var openArgs = []string{"produce", "--record-size=1024", "--batch-records=100", "--connections=16",
 	"--in-flight=256", "--partitions=128", "--durability=sync"}
 
-// openTimes is how many times as long as other runs these are: one request in ten thousand is
-// looked at.
+// These runs are openTimes longer than others, to get enough samples for p99.99.
 const openTimes = 3
 
-// measureOpenLoop finds the knee, and measures latency at half of it.
+// measureOpenLoop finds the saturation point, and measures latency at half that rate.
 func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {

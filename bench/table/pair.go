@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Compare measures producing as a share of what the echo takes.
+// Compare measures produce throughput relative to the no-op server.
 func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*report.Comparison,
 	error) {
 	out := report.NewComparison("Broker compared with a no-op server", b.Runs, b.Duration,
@@ -29,7 +29,8 @@ func (b *Bench) Compare(ctx context.Context, args []string, partitions int) (*re
 	return out, nil
 }
 
-// pairs measures an echo and a broker in turns with the same client, and fills in the row.
+// pairs alternates between the no-op server and a broker with the same client, and fills in the
+// row.
 func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, partitions int) error {
 	echo, err := host.StartEcho(b.Dir, "--partitions", number(int64(partitions)))
 	if err != nil {
@@ -46,7 +47,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 	row.Commands = append(row.Commands, commandLine(with(args, durationArgs(b.Duration)...)))
 	if b.Warmup > 0 {
 		for _, s := range []runSpec{ceiling, ours} {
-			// it proves nothing
+			// the warmup does not count
 			s.args, s.allowEmpty = append(slices.Clone(s.args), durationArgs(b.Warmup)...), true
 			if _, err := b.measure(ctx, s); err != nil {
 				return fmt.Errorf("warm up: %w", err)
@@ -76,7 +77,7 @@ func (b *Bench) pairs(ctx context.Context, row *report.Row, args []string, parti
 	return errors.Join(broker.Stop(), echo.Stop())
 }
 
-// fillPairs turns runs of both sides into figures.
+// fillPairs converts both servers' runs to figures.
 func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
 	row.Add(figureBroker, report.UnitRecords,
 		each(broker, func(r *report.Result) float64 { return r.RecordsPerSecond }),
@@ -102,7 +103,7 @@ func fillPairs(row *report.Row, ceiling, broker []*report.Result) {
 	brokerCPU(row, broker)
 }
 
-// latencies adds the broker's, which flat out say how deep the queue is that the run keeps full.
+// latencies adds the broker's latencies. Without a rate limit, they mostly reflect the queue depth.
 func latencies(row *report.Row, results []*report.Result) {
 	if results[0].Latency == nil {
 		return
@@ -115,7 +116,7 @@ func latencies(row *report.Row, results []*report.Result) {
 		each(results, func(r *report.Result) float64 { return r.Latency.P999 }), nil)
 }
 
-// each takes one value of every result.
+// each extracts one value from every result.
 func each(results []*report.Result, value func(*report.Result) float64) []float64 {
 	var values []float64
 	for _, r := range results {
@@ -129,7 +130,7 @@ func commandLine(args []string) string {
 	return "bin/pulsebench " + report.CommandLine(args)
 }
 
-// withoutTopic drops what a server that keeps nothing cannot have. Arguments have the form
+// withoutTopic drops the arguments that don't apply to the no-op server. Arguments have the form
 // --name=value.
 func withoutTopic(args []string) []string {
 	var kept []string

@@ -14,30 +14,30 @@ const (
 	queuePartitions = 16
 	queueMembers    = 32
 
-	// queuePrefetch is how many messages are leased to a member at a time. A batch is sent to a
-	// member as a whole, so that few of them would be many bytes for each message.
+	// queuePrefetch is the number of messages leased to a worker at a time. Workers receive whole
+	// batches, so a small prefetch would cost many bytes per message.
 	queuePrefetch = 256
 
-	// queueRate is what is offered while it is acknowledged: above the floor, so that what is
-	// reached says something.
+	// queueRate is the offered rate of the end-to-end run. It is above the threshold, so that the
+	// result is meaningful.
 	queueRate = 150_000
 
-	// queueBatchRecords is how many messages the batches of a log hold that is caught up with: an
-	// application's, not a bulk load's.
+	// queueBatchRecords is the backlog's batch size, typical of an application rather than a bulk
+	// load.
 	queueBatchRecords = 10
 
-	// queueFillShare is which part of a log of records is filled for catching up.
+	// The backlog is this fraction of --fetch-size.
 	queueFillShare = 16
 )
 
-// queueArgs are the members of a queue group, each message of which is acknowledged on its own.
+// queueArgs are queue workers that acknowledge each message individually.
 var queueArgs = []string{"--sdk", "--queue=" + queueGroup,
 	fmt.Sprintf("--consumers=%d", queueMembers),
 	fmt.Sprintf("--prefetch=%d", queuePrefetch),
 	fmt.Sprintf("--partitions=%d", queuePartitions),
 	fmt.Sprintf("--record-size=%d", fetchRecordBytes), "--durability=sync"}
 
-// measureQueue has members acknowledge what is being sent, and what lies there already.
+// measureQueue measures workers on live traffic, and on a backlog.
 func measureQueue(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	queueKeys = 100_000
 )
 
-// measureQueueOrder has one group work through a log again and again, without order and by key.
+// measureQueueOrder repeatedly drains a log with one group, both unordered and ordered by key.
 func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 	broker, err := t.broker()
 	if err != nil {
@@ -61,7 +61,7 @@ func measureQueueOrder(ctx context.Context, t *Table, row *report.Row) error {
 	return errors.Join(t.deleteTopic(ctx, broker, queueTopic), broker.Stop())
 }
 
-// fillWithKeys draws the keys at random: taken in turn, no record would have to wait for another.
+// fillWithKeys uses random keys. With round-robin keys, no record would have to wait for another.
 func fillWithKeys(ctx context.Context, client *pulsemq.Client, records int64) error {
 	_, err := client.Admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: queueTopic,
 		Partitions: queuePartitions, Config: map[string]string{"durability": "sync"}})

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// restartActiveBytes is what the active segment of each large partition holds: more than the 64
-	// MiB that the floor speaks of. As many partitions are large as there is data for; the rest of
-	// them share what is left.
+	// restartActiveBytes is the size of each large partition's active segment, above the 64 MiB
+	// that the threshold assumes. The data fills as many large partitions as it can, and the others
+	// share the remainder.
 	restartActiveBytes = 72 << 20
 	restartLargeShare  = 0.9
 
@@ -24,7 +24,7 @@ const (
 	restartAnswerMax = 10 * time.Minute
 )
 
-// restartTopic is one of the two topics that a start finds.
+// restartTopic is one of the two topics that the broker recovers.
 type restartTopic struct {
 	name       string
 	partitions int
@@ -45,16 +45,16 @@ func restartTopics(partitions int, bytes int64) []restartTopic {
 	return topics
 }
 
-// arguments are those of a produce into the topic.
+// arguments returns the produce arguments that fill the topic.
 func (r *restartTopic) arguments(batchRecords int, records int64, more ...string) []string {
 	return append([]string{"produce", "--topic=" + r.name,
 		fmt.Sprintf("--partitions=%d", r.partitions), "--durability=sync", "--record-size=256",
 		fmt.Sprintf("--batch-records=%d", batchRecords), "--records=" + number(records)}, more...)
 }
 
-// measureRestart kills a broker that has a lot of data and a journal full of frames that are in no
-// segment yet, and measures how long the next one takes until every partition answers PRODUCE and
-// FETCH. What the killed one had acknowledged last is read back then.
+// measureRestart kills a broker that has a lot of data and a full journal, and measures the time
+// until every partition serves PRODUCE and FETCH again. It then verifies the last records
+// acknowledged before the kill.
 func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 	topics := restartTopics(t.RestartPartitions, t.RestartBytes)
 	row.Workload = fmt.Sprintf("%d partitions, %v, %d of them with active segments of 72 MiB, a full journal; kill -9, time until every partition serves produce and fetch",
@@ -76,7 +76,7 @@ func measureRestart(ctx context.Context, t *Table, row *report.Row) error {
 	for i := range t.Runs {
 		var runs []*workload.Run
 		for _, topic := range topics {
-			// Small requests stay in the journal, and the kill comes right behind them.
+			// Small requests stay in the journal, and the kill follows immediately.
 			r, err := t.sendUnverified(ctx, broker,
 				topic.arguments(1, t.RestartJournal/int64(len(topics)), "--connections=16",
 					"--in-flight=64"))
@@ -126,7 +126,7 @@ func (b *Bench) sendUnverified(ctx context.Context, server *host.Server, args []
 	return r, r.Send(ctx)
 }
 
-// probeAll returns once every partition of a topic has stored a record and shown it.
+// probeAll returns once every partition of a topic has stored and served a record.
 func probeAll(ctx context.Context, server *host.Server, topic string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, restartAnswerMax,
 		errors.New("some partitions did not respond"))

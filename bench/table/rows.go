@@ -8,15 +8,15 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// Row is a workload of the speed table, and how it is measured.
+// Row is a workload of pulsebench table, and how it is measured.
 type Row struct {
 	Name      string
 	workload  string
 	measure   func(context.Context, *Table, *report.Row) error
-	ownBroker bool // it needs a broker of its own
+	ownBroker bool // cannot use --brokers
 }
 
-// The shapes that rows have in common.
+// Workloads that several rows share.
 var (
 	// Prebuilt batches of 1000 records of 256 bytes: 8 connections with 8 requests in flight each.
 	batchArgs = []string{"produce", "--record-size=256", "--batch-records=1000", "--connections=8",
@@ -26,11 +26,11 @@ var (
 	singleArgs = []string{"produce", "--record-size=256", "--batch-records=1", "--connections=64",
 		"--in-flight=32", "--partitions=128"}
 
-	// The Go client, record by record.
+	// The Go SDK, record by record.
 	sdkArgs = []string{"produce", "--sdk", "--record-size=256", "--partitions=128"}
 )
 
-// rows are all rows, in their order.
+// rows returns all rows in order.
 func rows() []Row {
 	return append([]Row{
 		{Name: "batch-none", workload: "256 B x 1000 per batch, 128 partitions, `none`",
@@ -103,19 +103,19 @@ func rows() []Row {
 	}, clusterRows()...)
 }
 
-// paired is a row of echo and broker in turns.
+// paired returns a row that alternates between the no-op server and the broker.
 func paired(args []string, durability string) func(context.Context, *Table, *report.Row) error {
 	return func(ctx context.Context, t *Table, row *report.Row) error {
 		return t.pairs(ctx, row, with(args, "--durability="+durability), 128)
 	}
 }
 
-// with is a copy of arguments with more behind them.
+// with returns a copy of args with more appended.
 func with(args []string, more ...string) []string {
 	return append(args[:len(args):len(args)], more...)
 }
 
-// Rows finds rows by their names; none names all, and "cluster" those of three nodes.
+// Rows looks up rows by name. No names selects all rows, and "cluster" selects the three-node rows.
 func Rows(names []string) ([]Row, error) {
 	all := rows()
 	if len(names) == 0 {
@@ -141,7 +141,7 @@ func Rows(names []string) ([]Row, error) {
 	return chosen, nil
 }
 
-// RowNames are the names of all rows, in their order.
+// RowNames returns the names of all rows in order.
 func RowNames() []string {
 	var names []string
 	for _, row := range rows() {
@@ -150,7 +150,7 @@ func RowNames() []string {
 	return names
 }
 
-// progress says what a row's run has found.
+// progress logs the result of one run.
 func (t *Table) progress(row *report.Row, run int, format string, args ...any) {
 	t.logf("%s: run %d of %d: %s", row.Name, run+1, t.Runs, fmt.Sprintf(format, args...))
 }

@@ -15,29 +15,28 @@ import (
 )
 
 const (
-	// confirmsMax is how many rates are tried at full length after scouting, and confirmSteps how
-	// many times the precision lies between them: each takes long.
+	// confirmsMax limits the full-length steps after scouting. They are slow, so they are spaced
+	// confirmSteps times the precision apart.
 	confirmsMax  = 6
 	confirmSteps = 2
 
-	// sweepRoomShare is how much of the disk's free room a step may fill.
+	// sweepRoomShare is the fraction of the free disk space that a step may use.
 	sweepRoomShare = 0.8
 )
 
-// Sweeper looks for the knee: the highest rate that lasts.
+// Sweeper searches for the saturation point: the highest sustainable rate.
 type Sweeper struct {
 	From         float64       // the first rate, in records a second
-	Precision    float64       // how far a bad rate may be above the knee, as a share
-	Steps        int           // rates that are tried at most
-	Achieved     float64       // share of what was offered that a good step gets through
-	P99          time.Duration // what the p99 of a good step stays under
-	StepDuration time.Duration // that the knee has to last
-	// of a step that looks for the neighbourhood of the knee; 0: every step is as long as the knee
-	// has to last
+	Precision    float64       // largest relative gap between the result and a failing rate
+	Steps        int           // maximum number of rates to try
+	Achieved     float64       // fraction of the offered rate that a step must achieve
+	P99          time.Duration // p99 limit for a step
+	StepDuration time.Duration // how long the final rate must be sustained
+	// duration of the short steps that narrow down the rate; 0 makes every step full length
 	Scout time.Duration
 }
 
-// Run tries rates until the knee is found.
+// Run tries rates until it finds the saturation point.
 func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args []string,
 	dir string) (*report.Sweep, error) {
 	out := &report.Sweep{AchievedMin: sw.Achieved,
@@ -80,8 +79,7 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 	return out, err
 }
 
-// checkRoom says why a step cannot be: it would fill the disk of a broker that was started here,
-// and measure a full disk.
+// checkRoom explains why a step must be skipped if it would fill a local broker's disk.
 func (sw *Sweeper) checkRoom(ctx context.Context, b *Bench, server *host.Server, rate float64,
 	length time.Duration, args []string) (why string, err error) {
 	if server.Data == "" {

@@ -16,32 +16,31 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Table measures the rows of the speed table.
+// Table measures the rows of pulsebench table.
 type Table struct {
 	Bench
-	Out     string // folder for the page and what belongs to it; empty for none
-	Command string // the command that measures the table again
+	Out     string // directory for the report files; empty writes none
+	Command string // the command that reproduces the table
 
-	// of the log that fetch-cold, fetch-sdk, group and objects read, and queue a sixteenth of
+	// FetchBytes is the log size from --fetch-size. Some rows use a fraction of it.
 	FetchBytes        int64
-	TailBytes         int64 // of what fetch-tail reads again and again
-	FileBytes         int64 // of the file that the disk's ceiling is measured on
+	TailBytes         int64 // that fetch-tail rereads
+	FileBytes         int64 // of the test file for disk baselines
 	RestartBytes      int64
 	RestartPartitions int
-	RestartJournal    int64 // single records right before the kill
+	RestartJournal    int64 // single records sent just before the kill
 	IdlePartitions    int
 	GroupMembers      int // of group-change
 	GroupPartitions   int
 	GroupLives        int
 	ScheduledMessages int
 	Sweeper           Sweeper       // of open-loop
-	Settle            time.Duration // that idle rows look at a broker
+	Settle            time.Duration // how long the idle rows observe a broker
 
 	pictures []report.Picture // written so far
 }
 
-// Run measures the rows one after the other. It returns what it could measure also when rows have
-// failed.
+// Run measures the rows in order. If some rows fail, it still returns the results of the others.
 func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error) {
 	page := report.NewComparison("Benchmark results", t.Runs, t.Duration,
 		report.NewEnvironment(core.Version, t.Dir).Public(t.Command))
@@ -85,10 +84,10 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 	return page, errors.Join(failed...)
 }
 
-// filePath finds the names of files and folders in an error: a page names none of this machine's.
+// filePath matches paths in an error, so that reports don't reveal them.
 var filePath = regexp.MustCompile(`(\.{0,2}/[\w.@+-]+){2,}`)
 
-// save writes what there is so far.
+// save writes the results so far.
 func (t *Table) save(page *report.Comparison) error {
 	if err := t.picture(report.Picture{Name: "shares.svg",
 		Of: "Ratio of each workload to its baseline"}, func(w io.Writer) error {
@@ -105,7 +104,7 @@ func (t *Table) save(page *report.Comparison) error {
 	})
 }
 
-// picture writes a picture beside the page, which shows it from then on.
+// picture writes a chart and adds it to the report.
 func (t *Table) picture(p report.Picture, write func(io.Writer) error) error {
 	if !slices.Contains(t.pictures, p) {
 		t.pictures = append(t.pictures, p)
@@ -113,7 +112,7 @@ func (t *Table) picture(p report.Picture, write func(io.Writer) error) error {
 	return t.file(p.Name, write)
 }
 
-// file writes a file beside the page, when there is one.
+// file writes a report file, if there is an output directory.
 func (t *Table) file(name string, write func(io.Writer) error) error {
 	if t.Out == "" {
 		return nil
@@ -121,7 +120,7 @@ func (t *Table) file(name string, write func(io.Writer) error) error {
 	return report.WriteFile(filepath.Join(t.Out, name), write)
 }
 
-// shareBars draws each row's broker as a share of its ceiling.
+// shareBars charts each row's ratio to its baseline.
 func shareBars(page *report.Comparison) chart.Bars {
 	bars := chart.Bars{Title: "Ratio to the baseline in the same run",
 		Unit: "ratio"}

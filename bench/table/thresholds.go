@@ -17,7 +17,7 @@ const (
 	figureFetch    = "fetch"
 	figureResident = "resident memory"
 	figureCPU      = "broker's processors"
-	// over the whole row, not a figure of the broker
+	// covers the whole row and the whole machine
 	figureStolen  = "processors that the host took away"
 	figureMembers = "broker and members"
 	figureQueue   = "end to end"
@@ -67,7 +67,7 @@ var thresholds = []threshold{
 	{"group", figureMembers, report.AtLeast(1e6)},
 	{"group-change", figureSettled, report.AtMost(2)},
 	{"group-change", figurePause, report.AtMost(100)},
-	// the heap of a broker at rest differs by as much
+	// an idle broker's heap varies by this much
 	{"group-lives", figureLeft, report.AtMost(4)},
 	{"group-expiry", figureLeft, report.AtMost(4)},
 	{"group-scrape", figureScrape, report.AtMost(1000)},
@@ -107,7 +107,7 @@ var thresholds = []threshold{
 	{"cluster-replication", figureBusiestShare, report.AtMost(0.30)},
 }
 
-// thresholdOf finds one; nil when there is none.
+// thresholdOf returns the threshold for a row's figure, or nil.
 func thresholdOf(row, figure string) *report.Bound {
 	for _, f := range thresholds {
 		if f.row == row && f.figure == figure {

@@ -22,7 +22,8 @@ const (
 	figureTLSSingles = "single messages, of plain"
 )
 
-// measureTLS loads an open broker, and one with TLS, a login and rights, in turns.
+// measureTLS alternates between a plaintext broker and one with TLS, authentication and
+// permissions.
 func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 	dir, err := os.MkdirTemp(t.Dir, "tls-")
 	if err != nil {
@@ -68,7 +69,8 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 	return errors.Join(plain.Stop(), secured.Stop())
 }
 
-// protect writes a certificate and a user into a folder, and says how broker and client use them.
+// protect writes a certificate and a user to a directory, and returns the matching broker and
+// client settings.
 func protect(dir string) (settings []string, s link.Security, err error) {
 	authority, err := secure.OpenAuthority(dir)
 	if err != nil {

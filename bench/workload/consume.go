@@ -16,14 +16,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// verdicts is the account of a reading and what it comes to.
+// verdicts is an account that can report its result.
 type verdicts interface {
 	load.Account
 	Verdict() ledger.Verdict
 	Damages() []string
 }
 
-// Consume reads the topic and judges what it holds.
+// Consume reads and verifies the topic.
 func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Histogram,
 	err error) {
 	w, to := r.Workload, r.from
@@ -41,7 +41,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 		}
 		account = r.ledger
 	} else {
-		r.template = nil // what lies there is other runs'
+		r.template = nil // the records are from other runs
 		result.Workload.RecordBytes, result.Workload.Compression = 0, ""
 	}
 	if w.Records > 0 && !filled {
@@ -58,7 +58,7 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	}
 	read := reading.Tally()
 	if r.ledger.Missing() > 0 && w.ReadDuration > 0 {
-		account = nil // the time was over before the end: nobody can say what is missing
+		account = nil // the read timed out, so missing records cannot be detected
 	}
 	refusals(result, read)
 	batches(result, read)
@@ -93,14 +93,14 @@ func (r *Run) Consume(ctx context.Context) (_ *report.Result, _ *hdrhistogram.Hi
 	return result, read.Latency, nil
 }
 
-// fillTopic produces what is to be read, and returns where the logs end then.
+// fillTopic produces the records to be read, and returns the new end offsets.
 func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, error) {
 	if r.Records == 0 {
 		return nil, fmt.Errorf("topic %q is empty: use --records to fill it",
 			r.topic.Name)
 	}
 	duration, rate := r.Duration, r.Rate
-	r.Duration, r.Rate = 0, 0 // they are those of reading
+	r.Duration, r.Rate = 0, 0 // the duration and rate apply only to reading
 	sent, _, err := r.send(ctx)
 	r.Duration, r.Rate = duration, rate
 	if err != nil {
@@ -110,7 +110,7 @@ func (r *Run) fillTopic(ctx context.Context, result *report.Result) ([]int64, er
 	return r.awaitEnds(ctx, sent.Records.Load())
 }
 
-// openWhole connects what reads the topic up to an offset of each partition.
+// openWhole connects readers that stop at the given end offsets.
 func (r *Run) openWhole(ctx context.Context, to []int64, account load.Account) (reading, error) {
 	if r.Queue != "" {
 		return r.openQueue(ctx, to, account, false)
@@ -128,8 +128,7 @@ func (r *Run) openWhole(ctx context.Context, to []int64, account load.Account) (
 	return load.OpenReading(ctx, spec)
 }
 
-// openQueue has the members of a queue group join; without an end they go on until they are
-// stopped.
+// openQueue joins a queue group's workers. Without end offsets, they run until stopped.
 func (r *Run) openQueue(ctx context.Context, to []int64, account load.Account,
 	endToEnd bool) (reading, error) {
 	spec := sdk.QueueSpec{
@@ -143,7 +142,7 @@ func (r *Run) openQueue(ctx context.Context, to []int64, account load.Account,
 	return sdk.OpenQueue(ctx, spec)
 }
 
-// runFor reads for a time, or to the end when it is 0.
+// runFor reads for a duration, or to the end if it is 0.
 func runFor(ctx context.Context, r load.Runner, duration time.Duration) error {
 	if duration > 0 {
 		var cancel context.CancelFunc
@@ -156,8 +155,8 @@ func runFor(ctx context.Context, r load.Runner, duration time.Duration) error {
 	return nil
 }
 
-// shorten moves the ends so that about as many records are left, from each partition as many as it
-// has of its share.
+// shorten lowers the end offsets proportionally, so that about the requested number of records
+// remain.
 func shorten(from, to []int64, records int64) []int64 {
 	short := append([]int64(nil), from...)
 	for left := min(records, between(from, to)); left > 0; {

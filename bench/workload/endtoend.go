@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// EndToEnd sends and reads at once, and judges.
+// EndToEnd sends and reads concurrently, and verifies the records.
 func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histogram, error) {
 	w := r.Workload
 	sending, err := r.openSending(ctx)
@@ -55,7 +55,7 @@ func (r *Run) EndToEnd(ctx context.Context) (*report.Result, *hdrhistogram.Histo
 	return result, read.EndToEnd, nil
 }
 
-// openFollowing connects what reads the log as it grows.
+// openFollowing connects readers that follow the end of the log.
 func (r *Run) openFollowing(ctx context.Context) (reading, error) {
 	if r.Queue != "" {
 		return r.openQueue(ctx, nil, r.ledger, true)

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// shownWait is how long a broker may take to show more of what it has acknowledged, and
-	// shownCheck how often it is asked.
+	// shownWait is how long acknowledged records may take to become visible. shownCheck is the
+	// polling interval.
 	shownWait  = 5 * time.Second
 	shownCheck = 10 * time.Millisecond
 )
 
-// awaitEnds returns where the logs end once they have grown by so many records, or grow no more.
-// At durability none a log ends, for readers, behind what has been written; the rest follows.
+// awaitEnds returns the end offsets once they have advanced by the given number of records, or have
+// stopped advancing. With durability none, readers see records only after they have been written.
 func (r *Run) awaitEnds(ctx context.Context, records int64) ([]int64, error) {
 	for shown, since := int64(0), time.Now(); ; time.Sleep(shownCheck) {
 		to, err := r.topic.Offsets(ctx, core.Version, proto.OffsetKindLatest)
@@ -32,7 +32,7 @@ func (r *Run) awaitEnds(ctx context.Context, records int64) ([]int64, error) {
 	}
 }
 
-// between is how many offsets lie between two places in every partition.
+// between returns the number of offsets between two positions, summed over all partitions.
 func between(from, to []int64) (n int64) {
 	for p := range from {
 		n += max(to[p]-from[p], 0)

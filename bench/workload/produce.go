@@ -13,8 +13,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Produce sends, reads back and judges. A run that fails after records have gone through returns
-// what it has measured together with the error.
+// Produce sends records, reads them back and verifies them. If it fails after some were
+// acknowledged, it returns the partial result with the error.
 func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histogram, error) {
 	w := r.Workload
 	sent, took, err := r.send(ctx)
@@ -44,7 +44,7 @@ func (r *Run) Produce(ctx context.Context) (*report.Result, *hdrhistogram.Histog
 	return result, sent.Latency, err
 }
 
-// verify fills in whether the log holds what was sent.
+// verify checks the log against the records that were sent.
 func (r *Run) verify(ctx context.Context, result *report.Result) error {
 	if r.CountOnly {
 		to, err := r.awaitEnds(ctx, result.Records)
@@ -69,8 +69,8 @@ func (r *Run) verify(ctx context.Context, result *report.Result) error {
 	return nil
 }
 
-// send produces until the time or the records end. Once it has begun there is a tally, also with an
-// error.
+// send produces until the duration or the record limit is reached. Once sending has started, it
+// returns a tally even with an error.
 func (r *Run) send(ctx context.Context) (*load.Tally, time.Duration, error) {
 	sending, err := r.openSending(ctx)
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *Run) send(ctx context.Context) (*load.Tally, time.Duration, error) {
 	defer sending.Close()
 	err = r.watch(ctx, "producing", sending.Tallies(), func() error { return sending.Run(ctx) })
 	sum := load.Merge(sending.Tallies())
-	if err != nil && r.Acks == proto.AcksNone { // its only answer would have come at the end
+	if err != nil && r.Acks == proto.AcksNone { // the only response would have come at the end
 		sum.Last = r.Clock()
 	}
 	return sum, took(sum, sending.Start()), err
@@ -98,7 +98,7 @@ func (r *Run) readBack(ctx context.Context) (*load.Tally, time.Duration, error) 
 	return tally, took(tally, r.began), nil
 }
 
-// took is the time from a start to the last good answer; 0 when there was none.
+// took returns the time from start to the last successful response, or 0 if there was none.
 func took(t *load.Tally, start int64) time.Duration { return time.Duration(max(t.Last-start, 0)) }
 
 // Send produces, and leaves reading back for later.
@@ -107,7 +107,7 @@ func (r *Run) Send(ctx context.Context) error {
 	return err
 }
 
-// VerifyAt reads back what Send has produced, from a broker that has another address by now.
+// VerifyAt reads back the records from Send, from a broker whose address has changed.
 func (r *Run) VerifyAt(ctx context.Context, address string) (err error) {
 	if r.topic, err = load.OpenTopic(ctx, address, core.Version, r.topicSpec()); err != nil {
 		return err

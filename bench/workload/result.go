@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// result begins a result with everything that is known whatever the run did.
+// result returns a result with the fields that are common to all commands.
 func (r *Run) result(command string) *report.Result {
 	result := &report.Result{Environment: r.Environment}
 	result.Environment.Broker = report.NewBroker(r.Brokers, &r.topic.Hello, r.topic.Configs)
@@ -26,7 +26,7 @@ func (r *Run) result(command string) *report.Result {
 	return result
 }
 
-// refusals fills in what was refused and what was never sent.
+// refusals adds the rejected and unsent requests.
 func refusals(result *report.Result, t *load.Tally) {
 	result.Errors += t.Errors.Load()
 	result.Unsent += t.Unsent
@@ -38,7 +38,7 @@ func refusals(result *report.Result, t *load.Tally) {
 	}
 }
 
-// sent fills in what was produced.
+// sent adds the details of the produced records.
 func (r *Run) sent(result *report.Result, t *load.Tally) {
 	refusals(result, t)
 	result.Requests = t.Requests
@@ -55,7 +55,7 @@ func (r *Run) sent(result *report.Result, t *load.Tally) {
 	}
 }
 
-// batches fills in the mean of the batches that were read, which is what the Go client made of its
+// batches adds the mean size of the batches that were read, which shows how the Go SDK batched its
 // records.
 func batches(result *report.Result, t *load.Tally) {
 	if t.Batches > 0 && result.Workload.BatchRecords == 0 {
@@ -64,7 +64,7 @@ func batches(result *report.Result, t *load.Tally) {
 	}
 }
 
-// Judge makes a run that proves nothing an error: one that does not verify, or has moved nothing.
+// Judge returns an error if verification failed or no records were transferred.
 func Judge(result *report.Result) error {
 	switch {
 	case !result.Verified.Clean():

@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// sending is what produces: raw senders or producers of the Go client.
+// sending is a set of raw senders or Go SDK producers.
 type sending interface {
 	load.Runner
 	Start() int64
@@ -22,7 +22,7 @@ type sending interface {
 	Close()
 }
 
-// reading is what consumes: raw fetchers or consumers of the Go client.
+// reading is a set of raw fetchers or Go SDK consumers.
 type reading interface {
 	load.Runner
 	Tally() *load.Tally
@@ -34,18 +34,18 @@ type reading interface {
 // Run is one run of a workload on its topic.
 type Run struct {
 	*Workload
-	progress io.Writer // shows how far it is, when it is a terminal
+	progress io.Writer // gets a progress line if it is a terminal
 	topic    *load.Topic
-	from     []int64           // where the logs ended before it, by partition
+	from     []int64           // end offsets before the run, by partition
 	template *payload.Template // of raw batches; nil with the Go client
 	ledger   *ledger.Ledger
-	began    int64             // on the clock: what was watched last
-	usage    report.Usage      // of the same
-	settings map[string]string // of the broker, when its metrics port is known
+	began    int64             // start of the last watched phase, on the clock
+	usage    report.Usage      // during that phase
+	settings map[string]string // the broker's, if its admin port is known
 }
 
-// Open finds or creates the topic and notes where its logs end. How far the run is shows on
-// progress when that is a terminal.
+// Open finds or creates the topic and records its end offsets. If progress is a terminal, the run
+// draws a progress line on it.
 func (w *Workload) Open(ctx context.Context, progress io.Writer) (*Run, error) {
 	r := &Run{Workload: w, progress: progress}
 	var err error
@@ -78,7 +78,7 @@ func (w *Workload) Open(ctx context.Context, progress io.Writer) (*Run, error) {
 	return r, nil
 }
 
-// openSending connects what produces.
+// openSending connects the producers.
 func (r *Run) openSending(ctx context.Context) (sending, error) {
 	if r.SDK {
 		return sdk.OpenProducers(ctx, sdk.ProducersSpec{
@@ -101,7 +101,7 @@ func (r *Run) openSending(ctx context.Context) (sending, error) {
 	})
 }
 
-// filler is what follows the mark in each record of the Go client's producers.
+// filler returns the value after the mark in the Go SDK producers' records.
 func (r *Run) filler() []byte {
 	if !r.SDK {
 		return nil
@@ -109,7 +109,7 @@ func (r *Run) filler() []byte {
 	return payload.NewValue(r.RecordBytes, 0)[payload.MarkBytes:]
 }
 
-// readingSpec is a raw reading of what this run writes.
+// readingSpec configures a raw read of this run's records.
 func (r *Run) readingSpec() load.ReadingSpec {
 	return load.ReadingSpec{
 		Topic: r.topic, Version: core.Version, Connections: r.Connections, InFlight: r.InFlight,

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/bench/report"
 )
 
-// watch shows on a terminal what tallies come to while do runs, and notes what both sides use
-// meanwhile.
+// watch calls do, shows its progress on a terminal, and records the client's and the server's
+// resource use.
 func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	do func() error) error {
 	count := func() (records, errors int64) {
@@ -45,7 +45,8 @@ func (r *Run) watch(ctx context.Context, what string, tallies []*load.Tally,
 	return err
 }
 
-// metrics are the broker's now; nil when they cannot be read, which does not spoil a run.
+// metrics returns the broker's current metrics, or nil if they cannot be read. That does not fail
+// the run.
 func (r *Run) metrics(ctx context.Context) host.Page {
 	if r.Admin == "" {
 		return nil
@@ -65,7 +66,7 @@ func (r *Run) threadsNow() host.ThreadTimes {
 	return r.ServerThreads()
 }
 
-// serverCPUTime is the processor time of the other side so far; 0 when it is not known.
+// serverCPUTime returns the server's CPU time so far, or 0 if it is unknown.
 func (r *Run) serverCPUTime() time.Duration {
 	if r.ServerCPUTime == nil {
 		return 0

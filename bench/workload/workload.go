@@ -1,12 +1,14 @@
-// Package workload is a run of load on a broker: what is sent and read, how that went, and whether
-// everything that was acknowledged is there. It goes over raw connections, or through the Go client
-// as an application does.
+// Package workload runs one load against a broker, measures it, and verifies that every
+// acknowledged record was stored. It uses raw connections or the Go SDK.
 //
-//	workload.go  what a run is asked for
-//	run.go       its topic, what sends and what reads
-//	produce.go   sending, and reading back; consume.go reading a topic; endtoend.go both at once
-//	usage.go     what both sides use meanwhile; offsets.go where the logs end
-//	result.go    what is told of it
+//	workload.go  a run's options
+//	run.go       its topic, senders and readers
+//	produce.go   sending and reading back
+//	consume.go   reading a topic
+//	endtoend.go  sending and reading at the same time
+//	usage.go     resource use during the run
+//	offsets.go   end offsets
+//	result.go    the result
 package workload
 
 import (
@@ -23,15 +25,15 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Workload is what a run is asked for. Its fields are valid together: pulsebench's flags are
-// checked before.
+// Workload holds a run's options. pulsebench validates them beforehand.
 type Workload struct {
 	Brokers string // HOST:PORT,...
-	Admin   string // the metrics port; empty when it is not known
+	Admin   string // the admin port; empty if unknown
 	SDK     bool   // through the Go client
 
 	TopicName string
-	// 0: what the topic has, or the broker's default; so are Replicas and Durability
+	// 0 uses the topic's value or the broker's default. The same applies to Replicas and
+	// Durability.
 	Partitions uint32
 	Replicas   uint16
 	Durability string
@@ -42,40 +44,40 @@ type Workload struct {
 	Acks         proto.Acks
 	FetchBytes   int // 0: the default
 
-	Rate         float64       // records a second; 0 is flat out
+	Rate         float64       // records per second; 0 is unlimited
 	Duration     time.Duration // 0: Records end the run
 	Records      int64
 	Until        context.Context // ends raw sending early, without an error; may be nil
 	NeedAck      bool            // see load.SenderSpec
-	ReadDuration time.Duration   // bounds reading a topic; 0: its end does
+	ReadDuration time.Duration   // limits reading a topic; 0 reads to the end
 
 	Connections int // raw load
 	InFlight    int
 
-	Producers          int // the Go client's
+	Producers          int // with the Go SDK
 	Consumers          int
-	Group              string // stream group of the consumers
-	Queue              string // queue group of the consumers
+	Group              string // consumer group to join
+	Queue              string // queue group to join
 	Prefetch           int
 	Reuse              bool
-	ClientBatchRecords int // 0 leaves the client its default
+	ClientBatchRecords int // 0 uses the SDK's default
 	ClientInFlight     int
 
 	ID          payload.Run // which each record carries
 	Clock       load.Clock
 	Environment report.Environment
 
-	CountOnly  bool // what was produced is counted by the offsets instead of being read back
-	NoReadBack bool // nothing is kept that could be read back
-	// processor time of the other side, asked for right before and after what is measured; nil when
-	// nobody can say
+	CountOnly  bool // verify by offsets instead of reading the records back
+	NoReadBack bool // the server stores nothing
+	// ServerCPUTime is called just before and after the measured phase. It is nil if the CPU time
+	// is unavailable.
 	ServerCPUTime func() time.Duration
 	// the same by thread
 	ServerThreads func() host.ThreadTimes
 }
 
-// Begin gives the workload an identity that no other run has, and a clock. The report names the
-// file system of dataFolder.
+// Begin gives the workload a unique ID and a clock. The report shows the file system of the given
+// data directory.
 func (w *Workload) Begin(dataDir string) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // it never fails
@@ -84,13 +86,13 @@ func (w *Workload) Begin(dataDir string) {
 	w.Environment = report.NewEnvironment(core.Version, dataDir)
 }
 
-// topicSpec is the topic that is asked for.
+// topicSpec describes the requested topic.
 func (w *Workload) topicSpec() load.TopicSpec {
 	return load.TopicSpec{Name: w.TopicName, Partitions: w.Partitions, Replicas: w.Replicas,
 		Durability: w.Durability}
 }
 
-// senders is how many producers write down what they send.
+// senders returns the number of producers in the ledger.
 func (w *Workload) senders() int {
 	if w.SDK {
 		return w.Producers

@@ -17,7 +17,7 @@ import (
 
 const (
 	fetchSizeDefault   = "4GiB"
-	tailSizeDefault    = "48MiB" // few enough to stay in any broker's cache
+	tailSizeDefault    = "48MiB" // small enough to fit in any broker's cache
 	restartSizeDefault = "20GiB"
 	restartPartitions  = 2000
 	// more small records than the journal of a shard holds by default

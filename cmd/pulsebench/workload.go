@@ -24,7 +24,7 @@ const (
 	connectionsDefault = 8
 	inFlightDefault    = 8
 
-	// connectionsMax bounds memory: each connection has a histogram and an account of its own.
+	// connectionsMax limits memory use, because each connection has its own histogram and ledger.
 	connectionsMax = 1024
 
 	// recordBytesMax is far above a broker's batch limit, and keeps the batch size from
@@ -33,7 +33,7 @@ const (
 	batchMax       = 1 << 20
 	fetchBytesMax  = 1 << 30
 
-	// prefetchMax is what the Go client allows.
+	// prefetchMax is the Go SDK's limit.
 	prefetchMax = 100_000
 )
 
@@ -123,7 +123,7 @@ func (w *runFlags) addReading(cmd *cobra.Command) {
 	flags.StringVar(&w.fetchSize, "fetch-size", "4MiB", "maximum `size` of one fetch")
 }
 
-// complete offers the values of flags to the shell.
+// complete registers shell completions for flag values.
 func complete(cmd *cobra.Command) {
 	for flag, values := range map[string][]string{
 		"durability":  {"sync", "batch", "none"},
@@ -224,7 +224,7 @@ func (w *runFlags) validate(cmd *cobra.Command) error {
 	return nil
 }
 
-// validateClient refuses flags that mean nothing for the client chosen.
+// validateClient rejects flags that don't apply to the selected client.
 func (w *runFlags) validateClient() (errs []error) {
 	refuse := func(flag, why string) {
 		if w.changed(flag) {

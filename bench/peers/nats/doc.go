@@ -1,9 +1,9 @@
-// Package nats takes NATS JetStream into a contest.
+// Package nats runs NATS JetStream as a contestant.
 //
-//	serve.go     its server, embedded, as a process of its own
-//	wire.go      a connection on the bare protocol: what is measured is the server, not a client
-//	singles.go   every message a request with an acknowledgement of its own, many in flight
+//	serve.go     the embedded server, which runs in its own process
+//	wire.go      a raw protocol connection, so that the server is measured and not a client
+//	singles.go   individually acknowledged messages, many in flight
 //	fast.go      fast batch publish through the official client
 //	verify.go    reads streams back
-//	mark.go      what every message carries for that
+//	mark.go      the verification mark in every message
 package nats

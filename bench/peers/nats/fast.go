@@ -11,9 +11,8 @@ import (
 	"github.com/synadia-io/orbit.go/jetstreamext"
 )
 
-// Fast publishes into each stream with a fast batch publisher of its own, on a connection of its
-// own, at the client's default settings. The batch stays open for the whole run: that is the best
-// it can do.
+// Fast publishes to each stream with its own fast batch publisher and connection, at the client's
+// default settings. The batch stays open for the whole run, which is the best case for NATS.
 func (s *Streams) Fast(ctx context.Context, load Load) (Published, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -2,8 +2,7 @@ package nats
 
 import "encoding/binary"
 
-// MarkBytes is the size of what every message begins with: its producer and its place among that
-// producer's.
+// MarkBytes is the size of the mark that starts every message: its producer and sequence number.
 const MarkBytes = 12
 
 func putMark(payload []byte, producer uint32, counter uint64) {
@@ -18,7 +17,7 @@ func readMark(payload []byte) (producer uint32, counter uint64, ok bool) {
 	return binary.BigEndian.Uint32(payload), binary.BigEndian.Uint64(payload[4:]), true
 }
 
-// newPayload is a message with letters out of sixteen behind the mark, as PulseMQ's load has them.
+// newPayload returns a message whose filler uses sixteen letters, like PulseMQ's load.
 func newPayload(bytes int) []byte {
 	payload := make([]byte, bytes)
 	state := uint64(1)

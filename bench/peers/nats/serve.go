@@ -18,15 +18,15 @@ const (
 	startWait  = 30 * time.Second
 	retryPause = 100 * time.Millisecond
 
-	// Names of sync_interval.
+	// Values of sync_interval.
 	SyncAlways  = "always"
 	SyncDefault = "default"
 )
 
-// Serve runs a server with JetStream in a folder until ctx ends. It says in one line of JSON where
-// it listens. The settings go through a file, as those of any server do, so that everything that is
-// not named is its own default. routes are where the nodes of a cluster reach each other, this
-// one's first; it has the name of its folder.
+// Serve runs a JetStream server in a directory until ctx is done, and logs its address as a line of
+// JSON. It uses a configuration file, so all other settings keep their usual defaults. routes are
+// the cluster addresses of all nodes, starting with this one. The node is named after its
+// directory.
 func Serve(ctx context.Context, log io.Writer, dir, syncInterval string, routes []string) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
@@ -78,5 +78,5 @@ func Serve(ctx context.Context, log io.Writer, dir, syncInterval string, routes 
 	return nil
 }
 
-// ServerName is the name of a node, and of its folder.
+// ServerName returns the name of a node and of its directory.
 func ServerName(node int) string { return fmt.Sprint("nats-", node) }

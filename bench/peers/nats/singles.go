@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Load is what is published.
+// Load describes a publishing workload.
 type Load struct {
 	RecordBytes int
 	Connections int
@@ -16,16 +16,16 @@ type Load struct {
 	Duration    time.Duration
 }
 
-// Published is what was acknowledged.
+// Published is the result of a workload.
 type Published struct {
 	Acked          int64
-	ByCounter      []uint64 // of each producer: how many it has sent, all of them acknowledged
+	ByCounter      []uint64 // acknowledged messages per producer
 	Took           time.Duration
 	P50, P99, P999 time.Duration
 }
 
-// Singles publishes messages one by one on as many connections, each of which keeps as many
-// unacknowledged. Connections are spread over the streams.
+// Singles publishes individual messages, with the load's number of connections and messages in
+// flight. Connections are spread over the streams.
 func (s *Streams) Singles(ctx context.Context, load Load) (Published, error) {
 	var publishers []*publisher
 	defer func() {
@@ -71,12 +71,10 @@ func (s *Streams) Singles(ctx context.Context, load Load) (Published, error) {
 	return sum, nil
 }
 
-// waitEvery is which of the waits are kept: one in so many is enough for percentiles, and keeps
-// memory small.
+// Only one latency in waitEvery is kept. That is enough for percentiles, and saves memory.
 const waitEvery = 16
 
-// publisher is one connection. It sends what an acknowledgement makes room for, as PulseMQ's load
-// does.
+// publisher is one connection. Like PulseMQ's load, it sends a new message for each acknowledgment.
 type publisher struct {
 	wire    *wire
 	number  uint32
@@ -115,7 +113,7 @@ func (p *publisher) run(ctx context.Context, end time.Time) error {
 				return errors.New("got an acknowledgment for an unsent message")
 			}
 			now = time.Now()
-			if p.acked++; p.acked%waitEvery == 1 { // the first one too, of a run that has few
+			if p.acked++; p.acked%waitEvery == 1 { // includes the first, in case the run is short
 				p.waits = append(p.waits, now.Sub(p.due[slot]))
 			}
 			if now.Before(end) {

@@ -9,15 +9,15 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Streams are the streams of one run, each with one subject of its name.
+// Streams are the streams of one run. Each has one subject with the same name.
 type Streams struct {
-	leaders []string // where the server that leads each stream listens
+	leaders []string // address of each stream's leader
 	conn    *nats.Conn
 	js      jetstream.JetStream
 	names   []string
 }
 
-// Create makes as many streams as there are, on files.
+// Create creates the streams, with file storage.
 func Create(ctx context.Context, addresses []string, prefix string, count int, fast bool) (*Streams,
 	error) {
 	conn, err := nats.Connect("nats://" + addresses[0])
@@ -49,7 +49,7 @@ func Create(ctx context.Context, addresses []string, prefix string, count int, f
 	return s, nil
 }
 
-// create tries on while the nodes of a new cluster are still finding each other.
+// create retries while a new cluster is still forming.
 func (s *Streams) create(ctx context.Context, config jetstream.StreamConfig) (*jetstream.StreamInfo,
 	error) {
 	for deadline := time.Now().Add(startWait); ; time.Sleep(retryPause) {

@@ -9,7 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// verifyWait bounds the wait for the next message of a stream that says that it has more.
+// verifyWait limits the wait for the next message of a stream that has more.
 const verifyWait = 30 * time.Second
 
 // Verify reads every stream from its first message to its last, and fails unless every producer's
@@ -51,7 +51,7 @@ func (s *Streams) verifyStream(ctx context.Context, name string, next []uint64) 
 	finish := func(err error) {
 		select {
 		case done <- err:
-		default: // the first one counts
+		default: // keep the first error
 		}
 	}
 	left := info.State.Msgs
@@ -93,6 +93,6 @@ func (s *Streams) verifyStream(ctx context.Context, name string, next []uint64) 
 const (
 	verifyPullMessages = 10_000
 
-	// verifyEach is how long reading one message back may take at most.
+	// verifyEach is the time allowed for reading back one message.
 	verifyEach = 100 * time.Microsecond
 )

@@ -16,7 +16,7 @@ const (
 	silenceMax      = 60 * time.Second
 )
 
-// wire is a connection that publishes and takes acknowledgements, in the text protocol of NATS.
+// wire is a connection that publishes and receives acknowledgments in the NATS text protocol.
 type wire struct {
 	conn  net.Conn
 	in    *bufio.Reader
@@ -62,7 +62,7 @@ func (w *wire) shake() error {
 	}
 }
 
-// publish gathers a message whose acknowledgement comes back with the slot.
+// publish buffers a message. Its acknowledgment carries the slot number.
 func (w *wire) publish(subject []byte, slot int, payload []byte) {
 	w.out = append(w.out, "PUB "...)
 	w.out = append(w.out, subject...)
@@ -77,7 +77,7 @@ func (w *wire) publish(subject []byte, slot int, payload []byte) {
 	w.out = append(w.out, "\r\n"...)
 }
 
-// flush sends what was gathered.
+// flush sends the buffered messages.
 func (w *wire) flush() error {
 	if len(w.out) == 0 {
 		return nil
