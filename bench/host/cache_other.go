@@ -4,4 +4,4 @@ package host
 
 import "errors"
 
-func dropCache(string) error { return errors.New("a file's cache can be dropped on Linux only") }
+func dropCache(string) error { return errors.New("dropping a file from the page cache requires Linux") }

@@ -38,7 +38,7 @@ func ReadPage(ctx context.Context, admin string) (Page, error) {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the metrics page of %s: %s", admin, answer.Status)
+		return nil, fmt.Errorf("read the metrics from %s: %s", admin, answer.Status)
 	}
 	return parsePage(io.LimitReader(answer.Body, pageBytesMax))
 }
@@ -58,7 +58,7 @@ func ReadSettings(ctx context.Context, admin string) (map[string]string, error) 
 	defer answer.Body.Close()
 	settings := make(map[string]string)
 	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the settings of the broker at %s: %s", admin, answer.Status)
+		return nil, fmt.Errorf("read the settings of the broker at %s: %s", admin, answer.Status)
 	}
 	return settings, json.NewDecoder(io.LimitReader(answer.Body,
 		settingsBytesMax)).Decode(&settings)

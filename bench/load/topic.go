@@ -252,7 +252,7 @@ type Share struct {
 func (t *Topic) SharesForSending(connections int) ([]Share, error) {
 	leaders := t.Leaders()
 	if connections < len(leaders) {
-		return nil, fmt.Errorf("%d connections are too few: each of the %d leaders of topic %q needs its own",
+		return nil, fmt.Errorf("%d connections are too few: each of the %d leaders of topic %q needs one; raise --connections",
 			connections, len(leaders), t.Name)
 	}
 	shares := make([]Share, connections)

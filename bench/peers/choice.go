@@ -47,7 +47,7 @@ func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 		contest.Contestants = slices.DeleteFunc(slices.Clone(contest.Contestants),
 			func(one Contestant) bool { return !slices.Contains(keys, one.Key) })
 		if len(contest.Contestants) == 0 {
-			errs = append(errs, fmt.Errorf("-contests %s: includes none of %v", name, keys))
+			errs = append(errs, fmt.Errorf("-contests %s: none of the selected brokers (%v) takes part", name, keys))
 		}
 		chosen = append(chosen, contest)
 	}

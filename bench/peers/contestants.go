@@ -60,5 +60,5 @@ func (s Settings) peer(key string, nodes, streams int) (name string, _ Peer) {
 	case "echo":
 		return "no-op server", &echo{programs: s.Programs}
 	}
-	panic("no contestant has the key " + key)
+	panic("unknown contestant " + key)
 }

@@ -139,7 +139,7 @@ func (l *kafkaLoad) numbers(command *exec.Cmd, pattern string) []float64 {
 	out, summary := l.run(command), regexp.MustCompile(fmt.Sprintf(pattern, l.records))
 	numbers, found := make([]float64, summary.NumSubexp()), summary.FindStringSubmatch(out)
 	if found == nil && l.err == nil {
-		l.err = fmt.Errorf("%s has not handled %d records:\n%s", command, l.records, out)
+		l.err = fmt.Errorf("%s did not process all %d records:\n%s", command, l.records, out)
 	}
 	for i := 0; i < len(numbers) && l.err == nil; i++ {
 		numbers[i], l.err = strconv.ParseFloat(found[i+1], 64)

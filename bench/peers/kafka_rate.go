@@ -31,7 +31,7 @@ func runKafkaRate(ctx context.Context, args []string, out, log io.Writer) (err e
 	o.addFlags(flags)
 	flags.DurationVar(&o.duration, "duration", 6*time.Second, "duration of each run")
 	flags.DurationVar(&o.warmup, "warmup", 20*time.Second,
-		"duration of Kafka's untimed first run of each workload; PulseMQ's is a quarter of it")
+		"Kafka's untimed warmup for each workload; PulseMQ warms up for a quarter of this time")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func settled(ctx context.Context, a *pulsemq.Admin) (uint32, error) {
 	partitions, err := a.DescribeReplicas(ctx)
 	for _, p := range partitions {
 		if p.UnderReplicated() {
-			return 0, fmt.Errorf("a partition lacks replicas: %+v", p)
+			return 0, fmt.Errorf("a partition is under-replicated: %+v", p)
 		}
 	}
 	return d.Controller, err

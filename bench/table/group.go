@@ -111,7 +111,7 @@ func measureRebalance(ctx context.Context, t *Table, row *report.Row) error {
 	row.Add(figureSettled, report.UnitSeconds, settled, thresholdOf(row.Name, figureSettled))
 	row.Add(figurePause, report.UnitMillis, stayed, thresholdOf(row.Name, figurePause))
 	row.Add("latest record of a partition that moves", report.UnitMillis, moved, nil)
-	row.Notes = append(row.Notes, "each figure is the worst of a run")
+	row.Notes = append(row.Notes, "each figure is the worst value in its run")
 	return nil
 }
 

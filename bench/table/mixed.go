@@ -16,7 +16,7 @@ var smallArgs = []string{"produce", "--record-size=256", "--batch-records=1", "-
 	"--in-flight=256", "--partitions=1", "--durability=sync", "--rate=200"}
 
 const (
-	smallProducer = "latency of 200 single messages a second, `sync`, alone and alongside "
+	smallProducer = "latency of 200 single messages per second, `sync`, with and without "
 
 	// backgroundMax limits the background work of a mixed row.
 	backgroundMax = 10 * time.Minute
@@ -24,6 +24,9 @@ const (
 	// mixedProcs is the least GOMAXPROCS in a mixed row. It exceeds the number of busy goroutines, so
 	// that the small producer does not wait behind the background load inside this program.
 	mixedProcs = 32
+
+	// mixedSamplesMin is the number of latency samples below which a run gets a warning.
+	mixedSamplesMin = 20
 )
 
 // background is the work that competes with the small producer.
@@ -79,6 +82,11 @@ func (m *mixed) run(ctx context.Context, t *Table, row *report.Row, small runSpe
 	working.Wait()
 	if err := errors.Join(err, backgroundErr); err != nil {
 		return err
+	}
+	if n := beside.Latency.Count; n < mixedSamplesMin {
+		row.Notes = append(row.Notes, fmt.Sprintf(
+			"run %d: too few samples (%d), because the background load was short; raise --fetch-size or --duration",
+			len(m.alone)+1, n))
 	}
 	m.alone, m.beside = append(m.alone, alone), append(m.beside, beside)
 	t.progress(row, len(m.alone)-1, "p50 %.3f ms alone, %.3f ms with the background load",

@@ -44,7 +44,7 @@ func measureOpenLoop(ctx context.Context, t *Table, row *report.Row) error {
 		return err
 	}
 	if sweep.Knee == 0 {
-		return errors.New("no tested rate met the throughput and latency targets, so there is no saturation point")
+		return errors.New("no tested rate met the throughput and latency targets: lower --from or raise --p99-max")
 	}
 	args := with(openArgs, fmt.Sprintf("--rate=%.0f", sweep.Knee/2),
 		"--duration="+(openTimes*t.Duration).String())

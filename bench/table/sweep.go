@@ -48,7 +48,7 @@ func (sw *Sweeper) Run(ctx context.Context, b *Bench, server *host.Server, args 
 				return false, err
 			} else if why != "" {
 				out.Omit(rate, length.Seconds(), why)
-				b.logf("sweep: %.0f records/s for %v skipped: %s", rate, length, why)
+				b.logf("sweep: skipped %.0f records/s for %v: %s", rate, length, why)
 				return false, nil
 			}
 			result, err := b.measure(ctx, runSpec{server: server, allowEmpty: true,

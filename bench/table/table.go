@@ -52,7 +52,7 @@ func (t *Table) Run(ctx context.Context, rows []Row) (*report.Comparison, error)
 		stolen, stolenErr := host.Stolen()
 		var err error
 		if row.ownBroker && t.Brokers != "" {
-			measured.Skipped = "this row cannot use --brokers"
+			measured.Skipped = "this row must start its own broker, so it cannot use --brokers"
 		} else {
 			err = row.measure(ctx, t, &measured)
 		}

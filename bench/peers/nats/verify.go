@@ -61,7 +61,7 @@ func (s *Streams) verifyStream(ctx context.Context, name string, next []uint64) 
 		}
 		producer, counter, ok := readMark(m.Data())
 		if !ok || int(producer) >= len(next) {
-			finish(fmt.Errorf("a message of %d bytes belongs to no producer", len(m.Data())))
+			finish(fmt.Errorf("a %d-byte message is not from any producer of this run", len(m.Data())))
 			return
 		}
 		if counter != next[producer] {

@@ -118,7 +118,7 @@ func (w *wire) ack() (slot int, err error) {
 			}
 			if headers || bytes.Contains(body, []byte(`"error"`)) ||
 				!bytes.Contains(body, []byte(`"seq"`)) {
-				return 0, fmt.Errorf("a message was refused: %s", bytes.TrimSpace(body))
+				return 0, fmt.Errorf("a message was rejected: %s", bytes.TrimSpace(body))
 			}
 			_, err = w.in.Discard(size + 2)
 			return slot, err
