@@ -72,7 +72,7 @@ func TestNewFilesAreWrittenOnce(t *testing.T) {
 	}
 }
 
-// The disk holds what a broker under retention would, however long it is written to.
+// Disk use stays within the retention limit, however long the writes continue.
 func TestRetainedFilesAreBounded(t *testing.T) {
 	r := Retained{NewFiles{Dir: t.TempDir(), Files: 2, FileBytes: 64 << 10}, 2}
 	s := fileSets{Retained: r}

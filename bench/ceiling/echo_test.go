@@ -26,7 +26,7 @@ func answers(t *testing.T, b []byte) (ids []uint64) {
 	return ids
 }
 
-// However the network cuts the bytes, each request is answered once, as soon as it is whole.
+// Each request gets one response as soon as it is complete, however the network splits it.
 func TestEchoAnswersHoweverBytesArrive(t *testing.T) {
 	var stream []byte
 	var ends []int
@@ -69,7 +69,7 @@ func TestEchoAnswersHoweverBytesArrive(t *testing.T) {
 	}
 }
 
-// The load of produce runs against it as against a broker.
+// The load generator works against the no-op server as it does against a broker.
 func TestEchoServesTheLoad(t *testing.T) {
 	e, err := StartEcho(EchoSpec{Address: "127.0.0.1:0", Loops: 1, Partitions: 3})
 	if err != nil {
@@ -118,7 +118,7 @@ func TestEchoAllocatesNothingForBatches(t *testing.T) {
 	}
 }
 
-// What a reader finds is a log like any other: every offset once, in order, every checksum right.
+// The server's log is valid: every offset appears once and in order, with correct checksums.
 func TestEchoShowsALogToReaders(t *testing.T) {
 	// five batches each
 	e, err := StartEcho(EchoSpec{Address: "127.0.0.1:0", Loops: 1, Partitions: 3, Records: 4500})
@@ -137,7 +137,7 @@ func TestEchoShowsALogToReaders(t *testing.T) {
 		t.Fatalf("the logs end at %v, %v", to, err)
 	}
 	account := ledger.NewSurvey()
-	// Two batches fit into an answer, so that the last answer of each partition holds one.
+	// Two batches fit in a response, so each partition's last response has one.
 	reading, err := load.OpenReading(ctx,
 		load.ReadingSpec{Topic: topic, Version: "test", Connections: 2, InFlight: 3, Bytes: 700_000,
 			From: make([]int64, 3), To: to, Account: account, Clock: load.NewClock()})

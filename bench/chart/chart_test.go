@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// wellFormed reads a picture as a viewer does, and returns its texts.
+// wellFormed parses a chart and returns its texts.
 func wellFormed(t *testing.T, picture []byte) []string {
 	t.Helper()
 	var texts []string

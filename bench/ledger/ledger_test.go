@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/bench/payload"
 )
 
-// log is a log as a test thinks it up: the marks of each partition in their order.
+// log is a fake log: the marks of each partition, in order.
 type log struct {
 	ledger *Ledger
 	offset map[uint32]int64
@@ -19,7 +19,7 @@ func newLog(producers int) *log {
 		map[uint32]int64{}}
 }
 
-// acked sends n marks and acknowledges each at the next place of its partition.
+// acked sends n marks and acknowledges each at the next offset of its partition.
 func (l *log) acked(producer, n int, partition func(i int) uint32) (marks []payload.Mark,
 	places []Place) {
 	for i := range n {
@@ -113,7 +113,7 @@ func TestEveryFaultIsFound(t *testing.T) {
 	}
 }
 
-// What was refused may be there or not; what was expected without an answer must be there.
+// A rejected batch may or may not be in the log. A batch sent without an acknowledgment must be.
 func TestUnacknowledgedMayBeThereOrNot(t *testing.T) {
 	l := newLog(1)
 	s := l.ledger.Stream(0)
@@ -135,7 +135,7 @@ func TestUnacknowledgedMayBeThereOrNot(t *testing.T) {
 	}
 }
 
-// Reading before the acknowledgement must come to the same as reading after it.
+// The result is the same whether a batch is read before or after its acknowledgment.
 func TestOrderOfAckAndFindDoesNotMatter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLog(2)
@@ -160,7 +160,7 @@ func TestOrderOfAckAndFindDoesNotMatter(t *testing.T) {
 			}
 			events = append(events, event{producer, counter, at, true})
 		}
-		// Finds keep the order of the log, acknowledgements come whenever they come.
+		// Marks are found in log order, but acknowledgments arrive in any order.
 		finds, acks := []event{}, []event{}
 		for _, e := range events {
 			if e.find {

@@ -19,7 +19,7 @@ type peer struct {
 	conn net.Conn
 }
 
-// open makes a link and its peer, with hands shaken.
+// open returns a link and its peer, after the handshake.
 func open(t *testing.T) (*Link, *peer) {
 	t.Helper()
 	near, far := net.Pipe()

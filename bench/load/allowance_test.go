@@ -24,7 +24,7 @@ func TestAllowanceIsDueWhenItShouldHaveBeenRead(t *testing.T) {
 	} {
 		tally.Records.Store(c.records)
 		tally.Requests = c.requests
-		// It does not depend on now: what is late has been due before, and its wait counts.
+		// The due time does not depend on the current time, so a late request's wait counts.
 		if due := a.Due(int64(time.Hour), tally, c.inFlight); due != int64(c.want) {
 			t.Errorf("%+v: due at %v", c, time.Duration(due))
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A FETCH that was refused for a while is as late as the first one.
+// A retried FETCH keeps the due time of its first attempt.
 func TestRefusedFetchCountsFromTheFirstTry(t *testing.T) {
 	b := newBench(t, 1, 0)
 	f := NewFetcher(FetcherSpec{Connection: b.spec.Connection, Cursors: []*Cursor{{End: 10}},

@@ -98,7 +98,7 @@ func slicesOf(log []proto.Batch) (all [][]byte) {
 	return all
 }
 
-// A reading may begin inside a batch: what lies before it was not asked for.
+// A read may start inside a batch. Earlier records are skipped.
 func TestReaderBeginsInsideABatch(t *testing.T) {
 	r, _, log := newReaderRun(t, proto.CodecNone)
 	cursor := &Cursor{Next: 13}
@@ -108,7 +108,7 @@ func TestReaderBeginsInsideABatch(t *testing.T) {
 	}
 }
 
-// Records with a mark each, as the Go client sends them, beside some of somebody else.
+// Records with their own marks, as the Go SDK sends them, mixed with another client's records.
 func TestReaderKnowsRecordsOneByOne(t *testing.T) {
 	l := ledger.New(ledger.Shape{Run: 3, Producers: 1, Partitions: 1, RecordsPerMark: 1})
 	value := payload.NewValue(80, 0)

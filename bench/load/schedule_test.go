@@ -7,8 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// All connections together offer the rate that was asked for, evenly, and each request has one due
-// time whoever looks.
+// Together, the connections offer the requested rate evenly, and each request has a fixed due time.
 func TestSchedulesOfAllConnectionsMakeTheRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		connections := rapid.IntRange(1, 20).Draw(t, "connections")
@@ -39,7 +38,7 @@ func TestSchedulesOfAllConnectionsMakeTheRate(t *testing.T) {
 	})
 }
 
-// Whoever sleeps until Wake misses nothing and is not woken for nothing.
+// Sleeping until Wake misses no request, and causes no needless wakeup.
 func TestWakeIsWhenSomethingBecomesDue(t *testing.T) {
 	s := NewPace(100, time.Second, 1000, 1, 4).Schedule(2) // every 4 ms from 2 ms on
 	now, due := int64(0), 0

@@ -14,9 +14,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// bench is a sender whose broker is the test itself: what it writes goes nowhere and is looked at
-// through the sender, what it is answered is put in by hand. Its clock stands still until the test
-// moves it.
+// bench is a sender with the test as its broker. Its requests are discarded, and the test injects
+// the responses. Its clock moves only when the test advances it.
 type bench struct {
 	*Sender
 	now    int64
@@ -53,7 +52,7 @@ func newBench(t *testing.T, inFlight int, rate float64) *bench {
 	return b
 }
 
-// helloThenSilence shakes hands and reads what comes after it without a word.
+// helloThenSilence completes the handshake, and then reads without responding.
 func helloThenSilence(conn net.Conn) {
 	hello(conn)
 	io.Copy(io.Discard, conn)
@@ -85,7 +84,7 @@ func (b *bench) sendDue(t testing.TB) {
 	}
 }
 
-// answerAll answers every request that waits, at the time it is now.
+// answerAll responds to every request in flight, at the current time.
 func (b *bench) answerAll(t testing.TB) (answered int) {
 	t.Helper()
 	for i := range b.slots {
@@ -111,8 +110,8 @@ func (b *bench) answerSlot(t testing.TB, i int, m proto.Message) {
 	}
 }
 
-// A broker that stalls for half a second must be seen in the time of every request that was due
-// meanwhile, although only one was sent: that is what measuring from the due time is for.
+// A half-second stall must show in the latency of every request that was due during it, although
+// only one was sent.
 func TestStallCountsForEveryRequestDue(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	b := newBench(t, 1, 1000) // 100 batches of 10 a second: one every 10 ms
@@ -138,7 +137,7 @@ func TestStallCountsForEveryRequestDue(t *testing.T) {
 	}
 }
 
-// What could not be sent at all before the end has waited too.
+// Requests that could not be sent before the end count as delayed too.
 func TestWhatWasNeverSentCounts(t *testing.T) {
 	b := newBench(t, 1, 1000)
 	b.sendDue(t)
@@ -183,7 +182,7 @@ func TestFlatOutKeepsAsMuchInFlightAsAllowed(t *testing.T) {
 	}
 }
 
-// A refusal that may go away costs a pause and the batch; its counter is never used again.
+// A retriable error causes a pause. The batch's counter is never reused.
 func TestRefusedBatchIsReplaced(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.spec.Budget = NewBudget(2)
@@ -213,8 +212,8 @@ func TestRefusedBatchIsReplaced(t *testing.T) {
 	}
 }
 
-// The wait after a refusal is part of the latency, flat out as at a rate: what takes the place of a
-// refused batch has been due since that was sent first.
+// The pause after a rejection counts as latency, with or without a rate limit, because the retry
+// keeps the original due time.
 func TestLatencyCountsFromTheFirstTry(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, rate := range []float64{0, 10} { // at 10 records a second one batch is due
@@ -239,7 +238,7 @@ func TestLatencyCountsFromTheFirstTry(t *testing.T) {
 	}
 }
 
-// What is refused until the end has waited as well.
+// A request that is rejected until the end counts as delayed too.
 func TestWhatWasRefusedToTheEndCounts(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.sendDue(t)
@@ -253,7 +252,7 @@ func TestWhatWasRefusedToTheEndCounts(t *testing.T) {
 	}
 }
 
-// A broker that refuses everything must not keep a run that waits for its records for ever.
+// A run with a record limit must end even if the broker rejects everything.
 func TestNothingButRefusalsEndsTheRun(t *testing.T) {
 	b := newBench(t, 1, 0)
 	b.spec.Schedule = NewPace(0, 0, 0, 10, 1).Schedule(0)
@@ -285,7 +284,7 @@ func TestRefusalThatStaysEndsTheRun(t *testing.T) {
 	}
 }
 
-// The window is the broker's: a request that does not fit waits for an answer, or goes alone.
+// A request that does not fit in the broker's window waits for a response, or is sent alone.
 func TestWindowIsHonoured(t *testing.T) {
 	b := newBench(t, 100, 0)
 	b.push(t, proto.ServerIDBit|1, &proto.CreditPush{WindowBytes: uint64(3*b.payload + 1),

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// FuzzMark reads marks out of any value. What reads writes the same bytes.
+// FuzzMark reads marks from arbitrary values. A mark that parses must encode to the same bytes.
 func FuzzMark(f *testing.F) {
 	value := NewValue(100, 3)
 	(&Mark{Records: 5, Run: 7, Producer: 1, Index: 2, Counter: 9, Sent: 11}).Put(value)

@@ -32,8 +32,8 @@ func batchOf(t *testing.T, template *Template, mark Mark, ms int64) proto.Batch 
 	return batch
 }
 
-// A patched batch must be one that any broker and any consumer takes: checksum, header and every
-// record, with each codec, below and above the size from which checksums are combined.
+// A patched batch must have a valid checksum, header and records, with each codec, and both below
+// and above the size at which checksums are combined.
 func TestPatchedBatchIsValid(t *testing.T) {
 	for _, codec := range codecs {
 		for _, shape := range []struct{ records, bytes int }{{1, MarkBytes}, {1, 256}, {1, 100_000},
@@ -86,7 +86,7 @@ func TestPatchedBatchIsValid(t *testing.T) {
 	}
 }
 
-// Not one byte of the records may differ without being seen.
+// A change to any byte of the records is detected.
 func TestMatchSeesEveryByte(t *testing.T) {
 	for _, codec := range codecs {
 		template := build(t, Spec{Run: 5, Records: 20, RecordBytes: 100, Codec: codec})

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scripted is a peer that writes down what is asked of it.
+// scripted is a peer that records its calls.
 type scripted struct {
 	calls []string
 	acked int64
@@ -175,7 +175,7 @@ func TestMessagesThatAreMissingAreFound(t *testing.T) {
 	}
 }
 
-// The whole of it, with programs built here, as make bench-peers has it.
+// An end-to-end run with freshly built programs, like make bench-peers.
 func TestOursTakesPart(t *testing.T) {
 	programs, out := processtest.Programs(t), t.TempDir()
 	const chosen = "batches,one-2:sync,burst:none,clients:batch,singles:echo"

@@ -19,7 +19,7 @@ const iggySample = `{"server_stats": {"messages_count": 1200, "iggy_server_versi
 "individual_metrics": [{"summary": {"total_time_secs": 6, "total_messages": 600}},
  {"summary": {"total_time_secs": 3, "total_messages": 600}}]}`
 
-// fakeIggy has scripts for programs, which write down in their folder how they were called.
+// fakeIggy replaces Iggy's programs with scripts that record their arguments.
 func fakeIggy(t *testing.T, report string) *iggy {
 	dir := t.TempDir()
 	for name, script := range map[string]string{

@@ -136,7 +136,7 @@ func TestBrokerSettings(t *testing.T) {
 	}
 }
 
-// A line drawn for nobody must cost nothing and stop when told.
+// A progress line without a terminal does no work, and can be stopped.
 func TestProgressIsDrawnOnlyForATerminal(t *testing.T) {
 	if Terminal(new(bytes.Buffer)) != nil {
 		t.Error("a buffer is taken for a terminal")

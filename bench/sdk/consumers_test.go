@@ -16,8 +16,8 @@ func records(offsets ...int64) (some []pulsemq.Record) {
 	return some
 }
 
-// A partition that goes to another member goes on where the one before stopped: what is left out is
-// lost, and what comes again is there twice.
+// When a partition moves, the new member must continue where the old one stopped. Skipped records
+// count as lost, and repeated ones as duplicates.
 func TestOffsetsLeftOutAndReadAgainAreCounted(t *testing.T) {
 	survey := ledger.NewSurvey()
 	c := &Consumers{spec: ConsumersSpec{Account: survey, Records: 9}, places: make([]place, 1)}

@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/tools/process/processtest"
 )
 
-// asProgram has a process that this test starts, which is this test again, be pulsebench.
+// asProgram makes a child process of the test binary act as pulsebench.
 const asProgram = "PULSEBENCH_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -36,7 +36,7 @@ func comparisonOf(t *testing.T, text string) (c report.Comparison) {
 	return c
 }
 
-// empty fails when a command has left something in the folder.
+// empty fails if a command has left files in the directory.
 func empty(t *testing.T, dir string) {
 	t.Helper()
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -103,7 +103,7 @@ func TestCompareIsAShareOfTheSameTurn(t *testing.T) {
 	}
 	empty(t, dir)
 
-	// A side that does not verify has no figures.
+	// A broker that fails verification gets no result.
 	b = startFake(t)
 	b.lose = true
 	args[2] = b.address()
@@ -117,8 +117,7 @@ func TestCompareIsAShareOfTheSameTurn(t *testing.T) {
 func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 	b := startFake(t)
 	picture := filepath.Join(t.TempDir(), "sweep.svg")
-	// Whatever this machine is busy with, anything that goes through at all is good, up to the last
-	// step.
+	// Any throughput passes these limits, so every step passes even on a busy machine.
 	code, stdout, stderr := call(t, "sweep", "--brokers", b.address(), "--partitions", "3",
 		"--record-size", "64", "--batch-records", "10", "--connections", "2",
 		"--from", "5000", "--steps", "3", "--step-duration", "300ms", "--scout-duration", "100ms",
@@ -151,7 +150,7 @@ func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 	if !strings.Contains(stderr, "saturation point: 20,000 records/s") {
 		t.Errorf("it says %s", stderr)
 	}
-	// Nothing is good when nothing may take any time.
+	// No step passes with a latency limit of 1 ns.
 	code, _, stderr = call(t, "sweep", "--brokers", b.address(), "--batch-records", "10", "--from",
 		"5000", "--steps", "2", "--step-duration", "20ms", "--p99-max", "1ns")
 	if code != exitFailure || !strings.Contains(stderr, "none of") {
@@ -162,8 +161,8 @@ func TestSweepFindsAKneeAndDrawsIt(t *testing.T) {
 	}
 }
 
-// Every row of the table with a real broker, with as little work as it has a meaning with. Rows
-// that differ from another one in an argument alone are left out: each takes a broker of its own.
+// This test runs the table's rows against a real broker, with minimal workloads. To save time, it
+// skips rows that differ from another only in their arguments.
 func TestEveryRowMeasures(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("processes and disks are measured on Linux only")
@@ -231,7 +230,7 @@ func TestEveryRowMeasures(t *testing.T) {
 		if err != nil || len(text) == 0 {
 			t.Errorf("%s: %v", name, err)
 		}
-		// Pages are kept where others read them.
+		// Reports may be published.
 		for _, secret := range []string{dir, out, filepath.Dir(program), host, "127.0.0.1"} {
 			if secret != "" && strings.Contains(string(text), secret) {
 				t.Errorf("%s names this machine's %s", name, secret)

@@ -19,14 +19,14 @@ func call(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	return code, out.String(), err.String()
 }
 
-// small is a run that takes no time.
+// small is a very short run.
 func small(b *fakeBroker, command string, more ...string) []string {
 	return append([]string{command, "--brokers", b.address(), "--topic", "t", "--partitions", "3",
 		"--records", "600", "--batch-records", "10",
 		"--record-size", "64", "--connections", "2", "--in-flight", "3"}, more...)
 }
 
-// outcome is what scripts read of the JSON.
+// outcome holds the JSON fields that scripts read.
 type outcome struct {
 	RecordsPerSecond   float64 `json:"records_per_second"`
 	MegabytesPerSecond float64 `json:"megabytes_per_second"`
@@ -135,7 +135,7 @@ func TestRunAtARateAndWithoutAcks(t *testing.T) {
 	if o := resultOf(t, stdout); code != exitOK || o.Records != 600 || o.Latency != nil {
 		t.Errorf("without acks: exit code %d, %+v, %s", code, o, stderr)
 	}
-	// Reading at a rate takes as long as that says; the topic was filled before, flat out.
+	// Reading follows the rate limit, but filling the topic beforehand does not.
 	started := time.Now()
 	code, stdout, stderr = call(t, small(startFake(t), "consume", "--rate", "2000", "--json",
 		"-")...)

@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// fakeBroker keeps topics in memory and speaks just as much of the protocol as pulsebench does. It
-// can be told to be wrong, in ways that no real broker can be made to be.
+// fakeBroker keeps topics in memory and implements only the requests that pulsebench uses. It can
+// inject faults that a real broker cannot be made to show.
 type fakeBroker struct {
 	t        *testing.T
 	listener net.Listener
@@ -26,8 +26,7 @@ type fakeBroker struct {
 	reorder   bool // store the fifth batch of a partition before the one that came before it
 	corrupt   bool // change a byte of the fifth batch
 	refuse    int  // refuse so many PRODUCE requests with OVERLOADED
-	// let so many FETCH requests not see the last batch, as when it was acknowledged before it was
-	// written
+	// hide the last batch from this many FETCH requests, as if it were not written yet
 	late      int
 	broken    bool // refuse every PRODUCE for good
 	stopAfter int  // hang up at the PRODUCE that follows so many batches
@@ -295,7 +294,7 @@ func (f *fakeTopic) store(p uint32, batch proto.Batch) {
 	f.ends[p] = batch.NextOffset()
 }
 
-// fetch answers at once with one batch at most, so that reading takes many answers.
+// fetch responds immediately with at most one batch, so that reading takes many responses.
 func (b *fakeBroker) fetch(payload []byte) (proto.Message, error) {
 	var request proto.FetchRequest
 	if err := request.Decode(payload); err != nil {

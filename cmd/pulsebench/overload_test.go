@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// Clients that keep to their windows are delayed by a broker with little memory, never refused.
+// A broker with little memory delays clients that respect their windows, but never rejects them.
 func TestFullSpeedIsNotRefused(t *testing.T) {
 	broker := startBroker(t, "--set", "producer.partition-max=2MiB")
 	for _, level := range []string{"none", "batch", "sync"} {
