@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -62,5 +63,50 @@ func TestTypedHandlerFailsAnUndecodableJob(t *testing.T) {
 		if !errors.Is(err, ErrUndecodable) {
 			t.Errorf("%q: got %v; want ErrUndecodable", value, err)
 		}
+	}
+}
+
+func TestBlockedCallbackDelaysOnlyLaterCallbacks(t *testing.T) {
+	const buffered = 8
+	c := fake(t, 1)
+	c.Create("t", 1)
+	p := producer(t, connect(t, c), ProducerBufferMessages(buffered), ProducerBufferBlock(false))
+	ctx, m := within(t), &Message{Topic: "t"}
+	entered := make(chan struct{})
+	blocked, unblock := context.WithCancel(ctx)
+	defer unblock()
+	var offsets []int64
+	record := func(r Result, _ error) { offsets = append(offsets, r.Offset) }
+	err := p.SendAsync(ctx, m, func(r Result, err error) {
+		close(entered)
+		<-blocked.Done()
+		record(r, err)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-entered
+	for range 2 * buffered {
+		if err := p.SendAsync(ctx, m, nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Send(ctx, m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range buffered {
+		if err := p.SendAsync(ctx, m, record); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.SendAsync(ctx, m, record); !errors.Is(err, ErrBufferFull) {
+		t.Errorf("got %v with %d callbacks waiting; want ErrBufferFull", err, buffered)
+	}
+	unblock()
+	if err := p.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if want := []int64{0, 33, 34, 35, 36, 37, 38, 39, 40}; !slices.Equal(offsets, want) {
+		t.Errorf("the callbacks got the offsets %v; want %v", offsets, want)
 	}
 }

@@ -23,7 +23,7 @@ type batch struct {
 	builder proto.BatchBuilder
 	kind    batchKind
 	wire    proto.Batch // built; nil while records are added
-	done    []func(Result, error)
+	done    []receiver
 	times   []int64 // Unix milliseconds, as the messages have them
 	bytes   int64   // bytes reserved in the producer's buffer
 
@@ -140,21 +140,23 @@ func (b *batch) split(codec Compression, ends ...int) ([]*batch, error) {
 	return pieces, nil
 }
 
-// give calls every callback of the batch, in the order of its records.
-func (b *batch) give(c *clientConfig) {
+// topic returns the topic that the application sent the batch's messages to.
+func (b *batch) topic() string {
+	if b.kind != batchScheduled {
+		return b.result.Topic
+	}
+	topic, _ := proto.ScheduledFor(b.result.Topic)
+	return topic
+}
+
+// results yields the result of each record that has a receiver, in order.
+func (b *batch) results(yield func(receiver, Result) bool) {
 	r, dropped := b.result, b.dropped
 	if b.kind == batchScheduled { // offsets are assigned when the messages are due
-		r.Topic, r.Scheduled = proto.ScheduledFor(r.Topic)
-		r.Offset = OffsetUnknown
+		r.Topic, r.Scheduled, r.Offset = b.topic(), true, OffsetUnknown
 	}
-	unreported := 0
-	for i, done := range b.done {
-		if done == nil {
-			unreported++
-			continue
-		}
-		if b.err != nil {
-			c.report(done, Result{Topic: r.Topic, Partition: r.Partition, Offset: OffsetUnknown}, b.err)
+	for i, to := range b.done {
+		if to.done == nil {
 			continue
 		}
 		one := r
@@ -169,10 +171,12 @@ func (b *batch) give(c *clientConfig) {
 		if !b.appendTime {
 			one.Timestamp = time.UnixMilli(b.times[i])
 		}
-		c.report(done, one, nil)
-	}
-	if b.err != nil && unreported > 0 {
-		c.warnUnreported(r.Topic, unreported, b.err)
+		if b.err != nil {
+			one = Result{Topic: r.Topic, Partition: r.Partition, Offset: OffsetUnknown}
+		}
+		if !yield(to, one) {
+			return
+		}
 	}
 }
 

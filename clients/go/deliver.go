@@ -2,15 +2,12 @@ package pulsemq
 
 import "sync"
 
-// deliverer runs a producer's callbacks in order on its own goroutine, so a slow callback delays
-// other callbacks but not the connection. The producer's buffer bounds its backlog, because the
-// buffer's message count drops only when the callbacks are about to run.
+// deliverer reports the results of finished batches, in order, on its own goroutine. It passes the
+// application's callbacks to another goroutine, so that they cannot block it. The producer's buffer
+// bounds its backlog, because messages count against the buffer until they are delivered.
 type deliverer struct {
-	mu      sync.Mutex
-	waiting []delivery
-	closing bool
-	wake    chan struct{}
-	done    chan struct{} // when it has ended
+	mailbox[delivery]
+	callbacks *sendCallbacks
 }
 
 // delivery is a batch whose results are known, or a marker from Flush.
@@ -20,59 +17,57 @@ type delivery struct {
 	mark  *flush
 }
 
+// receiver gets the result of one message.
+type receiver struct {
+	done     func(Result, error) // nil if nobody wants the result
+	callback bool                // done is the application's code, which may block
+}
+
 func newDeliverer() *deliverer {
-	return &deliverer{wake: make(chan struct{}, 1), done: make(chan struct{})}
-}
-
-func (d *deliverer) push(v delivery) {
-	d.mu.Lock()
-	d.waiting = append(d.waiting, v)
-	d.mu.Unlock()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
-
-// close stops the deliverer after all pending results have been delivered.
-func (d *deliverer) close() {
-	d.mu.Lock()
-	d.closing = true
-	d.mu.Unlock()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	return &deliverer{mailbox: newMailbox[delivery](), callbacks: newSendCallbacks()}
 }
 
 func (d *deliverer) run(p *Producer) {
-	defer close(d.done)
-	var taken []delivery
-	for {
-		d.mu.Lock()
-		taken, d.waiting = d.waiting, taken[:0]
-		closing := d.closing
-		d.mu.Unlock()
-		if len(taken) == 0 {
-			if closing {
-				return
-			}
-			<-d.wake
-			continue
-		}
-		for i, v := range taken {
-			taken[i] = delivery{}
+	go d.callbacks.run(p)
+	defer d.callbacks.close()
+	d.serve(func(taken []delivery) {
+		for _, v := range taken {
 			if v.mark != nil {
-				v.mark.finish()
+				d.callbacks.finishAfter(v.mark)
 				continue
 			}
-			p.buffer.give(0, int64(v.batch.count()))
-			v.batch.give(&p.client.config)
+			d.deliver(p, v.batch)
 			for _, f := range v.batch.flushes {
-				f.finish()
+				d.callbacks.finishAfter(f)
 			}
 			v.queue.delivered(v.batch)
 		}
+	})
+}
+
+func (d *deliverer) deliver(p *Producer, b *batch) {
+	direct, unreported := 0, 0
+	for _, to := range b.done {
+		if !to.callback {
+			direct++
+		}
+		if to.done == nil {
+			unreported++
+		}
+	}
+	p.buffer.give(0, int64(direct))
+	for to, result := range b.results {
+		if to.callback {
+			d.callbacks.gather(to.done, result, b.err)
+			continue
+		}
+		d.callbacks.submit()
+		d.callbacks.catchUp()
+		p.client.config.report(to.done, result, b.err)
+	}
+	d.callbacks.submit()
+	if b.err != nil && unreported > 0 {
+		p.client.config.warnUnreported(b.topic(), unreported, b.err)
 	}
 }
 
@@ -98,4 +93,10 @@ func (f *flush) finish() {
 	if f.left--; f.left == 0 {
 		close(f.done)
 	}
+}
+
+func (f *flush) finished() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.left == 0
 }

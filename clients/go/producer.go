@@ -51,7 +51,8 @@ type Producer struct {
 	identityWaiters []*queue
 }
 
-// NewProducer creates a producer. Close it before the program exits to flush buffered messages.
+// NewProducer creates a producer. Close it before the program exits to flush buffered messages. Go
+// has no exit hook, so messages that are still buffered at exit are lost without a report.
 func (c *Client) NewProducer(options ...ProducerOption) (*Producer, error) {
 	config := producerConfigDefault()
 	for _, option := range options {
@@ -113,7 +114,7 @@ var sendWaits = sync.Pool{New: func() any {
 // ctx, and the message may still be stored.
 func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 	w := sendWaits.Get().(*sendWait)
-	if err := p.SendAsync(ctx, m, w.tell); err != nil {
+	if err := p.submit(ctx, m, receiver{done: w.tell}); err != nil {
 		sendWaits.Put(w)
 		return Result{}, err
 	}
@@ -136,17 +137,24 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Result, error) {
 // the delivery.
 //
 // A producer's callbacks run one at a time on a dedicated goroutine, in send order per partition
-// unless some messages fail. A callback must not block or call Flush or Close. It may call
-// SendAsync, but that can deadlock when the buffer is full, so pass a context with a deadline or
-// use ProducerBufferBlock(false).
+// unless some messages fail. A callback that blocks delays later callbacks, Flush and Close, but
+// messages are still sent and Send still returns. Messages that wait for their callback count
+// toward [ProducerBufferMessages].
+//
+// A callback must not call Flush or Close. It may send, but that can deadlock when the buffer is
+// full, so pass a context with a deadline or use ProducerBufferBlock(false).
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
-	if p.client.config.tracer != nil {
-		return p.sendTraced(ctx, m, done)
-	}
-	return p.sendAsync(ctx, m, done)
+	return p.submit(ctx, m, receiver{done: done, callback: done != nil})
 }
 
-func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, error)) error {
+func (p *Producer) submit(ctx context.Context, m *Message, to receiver) error {
+	if p.client.config.tracer != nil {
+		return p.sendTraced(ctx, m, to)
+	}
+	return p.enqueue(ctx, m, to)
+}
+
+func (p *Producer) enqueue(ctx context.Context, m *Message, to receiver) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -206,7 +214,7 @@ func (p *Producer) sendAsync(ctx context.Context, m *Message, done func(Result, 
 		now = time.Now() // the delivery timeout runs from here
 	}
 	q := (*t.queues.Load())[number]
-	look, taken, err := q.append(&r, kind, now, size, done)
+	look, taken, err := q.append(&r, kind, now, size, to)
 	if !taken || err != nil {
 		p.buffer.give(int64(size), 1)
 		if err == nil {
@@ -348,7 +356,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 	select {
 	case <-f.done:
 		return nil
-	case <-p.deliverer.done:
+	case <-p.deliverer.callbacks.done:
 		return ErrClosed
 	case <-ctx.Done():
 		return fmt.Errorf("pulsemq: flush: %d messages are not acknowledged yet: %w", p.outstanding(),
@@ -455,9 +463,11 @@ func (p *Producer) endClose(err error) error {
 	p.deliverer.close()
 	grace := time.NewTimer(closeGrace)
 	defer grace.Stop()
+	blocked := false
 	select {
-	case <-p.deliverer.done:
+	case <-p.deliverer.callbacks.done:
 	case <-grace.C:
+		blocked = true
 		err = errors.Join(err,
 			fmt.Errorf("pulsemq: close: a callback has been running for over %v; the remaining callbacks will run after it returns",
 				closeGrace))
@@ -466,6 +476,8 @@ func (p *Producer) endClose(err error) error {
 	p.client.leave(p)
 	if err != nil && left > 0 {
 		p.closeErr = fmt.Errorf("pulsemq: close: %d messages were not acknowledged: %w", left, err)
+	} else if blocked {
+		p.closeErr = err
 	}
 	close(p.ended)
 	return p.closeErr

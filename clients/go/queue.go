@@ -57,7 +57,7 @@ const recordBytesExtraMax = 40
 // append adds a message. It reports whether the scheduler must be woken and whether the producer
 // still accepts messages.
 func (q *queue) append(r *proto.Record, kind batchKind, now time.Time, size int,
-	done func(Result, error)) (look, taken bool, err error) {
+	done receiver) (look, taken bool, err error) {
 	config := &q.producer.config
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -29,17 +29,17 @@ type Tracer interface {
 // ClientTracer traces all of the client's producers and consumers. Tracing is off by default.
 func ClientTracer(t Tracer) ClientOption { return func(c *clientConfig) { c.tracer = t } }
 
-func (p *Producer) sendTraced(ctx context.Context, m *Message, done func(Result, error)) error {
+func (p *Producer) sendTraced(ctx context.Context, m *Message, to receiver) error {
 	headers, end := p.client.config.tracer.Send(ctx, m)
 	traced := *m
 	traced.Headers = headers
-	err := p.sendAsync(ctx, &traced, func(r Result, err error) {
-		if end(r, err); done != nil {
-			done(r, err)
+	err := p.enqueue(ctx, &traced, receiver{callback: to.callback, done: func(r Result, err error) {
+		if end(r, err); to.done != nil {
+			to.done(r, err)
 		} else if err != nil {
 			p.client.config.warnUnreported(r.Topic, 1, err)
 		}
-	})
+	}})
 	if err != nil {
 		end(Result{}, err)
 	}

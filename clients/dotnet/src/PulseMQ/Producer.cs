@@ -90,7 +90,7 @@ public sealed class Producer : IProducer
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
             && (record.Key is not null || record.Id?.Length > 0)
-            && buffer.Options.Partitioner != Murmur2.Partition)
+            && buffer.Partitioner is not null)
         {
             throw new ArgumentException(
                 "A delayed message cannot use a custom Partitioner: set Partition.");

@@ -56,7 +56,9 @@ public sealed record ProducerOptions
     public TimeSpan DeliveryTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Gets the function that maps a key and a partition count to a partition. It must not block.
+    /// Gets the function that maps a key and a partition count to a partition. A producer makes one
+    /// call at a time, on the thread pool. While a call blocks, later messages for the same topic
+    /// wait, so that they stay in order.
     /// </summary>
     public Func<byte[], int, int> Partitioner { get; init; } = Murmur2.Partition;
 

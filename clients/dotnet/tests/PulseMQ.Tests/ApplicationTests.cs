@@ -95,6 +95,35 @@ internal static class ApplicationTests
         }
     }
 
+    public static async Task ABlockedPartitionerDelaysOnlyItsTopic()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address, new() { OnWarning = (_, _) => { } });
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        await client.Admin.CreateTopicAsync(new("other", 1));
+        var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource();
+        var options = new ProducerOptions { Partitioner = Block };
+        var producer = client.CreateProducer(options);
+        var first = producer.SendAsync("t", "one", "key");
+        await entered.Task;
+        var second = producer.SendAsync("t", "two");
+        await producer.SendAsync("other", "v");
+
+        var hasty = client.CreateProducer(options with { DeliveryTimeout = new(0, 0, 0, 0, 300) });
+        var late = await Assert.Fails<SendException>(hasty.SendAsync("other", "v", "key"));
+        Assert.Equal(ErrorKind.Timeout, late.Kind);
+
+        released.SetResult();
+        Assert.Equal<long[]>([0, 1], [(await first).Offset, (await second).Offset]);
+
+        int Block(byte[] key, int partitions)
+        {
+            entered.TrySetResult();
+            return released.Task.Wait(Assert.Patience) ? 0 : -1;
+        }
+    }
+
     private static QueueMessage Job(byte[]? value) => new(new(new("t", 0), 0, 0, null, value, []));
 
     private sealed record Order(string Id, int Count);

@@ -19,6 +19,8 @@ from pulsemq._tasks import log
 
 T = TypeVar("T")
 
+CALLBACKS_MAX = 1 << 16
+
 
 def _gevent(module: str = "threading") -> Any:
     """Return the gevent module if it has patched a standard module, and None otherwise."""
@@ -100,6 +102,11 @@ class Callbacks:
 
     def add(self, callback: Callable[[], object]) -> None:
         self._waiting.put(callback)
+
+    def wait_if_full(self) -> None:
+        """Slow down a sender while the callbacks are far behind, which bounds their queue."""
+        if self._waiting.qsize() >= CALLBACKS_MAX:
+            self.wait()
 
     def wait(self) -> None:
         """Wait for the callbacks that have been added, unless the caller is one of them."""

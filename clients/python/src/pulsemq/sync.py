@@ -113,6 +113,7 @@ class Producer(_Closing):
         self, topic: str, value: bytes | str | None, **options: Unpack[SendOptions]
     ) -> Future[Result]:
         """Buffer a message for sending and return a Future for its result."""
+        self._loop.callbacks.wait_if_full()
         future = _Result(self._loop)
         finish = relay(future._finish)
 

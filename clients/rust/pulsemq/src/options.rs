@@ -38,8 +38,9 @@ pub enum Rebalance {
     Lost,
 }
 
-/// A callback for rebalances. It must not block. If you need to look up a start offset, pause the
-/// partition here and seek once you have the offset.
+/// A callback for rebalances. Calls run in order on tokio's blocking pool, so the callback may
+/// block, for example to look up a start offset. Heartbeats and commits continue, but the rebalance
+/// waits, and the broker removes a consumer that exceeds its `rebalance_timeout`.
 pub type OnRebalance = Arc<dyn Fn(Rebalance, &[TopicPartition], &Reader) + Send + Sync>;
 
 /// A callback that receives the result of a send.

@@ -236,3 +236,37 @@ async fn one_trace_goes_through_send_to_receive() -> Result<()> {
     assert_eq!(attributes(&failed).last().unwrap(), "error.type=INVALID_PARTITION");
     Ok(())
 }
+
+/// The runtime has one thread, so the sends would hang if the callback ran on it.
+#[tokio::test]
+async fn blocked_rebalance_callback_stops_nothing_else() {
+    let broker = Broker::start(&[]).unwrap();
+    let client = Client::connect(broker.address()).await.unwrap();
+    client.admin().create_topic("t", TOPIC).await.unwrap();
+    let (entered, mut calls) = mpsc::unbounded_channel();
+    let (release, released) = std::sync::mpsc::channel::<()>();
+    let released = std::sync::Mutex::new(released);
+    let on_rebalance: OnRebalance = Arc::new(move |what, _, reader| {
+        entered.send(what).unwrap();
+        let waited = released.lock().unwrap().recv_timeout(std::time::Duration::from_secs(60));
+        if waited.is_ok() {
+            reader.seek("t", 0, 1).unwrap();
+        }
+    });
+    let options = GroupOptions { on_rebalance: Some(on_rebalance), ..Default::default() };
+    let mut group = client.group_consumer("g", &["t"], options).unwrap();
+    assert_eq!(calls.recv().await, Some(Rebalance::Assigned));
+
+    let producer = client.producer(Default::default()).unwrap();
+    for value in ["skipped", "read"] {
+        producer.send(Message::new("t", value)).await.unwrap();
+    }
+    release.send(()).unwrap();
+    assert_eq!(next(&mut group).await.unwrap().offset, 1);
+
+    // Closing gives up on a callback that is still blocked at the deadline.
+    group.close_within(std::time::Duration::ZERO).await;
+    assert_eq!(calls.recv().await, Some(Rebalance::Revoked));
+    assert!(client.admin().describe_group("g").await.unwrap().members.is_empty());
+    drop(release);
+}

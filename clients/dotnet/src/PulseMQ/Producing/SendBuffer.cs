@@ -24,6 +24,10 @@ internal sealed class SendBuffer(Cluster cluster, ProducerOptions options)
     public ProducerOptions Options => options;
     public bool Closed { get; private set; }
 
+    /// <summary>Null if the producer uses the default partitioner.</summary>
+    public CustomPartitioner? Partitioner { get; } =
+        options.Partitioner == Murmur2.Partition ? null : new(options.Partitioner);
+
     /// <summary>False if there is no room.</summary>
     public bool TryAdd(PendingRecord record)
     {

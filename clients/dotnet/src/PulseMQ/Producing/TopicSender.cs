@@ -6,6 +6,8 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     private readonly Queue<PendingRecord> unrouted = new();
     private readonly Dictionary<int, PartitionSender> partitions = [];
     private MqException? lastFailure;
+
+    // Whether records are waiting for metadata or for a custom partitioner.
     private bool lookingUp;
 
     // Records without a key stay with one partition for a batch, so that batches are large.
@@ -17,10 +19,11 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     public void Add(PendingRecord record)
     {
         if (!lookingUp
+            && !NeedsCustomPartitioner(record)
             && buffer.Cluster.Metadata.Known(name) is { } topic
             && topic.Has(record.Partition ?? 0))
         {
-            Route(record, topic);
+            Route(record, topic, null);
             return;
         }
 
@@ -52,11 +55,13 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
         {
             try
             {
-                var topic = await buffer.Cluster.Metadata.Refresh(name);
-                while (unrouted.TryDequeue(out var record))
-                {
-                    Route(record, topic);
-                }
+                var metadata = buffer.Cluster.Metadata;
+                var topic =
+                    metadata.Known(name) is { } known
+                    && unrouted.All(record => known.Has(record.Partition ?? 0))
+                        ? known
+                        : await metadata.Refresh(name);
+                await RouteWaiting(topic);
             }
             catch (MqException e) when (e.Retriable)
             {
@@ -75,19 +80,39 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
         lookingUp = false;
     }
 
-    private void Route(PendingRecord record, Topic topic)
+    private bool NeedsCustomPartitioner(PendingRecord record) =>
+        record is { Partition: null, Key: not null } && buffer.Partitioner is not null;
+
+    /// <summary>
+    /// Routes the records that are waiting now. They stay in the queue while a custom partitioner
+    /// runs, so they can still time out.
+    /// </summary>
+    private async Task RouteWaiting(Topic topic)
     {
-        int chosen;
-        try
+        PendingRecord[] records = [.. unrouted];
+        var keyed = Array.FindAll(records, NeedsCustomPartitioner);
+        var choices = keyed.Length == 0
+            ? []
+            : await buffer.Partitioner!.Choose(keyed, topic.Leaders.Length);
+        foreach (var record in records)
         {
-            chosen = record.Partition ?? Choose(record.Key, topic.Leaders.Length);
+            if (unrouted.TryPeek(out var first) && first == record)
+            {
+                Route(unrouted.Dequeue(), topic, choices.GetValueOrDefault(record));
+            }
         }
-        catch (Exception e)
+    }
+
+    private void Route(PendingRecord record, Topic topic, CustomPartitioner.Choice? choice)
+    {
+        if (choice?.Failure is { } e)
         {
             buffer.Fail(record, new(name, new(ErrorKind.Callback, "the partitioner failed", e)));
             return;
         }
 
+        var chosen =
+            record.Partition ?? choice?.Partition ?? Choose(record.Key, topic.Leaders.Length);
         if (!topic.Has(chosen))
         {
             buffer.Fail(record, new(name, topic.Lacks(chosen)));
@@ -106,7 +131,7 @@ internal sealed class TopicSender(SendBuffer buffer, string name)
     {
         if (key is not null)
         {
-            return buffer.Options.Partitioner(key, count);
+            return Murmur2.Partition(key, count);
         }
 
         var stays = partitions.TryGetValue(sticky, out var sender) && sender.IsGathering;

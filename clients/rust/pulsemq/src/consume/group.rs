@@ -8,8 +8,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::reader::{Reader, reads};
+use super::rebalances::Rebalances;
 use super::state::{PartitionId, State};
-use crate::error::{check, exactly, isolate, require};
+use crate::error::{check, exactly, require};
 use crate::lifetime::{CLOSE_TIMEOUT, Lifetime};
 use crate::member::{Assignment, Member, Owner, time_to_close};
 use crate::net::{Cluster, Place, Role};
@@ -66,6 +67,7 @@ struct Group {
     name: String,
     reader: Reader,
     options: GroupOptions,
+    rebalances: Rebalances,
     moving: tokio::sync::Mutex<()>, // an assignment, or the end
 }
 
@@ -87,6 +89,7 @@ impl GroupConsumer {
             name: name.into(),
             reader: reader.clone(),
             options,
+            rebalances: Default::default(),
             moving: Default::default(),
         });
         let member = Member::start(
@@ -102,7 +105,9 @@ impl GroupConsumer {
             drop(committer);
             ending.reader.stop().await;
             let _turn = timeout(time_to_close(deadline), ending.moving.lock()).await;
-            ending.give_up(&ending.all(), time_to_close(deadline)).await;
+            let all = ending.all();
+            _ = timeout(time_to_close(deadline), ending.announce(Rebalance::Revoked, &all)).await;
+            ending.give_up(&all, time_to_close(deadline)).await;
             member.close(deadline).await;
         });
         Ok(Self { reader, group, lifetime })
@@ -146,18 +151,21 @@ impl Owner for Arc<Group> {
         self.state().lock().hold(&gone);
         let finished = |s: &State| s.closed || s.at_hand.is_none_or(|id| !gone.contains(&id));
         _ = timeout(limit / 4 * 3, self.state().until(finished)).await;
+        self.announce(Rebalance::Revoked, &gone).await;
         self.give_up(&gone, limit / 5).await;
 
-        let mut state = self.state().lock();
-        if state.closed {
-            return;
-        }
-        state.partitions.values().for_each(|p| _ = given.remove(&p.place));
-        let added: Vec<_> =
-            given.into_iter().map(|(place, epoch)| state.add(place, epoch).0).collect();
-        state.hold(&added);
-        drop(state);
-        self.tell(Rebalance::Assigned, self.names(&added));
+        let added = {
+            let mut state = self.state().lock();
+            if state.closed {
+                return;
+            }
+            state.partitions.values().for_each(|p| _ = given.remove(&p.place));
+            let added: Vec<_> =
+                given.into_iter().map(|(place, epoch)| state.add(place, epoch).0).collect();
+            state.hold(&added);
+            added
+        };
+        self.announce(Rebalance::Assigned, &added).await;
         let mut state = self.state().lock();
         for id in added {
             state.partitions.entry(id).and_modify(|p| p.held = false);
@@ -203,12 +211,19 @@ impl Group {
             && !partitions.is_empty()
         {
             partitions.sort();
-            isolate("on_rebalance", || callback(what, &partitions, &self.reader));
+            let (callback, reader) = (callback.clone(), self.reader.clone());
+            let call = move || callback(what, &partitions, &reader);
+            self.rebalances.push(&self.reader.0.cluster.runtime, call);
         }
     }
 
+    /// Calls the rebalance callback, and waits for this call and all earlier ones.
+    async fn announce(&self, what: Rebalance, ids: &[PartitionId]) {
+        self.tell(what, self.names(ids));
+        self.rebalances.finished().await;
+    }
+
     async fn give_up(self: &Arc<Self>, gone: &[PartitionId], limit: Duration) {
-        self.tell(Rebalance::Revoked, self.names(gone));
         if self.options.commit_interval.is_some()
             && let Err(e) = retry(limit, || self.commit(gone)).await
         {

@@ -5,6 +5,7 @@ mod delivering;
 mod fetcher;
 mod group;
 mod reader;
+mod rebalances;
 mod state;
 
 pub use consumer::Consumer;

@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.producer.Partitioner;
 import io.pulsemq.producer.Producer;
+import io.pulsemq.producer.ProducerRecord;
+import io.pulsemq.queue.QueueConsumer;
 import io.pulsemq.test.TestApplication;
 import io.pulsemq.test.TestBroker;
 import java.io.IOException;
@@ -17,7 +19,10 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.logging.Logger;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
@@ -105,6 +110,96 @@ class ApplicationCodeTest {
     Producer producer = client.newProducer().topic(topic).partitioner(broken).build();
     assertThatThrownBy(producer.send("key", "one")::join).hasMessageContaining("a bug");
     assertThat(producer.send("two")).succeedsWithin(PATIENCE);
+  }
+
+  @Test
+  void aBlockedPartitionerDelaysOnlyItsTopic() {
+    client.admin().createTopic(topic + "-other", 1);
+    var blocker = new Blocker();
+    Producer producer = client.newProducer().topic(topic).partitioner(blocker).build();
+    var first = producer.send("key", "one");
+    blocker.entered.join();
+    var second = producer.send("two");
+    assertThat(producer.send(ProducerRecord.of(topic + "-other", "v"))).succeedsWithin(PATIENCE);
+    blocker.released.complete(null);
+    assertThat(List.of(first.join().offset(), second.join().offset())).containsExactly(0L, 1L);
+  }
+
+  @Test
+  void aSendTimesOutWhileItsPartitionerIsBlocked() {
+    var blocker = new Blocker();
+    Producer producer =
+        client.newProducer().partitioner(blocker).deliveryTimeout(Duration.ofMillis(300)).build();
+    assertThat(producer.send(ProducerRecord.of(topic, "v").withKey("key")))
+        .failsWithin(PATIENCE)
+        .withThrowableThat()
+        .withMessageContaining("timed out");
+    blocker.released.complete(null);
+  }
+
+  @Test
+  void aBlockedSendCallbackDelaysOnlyLaterCallbacks() {
+    Producer producer = client.newProducer().topic(topic).bufferBytes(1000).build();
+    var blocker = Blocker.on(() -> producer.send("first"));
+    List<Integer> called = new CopyOnWriteArrayList<>();
+    IntStream.range(0, 3).forEach(i -> producer.send("next").thenRun(() -> called.add(i)));
+    for (int i = 0; i < 10; i++) {
+      assertThat(producer.send(new byte[400]).thenApply(stored -> stored)).succeedsWithin(PATIENCE);
+    }
+    assertThat(called).isEmpty();
+    blocker.released.complete(null);
+    producer.flush();
+    assertThat(called).containsExactly(0, 1, 2);
+  }
+
+  @Test
+  void aBlockedAckCallbackDelaysOnlyLaterCallbacks() {
+    Producer producer = client.producer(topic);
+    QueueConsumer worker = client.queueConsumer(topic, topic);
+    Supplier<CompletableFuture<Void>> ackOne =
+        () -> {
+          producer.send("job");
+          return worker.poll(1, PATIENCE).get(0).ack();
+        };
+    var blocker = Blocker.on(ackOne);
+    CompletableFuture<Void> later = ackOne.get();
+    assertThat(ackOne.get()).succeedsWithin(PATIENCE);
+    assertThat(later).isNotDone();
+    blocker.released.complete(null);
+    assertThat(later).succeedsWithin(PATIENCE);
+  }
+
+  /** Application code that blocks until the test releases it. */
+  private static final class Blocker implements Partitioner {
+    final CompletableFuture<Void> entered = new CompletableFuture<>();
+    final CompletableFuture<Void> released = new CompletableFuture<>();
+
+    /** Blocks the client's thread in a callback. One that runs on the caller's does not count. */
+    static Blocker on(Supplier<CompletableFuture<?>> operation) {
+      var blocker = new Blocker();
+      Thread caller = Thread.currentThread();
+      while (!blocker.entered.isDone()) {
+        Runnable callback =
+            () -> {
+              if (Thread.currentThread() != caller) {
+                blocker.block();
+              }
+            };
+        CompletableFuture.anyOf(operation.get().thenRun(callback), blocker.entered).join();
+      }
+      return blocker;
+    }
+
+    @Override
+    public int partition(byte[] key, int partitions) {
+      block();
+      return 0;
+    }
+
+    void block() {
+      entered.complete(null);
+      released.orTimeout(2 * PATIENCE.toSeconds(), TimeUnit.SECONDS).join();
+    }
   }
 
   @Test

@@ -10,8 +10,9 @@ public interface Partitioner {
   Partitioner MURMUR2 = (key, partitions) -> (murmur2(key) & 0x7fffffff) % partitions;
 
   /**
-   * Returns a partition from 0 to {@code partitions - 1}. It runs on the producer's thread and must
-   * not block.
+   * Returns a partition from 0 to {@code partitions - 1}. A producer makes one call at a time, on a
+   * separate thread. While a call blocks, later messages for the same topic wait, so that they stay
+   * in order.
    */
   int partition(byte[] key, int partitions);
 

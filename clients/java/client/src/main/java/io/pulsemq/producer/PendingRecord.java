@@ -3,7 +3,6 @@ package io.pulsemq.producer;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.batch.BatchWriter;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,8 +18,12 @@ record PendingRecord(
     boolean hasAttributes,
     long sentNanos,
     SendBuffer.Generation generation,
-    CompletableFuture<SendResult> result)
+    SendFuture<SendResult> result)
     implements BatchWriter.Entry {
+  boolean isPlacedByKey() {
+    return partition < 0 && key != null;
+  }
+
   int size() {
     return body.length + BatchWriter.RECORD_OVERHEAD_BYTES;
   }

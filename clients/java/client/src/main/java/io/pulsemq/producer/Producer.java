@@ -3,6 +3,7 @@ package io.pulsemq.producer;
 import io.pulsemq.Compression;
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Loop;
@@ -23,8 +24,9 @@ import org.jspecify.annotations.Nullable;
  * stored in send order and without duplicates, even when the producer retries.
  *
  * <p>A failed send completes its future with a {@link SendException} and is logged. Futures
- * complete on a single producer thread, so callbacks should not block. Waiting for another send's
- * future in a callback throws {@link IllegalStateException}.
+ * complete in order on a single thread. A callback that blocks delays later callbacks and {@code
+ * flush}, but messages are still sent, and other threads can still wait for their results. Waiting
+ * for another send's future in a callback throws {@link IllegalStateException}.
  */
 public class Producer implements AutoCloseable {
   private static final Duration EXPIRY_INTERVAL = Duration.ofMillis(100);
@@ -51,7 +53,12 @@ public class Producer implements AutoCloseable {
     buffer = new SendBuffer(settings);
     context =
         new ProducerContext(
-            cluster, settings, new Loop("producer", topics), buffer, new ProducerIds(cluster));
+            cluster,
+            settings,
+            new Loop("producer", topics),
+            buffer,
+            new ProducerIds(cluster),
+            new CallbackThread("partitioner"));
     exitFlush = new ExitFlush(buffer);
     cluster.register(this, deadline -> close(deadline.remaining()));
     exitFlush.install();
@@ -158,7 +165,6 @@ public class Producer implements AutoCloseable {
           new MqException(Kind.CLOSED, "the producer was closed before the broker responded");
       topics.values().forEach(sender -> sender.failAll(closed));
       context.loop().close();
-      buffer.close();
     }
     Deadline.after(Membership.GRACE).awaitUninterruptibly(buffer, flushed);
     exitFlush.remove();
@@ -166,7 +172,7 @@ public class Producer implements AutoCloseable {
   }
 
   private CompletableFuture<SendResult> submit(ProducerRecord record, boolean wait) {
-    var result = new SendFuture<SendResult>(buffer);
+    var result = buffer.newFuture();
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     try {
       if (buffer.add(intercepted, result, wait)) {

@@ -4,11 +4,17 @@ import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
 import io.pulsemq.internal.Cluster;
 import io.pulsemq.internal.Loop;
+import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /** What the senders of one producer share. They run in its loop alone. */
 record ProducerContext(
-    Cluster cluster, Producer.Settings settings, Loop loop, SendBuffer buffer, ProducerIds ids) {
+    Cluster cluster,
+    Producer.Settings settings,
+    Loop loop,
+    SendBuffer buffer,
+    ProducerIds ids,
+    Executor partitionerThread) {
   boolean expired(PendingRecord record) {
     return record.after(settings.deliveryTimeout()).passed();
   }

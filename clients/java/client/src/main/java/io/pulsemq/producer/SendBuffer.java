@@ -2,8 +2,8 @@ package io.pulsemq.producer;
 
 import io.pulsemq.MqException;
 import io.pulsemq.MqException.Kind;
+import io.pulsemq.internal.CallbackThread;
 import io.pulsemq.internal.Deadline;
-import io.pulsemq.internal.Loop;
 import io.pulsemq.internal.Topic;
 import io.pulsemq.internal.batch.BatchWriter;
 import io.pulsemq.protocol.Code;
@@ -14,17 +14,11 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
-import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import java.util.stream.IntStream;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Where the application's threads and the producer's meet: bounds the records without a result, and
@@ -34,10 +28,9 @@ final class SendBuffer {
   private static final Logger LOG = System.getLogger(Producer.class.getName());
 
   private final Producer.Settings settings;
-  private final ExecutorService results;
+  private final CallbackThread results = new CallbackThread("results");
   private final Deque<Generation> generations = new ArrayDeque<>(List.of(new Generation()));
   private final AtomicBoolean warned = new AtomicBoolean();
-  private volatile @Nullable Thread resultThread;
   private List<PendingRecord> incoming = new ArrayList<>();
   private long bytes;
   private int count;
@@ -51,16 +44,14 @@ final class SendBuffer {
 
   SendBuffer(Producer.Settings settings) {
     this.settings = settings;
-    results =
-        Executors.newSingleThreadExecutor(
-            task -> {
-              resultThread = Loop.threads("results").newThread(task);
-              return resultThread;
-            });
+  }
+
+  SendFuture<SendResult> newFuture() {
+    return new SendFuture<>(results, null);
   }
 
   /** Takes a record; true if the producer's thread has to be told. */
-  boolean add(ProducerRecord record, CompletableFuture<SendResult> result, boolean wait) {
+  boolean add(ProducerRecord record, SendFuture<SendResult> result, boolean wait) {
     byte[] body = BatchWriter.body(record.key(), record.value(), record.headers());
     String warning = record.attributes().warning();
     if (warning != null && warned.compareAndSet(false, true)) {
@@ -115,7 +106,7 @@ final class SendBuffer {
   }
 
   boolean inCallback() {
-    return Thread.currentThread() == resultThread;
+    return results.isCurrent();
   }
 
   synchronized long bytes() {
@@ -138,18 +129,23 @@ final class SendBuffer {
   }
 
   void succeed(List<PendingRecord> records, IntFunction<SendResult> result) {
-    complete(records, i -> records.get(i).result().complete(result.apply(i)));
+    for (int i = 0; i < records.size(); i++) {
+      records.get(i).result().resolve(result.apply(i), null);
+    }
+    complete(records);
   }
 
   void fail(List<PendingRecord> records, SendException failure) {
+    int failed = records.size();
     results.execute(
         () -> {
           synchronized (this) {
-            failures += records.size();
+            failures += failed;
           }
-          log(failure, records.size());
+          log(failure, failed);
         });
-    complete(records, i -> records.get(i).result().completeExceptionally(failure));
+    records.forEach(record -> record.result().resolve(null, failure));
+    complete(records);
   }
 
   static void log(SendException failure, int count) {
@@ -169,18 +165,32 @@ final class SendBuffer {
     }
   }
 
-  /** Room is made before the callbacks run, and a flush ends after them. */
-  private void complete(List<PendingRecord> records, IntConsumer completion) {
+  /**
+   * Frees the records' bytes and queues their callbacks. A record is counted until its callbacks
+   * are about to run, which bounds the queue. A flush ends after the callbacks.
+   */
+  private void complete(List<PendingRecord> records) {
+    List<SendFuture<SendResult>> futures = new ArrayList<>(records.size());
+    List<Generation> open = new ArrayList<>(records.size());
+    long freed = 0;
+    for (PendingRecord record : records) {
+      futures.add(record.result());
+      open.add(record.generation());
+      freed += record.body().length;
+    }
+    synchronized (this) {
+      bytes -= freed;
+      notifyAll();
+    }
     results.execute(
         () -> {
           synchronized (this) {
-            records.forEach(record -> bytes -= record.body().length);
-            count -= records.size();
+            count -= futures.size();
             notifyAll();
           }
-          IntStream.range(0, records.size()).forEach(completion);
+          futures.forEach(results::complete);
           synchronized (this) {
-            records.forEach(record -> record.generation().open--);
+            open.forEach(generation -> generation.open--);
             notifyAll();
           }
         });
@@ -197,9 +207,5 @@ final class SendBuffer {
   synchronized void refuseMore() {
     closed = true;
     notifyAll();
-  }
-
-  void close() {
-    results.shutdown();
   }
 }

@@ -1,64 +1,31 @@
 package io.pulsemq.producer;
 
+import io.pulsemq.internal.CallbackThread;
+import io.pulsemq.internal.OrderedFuture;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The future of a send, or a stage that depends on it. Waiting for a pending send from a callback
- * fails, because the callback's thread is the only one that could complete it.
+ * fails, because the callback is blocking the thread that completes sends.
  */
-final class SendFuture<T> extends CompletableFuture<T> {
+final class SendFuture<T> extends OrderedFuture<T> {
   private static final Logger LOG = System.getLogger(Producer.class.getName());
 
-  private final SendBuffer buffer;
-
-  /** The future of the send, or null if this is that future. */
-  private final @Nullable SendFuture<?> source;
-
-  SendFuture(SendBuffer buffer) {
-    this(buffer, null);
-  }
-
-  private SendFuture(SendBuffer buffer, @Nullable SendFuture<?> source) {
-    this.buffer = buffer;
-    this.source = source;
+  SendFuture(CallbackThread callbacks, @Nullable OrderedFuture<?> source) {
+    super(callbacks, source);
   }
 
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
-    return new SendFuture<>(buffer, send());
+    return new SendFuture<>(callbacks, source);
   }
 
   @Override
-  public T join() {
-    rejectDeadlock();
-    return super.join();
-  }
-
-  @Override
-  public T get() throws InterruptedException, ExecutionException {
-    rejectDeadlock();
-    return super.get();
-  }
-
-  @Override
-  public T get(long timeout, TimeUnit unit)
-      throws InterruptedException, ExecutionException, TimeoutException {
-    rejectDeadlock();
-    return super.get(timeout, unit);
-  }
-
-  private SendFuture<?> send() {
-    return source == null ? this : source;
-  }
-
-  private void rejectDeadlock() {
-    if (buffer.inCallback() && !isDone() && !send().isDone()) {
+  protected void await(long nanos) throws InterruptedException {
+    if (callbacks.isCurrent() && !isDone() && !source.isDone()) {
       var failure =
           new IllegalStateException(
               "waiting for a send in a send callback would deadlock: use thenCompose instead");
@@ -66,5 +33,6 @@ final class SendFuture<T> extends CompletableFuture<T> {
       LOG.log(Level.ERROR, failure.getMessage(), failure);
       throw failure;
     }
+    super.await(nanos);
   }
 }

@@ -10,10 +10,15 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /** Looks a topic up, and shares its records out among the senders of its partitions. */
@@ -24,6 +29,8 @@ final class TopicSender {
   private final Map<Integer, PartitionSender> partitions = new HashMap<>();
   private final Backoff backoff = Backoff.retry();
   private @Nullable MqException lastFailure;
+
+  /** Whether the records are waiting for metadata or for a custom partitioner. */
   private boolean lookingUp;
 
   /** Records without a key stay with one partition for a batch, so that batches are large. */
@@ -53,17 +60,55 @@ final class TopicSender {
   }
 
   private void route(Topic topic) {
-    lookingUp = false;
     backoff.reset();
+    Partitioner partitioner = context.settings().partitioner();
+    if (partitioner == Partitioner.MURMUR2
+        || unrouted.stream().noneMatch(PendingRecord::isPlacedByKey)) {
+      distribute(topic, each -> true, each -> partitioner.partition(each.key(), topic.size()));
+      return;
+    }
+    // The records stay in the queue while the application's code runs, so they can still expire.
+    lookingUp = true;
+    List<PendingRecord> records = List.copyOf(unrouted);
+    context
+        .loop()
+        .when(
+            CompletableFuture.supplyAsync(
+                () -> partition(records, partitioner, topic.size()), context.partitionerThread()),
+            chosen -> {
+              distribute(topic, chosen::containsKey, record -> chosen.get(record).join());
+              route();
+            },
+            this::lookupFailed);
+  }
+
+  /** Returns the partition of each record, or the exception that the partitioner threw for it. */
+  private static Map<PendingRecord, CompletableFuture<Integer>> partition(
+      List<PendingRecord> records, Partitioner partitioner, int partitions) {
+    Map<PendingRecord, CompletableFuture<Integer>> chosen = new IdentityHashMap<>(records.size());
+    for (PendingRecord record : records) {
+      Supplier<Integer> choice =
+          record.isPlacedByKey()
+              ? () -> partitioner.partition(record.key(), partitions)
+              : record::partition;
+      chosen.put(record, CompletableFuture.supplyAsync(choice, Runnable::run));
+    }
+    return chosen;
+  }
+
+  /** Passes the records that are ready, from the head of the queue, to their partitions. */
+  private void distribute(
+      Topic topic, Predicate<PendingRecord> ready, ToIntFunction<PendingRecord> byKey) {
+    lookingUp = false;
     Set<PartitionSender> touched = new HashSet<>();
     sticky %= topic.size();
     if (!sender(sticky).isGathering()) {
       sticky = (sticky + 1) % topic.size();
     }
-    while (!unrouted.isEmpty()) {
+    while (!unrouted.isEmpty() && ready.test(unrouted.peek())) {
       PendingRecord record = unrouted.remove();
       try {
-        PartitionSender sender = sender(choose(record, topic));
+        PartitionSender sender = sender(choose(record, topic, byKey));
         sender.add(record);
         touched.add(sender);
       } catch (RuntimeException | Error e) {
@@ -73,10 +118,10 @@ final class TopicSender {
     touched.forEach(PartitionSender::advance);
   }
 
-  private int choose(PendingRecord record, Topic topic) {
+  private int choose(PendingRecord record, Topic topic, ToIntFunction<PendingRecord> byKey) {
     int chosen = record.partition();
-    if (chosen < 0 && record.key() != null) {
-      chosen = context.settings().partitioner().partition(record.key(), topic.size());
+    if (record.isPlacedByKey()) {
+      chosen = byKey.applyAsInt(record);
     } else if (chosen < 0) {
       if (sender(sticky).hasFullBatch()) {
         sticky = (sticky + 1) % topic.size();

@@ -32,8 +32,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -88,11 +86,7 @@ final class QueueMember implements Membership.Listener {
   QueueMember(Cluster cluster, QueueConsumer.Settings settings) {
     inbox = new Inbox(settings, this::schedule);
     loop = new Loop("queue", inbox);
-    // Its thread ends by itself when it is idle, so results can be told after a close, too.
-    var results =
-        new ThreadPoolExecutor(
-            0, 1, 1, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), Loop.threads("settled"));
-    context = new QueueContext(cluster, settings, loop, results);
+    context = new QueueContext(cluster, settings, loop, new Outcomes());
   }
 
   void start() {
@@ -176,7 +170,7 @@ final class QueueMember implements Membership.Listener {
     for (LeaseSubscription subscription : subscriptions) {
       if (!subscription.fresh
           || sourcesOf(subscription).allMatch(source -> !source.busy && source.settler.isIdle())) {
-        subscription.grant(inbox::demand);
+        subscription.grant(() -> context.results().isFull() ? 0 : inbox.demand());
       }
     }
   }

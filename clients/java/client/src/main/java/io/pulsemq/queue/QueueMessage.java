@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * and later calls return the same future.
  *
  * <p>The future completes when the outcome is on the broker's disk. It fails with {@code
- * LEASE_LOST} if the job has gone to another worker.
+ * LEASE_LOST} if the job has gone to another worker. A worker's callbacks run in order on one
+ * thread. One that blocks delays later callbacks, but not acks, lease extensions or {@code join}.
  */
 public class QueueMessage {
   private static final Logger LOG = System.getLogger(QueueConsumer.class.getName());

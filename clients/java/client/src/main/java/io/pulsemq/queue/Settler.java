@@ -11,6 +11,7 @@ import io.pulsemq.internal.Call;
 import io.pulsemq.internal.Deadline;
 import io.pulsemq.internal.Lane;
 import io.pulsemq.internal.Membership.Ownership;
+import io.pulsemq.internal.OrderedFuture;
 import io.pulsemq.protocol.Code;
 import io.pulsemq.protocol.Command;
 import io.pulsemq.protocol.SettleRequest;
@@ -51,7 +52,7 @@ final class Settler {
   /** While the partition has no subscription, the broker would refuse to extend a lost lease. */
   boolean disconnected;
 
-  private record Outcome(SettledRange range, Deadline deadline, CompletableFuture<Void> result) {
+  private record Outcome(SettledRange range, Deadline deadline, OrderedFuture<Void> result) {
     boolean isSnooze() {
       return range.outcome() == Settlement.RELEASE && range.delayMs() > 0;
     }
@@ -74,7 +75,7 @@ final class Settler {
     }
     var range =
         new SettledRange(offset, offset + 1, attempt, outcome, delay.toMillis(), shorten(reason));
-    var result = new CompletableFuture<Void>();
+    var result = context.results().newFuture();
     gathered.add(
         new Outcome(range, Deadline.after(context.cluster().settings().requestTimeout()), result));
     if (!busy) {
@@ -135,18 +136,14 @@ final class Settler {
     List<Outcome> outcomes = sent;
     sent = List.of();
     backoff.reset();
-    context
-        .results()
-        .execute(
-            () -> {
-              for (int i = 0; i < outcomes.size(); i++) {
-                complete(outcomes.get(i), answer.ranges().get(i));
-              }
-            });
+    for (int i = 0; i < outcomes.size(); i++) {
+      resolve(outcomes.get(i), answer.ranges().get(i));
+    }
+    complete(outcomes);
     send();
   }
 
-  private void complete(Outcome outcome, SettledResult result) {
+  private void resolve(Outcome outcome, SettledResult result) {
     if (result.dead() > 0) {
       LOG.log(
           Level.WARNING,
@@ -156,11 +153,12 @@ final class Settler {
               + " failed permanently and was not dead-lettered: its topic has no"
               + " dead.letter.topic");
     }
-    if (result.error().code() == Code.NONE.number) {
-      outcome.result.complete(null);
-    } else {
-      outcome.result.completeExceptionally(new MqException(result.error()));
-    }
+    boolean accepted = result.error().code() == Code.NONE.number;
+    outcome.result.resolve(null, accepted ? null : new MqException(result.error()));
+  }
+
+  private void complete(List<Outcome> outcomes) {
+    context.results().complete(outcomes.stream().map(Outcome::result).toList());
   }
 
   private void failed(MqException failure) {
@@ -187,10 +185,8 @@ final class Settler {
           outcomes.size(),
           ownership.partition(),
           failure.getMessage());
-      context
-          .results()
-          .execute(
-              () -> outcomes.forEach(outcome -> outcome.result.completeExceptionally(failure)));
+      outcomes.forEach(outcome -> outcome.result.resolve(null, failure));
+      complete(outcomes);
     }
   }
 
