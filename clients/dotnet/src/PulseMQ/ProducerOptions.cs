@@ -15,7 +15,7 @@ public enum Compression
     /// <summary>LZ4 compression.</summary>
     Lz4,
 
-    /// <summary>Zstandard compression. This client can read it but cannot write it.</summary>
+    /// <summary>Zstandard compression. Writing it needs the native library libzstd.</summary>
     Zstd,
 }
 
@@ -64,10 +64,16 @@ public sealed record ProducerOptions
 
     internal void Validate()
     {
-        if (Compression is < Compression.None or >= Compression.Zstd)
+        if (Compression is < Compression.None or > Compression.Zstd)
         {
             throw new NotSupportedException(
-                $"This client cannot compress with {Compression}: use Gzip, Snappy or Lz4.");
+                $"This client cannot compress with {Compression}: use Gzip, Snappy, Lz4 or Zstd.");
+        }
+
+        if (Compression == Compression.Zstd && !NativeZstd.IsAvailable)
+        {
+            throw new NotSupportedException(
+                "Compressing with Zstd needs libzstd: install it, or use Gzip, Snappy or Lz4.");
         }
 
         Require.Within(Linger, TimeSpan.Zero, TimeSpan.FromHours(1), nameof(Linger));

@@ -14,6 +14,7 @@ internal static class Codecs
             Compression.Gzip => Gzip(data.Span),
             Compression.Snappy => Snappy.Compress(data.Span),
             Compression.Lz4 => Lz4.Compress(data.Span),
+            Compression.Zstd => NativeZstd.Compress(data),
             _ => data,
         };
 
