@@ -102,7 +102,7 @@ class Loop:
             return False
         return True
 
-    def end(self) -> None:
+    def end(self, timeout: float = 30.0) -> None:
         with self._lock:
             if self.ended:
                 return
@@ -111,5 +111,5 @@ class Loop:
             self._on_exit = exited.put
             self._loop.call_soon_threadsafe(self._stop.set)
         exited.get()
-        self.callbacks.wait()
+        self.callbacks.wait(timeout)
         self.callbacks.end()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from _queue import SimpleQueue  # gevent replaces the one in the queue module
+from _queue import Empty, SimpleQueue  # gevent replaces the one in the queue module
 from collections.abc import Callable
 from importlib import import_module
 from threading import get_ident
@@ -20,6 +20,7 @@ from pulsemq._tasks import log
 T = TypeVar("T")
 
 CALLBACKS_MAX = 1 << 16
+_WAIT_MAX = 1e9  # seconds; a queue rejects an infinite timeout
 
 
 def _gevent(module: str = "threading") -> Any:
@@ -76,7 +77,7 @@ class Mailbox(Generic[T]):
     """
 
     put: Callable[[T], object]
-    get: Callable[[], T]
+    get: Callable[..., T]  # takes a timeout, like a queue's
 
     def __init__(self) -> None:
         queue = import_module("gevent.queue").Queue() if _gevent() else SimpleQueue()
@@ -108,13 +109,19 @@ class Callbacks:
         if self._waiting.qsize() >= CALLBACKS_MAX:
             self.wait()
 
-    def wait(self) -> None:
-        """Wait for the callbacks that have been added, unless the caller is one of them."""
+    def wait(self, timeout: float | None = None) -> None:
+        """Wait for the callbacks that have been added, unless the caller is one of them.
+
+        They get at least a second, even if the timeout is shorter.
+        """
         if identity() != self._thread and not self._ended:
             done = Mailbox[None]()
             self.add(lambda: done.put(None))
             if not self._ended:  # otherwise the thread may have exited first
-                done.get()
+                try:
+                    done.get(timeout=None if timeout is None else max(1, min(timeout, _WAIT_MAX)))
+                except Empty:
+                    log.warning("closing did not wait for a callback that is still running")
 
     def end(self) -> None:
         self._ended = True

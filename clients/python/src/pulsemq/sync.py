@@ -168,7 +168,7 @@ class Producer(_Closing):
         if self._loop.ended:
             return 0
         failed = self._loop.wait(lambda: self._inner.close(timeout))
-        self._loop.callbacks.wait()
+        self._loop.callbacks.wait(timeout)
         return failed
 
 
@@ -436,7 +436,7 @@ class Client(_Closing):
     def close(self, timeout: float = 30.0) -> None:
         """Close all producers, consumers and connections. It is safe to call this twice."""
         super().close(timeout)
-        self._loop.end()
+        self._loop.end(timeout)
         _open.pop(self, None)
 
 
@@ -449,7 +449,7 @@ def _flush_at_exit() -> None:
     for client, process in list(_open.items()):
         if process == os.getpid() and not client._loop.ended:
             client._loop.wait(client._drain)
-            client._loop.callbacks.wait()
+            client._loop.callbacks.wait(30)
 
 
 def connect(brokers: str, **options: Unpack[ConnectOptions]) -> Client:
