@@ -2,6 +2,8 @@ package pulsemq
 
 import (
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/pulsemq/pulsemq/clients/go/internal/cluster"
 )
@@ -45,11 +47,15 @@ type ConnectionEvent struct {
 // attempt fails. Use it for metrics, health checks or progress messages. The client has up to two
 // connections per broker: one for producers and one for consumers.
 //
-// Calls to f never overlap, and they block the client, so f must return quickly and must not call
-// Close. Every [ConnectionMade] gets a matching [ConnectionEnded] before [Client.Close] returns.
+// Calls to f run in order and never overlap, and f must not call Close. Every [ConnectionMade] gets
+// a matching [ConnectionEnded] before [Client.Close] returns, unless f blocks. The client waits for
+// a call for one second. It then continues and queues up to 1,024 events, and logs any that it drops.
 func ClientOnConnection(f func(ConnectionEvent)) ClientOption {
 	return func(c *clientConfig) { c.onConnection = f }
 }
+
+// connectionEventsMax is how many events can wait for a blocked ClientOnConnection callback.
+const connectionEventsMax = 1024
 
 // hook adapts onConnection to the cluster package's event type.
 func (c *clientConfig) hook() func(cluster.Event) {
@@ -60,9 +66,26 @@ func (c *clientConfig) hook() func(cluster.Event) {
 		cluster.ConnectionMade: ConnectionMade, cluster.ConnectionEnded: ConnectionEnded,
 		cluster.ConnectionFailed: ConnectionFailed,
 	}
-	return func(e cluster.Event) {
-		defer c.logPanic("the ClientOnConnection callback")
-		c.onConnection(ConnectionEvent{Kind: kinds[e.Kind], Address: e.Address, NodeID: e.Node,
-			Err: e.Err})
+	var calls callbacks
+	var pending atomic.Int64
+	return func(e cluster.Event) { // the cluster reports one event at a time
+		if pending.Load() > connectionEventsMax {
+			c.warn("pulsemq: dropping a connection event, because the ClientOnConnection callback is blocked",
+				"address", e.Address)
+			return
+		}
+		blocked := pending.Add(1) > 1
+		done := calls.add(func() {
+			defer pending.Add(-1)
+			defer c.logPanic("the ClientOnConnection callback")
+			c.onConnection(ConnectionEvent{Kind: kinds[e.Kind], Address: e.Address, NodeID: e.Node,
+				Err: e.Err})
+		})
+		if !blocked {
+			select {
+			case <-done:
+			case <-time.After(callbackPatience):
+			}
+		}
 	}
 }
