@@ -37,7 +37,8 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: []Header{{"mq-id", []byte("7")}}}); err != nil {
+		forwarded := []Header{{strings.Clone("mq-id"), []byte("7")}}
+		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: forwarded}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -49,6 +50,42 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 	for _, text := range []string{"callback panicked", "header was left out", "without a callback"} {
 		if n := log.count(text); n != 1 {
 			t.Errorf("%q was logged %d times; want once", text, n)
+		}
+	}
+}
+
+func TestBlockedConnectionCallbackDoesNotStopTheClient(t *testing.T) {
+	c := fake(t, 1)
+	c.Create("t", 1)
+	blocked, unblock := context.WithCancel(t.Context())
+	defer unblock()
+	kinds := make(chan ConnectionEventKind, connectionEventsMax)
+	client := connect(t, c, ClientLazy(), ClientOnConnection(func(e ConnectionEvent) {
+		<-blocked.Done()
+		kinds <- e.Kind
+	}))
+	if _, err := producer(t, client).Send(within(t), &Message{Topic: "t"}); err != nil {
+		t.Fatal(err)
+	}
+	client.Close()
+	unblock()
+	if kind := <-kinds; kind != ConnectionMade {
+		t.Errorf("the first event is %v; want ConnectionMade", kind)
+	}
+	for <-kinds != ConnectionEnded {
+	}
+}
+
+func TestHandwrittenAttributeHeadersAreRejected(t *testing.T) {
+	for name, field := range map[string]string{"mq-id": "set ID", "mq-expires-at": "set TTL",
+		"mq-priority": "set Priority"} {
+		m := &Message{Topic: "t", Headers: []Header{{name, []byte("1")}}}
+		if _, err := m.validate(); !errors.Is(err, ErrInvalidRequest) || !strings.Contains(err.Error(), field) {
+			t.Errorf("%s: got %v; want an error that says %q", name, err, field)
+		}
+		m.Headers = append(m.Headers, Header{"mq-topic", []byte("jobs")})
+		if _, err := m.validate(); err != nil {
+			t.Errorf("%s of a dead letter: %v", name, err)
 		}
 	}
 }

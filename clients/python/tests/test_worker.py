@@ -107,14 +107,37 @@ def test_a_blocking_callback_does_not_stop_the_client(jobs: Client) -> None:
     assert set(seen) == {True}
 
 
-def test_attribute_header_is_not_dropped_silently(
-    jobs: Client, caplog: pytest.LogCaptureFixture
+def test_a_blocked_callback_slows_submit_but_not_close(
+    jobs: Client, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    producer, proceed, callbacks = jobs.producer("jobs"), threading.Event(), jobs._loop.callbacks
+    callbacks.add(lambda: proceed.wait(60))
+    callbacks.add(lambda: None)
+    monkeypatch.setattr("pulsemq._threads.CALLBACKS_MAX", 1)
+    with patch.object(callbacks, "wait") as wait:
+        assert producer.submit(1).result().offset == 0
+    wait.assert_called_once()
+    producer.close(0)
+    assert "a callback that is still running" in caplog.text
+    proceed.set()
+
+
+def test_attribute_header_is_rejected_unless_forwarded(
+    jobs: Client, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pulsemq._attributes.consumed", set())
     producer = jobs.producer()
     producer.send("jobs", "v", headers={"mq-id": "old"}, id="new")
+    with pytest.raises(ValueError, match="pass id= instead"):
+        producer.send("jobs", "v", headers={"mq-id": "mine"})
     assert not caplog.messages
-    for _ in range(2):
-        producer.send("jobs", "v", headers={"mq-id": "old"})
+
+    # Another process may have consumed these.
+    producer.send("jobs", "v", headers={"mq-id": b"new"})
+    producer.send("jobs", "v", headers={"mq-id": "new", "mq-topic": "jobs"})
+    record = next(jobs.consumer("jobs"))
+    as_text = {name: (value or b"").decode() for name, value in record.headers}
+    assert not producer.send("jobs", "v", headers=as_text).duplicate
     assert caplog.messages == ["the reserved header 'mq-id' is not sent; pass id= instead"]
 
 

@@ -96,12 +96,13 @@ public sealed class Producer : IProducer
                 "A delayed message cannot use a custom Partitioner: set Partition.");
         }
 
+        var activity = Telemetry.Sending(ref record);
+        var pending = new PendingRecord(record, activity);
         if (SentHeaders.Warning(record) is { } warning && Interlocked.Exchange(ref warned, 1) == 0)
         {
             cluster.Loop.Warn(warning);
         }
 
-        var activity = Telemetry.Sending(ref record);
-        return new(record, activity);
+        return pending;
     }
 }

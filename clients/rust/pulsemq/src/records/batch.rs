@@ -79,7 +79,9 @@ impl Batch {
             headers: Vec::new(),
         };
         for _ in 0..r.varint()? {
-            record.headers.push((String::from_utf8_lossy(&r.bytes()??).into(), r.bytes()?));
+            let name = String::from_utf8_lossy(&r.bytes()??).into_owned();
+            super::headers::note_consumed(&name);
+            record.headers.push((name, r.bytes()?));
         }
         (r.at == end).then_some(record)
     }

@@ -73,15 +73,21 @@ class ApplicationCodeTest {
   }
 
   @Test
-  void aDroppedAttributeHeaderIsLoggedOnce() {
+  void anAttributeHeaderIsRejectedUnlessItIsForwarded() {
     List<String> lines = new CopyOnWriteArrayList<>();
     Logger logger = Logger.getLogger(Producer.class.getName());
     logger.setFilter(line -> lines.add(line.getMessage()));
     try (Producer producer = client.producer(topic)) {
       producer.send(producer.toRecord("set").withHeader("mq-priority", "1").withPriority(1));
-      producer.send(producer.toRecord("one").withHeader("mq-id", "1"));
-      producer.send(producer.toRecord("two").withHeader("mq-id", "2"));
-      assertThat(lines).singleElement().asString().contains("mq-id", "withId");
+      assertThatThrownBy(() -> producer.send(producer.toRecord("own").withHeader("mq-id", "1")))
+          .hasMessageContaining("call withId");
+      producer.toRecord("dead").withHeader("mq-id", "1").withHeader("mq-topic", "t").validate();
+      RecordHeader consumed =
+          client.consumer(topic, Position.EARLIEST).poll(1, PATIENCE).get(0).headers().get(0);
+      for (int i = 0; i < 2; i++) {
+        producer.sendAndWait(producer.toRecord("v").withHeader(consumed.name(), consumed.text()));
+      }
+      assertThat(lines).singleElement().asString().contains("mq-priority", "withPriority");
     } finally {
       logger.setFilter(null);
     }
@@ -175,7 +181,7 @@ class ApplicationCodeTest {
     final CompletableFuture<Void> released = new CompletableFuture<>();
 
     /** Blocks the client's thread in a callback. One that runs on the caller's does not count. */
-    static Blocker on(Supplier<CompletableFuture<?>> operation) {
+    static Blocker on(Supplier<? extends CompletableFuture<?>> operation) {
       var blocker = new Blocker();
       Thread caller = Thread.currentThread();
       while (!blocker.entered.isDone()) {

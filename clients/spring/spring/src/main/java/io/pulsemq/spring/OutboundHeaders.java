@@ -2,12 +2,13 @@ package io.pulsemq.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.pulsemq.internal.ReservedHeaders;
 import io.pulsemq.producer.ProducerRecord;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.Objects;
 import java.util.Set;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.MessageHeaders;
 import org.springframework.util.Assert;
@@ -32,7 +33,9 @@ final class OutboundHeaders {
     requireAtMostOne(headers, MqHeaders.DELAY, MqHeaders.DELIVER_AT, "mq-delay", "mq-deliver-at");
     requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT, "mq-expires-at");
     for (String name : headers.keySet()) {
-      if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
+      if (isCopiedFromRecord(headers, name)) {
+        record = record.withHeader(name, bytes(headers.get(name)));
+      } else if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
         record = apply(name, headers.get(name), record);
       }
     }
@@ -75,10 +78,21 @@ final class OutboundHeaders {
         && headers.get(name) instanceof byte[];
   }
 
+  /**
+   * Returns whether the application copied a reserved header from elsewhere, such as a {@code
+   * ConsumerRecord}. The producer drops it with a warning.
+   */
+  private static boolean isCopiedFromRecord(MessageHeaders headers, String name) {
+    return ReservedHeaders.isConsumable(name)
+        && !headers.containsKey(MqHeaders.RECEIVED_TOPIC)
+        && !ReservedHeaders.isHandwritten(name);
+  }
+
   private static void requireAtMostOne(MessageHeaders headers, String... names) {
     var set =
-        Stream.of(names)
-            .filter(name -> headers.get(name) != null && !isForwarded(headers, name))
+        headers.keySet().stream()
+            .filter(name -> Arrays.asList(names).contains(name) && headers.get(name) != null)
+            .filter(name -> !isForwarded(headers, name) && !isCopiedFromRecord(headers, name))
             .toList();
     Assert.isTrue(set.size() <= 1, () -> "the headers " + set + " conflict: set only one");
   }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import io.pulsemq.RecordHeader;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -51,6 +52,17 @@ class TemplateTest extends BrokerFixture {
             assertThatIllegalArgumentException()
                 .isThrownBy(() -> sent(headers))
                 .withMessageContaining(headers.keySet().iterator().next()));
+  }
+
+  @Test
+  void headersCopiedFromARecordAreNotHonored() {
+    Map<String, Object> copied = new HashMap<>();
+    for (String name : List.of("mq-id", "mq-expires-at", "mq-attempts")) {
+      copied.put(new String(name.toCharArray()), new byte[] {'1'});
+    }
+    assertThat(sent(copied)).isEmpty();
+    copied.put(MqHeaders.EXPIRES_AT, 7);
+    assertThat(sent(copied)).containsExactly(RecordHeader.of("mq-expires-at", "7"));
   }
 
   @Test
