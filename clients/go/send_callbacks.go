@@ -35,6 +35,9 @@ func newSendCallbacks() *sendCallbacks { return &sendCallbacks{mailbox: newMailb
 // gather adds a call to the next submit.
 func (c *sendCallbacks) gather(done func(Result, error), r Result, err error) {
 	c.gathered = append(c.gathered, callback{done: done, result: r, err: err})
+	if len(c.gathered) == mailboxChunk {
+		c.submit()
+	}
 }
 
 func (c *sendCallbacks) submit() {
