@@ -90,18 +90,19 @@ public sealed class Producer : IProducer
         record = cluster.Options.OnSend?.Invoke(record) ?? record;
         if (record is { IsScheduled: true, Partition: null }
             && (record.Key is not null || record.Id?.Length > 0)
-            && buffer.Options.Partitioner != Murmur2.Partition)
+            && buffer.Partitioner is not null)
         {
             throw new ArgumentException(
                 "A delayed message cannot use a custom Partitioner: set Partition.");
         }
 
+        var activity = Telemetry.Sending(ref record);
+        var pending = new PendingRecord(record, activity);
         if (SentHeaders.Warning(record) is { } warning && Interlocked.Exchange(ref warned, 1) == 0)
         {
             cluster.Loop.Warn(warning);
         }
 
-        var activity = Telemetry.Sending(ref record);
-        return new(record, activity);
+        return pending;
     }
 }
