@@ -7,10 +7,12 @@ import (
 
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/proto"
+	"github.com/pulsemq/pulsemq/segment/format"
+	"github.com/pulsemq/pulsemq/shard/port"
 	"github.com/pulsemq/pulsemq/shard/schedule"
 )
 
-// producerTable is a partition's idempotent producer state. It is derived entirely from the log's
+// producerTable is the port.Part for idempotent producers. It is derived entirely from the log's
 // batches and frame append times, so every replay and replica builds the same table.
 //
 // Invariants: byID and the list from oldest to newest hold the same producers. The list is ordered
@@ -19,21 +21,13 @@ type producerTable struct {
 	byID           map[core.ProducerID]*producer // nil until the first producer
 	oldest, newest *producer
 	expiry         int64 // idle nanoseconds after which a producer may be evicted
-
-	// Undo records for batches that are not durable, in offset order.
-	undo      core.Queue[producerUndo]
-	undoFloor core.Offset // undo records below it were dropped; 0 if none were
 }
 
 // producer is one producer's last batches in this partition.
 type producer struct {
 	id             core.ProducerID
 	previous, next *producer
-	producerLast
-}
 
-// producerLast is a producer's mutable state.
-type producerLast struct {
 	appended int64 // append time of the newest batch, nanoseconds since the Unix epoch
 	epoch    int16
 	count    uint8 // batches in use; the last is the newest
@@ -151,6 +145,23 @@ func (t *producerTable) append(b producedBatch, offset core.Offset, now int64) {
 	p.appended = now
 }
 
+// Replay remembers a data frame's batches.
+func (t *producerTable) Replay(h *format.FrameHeader, excerpt []byte) error {
+	for len(excerpt) > 0 {
+		var batch proto.Batch
+		if batch, _, excerpt = port.NextBatchExcerpt(excerpt); batch.ProducerID() != proto.ProducerIDNone {
+			t.append(producedBatchOf(batch), core.Offset(batch.BaseOffset()), h.AppendTime)
+		}
+	}
+	return nil
+}
+
+// Start does nothing, because the table has no timers.
+func (t *producerTable) Start() {}
+
+// Stop does nothing, because no request waits for the table.
+func (t *producerTable) Stop(*proto.Error) {}
+
 // producerGapMax is the longest gap between appends that counts as producer idle time. A longer gap
 // means that the whole partition was idle or the clock jumped. Neither shows that a producer is
 // gone, so its retries must still be recognized.
@@ -160,9 +171,6 @@ const producerGapMax = int64(time.Hour)
 func (t *producerTable) shift(by int64) {
 	for p := t.oldest; p != nil; p = p.next {
 		p.appended += by
-	}
-	for i := range t.undo.Len() {
-		t.undo.At(i).before.appended += by
 	}
 }
 
@@ -183,9 +191,10 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 			p.appended = now
 			continue
 		}
-		t.remove(t.oldest)
+		delete(t.byID, t.oldest.id)
+		t.unlink(t.oldest)
 	}
-	p := &producer{id: id, producerLast: producerLast{epoch: -1}}
+	p := &producer{id: id, epoch: -1}
 	t.byID[id] = p
 	return p
 }
@@ -228,8 +237,8 @@ const (
 	producerStateBatchBytes = 4 + 4 + 8
 )
 
-// appendState appends the table to b; nothing when it is empty.
-func (t *producerTable) appendState(b []byte) []byte {
+// AppendState appends the table to b; nothing when it is empty.
+func (t *producerTable) AppendState(b []byte) []byte {
 	if len(t.byID) == 0 {
 		return b
 	}
@@ -249,8 +258,8 @@ func (t *producerTable) appendState(b []byte) []byte {
 	return b
 }
 
-// restore replaces the table with the output of appendState. After an error, the table is empty.
-func (t *producerTable) restore(state []byte) error {
+// Restore replaces the table with the output of AppendState. After an error, the table is empty.
+func (t *producerTable) Restore(state []byte) error {
 	t.reset()
 	if len(state) == 0 {
 		return nil
@@ -280,8 +289,7 @@ func (t *producerTable) restore(state []byte) error {
 		if t.byID == nil {
 			t.byID = make(map[core.ProducerID]*producer, count)
 		}
-		p := &producer{id: id, producerLast: producerLast{appended: appended, epoch: epoch,
-			count: batches}}
+		p := &producer{id: id, appended: appended, epoch: epoch, count: batches}
 		for i := range p.batches[:batches] {
 			p.batches[i] = producerBatch{
 				sequence: int32(binary.BigEndian.Uint32(rest)),

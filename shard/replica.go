@@ -8,19 +8,22 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// localReplica is this node's replica of a partition in a cluster, as leader or follower.
+// localReplica is this node's replica of a partition: the only one on a single broker, and a leader
+// or follower in a cluster.
 //
-// Its state is derived only from committed entries, so it is never rolled back. A leader serves
-// from a copy of that state, which runs ahead of the commit index and is discarded when the epoch
-// ends. Becoming leader is thus like a startup, and stepping down like a deletion (ADR 34).
+// Its state is derived only from committed entries, so it is never rolled back. Requests are served
+// from a copy of that state, which runs ahead of the commit index. The copy is dropped when the
+// epoch ends or the log loses a write (ADR 34, ADR 68).
 //
 // Invariant: serving is in machine.partitions exactly while it is not nil.
 type localReplica struct {
-	replicas    *replicas
+	replicas *replicas
+	applied  *partitionState // the committed state; handles no requests
+	serving  *partition
+
+	// The remaining fields are used only in a cluster.
 	log         *replica.Replicated // nil while it recovers, and when it could not be opened
-	applied     *partition          // the committed state; handles no requests
-	serving     *partition
-	readers     *partition // serves follower reads; nil while the replica leads
+	readers     *partition          // serves follower reads; nil while the replica leads
 	appointment replica.Appointment
 	resigned    bool // resigned from the current appointment
 	holds       bool // a majority has the first entry of the appointment's epoch
@@ -52,15 +55,32 @@ func (r *localReplica) appointed() bool {
 
 func (r *localReplica) logOptions() segment.LogOptions {
 	o := logOptions(r.applied.Topic.Config)
-	o.Replicated, o.Sole = true, r.appointment.Sole(r.machine().Options.Rules.Node)
+	if m := r.machine(); m.clustered() {
+		o.Replicated, o.Sole = true, r.appointment.Sole(m.Options.Rules.Node)
+	}
+	o.ReplayDurable = true
 	return o
 }
 
-// begin attaches the opened log.
-func (r *localReplica) begin(log *segment.Log) {
+// newLogOwner returns the receiver of the log's callbacks.
+func (r *localReplica) newLogOwner() segment.LogOwner {
+	if r.machine().clustered() {
+		return replica.NewReplicated(r)
+	}
+	return r
+}
+
+// begin attaches the opened log. A single broker serves immediately.
+func (r *localReplica) begin(log *segment.Log, owner segment.LogOwner) {
 	s, p := r.replicas, r.applied
-	r.log = s.replicator.Replicate(p.ID, s.machine.Store, log, p.Topic.Config.Durability)
-	p.Log, p.Replica = log, r.log.Replica()
+	if p.Log = log; !s.machine.clustered() {
+		p.Replica = replica.New(s.machine.Store, log)
+		r.startServing(p.Replica, nil)
+		return
+	}
+	r.log = owner.(*replica.Replicated)
+	s.replicator.Replicate(r.log, p.ID, s.machine.Store, log, p.Topic.Config.Durability)
+	p.Replica = r.log.Replica()
 	if int(r.log.Slot) == len(s.bySlot) {
 		s.bySlot = append(s.bySlot, nil)
 	}
@@ -71,8 +91,10 @@ func (r *localReplica) begin(log *segment.Log) {
 func (r *localReplica) configure(topic *core.Topic) {
 	changed := topic.Config != r.applied.Topic.Config
 	r.applied.Topic = topic
-	if changed && r.log != nil {
+	if changed && r.applied.Log != nil {
 		r.machine().Store.SetOptions(r.applied.Log, r.logOptions())
+	}
+	if changed && r.log != nil {
 		r.log.SetDurability(topic.Config.Durability)
 	}
 	if p := r.readers; p != nil {
@@ -121,45 +143,32 @@ func (r *localReplica) notLeader() *proto.Error {
 		p.Number, p.TopicLabel(), r.appointment.Voters.Count())
 }
 
-// Advanced is called by the log when entries were written, committed or applied.
+// Advanced is called when entries were written, committed or applied.
 func (r *localReplica) Advanced(log *segment.Log) {
-	if r.log == nil {
-		return
+	if r.log != nil {
+		r.replicas.wrote = true
 	}
-	r.log.Advanced()
-	r.replicas.wrote = true
 	if r.serving != nil {
 		r.serving.Advanced(log)
-	} else if r.log.MayServe() {
+	} else if r.log != nil && r.log.MayServe() {
 		r.move()
 	}
 }
 
-// RolledBack is called by the log when a write has failed. Lost entries are fetched again from the
-// other replicas, if they have them.
-func (r *localReplica) RolledBack(*segment.Log, core.Offset, error) {
-	r.machine().counts.RolledBack++
-	r.log.RolledBack()
-}
-
-// Closed replicates a frame that this leader has completed to its followers.
-func (r *localReplica) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
-	r.replicas.replicator.Closed(r.log.Slot, replica.Position{Term: term, Index: index}, frame,
-		slab)
+// RolledBack is called after a failed write. In a cluster, a leader has already stepped down.
+func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
+	m := r.machine()
+	m.counts.RolledBack++
+	if !m.clustered() && r.serving != nil && log.LostFrames() {
+		r.rebuild(err)
+	}
 }
 
 // Snapshot appends the applied state.
-func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.Snapshot(b) }
+func (r *localReplica) Snapshot(b []byte) []byte { return r.applied.AppendState(b) }
 
 // Restore replaces the applied state, at startup or when a full copy is installed.
-func (r *localReplica) Restore(state []byte) error {
-	old := r.applied
-	if old.Log != nil {
-		p := newPartition(r.machine(), old.ID, old.Topic, old.Number)
-		p.Log, p.Replica, p.Stats, r.applied = old.Log, old.Replica, old.Stats, p
-	}
-	return r.applied.Restore(state)
-}
+func (r *localReplica) Restore(state []byte) error { return r.applied.Restore(state) }
 
 // Excerpt appends the part of a frame that Replay needs.
 func (r *localReplica) Excerpt(b []byte, h *format.FrameHeader, payload []byte) []byte {
@@ -178,3 +187,6 @@ func (r *localReplica) watch() {
 		r.replicas.watched = append(r.replicas.watched, r)
 	}
 }
+
+// RetentionHold uses the committed state, which every future leader starts from.
+func (r *localReplica) RetentionHold() core.Offset { return r.applied.RetentionHold() }

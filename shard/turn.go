@@ -37,10 +37,8 @@ func (m *Machine) sweepIDs() {
 	for _, p := range m.partitions {
 		p.ids.sweep()
 	}
-	if m.replicas != nil {
-		for _, r := range m.replicas.byID {
-			r.applied.ids.sweep()
-		}
+	for _, r := range m.replicas.byID {
+		r.applied.ids.sweep()
 	}
 	m.ids.inUse.Store(m.ids.held.Total() > 0)
 	m.Options.IDLoan.Use(m.ids.held.Total() * idMemoryBytes)
@@ -92,7 +90,7 @@ func (m *Machine) Busy() bool {
 		return true
 	}
 	return m.AnswersWait() || m.metadata != nil && m.metadata.Busy() ||
-		m.replicas != nil && m.replicas.busy()
+		m.clustered() && m.replicas.busy()
 }
 
 // Wait is how long the loop may park, in nanoseconds, at most limit.
@@ -109,7 +107,7 @@ func (m *Machine) Err() error { return m.fatal }
 
 // advance processes the partitions whose logs have advanced, until none is left.
 func (m *Machine) advance() {
-	if m.replicas != nil {
+	if m.clustered() {
 		m.replicas.flush()
 	}
 	for m.moved.Len() > 0 {

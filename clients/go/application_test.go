@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,7 +37,8 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: []Header{{"mq-id", []byte("7")}}}); err != nil {
+		forwarded := []Header{{strings.Clone("mq-id"), []byte("7")}}
+		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: forwarded}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -52,6 +54,42 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 	}
 }
 
+func TestBlockedConnectionCallbackDoesNotStopTheClient(t *testing.T) {
+	c := fake(t, 1)
+	c.Create("t", 1)
+	blocked, unblock := context.WithCancel(t.Context())
+	defer unblock()
+	kinds := make(chan ConnectionEventKind, connectionEventsMax)
+	client := connect(t, c, ClientLazy(), ClientOnConnection(func(e ConnectionEvent) {
+		<-blocked.Done()
+		kinds <- e.Kind
+	}))
+	if _, err := producer(t, client).Send(within(t), &Message{Topic: "t"}); err != nil {
+		t.Fatal(err)
+	}
+	client.Close()
+	unblock()
+	if kind := <-kinds; kind != ConnectionMade {
+		t.Errorf("the first event is %v; want ConnectionMade", kind)
+	}
+	for <-kinds != ConnectionEnded {
+	}
+}
+
+func TestHandwrittenAttributeHeadersAreRejected(t *testing.T) {
+	for name, field := range map[string]string{"mq-id": "set ID", "mq-expires-at": "set TTL",
+		"mq-priority": "set Priority"} {
+		m := &Message{Topic: "t", Headers: []Header{{name, []byte("1")}}}
+		if _, err := m.validate(); !errors.Is(err, ErrInvalidRequest) || !strings.Contains(err.Error(), field) {
+			t.Errorf("%s: got %v; want an error that says %q", name, err, field)
+		}
+		m.Headers = append(m.Headers, Header{"mq-topic", []byte("jobs")})
+		if _, err := m.validate(); err != nil {
+			t.Errorf("%s of a dead letter: %v", name, err)
+		}
+	}
+}
+
 func TestTypedHandlerFailsAnUndecodableJob(t *testing.T) {
 	handle := TypedHandler(JSON[int]{}, func(context.Context, int, *QueueMessage) error {
 		t.Error("the handler was called")
@@ -62,5 +100,50 @@ func TestTypedHandlerFailsAnUndecodableJob(t *testing.T) {
 		if !errors.Is(err, ErrUndecodable) {
 			t.Errorf("%q: got %v; want ErrUndecodable", value, err)
 		}
+	}
+}
+
+func TestBlockedCallbackDelaysOnlyLaterCallbacks(t *testing.T) {
+	const buffered = 8
+	c := fake(t, 1)
+	c.Create("t", 1)
+	p := producer(t, connect(t, c), ProducerBufferMessages(buffered), ProducerBufferBlock(false))
+	ctx, m := within(t), &Message{Topic: "t"}
+	entered := make(chan struct{})
+	blocked, unblock := context.WithCancel(ctx)
+	defer unblock()
+	var offsets []int64
+	record := func(r Result, _ error) { offsets = append(offsets, r.Offset) }
+	err := p.SendAsync(ctx, m, func(r Result, err error) {
+		close(entered)
+		<-blocked.Done()
+		record(r, err)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-entered
+	for range 2 * buffered {
+		if err := p.SendAsync(ctx, m, nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Send(ctx, m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range buffered {
+		if err := p.SendAsync(ctx, m, record); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := p.SendAsync(ctx, m, record); !errors.Is(err, ErrBufferFull) {
+		t.Errorf("got %v with %d callbacks waiting; want ErrBufferFull", err, buffered)
+	}
+	unblock()
+	if err := p.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if want := []int64{0, 33, 34, 35, 36, 37, 38, 39, 40}; !slices.Equal(offsets, want) {
+		t.Errorf("the callbacks got the offsets %v; want %v", offsets, want)
 	}
 }

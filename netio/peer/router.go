@@ -61,7 +61,8 @@ func NewRouter(o NodesOptions) *Router {
 		metadataShard: core.ShardOf(core.MetadataPartition, shards),
 		deliveries:    make([]core.Queue[delivery], shards),
 		bySession:     make(map[*link.Session]*connection), byID: make(map[uint64]*connection),
-		clocks: clockMonitor{clock: o.Mail.Clock, log: o.Log}, warned: make(map[string]bool)}
+		clocks: clockMonitor{clock: o.Mail.Clock, log: o.Log, latest: o.Mail.LatestTime},
+		warned: make(map[string]bool)}
 	r.tokens = make(map[core.NodeID]announcedToken)
 	for _, address := range o.Seeds {
 		r.seeds = append(r.seeds, &seed{address: address})

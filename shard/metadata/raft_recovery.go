@@ -66,7 +66,7 @@ func (rn *raftNode) advanceRecovery() {
 			Body: consensus.RecoveryRequest(rn.recoveryToken)})
 	case rn.stateLost || s.replica.CommittedOffset(core.DurabilitySync) <= rn.recoveredAt:
 	case s.replica.LogStartOffset() < rn.recoveredAt:
-		_ = s.replica.MoveLogStart(rn.recoveredAt) // the next tick retries
+		_, _ = s.replica.MoveLogStart(rn.recoveredAt) // the next tick retries
 	default:
 		rn.shard.Ports.Log.Info("recovered the metadata from the other nodes")
 		rn.service.host.Fail(ErrRecovered)

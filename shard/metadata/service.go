@@ -128,20 +128,11 @@ func (s *Service) append(command []byte, reserve bool) (next core.Offset, refuse
 		return 0, proto.CodeInvalidRequest.Errorf("the change is %d bytes; the limit is %d",
 			len(batch), core.RequestBytesMax)
 	}
-	// Leave room for padding after the batch. Use the heap, because the tail cache may hold the
-	// whole arena, which would stall every failover.
-	slab := core.HeapSlabs{}.Get(core.BatchRoomBytes + len(batch) + core.DiskAlignment)
-	copy(slab.Bytes[core.BatchRoomBytes:], batch)
-	batch = proto.Batch(slab.Bytes[core.BatchRoomBytes : core.BatchRoomBytes+len(batch)])
-	s.shard.Entry = segment.Entry{
-		Slab: slab, Start: core.BatchRoomBytes, Bytes: uint32(len(batch)), Span: 1,
-		MaxTimestamp: record.Timestamp, RecordsCRC: batch.RecordsCRC(), Level: core.DurabilitySync,
-		AppendTime: s.shard.Stamp,
-		Reserve:    reserve,
-	}
-	base, err := s.replica.Append(batch, &s.shard.Entry)
+	// Use the heap, because the tail cache may hold the whole arena, which would stall every
+	// failover.
+	log := port.Partition{Shard: s.shard, Replica: s.replica}
+	base, err := log.Append(batch, port.AppendOptions{Reserve: reserve, Heap: true})
 	if err != nil {
-		slab.Release()
 		return 0, port.StorageError(err)
 	}
 	return base + 1, nil

@@ -92,7 +92,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		out, workers := &Out{node: n, shard: i, keep: true}, &Workers{}
 		n.Outs, n.Workers = append(n.Outs, out), append(n.Workers, workers)
 		ports := port.Ports{
-			Store: n.Disks[i].open(n, workers), Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
+			Clock: n.Clock, Workers: workers, Slabs: n.slabs(),
 			Out:      out,
 			View:     func() core.View { return n.View },
 			TopicIDs: n.random,
@@ -100,7 +100,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		if clustered {
 			n.addCluster(&ports, &o, members)
 		}
-		n.Machines = append(n.Machines, shard.New(ports, o))
+		n.Machines = append(n.Machines, shard.New(n.Disks[i].open(n, workers), ports, o))
 	}
 	home := n.Metadata()
 	if err := home.OpenMetadata(); err != nil {

@@ -15,7 +15,7 @@ public enum Compression
     /// <summary>LZ4 compression.</summary>
     Lz4,
 
-    /// <summary>Zstandard compression. This client can read it but cannot write it.</summary>
+    /// <summary>Zstandard compression. Writing it needs the native library libzstd.</summary>
     Zstd,
 }
 
@@ -56,16 +56,24 @@ public sealed record ProducerOptions
     public TimeSpan DeliveryTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Gets the function that maps a key and a partition count to a partition. It must not block.
+    /// Gets the function that maps a key and a partition count to a partition. A producer makes one
+    /// call at a time, on the thread pool. While a call blocks, later messages for the same topic
+    /// wait, so that they stay in order.
     /// </summary>
     public Func<byte[], int, int> Partitioner { get; init; } = Murmur2.Partition;
 
     internal void Validate()
     {
-        if (Compression is < Compression.None or >= Compression.Zstd)
+        if (Compression is < Compression.None or > Compression.Zstd)
         {
             throw new NotSupportedException(
-                $"This client cannot compress with {Compression}: use Gzip, Snappy or Lz4.");
+                $"This client cannot compress with {Compression}: use Gzip, Snappy, Lz4 or Zstd.");
+        }
+
+        if (Compression == Compression.Zstd && !NativeZstd.IsAvailable)
+        {
+            throw new NotSupportedException(
+                "Compressing with Zstd needs libzstd: install it, or use Gzip, Snappy or Lz4.");
         }
 
         Require.Within(Linger, TimeSpan.Zero, TimeSpan.FromHours(1), nameof(Linger));

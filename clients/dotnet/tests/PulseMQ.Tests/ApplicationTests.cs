@@ -80,7 +80,10 @@ internal static class ApplicationTests
         var dropped = new TaskCompletionSource();
         await using var client = new MqClient(broker.Address, new() { OnWarning = Warn });
         var producer = client.CreateProducer();
-        producer.TrySend(new("missing", []) { Headers = [Header.Of("mq-id", "1")] }, out _);
+        var own = new ProducerRecord("missing", []) { Headers = [Header.Of("mq-id", "1")] };
+        var rejected = Assert.Throws<ArgumentException>(() => producer.TrySend(own, out _));
+        Assert.True(rejected.Message.Contains("set Id"), $"got {rejected}");
+        producer.TrySend(own with { Headers = [Header.Of(new("mq-id".AsSpan()), "1")] }, out _);
         await producer.FlushAsync();
         Assert.True(warnings.Any(text => text.Contains("UnknownTopic")), "wanted a failed send");
         await dropped.Task;
@@ -92,6 +95,35 @@ internal static class ApplicationTests
             {
                 dropped.SetResult();
             }
+        }
+    }
+
+    public static async Task ABlockedPartitionerDelaysOnlyItsTopic()
+    {
+        using var broker = await TestBroker.StartAsync();
+        await using var client = new MqClient(broker.Address, new() { OnWarning = (_, _) => { } });
+        await client.Admin.CreateTopicAsync(new("t", 1));
+        await client.Admin.CreateTopicAsync(new("other", 1));
+        var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var released = new TaskCompletionSource();
+        var options = new ProducerOptions { Partitioner = Block };
+        var producer = client.CreateProducer(options);
+        var first = producer.SendAsync("t", "one", "key");
+        await entered.Task;
+        var second = producer.SendAsync("t", "two");
+        await producer.SendAsync("other", "v");
+
+        var hasty = client.CreateProducer(options with { DeliveryTimeout = new(0, 0, 0, 0, 300) });
+        var late = await Assert.Fails<SendException>(hasty.SendAsync("other", "v", "key"));
+        Assert.Equal(ErrorKind.Timeout, late.Kind);
+
+        released.SetResult();
+        Assert.Equal<long[]>([0, 1], [(await first).Offset, (await second).Offset]);
+
+        int Block(byte[] key, int partitions)
+        {
+            entered.TrySetResult();
+            return released.Task.Wait(Assert.Patience) ? 0 : -1;
         }
     }
 

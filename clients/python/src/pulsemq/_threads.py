@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from _queue import SimpleQueue  # gevent replaces the one in the queue module
+from _queue import Empty, SimpleQueue  # gevent replaces the one in the queue module
 from collections.abc import Callable
 from importlib import import_module
 from threading import get_ident
@@ -18,6 +18,9 @@ from typing import Any, Generic, TypeVar
 from pulsemq._tasks import log
 
 T = TypeVar("T")
+
+CALLBACKS_MAX = 1 << 16
+_WAIT_MAX = 1e9  # seconds; a queue rejects an infinite timeout
 
 
 def _gevent(module: str = "threading") -> Any:
@@ -74,7 +77,7 @@ class Mailbox(Generic[T]):
     """
 
     put: Callable[[T], object]
-    get: Callable[[], T]
+    get: Callable[..., T]  # takes a timeout, like a queue's
 
     def __init__(self) -> None:
         queue = import_module("gevent.queue").Queue() if _gevent() else SimpleQueue()
@@ -101,13 +104,24 @@ class Callbacks:
     def add(self, callback: Callable[[], object]) -> None:
         self._waiting.put(callback)
 
-    def wait(self) -> None:
-        """Wait for the callbacks that have been added, unless the caller is one of them."""
+    def wait_if_full(self) -> None:
+        """Slow down a sender while the callbacks are far behind, which bounds their queue."""
+        if self._waiting.qsize() >= CALLBACKS_MAX:
+            self.wait()
+
+    def wait(self, timeout: float | None = None) -> None:
+        """Wait for the callbacks that have been added, unless the caller is one of them.
+
+        They get at least a second, even if the timeout is shorter.
+        """
         if identity() != self._thread and not self._ended:
             done = Mailbox[None]()
             self.add(lambda: done.put(None))
             if not self._ended:  # otherwise the thread may have exited first
-                done.get()
+                try:
+                    done.get(timeout=None if timeout is None else max(1, min(timeout, _WAIT_MAX)))
+                except Empty:
+                    log.warning("closing did not wait for a callback that is still running")
 
     def end(self) -> None:
         self._ended = True
