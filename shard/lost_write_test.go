@@ -146,3 +146,66 @@ func TestCommittedStateOmitsUncommittedIDs(t *testing.T) {
 		t.Errorf("the committed state is %x, want it to have the second ID", got)
 	}
 }
+
+// leaseThenLoseWrite returns a worker that has leased jobs 0 and 1 before a lost write.
+func leaseThenLoseWrite(t *testing.T, settings ...string) *shardtest.Worker {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
+	n, id := shardtest.NewQueue(t, 5, settings...)
+	w := n.Worker(id, 1)
+	w.Lease(0)
+	w.Credit(2)
+	w.Take(n.LoseWrite(id))
+	w.Lease(0)
+	return w
+}
+
+func TestDisconnectAfterALostWriteEndsTheLeases(t *testing.T) {
+	w := leaseThenLoseWrite(t)
+	w.WantStands(0, 2, 3, 2, 0, 0)
+	w.Disconnect()
+	other := w.N.Worker(w.ID, 2)
+	other.Lease(0)
+	shardtest.WantRecords(t, "after the disconnect", other.Credit(2), shardtest.Records(2, 0, 2))
+}
+
+func TestLeaseOutlastsTheTTLAfterALostWrite(t *testing.T) {
+	w := leaseThenLoseWrite(t, "message.ttl.ms", "10s")
+	w.Credit(9)
+	w.Wait(20 * time.Second)
+	w.Ack(1, 0, 2)
+}
+
+func TestWorkerReleasesItsJobsAfterTwoLostWrites(t *testing.T) {
+	w := leaseThenLoseWrite(t)
+	w.Take(w.N.LoseWrite(w.ID))
+	r := w.Request(mail.RequestUnlease)
+	r.Partition, r.Body = 0, mail.ReleaseLeases{}
+	w.N.Send(&r)
+	w.Settle()
+	other := w.N.Worker(w.ID, 2)
+	other.Lease(0)
+	shardtest.WantRecords(t, "after the release", other.Credit(2), shardtest.Records(1, 0, 2))
+}
+
+func TestDiskThatStaysFullCausesOneRebuild(t *testing.T) {
+	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
+	for _, durability := range []string{"sync", "batch", "none"} {
+		n, id := shardtest.NewQueue(t, 100, "durability", durability)
+		n.Own(id, "readers", 1)
+		w := n.Worker(id, 1)
+		w.Lease(0)
+		w.Take(n.LoseWriteTo(mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: -1,
+			Err: core.ErrDiskFull}, id))
+		w.Lease(0)
+		rollbacks := n.Machines[0].Counts().RolledBack
+		for offset := range int64(60) {
+			shardtest.WantRecords(t, durability, w.Credit(1), shardtest.Records(1, offset, offset+1))
+			w.Ack(1, offset, offset+1)
+			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: offset})
+			w.Wait(time.Second)
+		}
+		if now := n.Machines[0].Counts().RolledBack; now != rollbacks || len(w.Told) != 1 {
+			t.Errorf("%s: %d more rollbacks, and the worker gets %v", durability, now-rollbacks, w.Told)
+		}
+	}
+}

@@ -75,6 +75,7 @@ type queueGroup struct {
 
 	shares  []*leaseShare
 	left    []*leaseShare           // ended shares that may still hold leases
+	stopped []*leaseShare           // left when the partition stopped; see Partition.Inherit
 	members map[string]*leaseShare  // each member's newest share in shares or left
 	ready   push.Round[*leaseShare] // shares that are waiting for records
 	holders uint32                  // the last holder ID issued

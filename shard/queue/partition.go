@@ -9,6 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 	"github.com/pulsemq/pulsemq/shard/group"
 	"github.com/pulsemq/pulsemq/shard/port"
+	"github.com/pulsemq/pulsemq/shard/push"
 )
 
 // Partition is the port.Part for a partition's queue groups. Their windows are in the cursor table,
@@ -87,6 +88,7 @@ func (p *Partition) Stop(why *proto.Error) {
 		q.endPermits()
 		q.endDeadLetters()
 		q.endShares(why)
+		q.stopped = slices.Clone(q.left)
 		q.forgetAll()
 		q.endSweep()
 	}
@@ -96,14 +98,30 @@ func (p *Partition) Stop(why *proto.Error) {
 	}
 }
 
-// Inherit keeps leased jobs from other workers until their leases would have ended. Their workers
-// can still extend or settle them.
+// Inherit takes over the leases. They stay with their workers, who can extend, settle or release
+// them, and they end when a worker disconnects.
 func (p *Partition) Inherit(previous port.Part) {
-	table, old := &p.Cursors.Table, &previous.(*Partition).Cursors.Table
-	for _, name := range table.QueueNames() {
-		windows, before := table.Windows(name), old.Windows(name)
+	old := previous.(*Partition)
+	for _, name := range p.Cursors.Table.QueueNames() {
+		windows, before := p.Cursors.Table.Windows(name), old.Cursors.Table.Windows(name)
 		for i := range min(len(windows), len(before)) {
 			windows[i].InheritLeases(before[i], int64(p.Replica.LogEndOffset()))
 		}
+		if stopped := old.byName[name]; stopped != nil {
+			p.queueFor(name).inheritHolders(stopped)
+		}
+	}
+}
+
+// inheritHolders adds an ended share for each share that may hold leases in the group that q
+// replaces.
+func (q *queueGroup) inheritHolders(old *queueGroup) {
+	q.holders = old.holders
+	for _, was := range old.stopped {
+		l := was.subscription
+		s := &leaseShare{Share: push.Share{Ended: true}, subscription: l, queue: q, member: was.member,
+			timeout: was.timeout, holder: was.holder, until: was.until, older: q.members[was.member]}
+		q.members[s.member] = s
+		q.left, l.left = append(q.left, s), append(l.left, s)
 	}
 }

@@ -118,8 +118,8 @@ func (w *Window) isDead(i slot) bool {
 	return r.state == Dead && r.mark == free
 }
 
-// InheritLeases holds back the records below end that were leased in the window that w replaces,
-// until the same deadlines. They have no holder, as after Started.
+// InheritLeases copies the leases and backoffs of the records below end from the window that w
+// replaces. A record whose outcome was lost returns to its holder.
 func (w *Window) InheritLeases(old *Window, end int64) {
 	for i := old.low; i < old.high; i++ {
 		was, offset := old.at(i), old.offsetOf(i)
@@ -129,9 +129,11 @@ func (w *Window) InheritLeases(old *Window, end int64) {
 		// With queue.attempts=relaxed, the attempt is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
 		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, Nobody, was.attempts) {
-			r := w.at(at)
-			r.at, r.tag = was.at, Nobody
-			w.set(at, r, Available, resting, false)
+			r, m := w.at(at), leased
+			if r.at, r.tag = was.at, was.tag; r.tag == Nobody {
+				m = resting
+			}
+			w.set(at, r, Available, m, false)
 			w.leaseDue = min(w.leaseDue, r.at)
 		}
 	}

@@ -450,7 +450,16 @@ func TestQueueModel(t *testing.T) {
 				r.w = start(t)
 				r.w.InheritLeases(old, r.end)
 				r.frames, r.ops, r.flights = nil, nil, nil
-				clear(r.held)
+				for o, holder := range r.held {
+					if w := r.w.at(r.w.slotOf(o)); w.mark != leased || w.tag != holder {
+						t.Fatalf("record %d is no longer leased to %d", o, holder)
+					}
+				}
+				for o := r.w.Low(); o < r.w.High(); o++ { // lost outcomes return to their holders
+					if w := r.w.at(r.w.slotOf(o)); w.mark == leased {
+						r.held[o], r.until[o], r.given[o] = w.tag, w.at, int(w.attempts)
+					}
+				}
 			},
 			"snapshot": func(*rapid.T) {
 				snapshot, snapshotAt = r.w.AppendSnapshot(nil), len(r.stored)
