@@ -12,10 +12,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// choice is the flags that have to be parsed further.
+// choice holds the flags that need further parsing.
 type choice struct{ contests, peers, streams, burst, keepFree string }
 
-// choose validates what was asked for, every fault at once.
+// choose validates the flags, and reports all errors at once.
 func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 	errs := s.complete(c)
 	all := contests(*s)
@@ -47,14 +47,14 @@ func (s *Settings) choose(c choice) (chosen []Contest, _ error) {
 		contest.Contestants = slices.DeleteFunc(slices.Clone(contest.Contestants),
 			func(one Contestant) bool { return !slices.Contains(keys, one.Key) })
 		if len(contest.Contestants) == 0 {
-			errs = append(errs, fmt.Errorf("-contests %s: includes none of %v", name, keys))
+			errs = append(errs, fmt.Errorf("-contests %s: none of the selected brokers (%v) takes part", name, keys))
 		}
 		chosen = append(chosen, contest)
 	}
 	return chosen, errors.Join(errs...)
 }
 
-// choosePeers reads a list of keys. An empty one is all whose programs were given.
+// choosePeers parses a list of keys. An empty list selects all peers whose programs are available.
 func (s *Settings) choosePeers(list string) (keys []string, err error) {
 	lacking := func(key string) bool {
 		return key == "iggy" && s.Iggy == "" ||
