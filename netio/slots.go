@@ -1,6 +1,8 @@
 package netio
 
 import (
+	"iter"
+
 	"github.com/pulsemq/pulsemq/core"
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
@@ -36,6 +38,17 @@ func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 	c.expectLogin()
 	c.session = kind.Open(c)
 	return c
+}
+
+// Sessions iterates over the sessions of all connections, whatever their protocol.
+func (r *Reactor) Sessions() iter.Seq[Session] {
+	return func(yield func(Session) bool) {
+		for _, place := range r.slots {
+			if place.conn != nil && !yield(place.conn.session) {
+				return
+			}
+		}
+	}
 }
 
 // conn returns the connection for ref, or nil if it is gone.

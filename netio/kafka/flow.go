@@ -1,5 +1,12 @@
 package kafka
 
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pulsemq/pulsemq/netio"
+)
+
 const (
 	// Reading pauses when a connection exceeds exchangesWindow requests in flight, or
 	// heldBytesWindow bytes in those requests, not counting batches.
@@ -38,18 +45,52 @@ func (s *session) count(bytes int) {
 }
 
 // hold accounts for memory that a request uses until its response. If the budget is exhausted, hold
-// closes the connection and returns false.
+// closes connections of the principal that holds the most. It returns false if this one is closed.
 func (s *session) hold(bytes int) bool {
-	r := s.reactor
-	if s.held+bytes > heldBytesFree &&
-		heldCopies*(r.held+bytes) > min(r.settings.Input.Max, r.heldLoan.Limit()) {
-		s.end("the broker has too many pending requests", nil)
+	if s.held+bytes > heldBytesFree && !s.reactor.canHold(bytes) && !s.ended {
+		s.shedHeld(bytes)
 	}
 	if s.ended {
 		return false
 	}
 	s.unhold(-bytes)
 	return true
+}
+
+// canHold reports whether the budget for pending requests has room.
+func (r *reactor) canHold(bytes int) bool {
+	return heldCopies*(r.held+bytes) <= min(r.settings.Input.Max, r.heldLoan.Limit())
+}
+
+// shedHeld makes room for bytes by closing connections of principals that hold more than this
+// session's principal would. It starts with the principal that holds the most, and with its largest
+// connection. If that doesn't make enough room, it closes this connection.
+func (s *session) shedHeld(bytes int) {
+	const why = "the broker has too many pending requests"
+	r, own := s.reactor, s.conn.Principal
+	var others []*session
+	byPrincipal := map[*netio.Principal]int{own: bytes}
+	for each := range r.Sessions() {
+		if other, ok := each.(*session); ok && other.held > 0 {
+			byPrincipal[other.conn.Principal] += other.held
+			if other.conn.Principal != own {
+				others = append(others, other)
+			}
+		}
+	}
+	slices.SortStableFunc(others, func(a, b *session) int {
+		return cmp.Or(cmp.Compare(byPrincipal[b.conn.Principal], byPrincipal[a.conn.Principal]),
+			cmp.Compare(b.held, a.held))
+	})
+	for _, other := range others {
+		if p := other.conn.Principal; byPrincipal[p] > byPrincipal[own] {
+			byPrincipal[p] -= other.held
+			if other.end(why, nil); r.canHold(bytes) {
+				return
+			}
+		}
+	}
+	s.end(why, nil)
 }
 
 // holdFor is hold for memory that is released with the exchange x.

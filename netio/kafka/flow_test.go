@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/pulsemq/pulsemq/netio"
 )
 
 // heldBytesMax is the limit of the tests' reactors on the bytes of pending requests.
@@ -65,6 +67,43 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 		}
 		if b.reactor.held != 0 {
 			t.Errorf("%d bytes are counted without a connection", b.reactor.held)
+		}
+	}
+}
+
+func TestAFullReactorClosesThePrincipalThatHoldsTheMost(t *testing.T) {
+	large, _ := largeRequests()
+	// The greedy principal uses a few large requests, or many that are too small to be refused.
+	for _, greedyBytes := range []int{len(large) - 1, heldBytesFree} {
+		b := newBench(t)
+		b.reactor.settings.Input.Max = heldCopies * 10 * len(large)
+		greedy, modest, late := new(netio.Principal), new(netio.Principal), new(netio.Principal)
+		begin := func(p *netio.Principal, bytes int) *session {
+			b.open()
+			b.socket.conn.Principal = p
+			b.receive(large[:bytes])
+			return b.session
+		}
+		bystander := begin(modest, len(large)-1)
+		var flood []*session
+		for b.reactor.canHold(greedyBytes) {
+			flood = append(flood, begin(greedy, greedyBytes))
+		}
+		if !begin(greedy, len(large)-1).ended || flood[0].ended {
+			t.Error("the principal that holds the most did not lose its new connection")
+		}
+		if begin(late, len(large)-1).ended || bystander.ended {
+			t.Error("a principal that holds little lost its connection")
+		}
+		closed := 0
+		for _, s := range flood {
+			if s.ended {
+				closed++
+			}
+		}
+		if closed == 0 || closed > len(large)/greedyBytes+1 || !b.reactor.canHold(0) {
+			t.Errorf("%d connections were closed and %d bytes are held, want just enough room",
+				closed, b.reactor.held)
 		}
 	}
 }
