@@ -234,7 +234,7 @@ func (a *API) admitRequest(needs core.AnonymousAccess) func(huma.Context, func(h
 			return
 		}
 		defer a.admitted.leave(c.principal)
-		account := &account{memory: &a.memory, principal: c.principal}
+		account := &account{memory: &a.memory, principal: c.principal, ctx: ctx.Context(), caller: c}
 		defer account.release()
 		r, _ := humago.Unwrap(ctx)
 		if err := measureSmallBody(r, deadlines); err != nil {

@@ -59,6 +59,19 @@ type account struct {
 	principal string
 	bytes     int
 	decoding  bool // it holds memory.decoding
+
+	// For administers. A nil caller is not an administrator.
+	ctx                  context.Context
+	caller               *caller
+	asked, administrator bool
+}
+
+// administers is caller.administers, but asks the broker at most once.
+func (a *account) administers() bool {
+	if !a.asked && a.caller != nil {
+		a.asked, a.administrator = true, a.caller.administers(a.ctx)
+	}
+	return a.administrator
 }
 
 type accountKey struct{}
@@ -67,8 +80,16 @@ func accountOf(ctx context.Context) *account { return ctx.Value(accountKey{}).(*
 
 // take adds to the account and returns nil, or returns a channel that is closed when there may be
 // room. A first amount above the share takes the whole share, so that any one request can succeed.
-// A principal can use a quarter of the budget even if others have emptied the pool.
+// A principal can use a quarter of the budget even if others have emptied the pool. An
+// administrator can use its whole share even if others have filled the budget.
 func (a *account) take(bytes int) (retry <-chan struct{}) {
+	if retry = a.takeAs(false, bytes); retry != nil && a.administers() {
+		return a.takeAs(true, bytes)
+	}
+	return retry
+}
+
+func (a *account) takeAs(administrator bool, bytes int) (retry <-chan struct{}) {
 	m := a.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -77,6 +98,10 @@ func (a *account) take(bytes int) (retry <-chan struct{}) {
 		bytes = min(bytes, share)
 	}
 	used := m.byPrincipal[a.principal]
+	if administrator && used+bytes <= share {
+		a.add(bytes)
+		return nil
+	}
 	if used > 0 { // leave room for others even if the pool is nearly empty
 		share = shareOf(min(m.max, m.loan.Limit()))
 	}
@@ -159,7 +184,7 @@ func (a *API) enterReader(ctx context.Context, c *caller, l *limit) error {
 	}
 	account := accountOf(ctx)
 	if account.take(readerBytes) != nil {
-		if a.memory.usedBy(c.principal) > 0 && !c.administers(ctx) {
+		if a.memory.usedBy(c.principal) > 0 && !account.administers() {
 			l.leave(c.principal)
 			return errNoMemory
 		}

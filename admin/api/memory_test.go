@@ -215,6 +215,19 @@ func TestAnAdministratorGetsInWhenLimitsAreUsedUp(t *testing.T) {
 	}
 	as("ops", secret, "POST", "/topics", `{"name":"t"}`, http.StatusCreated)
 	password := strings.Split(as("ops", secret, "POST", "/users", `{"name":"app"}`, http.StatusCreated), `"`)[3]
+
+	release := a.exhaust()
+	large := `{"messages":[{"value":"` + strings.Repeat("x", 200<<10) + `"}]}`
+	as("ops", secret, "POST", "/topics/t/messages", large, http.StatusOK)
+	as("ops", secret, "GET", "/topics/t/messages", "", http.StatusOK)
+	as("app", password, "GET", "/topics", "", http.StatusOK) // signs in
+	impatient, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	r := newRequest(impatient, "POST", "/topics/t/messages", large)
+	r.SetBasicAuth("app", password)
+	a.expect(r, http.StatusServiceUnavailable)
+	release()
+
 	for _, l := range []*limit{&a.reads, &a.admitted} {
 		for i := range l.max {
 			must(0, l.enter(fmt.Sprint("user:", i)))
@@ -281,5 +294,20 @@ func TestAPrincipalKeepsAShareWhenThePoolIsEmpty(t *testing.T) {
 	a, b := &account{memory: m, principal: "a"}, &account{memory: m, principal: "b"}
 	if a.take(25) != nil || a.take(1) == nil || b.take(25) != nil {
 		t.Errorf("the principals have %v, want a quarter of the budget each", m.byPrincipal)
+	}
+}
+
+func TestAnAdministratorKeepsItsShareWhenTheBudgetIsFull(t *testing.T) {
+	m := &memory{max: 100, loan: core.NewMemoryPool(100).Loan(0), byPrincipal: map[string]int{}}
+	a, b := &account{memory: m, principal: "a"}, &account{memory: m, principal: "b"}
+	ops := &account{memory: m, principal: "ops", administrator: true}
+	if a.take(75) != nil || b.take(25) != nil || b.take(1) == nil {
+		t.Fatalf("the users have %v, want the whole budget", m.byPrincipal)
+	}
+	if ops.take(1000) != nil || ops.take(1) == nil || ops.bytes != shareOf(m.max) {
+		t.Errorf("the administrator has %d bytes, want its share", ops.bytes)
+	}
+	if ops.release(); m.total != m.max {
+		t.Errorf("%d bytes are charged after the release, want %d", m.total, m.max)
 	}
 }
