@@ -37,8 +37,7 @@ func TestProducerLogsWhatTheApplicationWouldMiss(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		forwarded := []Header{{strings.Clone("mq-id"), []byte("7")}}
-		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: forwarded}); err != nil {
+		if _, err := p.Send(ctx, &Message{Topic: "t", Headers: []Header{{"mq-id", []byte("7")}}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -73,20 +72,6 @@ func TestBlockedConnectionCallbackDoesNotStopTheClient(t *testing.T) {
 		t.Errorf("the first event is %v; want ConnectionMade", kind)
 	}
 	for <-kinds != ConnectionEnded {
-	}
-}
-
-func TestHandwrittenAttributeHeadersAreRejected(t *testing.T) {
-	for name, field := range map[string]string{"mq-id": "set ID", "mq-expires-at": "set TTL",
-		"mq-priority": "set Priority"} {
-		m := &Message{Topic: "t", Headers: []Header{{name, []byte("1")}}}
-		if _, err := m.validate(); !errors.Is(err, ErrInvalidRequest) || !strings.Contains(err.Error(), field) {
-			t.Errorf("%s: got %v; want an error that says %q", name, err, field)
-		}
-		m.Headers = append(m.Headers, Header{"mq-topic", []byte("jobs")})
-		if _, err := m.validate(); err != nil {
-			t.Errorf("%s of a dead letter: %v", name, err)
-		}
 	}
 }
 

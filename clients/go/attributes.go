@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/pulsemq/pulsemq/proto"
 )
@@ -111,40 +110,21 @@ func (r *Record) number(name string) (n int64) {
 	return n
 }
 
-// attributeField returns the field that sets the attribute in header h, and the SDK's constant for
-// the header's name. Both are empty if h is no attribute or if the field is set.
-func (m *Message) attributeField(h *Header) (field, constant string) {
-	switch {
-	case h.Key == proto.HeaderID && m.ID == "":
-		return "ID", proto.HeaderID
-	case h.Key == proto.HeaderExpiresAt && m.TTL == 0 && m.ExpiresAt.IsZero():
-		return "TTL or ExpiresAt", proto.HeaderExpiresAt
-	case h.Key == proto.HeaderPriority && m.Priority == 0:
-		return "Priority", proto.HeaderPriority
-	}
-	return "", ""
-}
-
-// checkAttributeHeader rejects an attribute header that the application wrote itself, as opposed to
-// one that it forwards. The linker stores equal string constants once, so a name that is written in
-// the program has the same address as the SDK's constant. A name that was consumed or read from a
-// file never does.
-func (m *Message) checkAttributeHeader(h *Header) error {
-	field, constant := m.attributeField(h)
-	if field == "" || unsafe.StringData(h.Key) != unsafe.StringData(constant) ||
-		slices.ContainsFunc(m.Headers, func(h Header) bool { return h.Key == "mq-topic" }) {
-		return nil
-	}
-	return ErrInvalidRequest.Errorf("header %q of a message for topic %q is reserved; set %s instead",
-		h.Key, m.Topic, field)
-}
-
-// warnIgnored logs the first forwarded attribute header that the producer drops.
-func (p *Producer) warnIgnored(m *Message) {
-	for i := range m.Headers {
-		if field, name := m.attributeField(&m.Headers[i]); field != "" && !p.warnedIgnored.Swap(true) {
-			p.client.config.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
-				"topic", m.Topic, "header", name)
+// ignoredAttribute returns the name of an attribute header whose field is not set, or "".
+func (m *Message) ignoredAttribute() string {
+	for _, h := range m.Headers {
+		if h.Key == proto.HeaderID && m.ID == "" || h.Key == proto.HeaderPriority && m.Priority == 0 ||
+			h.Key == proto.HeaderExpiresAt && m.TTL == 0 && m.ExpiresAt.IsZero() {
+			return h.Key
 		}
+	}
+	return ""
+}
+
+// warnIgnored logs the first attribute that the application passes as a header.
+func (p *Producer) warnIgnored(m *Message) {
+	if name := m.ignoredAttribute(); name != "" && !p.warnedIgnored.Swap(true) {
+		p.client.config.warn("pulsemq: a reserved header was left out of the message; set the message's ID, TTL or Priority instead",
+			"topic", m.Topic, "header", name)
 	}
 }

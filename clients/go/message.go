@@ -22,10 +22,10 @@ type Message struct {
 	Key   []byte
 	Value []byte
 
-	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved, so use the
-	// fields below to set an ID, delay, TTL or priority. You can still resend a consumed message
-	// with its Headers: its reserved headers are dropped, and the producer logs a warning the first
-	// time that this drops an ID, expiration time or priority.
+	// Headers keep their order, and names may repeat. The prefix "mq-" is reserved: headers that
+	// a consumed message can have are dropped, and other names with that prefix are rejected. You
+	// can therefore resend a consumed message, such as a dead-lettered one, with its Headers. The
+	// producer logs a warning the first time that this drops an ID, expiration time or priority.
 	Headers []Header
 
 	// Timestamp is the message's event time, with millisecond precision. The zero value means the
@@ -118,9 +118,6 @@ func (m *Message) validate() (size int, err error) {
 			if h.Key == proto.HeaderDelay || h.Key == proto.HeaderDeliverAt {
 				return 0, ErrInvalidRequest.Errorf("header %q of a message for topic %q is reserved; set Delay or DeliverAt instead",
 					h.Key, m.Topic)
-			}
-			if err := m.checkAttributeHeader(h); err != nil {
-				return 0, err
 			}
 			if writtenByBroker(h.Key) || proto.IsAttribute(h.Key) {
 				continue

@@ -1,6 +1,5 @@
-/** Catches unknown options, which plain JavaScript would otherwise ignore silently. */
+/** Warns about unknown options, which plain JavaScript would otherwise ignore silently. */
 
-import { isMisspelling } from './misspelling.js';
 import type { CreateQueueOptions, TopicOptions } from './admin.js';
 import type {
   ConnectOptions,
@@ -12,43 +11,20 @@ import type {
 } from './options.js';
 import type { SendOptions } from './records/record.js';
 
-/** A consumed message is a valid set of send options, which forwards it. */
-const isConsumed = (options: object): boolean =>
-  'offset' in options && typeof options.offset === 'bigint';
-
 /**
- * Returns a check that throws if every unknown name is a misspelled option. An object with any other
- * unknown name may be a larger one, such as the application's configuration, so the check only
- * warns once about each name.
+ * Returns a check that warns once about each unknown name. It does not throw, because applications
+ * may pass a larger object, such as their own configuration or a consumed message.
  */
 function checker<Options extends object>(
   call: string,
   known: Record<keyof Options, 1>,
 ): (options: Options) => void {
   const names = Object.keys(known);
-  const accepted = new Set(names);
-  const warned = new Set<string>();
-  const unrelated = new Set<string>(); // the unknown names that resemble no option
-
-  function meant(name: string, options: Options): string | undefined {
-    if (unrelated.has(name)) return undefined;
-    const option = names.find((each) => isMisspelling(name, each));
-    if (!option) unrelated.add(name);
-    return option && !(option in options) ? option : undefined;
-  }
-
+  const seen = new Set(names);
   return (options) => {
-    let unknown: string[] | undefined;
-    for (const name in options) if (!accepted.has(name)) (unknown ??= []).push(name);
-    if (!unknown || isConsumed(options)) return;
-    if (unknown.every((name) => meant(name, options))) {
-      const advice = unknown.map(
-        (name) => `"${name}" (did you mean ${meant(name, options) ?? ''}?)`,
-      );
-      throw new TypeError(`${call} has no option ${advice.join(' or ')}`);
-    }
-    for (const name of unknown.filter((each) => !warned.has(each))) {
-      warned.add(name);
+    for (const name in options) {
+      if (seen.has(name)) continue;
+      seen.add(name);
       process.emitWarning(
         `${call} ignores the unknown option "${name}"; its options are ${names.join(', ')}`,
         { code: 'PULSEMQ_UNKNOWN_OPTION' },

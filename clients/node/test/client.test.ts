@@ -110,33 +110,11 @@ void test('results and jobs can be serialized and logged', async () => {
   assert.doesNotMatch(inspect(job, { depth: null }), /Settler/);
 });
 
-void test('a misspelled option is rejected, and a larger object only causes a warning', async () => {
+void test('an unknown option causes a warning', async () => {
   await fill('typo', 0);
-  const send = (options: object): Promise<unknown> => client.producer().send('typo', 'v', options);
-  const typos = { dealy: 'delay', TTL: 'ttl', deliver_at: 'deliverAt', header: 'headers' };
-  for (const [typo, option] of Object.entries(typos))
-    await assert.rejects(send({ key: 'k', [typo]: 1 }), new RegExp(`did you mean ${option}`));
-  assert.throws(() => client.queueConsumer('g', 'typo', { concurency: 9 } as never), TypeError);
-
   const warned = once(process, 'warning');
-  await send({ dealy: 1, customer: 'anna' });
+  await client.producer().send('typo', 'v', { dealy: 1 } as never);
   assert.match(String(await warned), /send ignores the unknown option "dealy"/);
-  for (const own of [{ relay: 1 }, { uid: 1 }, { header: 1, headers: {} }]) await send(own);
-});
-
-void test('an attribute header is rejected unless it is forwarded', async () => {
-  await fill('forwarded', 0);
-  const producer = client.producer();
-  const own = producer.send('forwarded', 'v', { headers: { 'mq-id': 'a' } });
-  await assert.rejects(own, /use the option id/);
-  await producer.send('forwarded', 'v', { id: 'a' });
-  await producer.send('forwarded', 'v', { headers: { 'mq-id': 'a', 'mq-topic': 'jobs' } });
-  for await (const record of await client.consumer('forwarded')) {
-    const headers = record.headers.map(([name, value]): [string, string] => [name, String(value)]);
-    for (const options of [record, { headers }])
-      assert.equal((await producer.send('forwarded', record.value, options)).duplicate, false);
-    break;
-  }
 });
 
 void test('typed payloads are serialized, validated and decoded', async () => {
@@ -172,7 +150,7 @@ void test('failures that nobody awaits are reported, also at exit', async () => 
   await fill('unsent', 0);
   const program = `
     const producer = (await (await import('pulsemq')).connect('${broker.address}')).producer();
-    await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-id': Buffer.of(1) } });
+    await producer.submit('unsent', Buffer.alloc(2 << 20), { headers: { 'mq-id': 'old' } });
     await producer.flush();
     await producer.send('unsent', 'v');
     await new Promise(setImmediate);

@@ -122,22 +122,14 @@ def test_a_blocked_callback_slows_submit_but_not_close(
     proceed.set()
 
 
-def test_attribute_header_is_rejected_unless_forwarded(
-    jobs: Client, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+def test_attribute_header_is_not_dropped_silently(
+    jobs: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("pulsemq._attributes.consumed", set())
     producer = jobs.producer()
     producer.send("jobs", "v", headers={"mq-id": "old"}, id="new")
-    with pytest.raises(ValueError, match="pass id= instead"):
-        producer.send("jobs", "v", headers={"mq-id": "mine"})
     assert not caplog.messages
-
-    # Another process may have consumed these.
-    producer.send("jobs", "v", headers={"mq-id": b"new"})
-    producer.send("jobs", "v", headers={"mq-id": "new", "mq-topic": "jobs"})
-    record = next(jobs.consumer("jobs"))
-    as_text = {name: (value or b"").decode() for name, value in record.headers}
-    assert not producer.send("jobs", "v", headers=as_text).duplicate
+    for _ in range(2):
+        producer.send("jobs", "v", headers={"mq-id": "old"})
     assert caplog.messages == ["the reserved header 'mq-id' is not sent; pass id= instead"]
 
 

@@ -96,13 +96,12 @@ public sealed class Producer : IProducer
                 "A delayed message cannot use a custom Partitioner: set Partition.");
         }
 
-        var activity = Telemetry.Sending(ref record);
-        var pending = new PendingRecord(record, activity);
         if (SentHeaders.Warning(record) is { } warning && Interlocked.Exchange(ref warned, 1) == 0)
         {
             cluster.Loop.Warn(warning);
         }
 
-        return pending;
+        var activity = Telemetry.Sending(ref record);
+        return new(record, activity);
     }
 }

@@ -38,10 +38,10 @@ public sealed record ProducerRecord(string Topic, byte[]? Value)
     public long? Timestamp { get; init; }
 
     /// <summary>
-    /// Gets the headers. The prefix <c>mq-</c> is reserved, so use properties such as
-    /// <see cref="Id"/> for attributes. You can still pass on the headers of a consumed message.
-    /// Its reserved headers are dropped, and the producer warns about the first dropped ID,
-    /// expiration or priority.
+    /// Gets the headers. The prefix <c>mq-</c> is reserved: headers that a consumed message can
+    /// have, such as <c>mq-id</c>, are dropped so that you can forward it, and the producer warns
+    /// about the first dropped ID, expiration or priority. Other names with that prefix are
+    /// rejected.
     /// </summary>
     public IReadOnlyList<Header> Headers { get; init; } = [];
 

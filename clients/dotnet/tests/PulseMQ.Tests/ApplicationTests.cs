@@ -80,10 +80,7 @@ internal static class ApplicationTests
         var dropped = new TaskCompletionSource();
         await using var client = new MqClient(broker.Address, new() { OnWarning = Warn });
         var producer = client.CreateProducer();
-        var own = new ProducerRecord("missing", []) { Headers = [Header.Of("mq-id", "1")] };
-        var rejected = Assert.Throws<ArgumentException>(() => producer.TrySend(own, out _));
-        Assert.True(rejected.Message.Contains("set Id"), $"got {rejected}");
-        producer.TrySend(own with { Headers = [Header.Of(new("mq-id".AsSpan()), "1")] }, out _);
+        producer.TrySend(new("missing", []) { Headers = [Header.Of("mq-id", "1")] }, out _);
         await producer.FlushAsync();
         Assert.True(warnings.Any(text => text.Contains("UnknownTopic")), "wanted a failed send");
         await dropped.Task;

@@ -3,7 +3,6 @@
 import { Malformed } from '../wire.js';
 import { decompress } from './codec.js';
 import { crc32c } from './crc.js';
-import { noteConsumed } from './headers.js';
 import type { ConsumerRecord, TopicPartition } from './record.js';
 
 /** Where the fields of a batch begin. */
@@ -70,11 +69,7 @@ export class Batch {
       const key = r.bytes();
       const value = r.bytes();
       const headers: ConsumerRecord['headers'] = [];
-      for (let n = r.varint(); n > 0; n--) {
-        const name = r.bytes()?.toString() ?? '';
-        noteConsumed(name);
-        headers.push([name, r.bytes()]);
-      }
+      for (let n = r.varint(); n > 0; n--) headers.push([r.bytes()?.toString() ?? '', r.bytes()]);
       if (r.at !== end) throw new Malformed('a record has the wrong length');
       const offset = this.base + BigInt(delta);
       if (delta >= skipped)

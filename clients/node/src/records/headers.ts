@@ -23,34 +23,20 @@ const optionsFor: Record<string, (keyof Attributes)[] | undefined> = {
 };
 const warned = new Set<string>();
 
-/** The attribute headers that this process has read from a broker. */
-const consumed = new Set<string>();
-
-export function noteConsumed(name: string): void {
-  if (attributeNames.has(name)) consumed.add(name);
-}
-
-/** A consumed value is a buffer. Text can come from one only if this process has consumed one. */
-const isHandwritten = ([name, value]: Header): boolean =>
-  ['string', 'number'].includes(typeof value) && !consumed.has(name);
-
 export const listHeaders = ({ headers = [] }: SendOptions): Header[] =>
   Array.isArray(headers) ? headers : Object.entries(headers);
 
 /** Returns the application's own headers. */
 export function ownHeaders(options: SendOptions): Header[] {
   if (!options.headers) return [];
-  return listHeaders(options).filter(([name, value], _, all) => {
+  return listHeaders(options).filter(([name]) => {
     if (!name.startsWith('mq-')) return true;
     if (name === 'mq-delay' || name === 'mq-deliver-at')
       throw new RangeError(`header "${name}" is reserved; use the option delay or deliverAt`);
     if (!leftOut.has(name))
       throw new RangeError(`header "${name}": the prefix mq- is reserved; choose another name`);
     const instead = optionsFor[name];
-    if (!instead?.every((option) => !options[option])) return false;
-    if (isHandwritten([name, value]) && !all.some(([other]) => other === 'mq-topic'))
-      throw new RangeError(`header "${name}" is reserved; use the option ${instead.join(' or ')}`);
-    if (!warned.has(name)) {
+    if (instead?.every((option) => !options[option]) && !warned.has(name)) {
       warned.add(name);
       process.emitWarning(
         `the reserved header "${name}" is not sent; use the option ${instead.join(' or ')}`,

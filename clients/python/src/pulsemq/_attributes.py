@@ -10,8 +10,6 @@ NAMES = frozenset({"mq-id", "mq-deliver-at", "mq-delay", "mq-expires-at", "mq-pr
 OPTIONS = {"mq-id": ["id"], "mq-expires-at": ["ttl", "expires_at"], "mq-priority": ["priority"]}
 SCHEDULE_PREFIX = "__pulsemq.scheduled."
 
-consumed: set[str] = set()  # the attribute headers that this process has read from a broker
-
 _ID_BYTES_MAX, _PRIORITY_MAX, _MS_MAX = 255, 3, 9 * 10**12
 _EPOCH, _MS = datetime.fromtimestamp(0, UTC), timedelta(milliseconds=1)
 

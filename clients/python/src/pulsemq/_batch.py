@@ -210,10 +210,7 @@ def _read_headers(area: bytes, at: int) -> tuple[tuple[Header, ...], int]:
     for _ in range(count):
         name, at = _read_sized(area, at)
         content, at = _read_sized(area, at)
-        text = (name or b"").decode(errors="replace")
-        if text in _attributes.OPTIONS:
-            _attributes.consumed.add(text)
-        headers.append((text, content))
+        headers.append(((name or b"").decode(errors="replace"), content))
     return tuple(headers), at
 
 

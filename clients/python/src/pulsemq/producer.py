@@ -6,6 +6,7 @@ import asyncio
 import inspect
 import random
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from time import monotonic, time_ns
 from typing import Literal, Unpack
 
@@ -117,7 +118,7 @@ class Producer(Closing):
             partition = to_int("partition", partition, "the partition number")
         if timestamp is not None:
             timestamp = to_int("timestamp", timestamp, "Unix milliseconds")
-        own = _headers.own(headers, attributes, self._warn_dropped) if headers else ()
+        own = _headers.own(headers, partial(self._warn_dropped, attributes)) if headers else ()
         listed: Sequence[Header] = ()
         named, placed_by = topic, key
         if attributes:
@@ -167,10 +168,11 @@ class Producer(Closing):
                 delivery.when_done(callback)
         return delivery
 
-    def _warn_dropped(self, header: str) -> None:
-        if not self._warned:
-            self._warned, option = True, _attributes.OPTIONS[header][0]
-            log.warning("the reserved header %r is not sent; pass %s= instead", header, option)
+    def _warn_dropped(self, attributes: Attributes, header: str) -> None:
+        options = _attributes.OPTIONS[header]
+        if not self._warned and not any(attributes.get(option) for option in options):
+            self._warned = True
+            log.warning("the reserved header %r is not sent; pass %s= instead", header, options[0])
 
     def responder(
         self, respond: Callable[[Record], object], reply_topic: str, *more: str

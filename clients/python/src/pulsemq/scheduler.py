@@ -124,8 +124,7 @@ class Scheduler:
         missed during downtime are delivered.
         """
         require_one_of("catch_up", catch_up, *get_args(CatchUp))
-        listed = _headers.own(headers, {"priority": priority})
-        listed += _attributes.encode(priority=priority)
+        listed = _headers.own(headers) + _attributes.encode(priority=priority)
         pairs = [ScheduledHeader(header.encode(), content or b"") for header, content in listed]
         number = -1 if partition is None else partition
         message = ScheduledMessage(0, number, to_bytes("key", key), to_bytes("value", value), pairs)

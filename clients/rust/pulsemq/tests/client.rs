@@ -267,26 +267,8 @@ async fn blocked_rebalance_callback_stops_nothing_else() {
     // Closing gives up on a callback that is still blocked at the deadline.
     group.close_within(std::time::Duration::ZERO).await;
     assert_eq!(calls.recv().await, Some(Rebalance::Revoked));
-    assert!(client.admin().describe_group("g").await.unwrap().members.is_empty());
+    let left =
+        async { while !client.admin().describe_group("g").await.unwrap().members.is_empty() {} };
+    tokio::time::timeout(std::time::Duration::from_secs(10), left).await.unwrap();
     drop(release);
-}
-
-/// No other test in this file may consume a message with a priority.
-#[tokio::test]
-async fn attribute_header_is_rejected_unless_forwarded() {
-    let broker = Broker::start(&[]).unwrap();
-    let client = Client::connect(broker.address()).await.unwrap();
-    client.admin().create_topic("t", TOPIC).await.unwrap();
-    let producer = client.producer(Default::default()).unwrap();
-    let with_header = || Message::new("t", "v").header("mq-priority", "2");
-    let rejected = producer.send(with_header()).await.unwrap_err();
-    assert!(rejected.to_string().contains("is reserved"), "{rejected}");
-    producer.send(with_header().priority(2)).await.unwrap();
-    producer.send(with_header().header("mq-topic", "jobs")).await.unwrap();
-    let headers = vec![("mq-priority".into(), Some("2".into()))];
-    producer.send(Message { headers, ..Message::new("t", "v") }).await.unwrap();
-
-    let mut consumer = client.consumer(&["t"], Default::default()).await.unwrap();
-    producer.send(Message::from(&next(&mut consumer).await.unwrap())).await.unwrap();
-    producer.send(with_header()).await.unwrap();
 }

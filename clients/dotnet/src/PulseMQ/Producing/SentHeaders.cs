@@ -28,7 +28,6 @@ internal static class SentHeaders
                     : $"The header {name} uses the reserved prefix mq-: choose another name.");
         }
 
-        RequireForwarded(record);
         return record.HasAttributes ? [.. own, .. Attributes(record)] : own;
     }
 
@@ -39,7 +38,15 @@ internal static class SentHeaders
     {
         for (var i = 0; i < record.Headers.Count; i++)
         {
-            if (PropertyFor(record, record.Headers[i].Name) is { } property)
+            var property = record.Headers[i].Name switch
+            {
+                "mq-id" when record.Id is null or "" => "Id",
+                "mq-expires-at" when record.ExpiresAt is null && record.Ttl == default =>
+                    "Ttl or ExpiresAt",
+                "mq-priority" when record.Priority == 0 => "Priority",
+                _ => null,
+            };
+            if (property is not null)
             {
                 return $"the header {record.Headers[i].Name} is not sent: set {property} instead";
             }
@@ -47,35 +54,6 @@ internal static class SentHeaders
 
         return null;
     }
-
-    /// <summary>
-    /// Rejects an attribute header whose name is written in the application's source code. Equal
-    /// string literals are the same object, while a name that was consumed is a new one.
-    /// </summary>
-    private static void RequireForwarded(ProducerRecord record)
-    {
-        for (var i = 0; i < record.Headers.Count; i++)
-        {
-            var name = record.Headers[i].Name;
-            if (PropertyFor(record, name) is { } property
-                && ReferenceEquals(name, LeftOut[Array.IndexOf(LeftOut, name)])
-                && !record.Headers.Any(header => header.Name == "mq-topic"))
-            {
-                throw new ArgumentException(
-                    $"The header {name} is reserved: set {property} instead.");
-            }
-        }
-    }
-
-    /// <summary>Returns the property that sets a header's attribute, unless it is set.</summary>
-    private static string? PropertyFor(ProducerRecord record, string header) => header switch
-    {
-        "mq-id" when record.Id is null or "" => "Id",
-        "mq-expires-at" when record.ExpiresAt is null && record.Ttl == default =>
-            "Ttl or ExpiresAt",
-        "mq-priority" when record.Priority == 0 => "Priority",
-        _ => null,
-    };
 
     private static List<Header> Attributes(ProducerRecord r)
     {

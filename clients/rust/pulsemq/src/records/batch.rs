@@ -79,9 +79,7 @@ impl Batch {
             headers: Vec::new(),
         };
         for _ in 0..r.varint()? {
-            let name = String::from_utf8_lossy(&r.bytes()??).into_owned();
-            super::headers::note_consumed(&name);
-            record.headers.push((name, r.bytes()?));
+            record.headers.push((String::from_utf8_lossy(&r.bytes()??).into(), r.bytes()?));
         }
         (r.at == end).then_some(record)
     }

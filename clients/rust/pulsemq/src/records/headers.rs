@@ -1,7 +1,6 @@
 //! The headers that are sent: "Reserved headers" in `docs/protocol/behaviour.md`.
 
 use std::sync::Once;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::{Message, attributes};
 use crate::{ErrorKind, Result};
@@ -17,33 +16,11 @@ const LEFT_OUT: &[&str] = &[
     "mq-schedule",
 ];
 
-/// The attribute headers, and whether this process has read each of them from a broker.
-static CONSUMED: [(&str, AtomicBool); 3] = [
-    ("mq-id", AtomicBool::new(false)),
-    ("mq-expires-at", AtomicBool::new(false)),
-    ("mq-priority", AtomicBool::new(false)),
-];
-
-fn consumed(name: &str) -> Option<&'static AtomicBool> {
-    CONSUMED.iter().find(|(known, _)| *known == name).map(|(_, seen)| seen)
-}
-
-pub fn note_consumed(name: &str) {
-    if let Some(seen) = consumed(name).filter(|seen| !seen.load(Ordering::Relaxed)) {
-        seen.store(true, Ordering::Relaxed);
-    }
-}
-
-/// Whether this is an attribute header that this process cannot have consumed.
-pub fn is_new_attribute(name: &str) -> bool {
-    consumed(name).is_some_and(|seen| !seen.load(Ordering::Relaxed))
-}
-
 impl Message<'_> {
     /// Leaves the application's own headers.
     pub(crate) fn keep_own_headers(&mut self) -> Result<()> {
         static WARNED: Once = Once::new();
-        for (name, value) in &self.headers {
+        for (name, _) in &self.headers {
             let unset = match name.as_str() {
                 "mq-delay" | "mq-deliver-at" => {
                     let text = format!("header {name:?} is reserved; use Message::deliver instead");
@@ -54,14 +31,6 @@ impl Message<'_> {
                 "mq-priority" => self.priority == 0,
                 _ => false,
             };
-            if unset
-                && value.is_none()
-                && is_new_attribute(name)
-                && self.headers.iter().all(|(other, _)| other != "mq-topic")
-            {
-                let text = format!("header {name:?} is reserved; use id, expire or priority");
-                return Err(ErrorKind::Invalid.because(text));
-            }
             if unset {
                 WARNED.call_once(|| {
                     log::warn!(

@@ -46,8 +46,8 @@ pub struct Message<'a> {
     pub key: Option<&'a [u8]>,
     /// The value. In a compacted topic, `None` is a tombstone that deletes the key.
     pub value: Option<&'a [u8]>,
-    /// The headers. The prefix `mq-` is reserved. You can still pass on the headers of a consumed
-    /// message, whose reserved headers are dropped.
+    /// The headers. The prefix `mq-` is reserved: headers that a consumed message can have, such as
+    /// `mq-id`, are dropped, and other names with that prefix are rejected.
     pub headers: Vec<Header>,
     /// The deduplication ID. The broker drops messages that repeat the ID within the topic's
     /// `dedup.window.ms`. If there is no key, the ID selects the partition.
@@ -71,12 +71,9 @@ impl<'a> Message<'a> {
         Self { key: Some(key.as_ref()), ..self }
     }
 
-    /// Adds a header. To set an attribute, use a method such as [`id`](Self::id) instead.
+    /// Adds a header.
     pub fn header(mut self, name: impl Into<String>, value: impl Into<Bytes>) -> Self {
-        let name = name.into();
-        // No attribute is null, so sending recognizes a handwritten one by that and rejects it.
-        let value = (!headers::is_new_attribute(&name)).then(|| value.into());
-        self.headers.push((name, value));
+        self.headers.push((name.into(), Some(value.into())));
         self
     }
 }

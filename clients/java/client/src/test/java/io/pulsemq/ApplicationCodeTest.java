@@ -73,21 +73,15 @@ class ApplicationCodeTest {
   }
 
   @Test
-  void anAttributeHeaderIsRejectedUnlessItIsForwarded() {
+  void aDroppedAttributeHeaderIsLoggedOnce() {
     List<String> lines = new CopyOnWriteArrayList<>();
     Logger logger = Logger.getLogger(Producer.class.getName());
     logger.setFilter(line -> lines.add(line.getMessage()));
     try (Producer producer = client.producer(topic)) {
       producer.send(producer.toRecord("set").withHeader("mq-priority", "1").withPriority(1));
-      assertThatThrownBy(() -> producer.send(producer.toRecord("own").withHeader("mq-id", "1")))
-          .hasMessageContaining("call withId");
-      producer.toRecord("dead").withHeader("mq-id", "1").withHeader("mq-topic", "t").validate();
-      RecordHeader consumed =
-          client.consumer(topic, Position.EARLIEST).poll(1, PATIENCE).get(0).headers().get(0);
-      for (int i = 0; i < 2; i++) {
-        producer.sendAndWait(producer.toRecord("v").withHeader(consumed.name(), consumed.text()));
-      }
-      assertThat(lines).singleElement().asString().contains("mq-priority", "withPriority");
+      producer.send(producer.toRecord("one").withHeader("mq-id", "1"));
+      producer.send(producer.toRecord("two").withHeader("mq-id", "2"));
+      assertThat(lines).singleElement().asString().contains("mq-id", "withId");
     } finally {
       logger.setFilter(null);
     }

@@ -140,7 +140,6 @@ public class Scheduler {
   }
 
   private AlterScheduleResponse alter(boolean remove, Schedule when, ProducerRecord record) {
-    record.validate();
     List<ScheduledHeader> headers =
         record.headers().stream()
             .map(each -> new ScheduledHeader(UTF_8.encode(each.name()), buffer(each.value())))

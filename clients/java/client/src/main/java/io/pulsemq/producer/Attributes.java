@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.pulsemq.RecordHeader;
 import io.pulsemq.internal.Require;
-import io.pulsemq.internal.ReservedHeaders;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -68,44 +67,27 @@ record Attributes(
         id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignoredHeaders);
   }
 
-  /** Notes a reserved header that the application passed, which is not sent. */
+  /** Notes that the application set an attribute's header itself, which has no effect. */
   Attributes ignoring(String header) {
     List<String> ignored = Stream.concat(ignoredHeaders.stream(), Stream.of(header)).toList();
     return new Attributes(id, deliverAt, delay, expiresAt, ttl, priority, replayGroup, ignored);
   }
 
-  /** Rejects an attribute header that the application wrote instead of setting the attribute. */
-  void requireForwarded() {
-    for (String header : ignoredHeaders) {
-      String method = setterFor(header);
-      if (method != null
-          && ReservedHeaders.isHandwritten(header)
-          && !ignoredHeaders.contains("mq-topic")) {
-        throw new IllegalArgumentException(
-            "header '" + header + "' is reserved: call " + method + " instead");
-      }
-    }
-  }
-
   /** Returns a warning about an ignored header whose attribute is not set either, or null. */
   @Nullable String warning() {
     for (String header : ignoredHeaders) {
-      String method = setterFor(header);
+      String method =
+          switch (header) {
+            case "mq-id" -> id.isEmpty() ? "withId" : null;
+            case "mq-expires-at" -> expiresAt == 0 && ttl == 0 ? "withTtl or withExpiresAt" : null;
+            case "mq-priority" -> priority == 0 ? "withPriority" : null;
+            default -> null;
+          };
       if (method != null) {
         return "header '" + header + "' is not sent: call ProducerRecord." + method + " instead";
       }
     }
     return null;
-  }
-
-  /** Returns the method that sets a header's attribute, or null if the attribute is set. */
-  private @Nullable String setterFor(String header) {
-    return switch (header) {
-      case "mq-id" -> id.isEmpty() ? "withId" : null;
-      case "mq-expires-at" -> expiresAt == 0 && ttl == 0 ? "withTtl or withExpiresAt" : null;
-      case "mq-priority" -> priority == 0 ? "withPriority" : null;
-      default -> null;
-    };
   }
 
   boolean any() {

@@ -172,7 +172,6 @@ public class Producer implements AutoCloseable {
   }
 
   private CompletableFuture<SendResult> submit(ProducerRecord record, boolean wait) {
-    record.validate();
     var result = buffer.newFuture();
     ProducerRecord intercepted = context.cluster().settings().interceptor().onSend(record, result);
     try {

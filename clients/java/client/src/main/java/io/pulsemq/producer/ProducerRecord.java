@@ -5,11 +5,11 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.pulsemq.RecordHeader;
 import io.pulsemq.consumer.ConsumerRecord;
 import io.pulsemq.internal.Require;
-import io.pulsemq.internal.ReservedHeaders;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +19,21 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ProducerRecord {
   private static final String RESERVED_PREFIX = "mq-";
+  private static final Set<String> LEFT_OUT =
+      Set.of(
+          "mq-topic",
+          "mq-partition",
+          "mq-offset",
+          "mq-timestamp",
+          "mq-group",
+          "mq-attempts",
+          "mq-reason",
+          "mq-schedule",
+          "mq-id",
+          "mq-deliver-at",
+          "mq-delay",
+          "mq-expires-at",
+          "mq-priority");
 
   private final String topic;
   private final int partition;
@@ -69,16 +84,8 @@ public final class ProducerRecord {
         -1,
         record.key(),
         record.value(),
-        record.headers().stream().filter(h -> isCopied(h.name())).toList(),
+        record.headers().stream().filter(h -> !LEFT_OUT.contains(h.name())).toList(),
         Attributes.NONE);
-  }
-
-  private static boolean isCopied(String header) {
-    return !ReservedHeaders.isConsumable(header) && !isDelay(header);
-  }
-
-  private static boolean isDelay(String header) {
-    return header.equals("mq-delay") || header.equals("mq-deliver-at");
   }
 
   /**
@@ -129,16 +136,16 @@ public final class ProducerRecord {
   /**
    * Returns a copy with one more header.
    *
-   * <p>The prefix {@code mq-} is reserved, so use methods such as {@link #withId} for attributes.
-   * You can still pass on the headers of a consumed message. Its reserved headers are dropped, and
-   * the producer warns about the first dropped ID, expiration or priority.
+   * <p>The prefix {@code mq-} is reserved. Headers that a consumed message can have, such as {@code
+   * mq-id}, are dropped so that you can forward it, and the producer warns about the first dropped
+   * ID, expiration or priority. Any other name with that prefix is rejected.
    */
   public ProducerRecord withHeader(String name, byte @Nullable [] value) {
-    if (isDelay(name)) {
+    if (name.equals("mq-delay") || name.equals("mq-deliver-at")) {
       throw new IllegalArgumentException(
           "header '" + name + "' is reserved: call withDelay or withDeliverAt instead");
     }
-    if (ReservedHeaders.isConsumable(name)) {
+    if (LEFT_OUT.contains(name)) {
       return with(attributes.ignoring(name));
     }
     if (name.startsWith(RESERVED_PREFIX)) {
@@ -255,16 +262,6 @@ public final class ProducerRecord {
   /** Returns the headers in order, followed by those that carry the ID, delay, TTL and priority. */
   public List<RecordHeader> headers() {
     return attributes.any() ? attributes.addTo(headers, partition) : headers;
-  }
-
-  /**
-   * Checks the reserved headers, as sending or scheduling the message does.
-   *
-   * @throws IllegalArgumentException if the application wrote a header such as {@code mq-id}
-   *     instead of setting the attribute
-   */
-  public void validate() {
-    attributes.requireForwarded();
   }
 
   Attributes attributes() {
