@@ -2,18 +2,17 @@ package io.pulsemq.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.pulsemq.internal.ReservedHeaders;
 import io.pulsemq.producer.ProducerRecord;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Arrays;
 import java.util.Objects;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.messaging.MessageHeaders;
 import org.springframework.util.Assert;
 
-/** Applies the headers of a Spring message to a record. Reserved names are honored or rejected. */
+/** Applies the headers of a Spring message to a record, including those that set attributes. */
 final class OutboundHeaders {
   /** Headers that describe the Spring message or an earlier delivery, or that select the topic. */
   private static final Set<String> NOT_SENT =
@@ -31,11 +30,9 @@ final class OutboundHeaders {
 
   static ProducerRecord apply(MessageHeaders headers, ProducerRecord record) {
     requireAtMostOne(headers, MqHeaders.DELAY, MqHeaders.DELIVER_AT, "mq-delay", "mq-deliver-at");
-    requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT, "mq-expires-at");
+    requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT);
     for (String name : headers.keySet()) {
-      if (isCopiedFromRecord(headers, name)) {
-        record = record.withHeader(name, bytes(headers.get(name)));
-      } else if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
+      if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
         record = apply(name, headers.get(name), record);
       }
     }
@@ -43,7 +40,9 @@ final class OutboundHeaders {
   }
 
   private static ProducerRecord apply(String name, @Nullable Object value, ProducerRecord record) {
-    if (!name.startsWith("mq-") && !name.startsWith("mq_")) {
+    // A header such as mq-id may be copied from a consumed record, so it never sets an attribute.
+    // The record drops or rejects it. The two delay headers are safe, as consumers never see them.
+    if (!name.startsWith("mq_") && !name.equals("mq-delay") && !name.equals("mq-deliver-at")) {
       return record.withHeader(name, bytes(value));
     }
     if (value == null) {
@@ -52,13 +51,12 @@ final class OutboundHeaders {
     return switch (name) {
       case MqHeaders.KEY -> record.withKey(bytes(value));
       case MqHeaders.PARTITION -> record.withPartition(Math.toIntExact(number(name, value)));
-      case MqHeaders.ID, "mq-id" -> record.withId(text(value));
+      case MqHeaders.ID -> record.withId(text(value));
       case MqHeaders.DELAY, "mq-delay" -> record.withDelay(duration(name, value));
       case MqHeaders.DELIVER_AT, "mq-deliver-at" -> record.withDeliverAt(instant(name, value));
       case MqHeaders.TTL -> record.withTtl(duration(name, value));
-      case MqHeaders.EXPIRES_AT, "mq-expires-at" -> record.withExpiresAt(instant(name, value));
-      case MqHeaders.PRIORITY, "mq-priority" ->
-          record.withPriority(Math.toIntExact(number(name, value)));
+      case MqHeaders.EXPIRES_AT -> record.withExpiresAt(instant(name, value));
+      case MqHeaders.PRIORITY -> record.withPriority(Math.toIntExact(number(name, value)));
       default ->
           throw new IllegalArgumentException(
               "header '"
@@ -78,21 +76,10 @@ final class OutboundHeaders {
         && headers.get(name) instanceof byte[];
   }
 
-  /**
-   * Returns whether the application copied a reserved header from elsewhere, such as a {@code
-   * ConsumerRecord}. The producer drops it with a warning.
-   */
-  private static boolean isCopiedFromRecord(MessageHeaders headers, String name) {
-    return ReservedHeaders.isConsumable(name)
-        && !headers.containsKey(MqHeaders.RECEIVED_TOPIC)
-        && !ReservedHeaders.isHandwritten(name);
-  }
-
   private static void requireAtMostOne(MessageHeaders headers, String... names) {
     var set =
-        headers.keySet().stream()
-            .filter(name -> Arrays.asList(names).contains(name) && headers.get(name) != null)
-            .filter(name -> !isForwarded(headers, name) && !isCopiedFromRecord(headers, name))
+        Stream.of(names)
+            .filter(name -> headers.get(name) != null && !isForwarded(headers, name))
             .toList();
     Assert.isTrue(set.size() <= 1, () -> "the headers " + set + " conflict: set only one");
   }

@@ -21,7 +21,7 @@ class TemplateTest extends BrokerFixture {
   @Test
   void attributeHeadersAreHonored() {
     var expected = List.of(RecordHeader.of("mq-id", "a"), RecordHeader.of("mq-delay", "2000"));
-    assertThat(sent(Map.of("mq-id", "a", "mq-delay", 2000))).isEqualTo(expected);
+    assertThat(sent(Map.of(MqHeaders.ID, "a", "mq-delay", 2000))).isEqualTo(expected);
     assertThat(sent(Map.of(MqHeaders.ID, "a", MqHeaders.DELAY, Duration.ofSeconds(2))))
         .isEqualTo(expected);
     assertThat(
@@ -43,7 +43,7 @@ class TemplateTest extends BrokerFixture {
   void otherReservedHeadersAreRejected() {
     List<Map<String, Object>> invalid =
         List.of(
-            Map.of("mq-reason", "x"),
+            Map.of("mq-dealy", "x"),
             Map.of("mq_dealy", 1),
             Map.of("mq-delay", "soon"),
             Map.of(MqHeaders.DELAY, 1, MqHeaders.DELIVER_AT, 1));
@@ -57,10 +57,12 @@ class TemplateTest extends BrokerFixture {
   @Test
   void headersCopiedFromARecordAreNotHonored() {
     Map<String, Object> copied = new HashMap<>();
-    for (String name : List.of("mq-id", "mq-expires-at", "mq-attempts")) {
-      copied.put(new String(name.toCharArray()), new byte[] {'1'});
+    for (Object value : List.of(new byte[] {'1'}, "1")) {
+      for (String name : List.of("mq-id", "mq-expires-at", "mq-priority", "mq-attempts")) {
+        copied.put(name, value);
+      }
+      assertThat(sent(copied)).isEmpty();
     }
-    assertThat(sent(copied)).isEmpty();
     copied.put(MqHeaders.EXPIRES_AT, 7);
     assertThat(sent(copied)).containsExactly(RecordHeader.of("mq-expires-at", "7"));
   }
