@@ -30,7 +30,7 @@ final class OutboundHeaders {
 
   static ProducerRecord apply(MessageHeaders headers, ProducerRecord record) {
     requireAtMostOne(headers, MqHeaders.DELAY, MqHeaders.DELIVER_AT, "mq-delay", "mq-deliver-at");
-    requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT);
+    requireAtMostOne(headers, MqHeaders.TTL, MqHeaders.EXPIRES_AT, "mq-expires-at");
     for (String name : headers.keySet()) {
       if (!NOT_SENT.contains(name) && !isForwarded(headers, name)) {
         record = apply(name, headers.get(name), record);
@@ -40,9 +40,7 @@ final class OutboundHeaders {
   }
 
   private static ProducerRecord apply(String name, @Nullable Object value, ProducerRecord record) {
-    // A header such as mq-id may be copied from a consumed record, so it never sets an attribute.
-    // The record drops or rejects it. The two delay headers are safe, as consumers never see them.
-    if (!name.startsWith("mq_") && !name.equals("mq-delay") && !name.equals("mq-deliver-at")) {
+    if (!setsAttribute(name, value)) {
       return record.withHeader(name, bytes(value));
     }
     if (value == null) {
@@ -51,17 +49,30 @@ final class OutboundHeaders {
     return switch (name) {
       case MqHeaders.KEY -> record.withKey(bytes(value));
       case MqHeaders.PARTITION -> record.withPartition(Math.toIntExact(number(name, value)));
-      case MqHeaders.ID -> record.withId(text(value));
+      case MqHeaders.ID, "mq-id" -> record.withId(text(value));
       case MqHeaders.DELAY, "mq-delay" -> record.withDelay(duration(name, value));
       case MqHeaders.DELIVER_AT, "mq-deliver-at" -> record.withDeliverAt(instant(name, value));
       case MqHeaders.TTL -> record.withTtl(duration(name, value));
-      case MqHeaders.EXPIRES_AT -> record.withExpiresAt(instant(name, value));
-      case MqHeaders.PRIORITY -> record.withPriority(Math.toIntExact(number(name, value)));
+      case MqHeaders.EXPIRES_AT, "mq-expires-at" -> record.withExpiresAt(instant(name, value));
+      case MqHeaders.PRIORITY, "mq-priority" ->
+          record.withPriority(Math.toIntExact(number(name, value)));
       default ->
           throw new IllegalArgumentException(
               "header '"
                   + name
                   + "' uses a reserved prefix: see MqHeaders, or choose another name");
+    };
+  }
+
+  /**
+   * Returns whether the starter interprets the header. Consumers receive mq-id, mq-expires-at and
+   * mq-priority as bytes, so those values are left to the record, which drops them with a warning.
+   */
+  private static boolean setsAttribute(String name, @Nullable Object value) {
+    return switch (name) {
+      case "mq-delay", "mq-deliver-at" -> true;
+      case "mq-id", "mq-expires-at", "mq-priority" -> !(value instanceof byte[]);
+      default -> name.startsWith("mq_");
     };
   }
 
@@ -80,6 +91,7 @@ final class OutboundHeaders {
     var set =
         Stream.of(names)
             .filter(name -> headers.get(name) != null && !isForwarded(headers, name))
+            .filter(name -> setsAttribute(name, headers.get(name)))
             .toList();
     Assert.isTrue(set.size() <= 1, () -> "the headers " + set + " conflict: set only one");
   }

@@ -21,7 +21,7 @@ class TemplateTest extends BrokerFixture {
   @Test
   void attributeHeadersAreHonored() {
     var expected = List.of(RecordHeader.of("mq-id", "a"), RecordHeader.of("mq-delay", "2000"));
-    assertThat(sent(Map.of(MqHeaders.ID, "a", "mq-delay", 2000))).isEqualTo(expected);
+    assertThat(sent(Map.of("mq-id", "a", "mq-delay", 2000))).isEqualTo(expected);
     assertThat(sent(Map.of(MqHeaders.ID, "a", MqHeaders.DELAY, Duration.ofSeconds(2))))
         .isEqualTo(expected);
     assertThat(
@@ -57,12 +57,10 @@ class TemplateTest extends BrokerFixture {
   @Test
   void headersCopiedFromARecordAreNotHonored() {
     Map<String, Object> copied = new HashMap<>();
-    for (Object value : List.of(new byte[] {'1'}, "1")) {
-      for (String name : List.of("mq-id", "mq-expires-at", "mq-priority", "mq-attempts")) {
-        copied.put(name, value);
-      }
-      assertThat(sent(copied)).isEmpty();
+    for (String name : List.of("mq-id", "mq-expires-at", "mq-priority", "mq-attempts")) {
+      copied.put(name, new byte[] {'1'});
     }
+    assertThat(sent(copied)).isEmpty();
     copied.put(MqHeaders.EXPIRES_AT, 7);
     assertThat(sent(copied)).containsExactly(RecordHeader.of("mq-expires-at", "7"));
   }
