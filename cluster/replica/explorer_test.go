@@ -115,6 +115,13 @@ func opened(epoch core.Term, leader, with core.NodeID) []step {
 	}
 }
 
+// ownTail ends with node 1 resigning from epoch 1, in order to discard a record that only it has.
+var ownTail = append(opened(1, 1, 2),
+	step{kind: "take", node: 2, epoch: 1, n: 1},
+	step{kind: "write", node: 1, n: 1},
+	step{kind: "sync", node: 1},
+	step{kind: "resign", node: 1, n: 2})
+
 // Every state of small worlds keeps the promises of replication.
 func TestEveryState(t *testing.T) {
 	for _, b := range []struct {
@@ -157,6 +164,14 @@ func TestEveryState(t *testing.T) {
 			leaders: []core.NodeID{1, 2}}},
 		{"damage", bounds{nodes: 3, epochs: 3, length: 3, crashes: 1, damage: true, sets: three,
 			leaders: []core.NodeID{1}, after: opened(1, 1, 2)}},
+		{"own tail", bounds{nodes: 3, epochs: 3, records: 1, length: 4, full: true, unaware: true,
+			sets: three, leaders: []core.NodeID{1, 3}, after: ownTail}},
+		// Another leader has committed the record that node 1 resigned to discard.
+		{"own tail, taken over", bounds{nodes: 3, epochs: 4, records: 1, length: 5, full: true,
+			unaware: true, sets: three, leaders: []core.NodeID{1, 3},
+			after: slices.Concat(ownTail, []step{{kind: "take", node: 3, epoch: 1, n: 1},
+				{kind: "take", node: 3, epoch: 1, n: 2}}, opened(2, 3, 1), []step{
+				{kind: "sync", node: 3}, {kind: "take", node: 1, epoch: 2, n: 3}})}},
 		{"slow disks", bounds{nodes: 3, epochs: 2, length: 2, crashes: 1, slow: true, sets: three,
 			leaders: []core.NodeID{1, 2}}},
 		{"wiped", bounds{nodes: 4, epochs: 2, length: 2, wipes: 1, sets: twoSets,

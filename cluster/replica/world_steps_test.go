@@ -176,7 +176,7 @@ func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bo
 	}
 	if crash {
 		w.crashes++
-		n.State, n.answers = Restart(n.Node, kept, n.Suspect), [nodesMax]Answer{}
+		*n = worldNode{State: Restart(n.Node, kept, n.Suspect), log: n.log}
 		return true
 	}
 	w.acknowledge(n)
@@ -230,6 +230,9 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 			return w.discard(i, at)
 		})
 	}
+	if b.full {
+		b.discardOwn(w, i, try)
+	}
 	if b.reads && w.reader == 0 {
 		try(step{kind: "ask", node: n.Node}, func(w *world) bool {
 			w.reader, w.readEpoch, w.readCommitted = n.Node, n.Promise.Epoch, w.committed.end
@@ -250,6 +253,30 @@ func (w *world) discard(i int, at uint8) bool {
 	n.log.cut(at)
 	n.LostTail(core.Index(at))
 	return true
+}
+
+// discardOwn has a leader resign over an uncommitted entry of its epoch, and discard such an entry in
+// a later epoch. Any of the other replicas may have the entry.
+func (b *bounds) discardOwn(w *world, i int, try tryStep) {
+	n := &w.nodes[i]
+	for index := n.commit + 1; index <= core.Index(n.log.end); index++ {
+		at := uint8(index)
+		if index >= n.first {
+			try(step{kind: "resign", node: n.Node, n: at}, func(w *world) bool {
+				n := &w.nodes[i]
+				n.uncommitted = Position{n.Promise.Epoch, index}
+				n.Resign()
+				return true
+			})
+		} else if n.MayDiscardOwn(index, n.uncommitted) {
+			try(step{kind: "discard own", node: n.Node, n: at}, func(w *world) bool {
+				n := &w.nodes[i]
+				n.log.cut(at - 1)
+				n.LostTail(index - 1)
+				return true
+			})
+		}
+	}
 }
 
 func (b *bounds) hear(w *world, i, j int) bool {
@@ -342,8 +369,7 @@ func (b *bounds) crash(w *world, i int, keeps uint8) bool {
 	lost := keeps < n.log.durable
 	n.log.cut(keeps)
 	n.log.durable = keeps
-	n.State = Restart(n.Node, n.Promise, n.Suspect || lost)
-	n.answers = [nodesMax]Answer{}
+	*n = worldNode{State: Restart(n.Node, n.Promise, n.Suspect || lost), log: n.log}
 	return true
 }
 

@@ -64,6 +64,8 @@ type worldNode struct {
 	log     smallLog
 	answers [nodesMax]Answer // under way to this node while it opens an epoch
 	gone    bool             // its disk was wiped, and nobody has replaced it yet
+	// uncommitted is the first entry that it resigned to discard. It is kept in memory only.
+	uncommitted Position
 }
 
 type worldEpoch struct {
@@ -127,6 +129,8 @@ type bounds struct {
 	leaves  bool            // removed replicas drop their folders
 	copies  bool            // whole logs are copied, and put in place late
 	damage  bool            // a leader may be unable to read any entry
+	full    bool            // a leader may resign to discard any uncommitted entry of its own
+	unaware bool            // followers never learn the commit index
 	reads   bool
 	news    bool   // of what leaders have, without entries
 	after   []step // that have happened when it begins
@@ -228,6 +232,9 @@ func (b *bounds) settle(w *world) {
 			w.fault = faultTwoCommitters
 		}
 		w.committers[epoch] = n.Node
+		if b.unaware {
+			continue
+		}
 		for j := range b.nodes {
 			if f := &w.nodes[j]; j != i && !f.gone && f.Commit(epoch, n.Node, n.commit) &&
 				!equal(&f.log, &w.committed, min(uint8(f.commit), f.log.end)) {

@@ -29,7 +29,7 @@ var accidents = []mutant{
 		Rule:  "A leader discards its own uncommitted records only if no other leader came in between.",
 		Find:  "own.Term+1 == s.Promise.Epoch",
 		Put:   "own.Term < s.Promise.Epoch",
-		Tests: []string{"TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull"},
+		Tests: []string{"TestOwnBatchIsDiscardedWithOneReplicaDownAndOneFull", "TestEveryState"},
 	},
 	{
 		Name:  "accident-full-new-leader-rejects",
