@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 
 	"github.com/pulsemq/pulsemq/cluster"
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -188,7 +189,11 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
 			o.Cluster.Seeds = 0
 		}
-		o.Cluster.MayRecover = o.Cluster.Seeds > 0 && n.level >= core.LevelSafeguards
+		// A node that is its own only seed may have the only copy of the metadata.
+		hasPeers := slices.ContainsFunc(c.Cluster.SeedList(), func(seed string) bool {
+			return seed != c.Cluster.Advertised && seed != c.Cluster.Listen
+		})
+		o.Cluster.MayRecover = hasPeers && !joined.Bootstrap && n.level >= core.LevelSafeguards
 		o.Cluster.Limits.SuspectTimeout = c.Cluster.SuspectTimeout
 		o.Cluster.Limits.CopyRate = int64(c.Cluster.CopyRate) / int64(c.Broker.Shards)
 	}
