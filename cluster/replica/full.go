@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pulsemq/pulsemq/cluster/link"
@@ -97,6 +98,16 @@ func (r *Replicator) startReported(c *contact, start logStart) {
 		if s, known = r.slots[start.partition]; known {
 			r.partitions[s].stored.outdatedAt = r.now + outdatedPause
 		}
+	}
+}
+
+// yieldIfFull runs in each periodic check of a leader. A leader with a full disk cannot copy the
+// records that it needs to open its epoch. It resigns, and the controller then appoints the replica
+// that has them.
+func (r *Replicator) yieldIfFull(s Slot, p *partition) {
+	newer := func(f follower) bool { return f.answered && p.log.Last().before(f.answer.Last) }
+	if p.Opens() && r.full() && slices.ContainsFunc(p.others, newer) {
+		r.resign(s, p)
 	}
 }
 

@@ -107,6 +107,29 @@ func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
 	}
 }
 
+func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
+	both := Voters{1, 2}
+	s := newStored(t, both)
+	s.produce(2)
+	s.until("replication", s.same)
+	full := s.nodes[1]
+	s.fill(full)
+	s.append()
+	next := Appointment{Epoch: full.State().Promise.Epoch + 1, Leader: 2, Voters: both, Base: both}
+	for _, n := range s.nodes {
+		n.replicator.Appointed(0, next)
+	}
+	if !full.State().Opens() {
+		t.Fatal("node 2 did not accept its appointment")
+	}
+	for range 10 {
+		s.pass(1e9)
+	}
+	if !full.State().HasResigned(next) {
+		t.Error("node 2 still waits for records that it has no room for")
+	}
+}
+
 // reappoint gives node 1 the epoch that is step epochs ahead, if it has resigned.
 func (s *stored) reappoint(voters Voters, step core.Term) {
 	if leader := s.nodes[0]; !leader.InOffice() {

@@ -114,6 +114,7 @@ func (r *Replicator) lookAfter(s Slot, p *partition) {
 	}
 	r.awaitSuspects(s, p)
 	r.awaitAll(s, p)
+	r.yieldIfFull(s, p)
 	r.discardBlocked(s, p)
 	if !p.active || !p.opened {
 		r.touch(s, p)
