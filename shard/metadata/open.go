@@ -28,8 +28,7 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 	log, err := store.OpenLog(id, logOptions, s)
 	if err == nil {
 		err = cmp.Or(s.replayed.checkCorruption(log), s.replayErr)
-	} else if mayRecover && (errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign)) {
-		// Read errors are left alone, because the next startup may find the files intact.
+	} else if mayRecover && isUnopenable(err) {
 		shard.Ports.Log.Error("cannot open the metadata log", "error", err)
 		s.resetState()
 		log, err = store.OpenLogWithoutFiles(id, logOptions, s)
@@ -57,6 +56,13 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 	}
 	s.replayed, s.opened = nil, true
 	return s, nil
+}
+
+// isUnopenable reports whether a log's files are corrupt or incomplete. Read errors don't count,
+// because the next startup may find the files intact.
+func isUnopenable(err error) bool {
+	return errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign) ||
+		errors.Is(err, segment.ErrStateMissing)
 }
 
 // resetState discards everything that has been replayed so far.
