@@ -17,6 +17,7 @@ func (at Place) appointment() replica.Appointment {
 		Voters: replica.Voters{p.Leader}, Active: at.Base == nil}
 	copy(a.Voters[:], p.Voters)
 	copy(a.Base[:], at.Base)
+	a.BaseReduced = len(at.Base) > a.Base.Count()
 	copy(a.Target[:], at.Target)
 	return a
 }

@@ -11,6 +11,9 @@ type Appointment struct {
 	// Base is the voters of the last active epoch, a majority of which has every committed entry.
 	// For a new partition it is the initial voters.
 	Base Voters
+	// BaseReduced is set if a node that is being replaced was left out of Base. Every majority of
+	// Base then still includes a replica with all committed entries, but that may be the only one.
+	BaseReduced bool
 	// Active is set once a majority of Voters has the epoch's first entry. From then on they are
 	// the next epoch's Base.
 	Active bool

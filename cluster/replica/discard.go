@@ -105,7 +105,11 @@ func (p *partition) unreadable(index core.Index) bool {
 // discardBlocked runs in each periodic check of a leader.
 func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	index := r.blocked(p)
-	lacks := func(node core.NodeID) bool { return p.neverHeld(node, index, r.now) }
+	// A node that was left out of the base may have helped commit the entry, so the responses of the
+	// rest prove nothing. They count only if this leader has lost its own copy anyway.
+	lacks := func(node core.NodeID) bool {
+		return p.neverHeld(node, index, r.now) && (!p.baseReduced || p.unreadable(index))
+	}
 	switch {
 	case index == 0 || p.stored == nil:
 	case index >= p.first:

@@ -53,6 +53,8 @@ type partition struct {
 	suspectLooks uint32
 	// restartLooks counts the checks at which the epoch waited for the rest of the base.
 	restartLooks uint8
+	// baseReduced is Appointment.BaseReduced of the epoch that it leads.
+	baseReduced bool
 	// uncommitted is the first entry that it could not commit when it last resigned to discard it.
 	uncommitted Position
 }

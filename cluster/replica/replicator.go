@@ -121,7 +121,9 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	case a.Leader == r.id && !a.Active:
 		// An epoch that is already active was opened before, from a data directory that is now
 		// lost.
-		p.Appoint(a, p.log)
+		if p.Appoint(a, p.log) {
+			p.baseReduced = a.BaseReduced
+		}
 	case a.Leader != r.id && a.Epoch > p.Promise.Epoch:
 		// The leader is about to request this promise anyway. Making it now lets a replica that was
 		// removed and recreated reject the epochs from before its removal.

@@ -29,7 +29,7 @@ func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
 
 // withoutReplaced removes a node whose data directory is being replaced from a base, provided the
 // quorum size stays the same: one node out of an odd number. A leader among suspect replicas waits
-// for the whole base.
+// for the whole base. A trailing 0 takes the place of the removed node.
 func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID {
 	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
 		n := state.Node(id)
@@ -38,7 +38,7 @@ func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID 
 	if lost < 0 || len(base) < 3 || len(base)%2 == 0 {
 		return base
 	}
-	return slices.Concat(base[:lost], base[lost+1:])
+	return slices.Concat(base[:lost], base[lost+1:], []core.NodeID{0})
 }
 
 // PartitionIDs returns the partition IDs of all topics.

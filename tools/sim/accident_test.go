@@ -50,6 +50,19 @@ func TestKafkaClientsWithFullDisks(t *testing.T) {
 	}
 }
 
+// The leader and a node that is then replaced commit a batch that the third replica has no room for.
+func TestFullDiskAndReplacedNodeLoseNothing(t *testing.T) {
+	if o := simulate(3805, options{nodes: 3}); o.failed != nil {
+		t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -seed 3805 -v", o.trace, o.failed)
+	}
+}
+
+func TestStartAfterAKillThatFollowsAQuarantine(t *testing.T) {
+	if o := simulate(3894, options{nodes: 3}); o.failed != nil {
+		t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -seed 3894 -v", o.trace, o.failed)
+	}
+}
+
 func TestClustersDeleteStuckReplicas(t *testing.T) {
 	checkAccident(t, "fill", func(i *injected) int { return i.deletedReplicas })
 }
