@@ -159,6 +159,7 @@ func (r *localReplica) Advanced(log *segment.Log) {
 func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
 	m := r.machine()
 	m.counts.RolledBack++
+	r.endReaders() // they may have read past the new end, which only the leader can judge
 	if !m.clustered() && r.serving != nil && log.LostFrames() {
 		r.rebuild(err)
 	}

@@ -80,3 +80,10 @@ func BenchmarkClusterSeed(b *testing.B) {
 		}
 	}
 }
+
+// A follower loses the end of its log in a failed write, while a fetch waits there.
+func TestFollowerThatLosesAWriteRedirectsItsReaders(t *testing.T) {
+	if o := simulate(4422, options{nodes: 3}); o.failed != nil {
+		t.Fatalf("%s\n%v\nrepeat it: go run ./tools/sim -nodes 3 -seed 4422 -v", o.trace, o.failed)
+	}
+}
