@@ -28,8 +28,7 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 	log, err := store.OpenLog(id, logOptions, s)
 	if err == nil {
 		err = cmp.Or(s.replayed.checkCorruption(log), s.replayErr)
-	} else if mayRecover && (errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign)) {
-		// Read errors are left alone, because the next startup may find the files intact.
+	} else if mayRecover && isUnopenable(err) {
 		shard.Ports.Log.Error("cannot open the metadata log", "error", err)
 		s.resetState()
 		log, err = store.OpenLogWithoutFiles(id, logOptions, s)
@@ -59,6 +58,13 @@ func Open(shard *port.Shard, store *segment.Store, host Host) (*Service, error) 
 	return s, nil
 }
 
+// isUnopenable reports whether a log's files are corrupt or incomplete. Read errors don't count,
+// because the next startup may find the files intact.
+func isUnopenable(err error) bool {
+	return errors.Is(err, format.ErrFileHeader) || errors.Is(err, format.ErrFileForeign) ||
+		errors.Is(err, segment.ErrStateMissing)
+}
+
 // resetState discards everything that has been replayed so far.
 func (s *Service) resetState() {
 	s.state = cluster.NewMetadata(s.shard.Options.Metadata)
@@ -73,7 +79,7 @@ var errCorrupt = errors.New("the metadata log is damaged")
 func (rn *raftNode) checkCorruption(log *segment.Log) error {
 	advice := "restore the data directory from a backup"
 	if rn.shard.Options.Cluster != nil {
-		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds is set and the cluster is at feature level 5"
+		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds lists another node and the cluster is at feature level 5"
 	}
 	for _, d := range log.Damaged() {
 		if rn.recoveredAt == 0 || d.Next > rn.recoveredAt {
