@@ -110,7 +110,7 @@ func TestMetricsPageIsValid(t *testing.T) {
 		PerTopic: true, Node: fixedNode{},
 		Shards: []ShardSource{
 			shardOf(func(s *shard.Snapshot) {
-				s.MessagesIn, s.Write.Histogram, s.RiskNanos = 7, write, 5e8
+				s.MessagesIn, s.Write.Histogram, s.UnsyncedNanos = 7, write, 5e8
 				s.Store.Amplification = 2
 				s.Partitions = samplePartitions(len(names), 2, func(i int) string {
 					return names[i]

@@ -24,7 +24,7 @@ const (
 // ClusterProbes gives the health probes access to a cluster node's state; see mail.Probes.
 type ClusterProbes interface {
 	Waiting() string
-	WantStopCheck()
+	RequestStopCheck()
 	StopCheck() *core.StopCheck
 }
 
@@ -94,7 +94,7 @@ func (p *stopProbe) check(ctx context.Context) *core.StopCheck {
 	ctx, cancel := context.WithTimeout(ctx, stopCheckTimeout)
 	defer cancel()
 	before := cluster.StopCheck()
-	cluster.WantStopCheck()
+	cluster.RequestStopCheck()
 	for {
 		select {
 		case <-ctx.Done():

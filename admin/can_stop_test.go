@@ -18,7 +18,7 @@ type scriptedProbes struct {
 
 func (p *scriptedProbes) Waiting() string            { return p.waiting }
 func (p *scriptedProbes) StopCheck() *core.StopCheck { return p.newest }
-func (p *scriptedProbes) WantStopCheck() {
+func (p *scriptedProbes) RequestStopCheck() {
 	if p.newest = new(p.results[0]); len(p.results) > 1 {
 		p.results = p.results[1:]
 	}

@@ -102,7 +102,7 @@ func (g *Guard) identify(r *http.Request, policy *access.Policy) (*access.Identi
 		return g.certificate(r, policy)
 	}
 	key := sha256.Sum256([]byte(header))
-	if id := g.recall(key); id != nil && policy.Ended(id, time.Now()) == "" {
+	if id := g.recall(key); id != nil && policy.InvalidReason(id, time.Now()) == "" {
 		return id, nil
 	}
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
@@ -165,7 +165,7 @@ func (g *Guard) certificate(r *http.Request, policy *access.Policy) (*access.Ide
 		g.record(r, &access.Identity{}, core.AuditLogin, core.AuditDenied, err.Error())
 		return nil, errLoginFailed
 	}
-	if why := policy.Ended(id, time.Now()); why != "" {
+	if why := policy.InvalidReason(id, time.Now()); why != "" {
 		g.record(r, id, core.AuditLogin, core.AuditDenied, why)
 		return nil, errLoginFailed
 	}

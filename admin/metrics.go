@@ -160,7 +160,7 @@ func (m *Metrics) shards(p *page, now time.Time) {
 				p.readers[reader] += lag
 			}
 			for _, g := range s.Members {
-				p.desertions[g.Group] = g.Desertions
+				p.desertions[g.Group] = g.TimesEmptied
 			}
 		}
 	}

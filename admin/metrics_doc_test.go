@@ -27,7 +27,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			s.Partitions = samplePartitions(1, 1, func(int) string { return "t" })
 			s.Scheduled = []schedule.Stats{{Topic: "t"}}
 			s.Members = []group.Members{{Group: "g", Members: 1}}
-			s.Queues = []group.GroupQueue{{Group: "g", Windows: 1}}
+			s.Queues = []group.QueueStats{{Group: "g", Windows: 1}}
 		}),
 	}})
 	m.options.Security = func() SecuritySample { return SecuritySample{} }

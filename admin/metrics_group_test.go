@@ -92,7 +92,7 @@ func TestQueueSeries(t *testing.T) {
 				TimedOut: 2, Dying: 3, Dead: 1, Trimmed: 4}
 			s.DeadLettersStored, s.DeadLetterFailures = 3, 6
 			s.Lags = []group.Lag{{Group: "mails", Records: 5}, {Group: "stream", Records: 6}}
-			s.Queues = []group.GroupQueue{{Group: "mails", Windows: 2, WindowsFull: id, Records: 10,
+			s.Queues = []group.QueueStats{{Group: "mails", Windows: 2, WindowsFull: id, Records: 10,
 				Leased: 4, Delayed: 3, DyingNow: 2, DeadNow: 1,
 				QueueCounts: group.QueueCounts{Delivered: 50, Redelivered: 5, Acked: 40}}}
 		})

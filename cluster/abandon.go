@@ -61,7 +61,7 @@ func (m *Metadata) planAbandon(nodes []uint32, rules Rules) ([]Command, []Move, 
 	}
 	commands := []Command{appoint, plan, active}
 	for _, node := range lost {
-		commands = append(commands, &NodeReplace{Node: node, Incarnation: NextFolder})
+		commands = append(commands, &NodeReplace{Node: node, DirectoryID: NextDirectory})
 	}
 	return commands, p.moves, nil
 }
@@ -87,7 +87,7 @@ func (m *Metadata) lostNodes(ids []uint32, rules Rules) (lost []core.NodeID, _ *
 // abandon moves a partition to its survivors, if it has no majority without the lost nodes.
 func (p *planner) abandon(move Move, lost []core.NodeID) *proto.Error {
 	var up, absent, gone []core.NodeID
-	move.holders(func(node core.NodeID) {
+	move.eachReplica(func(node core.NodeID) {
 		switch {
 		case p.fit(node):
 			up = append(up, node)

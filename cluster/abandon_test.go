@@ -51,7 +51,7 @@ func TestAbandon(t *testing.T) {
 			commands, _, _ = m.PlanOperation(request, rules)
 			applyAll(t, m, commands...)
 			if a, _ := m.Appointment(id); fmt.Sprint(a.Base) != c.want ||
-				fmt.Sprint(a.Voters) != c.want || !m.Node(c.lost[0]).Leaves() {
+				fmt.Sprint(a.Voters) != c.want || !m.Node(c.lost[0]).IsLeaving() {
 				t.Errorf("%s, interrupted after %d: %+v", name, interrupted, a)
 			}
 		}

@@ -23,9 +23,9 @@ type Appointment struct {
 	Target []core.NodeID
 }
 
-// unsettled holds the extra state of an appointment whose epoch is not active or whose voters are
+// transition holds the extra state of an appointment whose epoch is not active or whose voters are
 // planned to change. Most partitions have none.
-type unsettled struct {
+type transition struct {
 	base   []core.NodeID // nil: the epoch is active
 	target []core.NodeID
 }
@@ -143,8 +143,8 @@ func (m *Metadata) Appointment(id core.PartitionID) (Appointment, bool) {
 	return m.appointment(&topic.Partitions[number]), true
 }
 
-// Settled reports whether all epochs are active and no change of voters is planned.
-func (m *Metadata) Settled() bool { return m.unsettled.size == 0 }
+// Stable reports whether all epochs are active and no change of voters is planned.
+func (m *Metadata) Stable() bool { return m.transitions.size == 0 }
 
 // Appointments calls each for every partition until it returns false. The appointment is valid only
 // during the call.
@@ -167,7 +167,7 @@ func (m *Metadata) appointment(p *core.TopicPartition) Appointment {
 		a.Voters = []core.NodeID{p.Leader}
 	}
 	a.Base = a.Voters
-	if u, ok := m.unsettled.get(p.ID); ok {
+	if u, ok := m.transitions.get(p.ID); ok {
 		a.Target = u.target
 		if u.base != nil {
 			a.Base, a.Active = u.base, false
@@ -176,8 +176,8 @@ func (m *Metadata) appointment(p *core.TopicPartition) Appointment {
 	return a
 }
 
-// holders calls each for every node that has a replica, or will have one.
-func (a *Appointment) holders(each func(core.NodeID)) {
+// eachReplica calls each for every node that has a replica, or will have one.
+func (a *Appointment) eachReplica(each func(core.NodeID)) {
 	for _, node := range a.Voters {
 		each(node)
 	}
@@ -193,10 +193,10 @@ func (a *Appointment) holders(each func(core.NodeID)) {
 	}
 }
 
-// count adds a partition to the load of its nodes, or subtracts it. m.nodes must not be shared.
-func (m *Metadata) count(p *core.TopicPartition, by int) {
+// addLoad adds a partition to the load of its nodes, or subtracts it. m.nodes must not be shared.
+func (m *Metadata) addLoad(p *core.TopicPartition, by int) {
 	a := m.appointment(p)
-	a.holders(func(node core.NodeID) {
+	a.eachReplica(func(node core.NodeID) {
 		if at, known := m.nodeAt(node); known {
 			m.nodes[at].Replicas += by
 		}
@@ -206,12 +206,12 @@ func (m *Metadata) count(p *core.TopicPartition, by int) {
 	}
 }
 
-// settle stores the parts of an appointment that are not kept in its topic.
-func (m *Metadata) settle(id core.PartitionID, base, target []core.NodeID) {
+// setTransition stores the parts of an appointment that are not kept in its topic.
+func (m *Metadata) setTransition(id core.PartitionID, base, target []core.NodeID) {
 	if base == nil && target == nil {
-		m.unsettled = m.unsettled.without(id)
+		m.transitions = m.transitions.without(id)
 	} else {
-		m.unsettled = m.unsettled.with(id, unsettled{base, target})
+		m.transitions = m.transitions.with(id, transition{base, target})
 	}
 }
 
@@ -241,7 +241,7 @@ func (c *partitionsChange) do(id core.PartitionID,
 	}
 	before := topic.Partitions[number]
 	after, a := before, c.m.appointment(&before)
-	c.m.count(&before, -1)
+	c.m.addLoad(&before, -1)
 	if rule(&after, &a) {
 		if own == nil {
 			copied := *topic
@@ -252,7 +252,7 @@ func (c *partitionsChange) do(id core.PartitionID,
 		own.Partitions[number] = after
 		c.change.Partitions = append(c.change.Partitions, id)
 	}
-	c.m.count(&after, 1)
+	c.m.addLoad(&after, 1)
 }
 
 func (c *partitionsChange) end() {
@@ -269,7 +269,7 @@ func (m *Metadata) partitionsAppoint(c *PartitionsAppoint, change *Change) *prot
 			if len(voters) == 0 {
 				voters = a.Voters
 			}
-			if i.Epoch <= a.Epoch || !slices.Contains(voters, i.Leader) || !m.known(voters) {
+			if i.Epoch <= a.Epoch || !slices.Contains(voters, i.Leader) || !m.validReplicas(voters) {
 				return false
 			}
 			target := a.Target
@@ -277,7 +277,7 @@ func (m *Metadata) partitionsAppoint(c *PartitionsAppoint, change *Change) *prot
 				target = nil
 			}
 			p.LeaderEpoch, p.Leader, p.Voters = i.Epoch, i.Leader, voters
-			m.settle(i.Partition, a.Base, target)
+			m.setTransition(i.Partition, a.Base, target)
 			return true
 		})
 	}
@@ -292,7 +292,7 @@ func (m *Metadata) partitionsActive(c *PartitionsActive, change *Change) *proto.
 			if i.Epoch != a.Epoch || a.Active {
 				return false
 			}
-			m.settle(i.Partition, nil, a.Target)
+			m.setTransition(i.Partition, nil, a.Target)
 			return true
 		})
 	}
@@ -304,7 +304,7 @@ func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Erro
 	changes := m.changePartitions(change)
 	for _, i := range c.Items {
 		changes.do(i.Partition, func(_ *core.TopicPartition, a *Appointment) bool {
-			if len(i.Target) > 0 && !m.known(i.Target) {
+			if len(i.Target) > 0 && !m.validReplicas(i.Target) {
 				return false
 			}
 			base := a.Base
@@ -315,7 +315,7 @@ func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Erro
 			if slices.Equal(target, a.Voters) {
 				target = nil
 			}
-			m.settle(i.Partition, base, target)
+			m.setTransition(i.Partition, base, target)
 			return true
 		})
 	}
@@ -323,8 +323,9 @@ func (m *Metadata) partitionsPlan(c *PartitionsPlan, change *Change) *proto.Erro
 	return nil
 }
 
-// known reports whether a replica list is valid: non-empty, registered, ascending and unique.
-func (m *Metadata) known(nodes []core.NodeID) bool {
+// validReplicas reports whether a replica list is valid: non-empty, registered, ascending and
+// unique.
+func (m *Metadata) validReplicas(nodes []core.NodeID) bool {
 	for i, node := range nodes {
 		if m.Node(node) == nil || i > 0 && nodes[i-1] >= node {
 			return false

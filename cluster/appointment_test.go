@@ -55,8 +55,8 @@ func TestAppointments(t *testing.T) {
 			t.Errorf("step %d: %+v, want %+v", i, got, step.want)
 		}
 	}
-	if m.unsettled.size != 0 {
-		t.Errorf("%d partitions are kept as unsettled", m.unsettled.size)
+	if m.transitions.size != 0 {
+		t.Errorf("%d partitions are kept as unsettled", m.transitions.size)
 	}
 	if _, there := m.Appointment(p + 1); there {
 		t.Error("a partition that does not exist has an appointment")
@@ -68,7 +68,7 @@ func TestFirstAppointmentOfAnOldPartition(t *testing.T) {
 	m := newTestMetadata(t)
 	p := create(t, m, "t", topicID(1), 1).Topic.Partitions[0].ID
 	for _, c := range []Command{&FeatureFinalize{core.LevelCluster},
-		&NodeStart{Node: 2, Incarnation: [16]byte{2}, Start: 1, Level: 2}} {
+		&NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: 2}} {
 		if _, err := m.Apply(c); err != nil {
 			t.Fatal(err)
 		}

@@ -66,14 +66,14 @@ func (p *planner) spreadReplicas(topic *core.Topic, totals bool) {
 }
 
 // bestMove returns the replica move with the highest gain.
-func (p *planner) bestMove(has, counts []int) (giver, taker int, best gain) {
+func (p *planner) bestMove(has, counts []int) (source, dest int, best gain) {
 	for _, from := range has {
 		if !p.fit(p.nodes[from].ID) {
 			return 0, 0, gain{} // the partition is already missing a replica
 		}
 		rest := without(has, from)
 		for to := range p.nodes {
-			if !p.nodes[to].takes() || slices.Contains(has, to) {
+			if !p.nodes[to].acceptsReplica() || slices.Contains(has, to) {
 				continue
 			}
 			g := gain{0, counts[from] - counts[to], p.nodes[from].Replicas - p.nodes[to].Replicas}
@@ -84,29 +84,29 @@ func (p *planner) bestMove(has, counts []int) (giver, taker int, best gain) {
 				g.racks--
 			}
 			if g.exceeds(best) {
-				giver, taker, best = from, to, g
+				source, dest, best = from, to, g
 			}
 		}
 	}
-	return giver, taker, best
+	return source, dest, best
 }
 
 // Transfers lists the leaderships to transfer: those on draining nodes and, if even is set, those
 // that balance the leaders. Only nodes that pass fit receive any.
-func (m *Metadata) Transfers(fit func(core.NodeID) bool, even bool) []Move {
+func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
 	p := m.planner(fit)
-	p.topics(func(t *core.Topic) { p.spreadLeaders(t, even, false) })
-	if even {
+	p.topics(func(t *core.Topic) { p.spreadLeaders(t, balance, false) })
+	if balance {
 		p.topics(func(t *core.Topic) { p.spreadLeaders(t, true, true) })
 	}
 	return p.moves
 }
 
-func (p *planner) spreadLeaders(topic *core.Topic, even, totals bool) {
+func (p *planner) spreadLeaders(topic *core.Topic, balance, totals bool) {
 	counts := make([]int, len(p.nodes))
 	for _, partition := range topic.Partitions {
 		if at, moved := p.moved[partition.ID]; moved {
-			partition.Leader = p.moves[at].Successor
+			partition.Leader = p.moves[at].Transferee
 		}
 		counts[p.at(partition.Leader)]++
 	}
@@ -115,21 +115,21 @@ func (p *planner) spreadLeaders(topic *core.Topic, even, totals bool) {
 		if _, moved := p.moved[topic.Partitions[i].ID]; moved || a.Target != nil {
 			continue
 		}
-		from, taker, best := p.at(a.Leader), -1, gain{}
+		from, dest, best := p.at(a.Leader), -1, gain{}
 		for _, node := range a.Voters {
 			to := p.at(node)
 			g := gain{0, counts[from] - counts[to], p.nodes[from].Leaders - p.nodes[to].Leaders}
-			if to != from && !p.nodes[to].Draining && (taker < 0 || g.exceeds(best)) {
-				taker, best = to, g
+			if to != from && !p.nodes[to].Draining && (dest < 0 || g.exceeds(best)) {
+				dest, best = to, g
 			}
 		}
-		if taker >= 0 && (p.m.nodes[from].Draining || even && best.worthwhile(totals)) {
+		if dest >= 0 && (p.m.nodes[from].Draining || balance && best.worthwhile(totals)) {
 			counts[from]--
-			counts[taker]++
+			counts[dest]++
 			p.nodes[from].Leaders--
-			p.nodes[taker].Leaders++
+			p.nodes[dest].Leaders++
 			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: a.Voters,
-				Successor: p.nodes[taker].ID})
+				Transferee: p.nodes[dest].ID})
 		}
 	}
 }

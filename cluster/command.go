@@ -106,7 +106,7 @@ type ProducerReserve struct {
 // NodeRegister binds a node ID to the incarnation of its data directory.
 type NodeRegister struct {
 	Node        core.NodeID
-	Incarnation [16]byte
+	DirectoryID [16]byte
 }
 
 // FeatureFinalize raises the feature level, which lets nodes write that level's formats.
@@ -276,10 +276,10 @@ func (c *ProducerReserve) append(b []byte) []byte {
 func (c *ProducerReserve) decode(r *reader) { c.Node, c.Count = core.NodeID(r.u32()), r.u32() }
 
 func (c *NodeRegister) append(b []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.Incarnation[:]...)
+	return append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.DirectoryID[:]...)
 }
 
-func (c *NodeRegister) decode(r *reader) { c.Node, c.Incarnation = core.NodeID(r.u32()), r.id() }
+func (c *NodeRegister) decode(r *reader) { c.Node, c.DirectoryID = core.NodeID(r.u32()), r.id() }
 
 func (c *FeatureFinalize) append(b []byte) []byte {
 	return binary.BigEndian.AppendUint16(b, uint16(c.Level))

@@ -16,10 +16,10 @@ const deadLetterPathMax = 8
 
 // deadLetterProblem returns the reason why the named topic cannot change its configuration from
 // before to after, or nil. before is zero for a new topic. Unchanged settings are not rechecked.
-func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.Fault {
+func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig) *core.ConfigError {
 	if after.Cleanup.Compacts() && !before.Cleanup.Compacts() &&
-		m.deadLetterOf(name) > 0 {
-		return &core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
+		m.deadLetterSourceCount(name) > 0 {
+		return &core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: fmt.Sprintf(
 				"it is the dead-letter topic of %s, and compaction would drop dead-lettered messages that share a key and reject those without one: keep cleanup.policy=delete, or change dead.letter.topic on those topics first",
 				m.deadLetterSources(name))}
@@ -28,28 +28,28 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 	if target == "" || target == before.Queue.DeadLetterTopic {
 		return nil
 	}
-	fault := func(format string, args ...any) *core.Fault {
-		return &core.Fault{Key: "dead.letter.topic", Value: target,
+	configErr := func(format string, args ...any) *core.ConfigError {
+		return &core.ConfigError{Key: "dead.letter.topic", Value: target,
 			Problem: fmt.Sprintf(format, args...)}
 	}
 	if target == name {
-		return fault("a topic cannot be its own dead-letter topic, because failed jobs would be redelivered forever; create a separate topic")
+		return configErr("a topic cannot be its own dead-letter topic, because failed jobs would be redelivered forever; create a separate topic")
 	}
 	topic, ok := m.byName.get(target)
 	switch {
 	case !ok:
-		return fault("there is no such topic; create it first (pulsectl topic create %s)", target)
+		return configErr("there is no such topic; create it first (pulsectl topic create %s)", target)
 	case topic.Config.Cleanup.Compacts():
-		return fault("that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete")
+		return configErr("that topic is compacted, so it would drop dead-lettered messages that share a key and reject those without one; use a topic with cleanup.policy=delete")
 	}
 	for steps := 1; topic.Config.Queue.DeadLetterTopic != ""; steps++ {
 		next := topic.Config.Queue.DeadLetterTopic
 		if next == name {
-			return fault("this would create a loop: dead-lettered messages would return to %s through %s and be redelivered forever; unset dead.letter.topic on %s, or use another topic",
+			return configErr("this would create a loop: dead-lettered messages would return to %s through %s and be redelivered forever; unset dead.letter.topic on %s, or use another topic",
 				name, m.otherTopic(topic.Name), m.otherTopic(topic.Name))
 		}
 		if steps == deadLetterPathMax {
-			return fault("this would create a chain of more than %d dead-letter topics; use a topic later in the chain",
+			return configErr("this would create a chain of more than %d dead-letter topics; use a topic later in the chain",
 				deadLetterPathMax)
 		}
 		if topic, ok = m.byName.get(next); !ok {
@@ -62,17 +62,17 @@ func (m *Metadata) deadLetterProblem(name string, before, after core.TopicConfig
 // deadLetterAllowed runs deadLetterProblem when a command is applied, because the state may have
 // changed since it was planned.
 func (m *Metadata) deadLetterAllowed(name string, before, after core.TopicConfig) *proto.Error {
-	if fault := m.deadLetterProblem(name, before, after); fault != nil {
+	if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
 		return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(name),
-			core.Faults{*fault}.Error())
+			core.ConfigErrors{*configErr}.Error())
 	}
 	return nil
 }
 
-// deadLetterFree rejects the deletion of another topic's dead-letter topic, because messages for it
-// may be in flight.
-func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
-	if m.deadLetterOf(topic.Name) == 0 {
+// checkNotDeadLetterTopic rejects the deletion of another topic's dead-letter topic, because
+// messages for it may be in flight.
+func (m *Metadata) checkNotDeadLetterTopic(topic *core.Topic) *proto.Error {
+	if m.deadLetterSourceCount(topic.Name) == 0 {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(
@@ -80,8 +80,8 @@ func (m *Metadata) deadLetterFree(topic *core.Topic) *proto.Error {
 		core.Quote(topic.Name), m.deadLetterSources(topic.Name))
 }
 
-// deadLetterOf returns how many topics use the named topic as their dead-letter topic.
-func (m *Metadata) deadLetterOf(name string) int {
+// deadLetterSourceCount returns how many topics use the named topic as their dead-letter topic.
+func (m *Metadata) deadLetterSourceCount(name string) int {
 	count, _ := m.deadLetters.get(name)
 	return count
 }
@@ -91,13 +91,13 @@ func (m *Metadata) deadLetterMoved(before, after string) {
 	if before == after {
 		return
 	}
-	if count := m.deadLetterOf(before); count > 1 {
+	if count := m.deadLetterSourceCount(before); count > 1 {
 		m.deadLetters = m.deadLetters.with(before, count-1)
 	} else if before != "" {
 		m.deadLetters = m.deadLetters.without(before)
 	}
 	if after != "" {
-		m.deadLetters = m.deadLetters.with(after, m.deadLetterOf(after)+1)
+		m.deadLetters = m.deadLetters.with(after, m.deadLetterSourceCount(after)+1)
 	}
 }
 
@@ -109,7 +109,7 @@ func (m *Metadata) deadLetterSources(name string) (sources string) {
 		}
 		return sources == ""
 	})
-	if more := m.deadLetterOf(name) - 1; more > 0 {
+	if more := m.deadLetterSourceCount(name) - 1; more > 0 {
 		sources += fmt.Sprintf(" and %d more", more)
 	}
 	return sources

@@ -12,8 +12,9 @@ import (
 // retiredMax limits how many retired data directories are remembered. The oldest are forgotten.
 const retiredMax = 1024
 
-// NextFolder in a NodeReplace stands for the next empty data directory to start with the node's ID.
-var NextFolder = [16]byte(bytes.Repeat([]byte{0xff}, 16))
+// NextDirectory in a NodeReplace stands for the next empty data directory to start with the node's
+// ID.
+var NextDirectory = [16]byte(bytes.Repeat([]byte{0xff}, 16))
 
 // NodeDecommission drains a node. The controller removes the node once it has no replicas.
 type NodeDecommission struct {
@@ -35,15 +36,15 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	if err != nil || n.Decommissioning {
 		return err
 	}
-	left := m.NodesStaying() - 1
+	left := m.RemainingNodes() - 1
 	if left == 0 {
 		return proto.CodeInvalidRequest.Errorf("node %d is the last node in the cluster", c.Node)
 	}
 	m.byName.all(func(name string, topic *core.Topic) bool {
-		if wished := m.ReplicasWished(topic); wished > left && name != core.GroupsTopic {
+		if desired := m.DesiredReplicas(topic); desired > left && name != core.GroupsTopic {
 			err = proto.CodeInvalidReplicationFactor.Errorf(
 				"removing node %d would leave %d nodes, but topic %s has %d replicas: add a node first, or lower the replication factor (pulsectl topic alter %s --replicas %d)",
-				c.Node, left, core.Quote(name), wished, name, left)
+				c.Node, left, core.Quote(name), desired, name, left)
 			err.Limit = uint64(left)
 		}
 		return err == nil
@@ -54,23 +55,23 @@ func (m *Metadata) nodeDecommission(c *NodeDecommission) *proto.Error {
 	return err
 }
 
-// Leaves reports whether the node is being drained or replaced.
-func (n *Node) Leaves() bool { return n.Draining || n.Replacement != [16]byte{} }
+// IsLeaving reports whether the node is being drained or replaced.
+func (n *Node) IsLeaving() bool { return n.Draining || n.Replacement != [16]byte{} }
 
 // Vacant reports whether no partition depends on the node and it awaits a new data directory.
-func (n *Node) Vacant() bool { return n.Incarnation == NextFolder }
+func (n *Node) Vacant() bool { return n.DirectoryID == NextDirectory }
 
 // retire bars a data directory from rejoining. Its process may still be running, or be restarted.
-func (m *Metadata) retire(incarnation [16]byte) {
-	if incarnation != NextFolder {
+func (m *Metadata) retire(directoryID [16]byte) {
+	if directoryID != NextDirectory {
 		m.retired = append(slices.Clone(m.retired[max(0, len(m.retired)+1-retiredMax):]),
-			incarnation)
+			directoryID)
 	}
 }
 
 // Retired returns an error for the data directory of a decommissioned or replaced node.
-func (m *Metadata) Retired(node core.NodeID, incarnation [16]byte) *proto.Error {
-	if !slices.Contains(m.retired, incarnation) {
+func (m *Metadata) Retired(node core.NodeID, directoryID [16]byte) *proto.Error {
+	if !slices.Contains(m.retired, directoryID) {
 		return nil
 	}
 	return proto.CodeInvalidRequest.Errorf(

@@ -42,7 +42,7 @@ type clusterDefaults struct {
 }
 
 func (m *Metadata) defaultsSet(c *DefaultsSet, change *Change) {
-	m.faults = nil
+	m.configErrors = nil
 	m.defaults = m.readDefaults(c.Settings)
 	m.configure()
 	change.Defaults = true
@@ -61,7 +61,7 @@ func (m *Metadata) configure() {
 // readDefaults applies the settings that this build knows on top of the built-in defaults. It
 // ignores the node's configuration, because all nodes must get the same result.
 func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
-	base := builtDefaults()
+	base := builtInDefaults()
 	values := make(map[string]string, len(settings))
 	for _, s := range settings {
 		values[s.Key] = s.Value
@@ -69,8 +69,8 @@ func (m *Metadata) readDefaults(settings []Setting) *clusterDefaults {
 	return &clusterDefaults{settings, m.allowedConfig("cluster defaults", values, base)}
 }
 
-// builtDefaults returns the built-in defaults, which are the same on every machine.
-func builtDefaults() core.TopicConfig {
+// builtInDefaults returns the built-in defaults, which are the same on every machine.
+func builtInDefaults() core.TopicConfig {
 	c := core.DefaultConfig(core.Machine{CPUs: 1, MemoryBytes: core.GiB})
 	return c.TopicDefaults()
 }

@@ -36,15 +36,15 @@ func (m *Metadata) factorSet(c *FactorSet) *proto.Error {
 	return nil
 }
 
-// ReplicasWished returns how many replicas a topic's partitions should have, given the nodes that
+// DesiredReplicas returns how many replicas a topic's partitions should have, given the nodes that
 // are not being decommissioned.
-func (m *Metadata) ReplicasWished(topic *core.Topic) int {
-	nodes := m.NodesStaying()
+func (m *Metadata) DesiredReplicas(topic *core.Topic) int {
+	nodes := m.RemainingNodes()
 	return max(1, min(topic.Factor(nodes), nodes, core.ReplicasMax))
 }
 
-// NodesStaying returns the number of nodes that are not being decommissioned.
-func (m *Metadata) NodesStaying() (nodes int) {
+// RemainingNodes returns the number of nodes that are not being decommissioned.
+func (m *Metadata) RemainingNodes() (nodes int) {
 	for i := range m.nodes {
 		if !m.nodes[i].Decommissioning {
 			nodes++
@@ -53,15 +53,15 @@ func (m *Metadata) NodesStaying() (nodes int) {
 	return nodes
 }
 
-// VotersWanted is how many metadata voters the cluster should have with the nodes that stay.
-func (m *Metadata) VotersWanted() int {
+// DesiredVoters is how many metadata voters the cluster should have with the nodes that stay.
+func (m *Metadata) DesiredVoters() int {
 	var racks []string
 	for i := range m.nodes {
 		if !m.nodes[i].Decommissioning {
 			racks = append(racks, m.nodes[i].Rack)
 		}
 	}
-	return core.VotersWanted(m.FeatureLevel(), racks)
+	return core.DesiredVoters(m.FeatureLevel(), racks)
 }
 
 // factorDefault returns the default replication factor. Release 0.1 does not support auto.
@@ -74,7 +74,7 @@ func (m *Metadata) factorDefault(rules Rules) uint16 {
 
 // factorAllowed refuses more replicas than there are nodes.
 func (m *Metadata) factorAllowed(name string, replicas uint16) *proto.Error {
-	most, why := m.NodesStaying(), "the number of brokers"
+	most, why := m.RemainingNodes(), "the number of brokers"
 	if most > core.ReplicasMax {
 		most, why = core.ReplicasMax, "the maximum for a partition"
 	}

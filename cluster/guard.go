@@ -102,8 +102,8 @@ func (m *Metadata) GuardOf(request any) *Guard {
 	return g
 }
 
-// Late returns an error if another admin command has overtaken the guarded one. g may be nil.
-func (m *Metadata) Late(g *Guard) *proto.Error {
+// CheckGuard returns an error if another admin command has overtaken the guarded one. g may be nil.
+func (m *Metadata) CheckGuard(g *Guard) *proto.Error {
 	if g == nil || g.Seen == 0 || m.guards == nil {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (m *Metadata) Late(g *Guard) *proto.Error {
 }
 
 func (m *Metadata) applyGuarded(c *Guarded, change *Change) *proto.Error {
-	if err := m.Late(&c.Guard); err != nil {
+	if err := m.CheckGuard(&c.Guard); err != nil {
 		return err
 	}
 	if err := m.applyAllowed(c.Command, change); err != nil {

@@ -65,9 +65,9 @@ func TestRequestsAboutOneSubjectGuardEachOther(t *testing.T) {
 		{&access.Alteration{Changes: user}, &access.Alteration{Changes: user, MetadataEpoch: seen}},
 	} {
 		late := m.GuardOf(pair[1])
-		before := m.Late(late)
+		before := m.CheckGuard(late)
 		applyAll(t, m, &Guarded{*m.GuardOf(pair[0]), &BalanceSet{}})
-		if before != nil || m.Late(late) == nil {
+		if before != nil || m.CheckGuard(late) == nil {
 			t.Errorf("%T must be late only after %T", pair[1], pair[0])
 		}
 	}

@@ -50,7 +50,7 @@ func TestLevelFirstKeepsItsEncoding(t *testing.T) {
 func TestClusterCommandsWaitForTheirLevel(t *testing.T) {
 	m := newTestMetadata(t)
 	for _, c := range []Command{
-		&NodeStart{Node: 1, Incarnation: [16]byte{1}, Start: 1, Level: core.LevelCluster},
+		&NodeStart{Node: 1, DirectoryID: [16]byte{1}, Start: 1, Level: core.LevelCluster},
 		&NodeDrain{1, true}, &NodeRemove{1}, &NodeReplace{1, [16]byte{2}, false},
 		PlanDefaults(testDefaults), &PartitionsAppoint{}, &PartitionsActive{}, &PartitionsPlan{},
 		&TopicCreate{Topic: topicID(1), Name: "t", Partitions: 1,
@@ -75,7 +75,7 @@ func TestFinalizeLeavesNobodyBehind(t *testing.T) {
 	if _, err := m.Apply(&FeatureFinalize{3}); err == nil || !strings.Contains(err.Text, "node 2") {
 		t.Errorf("finalized over an older node: %v", err)
 	}
-	if _, err := m.Apply(&NodeStart{Node: 3, Incarnation: [16]byte{3}, Start: 1,
+	if _, err := m.Apply(&NodeStart{Node: 3, DirectoryID: [16]byte{3}, Start: 1,
 		Level: 1}); err == nil || !strings.Contains(err.Text, "start a newer version") {
 		t.Errorf("an older node joined: %v", err)
 	}

@@ -33,7 +33,7 @@ type Metadata struct {
 	byID          tree[core.TopicID, *core.Topic]
 	ranges        tree[core.PartitionID, partitionRange] // by first id
 	deadLetters   tree[string, int]                      // by name
-	unsettled     tree[core.PartitionID, unsettled]
+	transitions   tree[core.PartitionID, transition]
 	queueGroups   tree[string, *core.QueueGroup] // those with settings
 	defaults      *clusterDefaults               // nil: each node has its own
 	access        *access.Policy
@@ -47,8 +47,8 @@ type Metadata struct {
 	guards        *guardTable // nil until the first guarded command
 	footprint     footprint
 
-	view   *view
-	faults core.Faults
+	view         *view
+	configErrors core.ConfigErrors
 }
 
 // partitionRange is a run of consecutive partition ids of one topic.
@@ -90,7 +90,7 @@ func NewMetadata(o Options) *Metadata {
 		byID:    tree[core.TopicID, *core.Topic]{compare: compareTopicIDs},
 		ranges: tree[core.PartitionID,
 			partitionRange]{compare: cmp.Compare[core.PartitionID]},
-		unsettled: tree[core.PartitionID, unsettled]{
+		transitions: tree[core.PartitionID, transition]{
 			compare: cmp.Compare[core.PartitionID]},
 		deadLetters:   tree[string, int]{compare: strings.Compare},
 		queueGroups:   tree[string, *core.QueueGroup]{compare: strings.Compare},
@@ -119,9 +119,9 @@ func (m *Metadata) Unused() bool {
 // Nodes are the registered nodes in ascending order of ids. The slice is read-only.
 func (m *Metadata) Nodes() []Node { return m.nodes }
 
-// Faults returns the stored topic settings that this build or this broker's defaults no longer
-// allow. The other settings of such a topic still apply.
-func (m *Metadata) Faults() core.Faults { return m.faults }
+// ConfigErrors returns the stored topic settings that this build or this broker's defaults no
+// longer allow. The other settings of such a topic still apply.
+func (m *Metadata) ConfigErrors() core.ConfigErrors { return m.configErrors }
 
 // PartitionState is the status of a partition ID in the metadata.
 type PartitionState uint8
@@ -212,7 +212,7 @@ func (m *Metadata) apply(c Command, change *Change) (err *proto.Error) {
 }
 
 func (m *Metadata) topicCreate(c *TopicCreate, change *Change) *proto.Error {
-	if err := m.topicFree(c.Name); err != nil {
+	if err := m.checkNameUnused(c.Name); err != nil {
 		return err
 	}
 	if _, taken := m.byID.get(c.Topic); taken {
@@ -250,7 +250,7 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	if !ok {
 		return topicUnknown("", c.Topic)
 	}
-	if err := m.deadLetterFree(topic); err != nil {
+	if err := m.checkNotDeadLetterTopic(topic); err != nil {
 		return err
 	}
 	m.deadLetterMoved(topic.Config.Queue.DeadLetterTopic, "")
@@ -260,8 +260,8 @@ func (m *Metadata) topicDelete(c *TopicDelete, change *Change) *proto.Error {
 	}
 	m.nodes = slices.Clone(m.nodes)
 	for i := range topic.Partitions {
-		m.count(&topic.Partitions[i], -1)
-		m.settle(topic.Partitions[i].ID, nil, nil)
+		m.addLoad(&topic.Partitions[i], -1)
+		m.setTransition(topic.Partitions[i].ID, nil, nil)
 	}
 	m.partitions -= len(topic.Partitions)
 	if m.footprint.add(topic, -1); topic.Replicas > core.FactorAuto {
@@ -280,7 +280,7 @@ func (m *Metadata) topicAlter(c *TopicAlter, change *Change) *proto.Error {
 		return topicUnknown("", c.Topic)
 	}
 	if c.Partitions != 0 && int(c.Partitions) < len(before.Partitions) {
-		return partitionsFewer(before, c.Partitions)
+		return errFewerPartitions(before, c.Partitions)
 	}
 	if c.Partitions != 0 {
 		if err := m.partitionsAllowed(before.Name, c.Partitions, len(before.Partitions),
@@ -333,9 +333,9 @@ func (m *Metadata) partitionsAdd(topic *core.Topic, count int, leader core.NodeI
 			LeaderEpoch: -1}
 		if to != nil {
 			p.Leader, p.Voters, p.LeaderEpoch = to[i].Leader, to[i].Voters, 1
-			m.settle(p.ID, p.Voters, nil)
+			m.setTransition(p.ID, p.Voters, nil)
 		}
-		m.count(&p, 1)
+		m.addLoad(&p, 1)
 		partitions = append(partitions, p)
 	}
 	topic.Partitions = partitions
@@ -393,8 +393,8 @@ func (m *Metadata) config(topic *core.Topic) core.TopicConfig {
 // dropping them all could silently lower a topic's durability.
 func (m *Metadata) allowedConfig(source string, given map[string]string,
 	defaults core.TopicConfig) core.TopicConfig {
-	config, faults := core.ParseTopicConfig(given, defaults)
-	if len(faults) == 0 {
+	config, errs := core.ParseTopicConfig(given, defaults)
+	if len(errs) == 0 {
 		return config
 	}
 	config = defaults
@@ -404,10 +404,10 @@ func (m *Metadata) allowedConfig(source string, given map[string]string,
 	}
 	slices.Sort(keys)
 	for _, key := range keys {
-		next, faults := core.ParseTopicConfig(map[string]string{key: given[key]}, config)
-		if len(faults) > 0 {
-			faults[0].Source = source
-			m.faults = append(m.faults, faults[0])
+		next, errs := core.ParseTopicConfig(map[string]string{key: given[key]}, config)
+		if len(errs) > 0 {
+			errs[0].Source = source
+			m.configErrors = append(m.configErrors, errs[0])
 			continue
 		}
 		config = next
@@ -418,6 +418,6 @@ func (m *Metadata) allowedConfig(source string, given map[string]string,
 // Clone returns an independent copy. It is cheap, because the trees are immutable and shared.
 func (m *Metadata) Clone() *Metadata {
 	c := *m
-	c.faults = slices.Clip(c.faults)
+	c.configErrors = slices.Clip(c.configErrors)
 	return &c
 }

@@ -25,7 +25,7 @@ var (
 
 func newTestMetadata(t interface{ Fatal(...any) }) *Metadata {
 	m := NewMetadata(Options{ClusterID: "c", Defaults: testDefaults})
-	if _, err := m.Apply(&NodeRegister{Node: 1, Incarnation: [16]byte{1}}); err != nil {
+	if _, err := m.Apply(&NodeRegister{Node: 1, DirectoryID: [16]byte{1}}); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -317,9 +317,9 @@ func TestStoredSettingsSurviveChangedDefaults(t *testing.T) {
 	if got := m.View().TopicByName("t").Config.Durability; got != core.DurabilityBatch {
 		t.Errorf("durability %v", got)
 	}
-	if faults := m.Faults(); len(faults) != 1 || faults[0].Key != "gone.key" ||
-		faults[0].Source != "topic t" {
-		t.Errorf("faults %v", faults)
+	if errs := m.ConfigErrors(); len(errs) != 1 || errs[0].Key != "gone.key" ||
+		errs[0].Source != "topic t" {
+		t.Errorf("faults %v", errs)
 	}
 }
 
@@ -397,7 +397,7 @@ func drawCommand(t *rapid.T) Command {
 	}), 1, 3)
 	partition := core.PartitionIDFirst + core.PartitionID(rapid.IntRange(0, 9).Draw(t, "partition"))
 	epoch := core.LeaderEpoch(rapid.Int32Range(1, 4).Draw(t, "epoch"))
-	incarnation := [16]byte{rapid.ByteRange(1, 6).Draw(t, "folder")}
+	directoryID := [16]byte{rapid.ByteRange(1, 6).Draw(t, "folder")}
 	switch rapid.IntRange(1, kindBalanceSet).Draw(t, "kind") {
 	case kindNodeDecommission:
 		return &NodeDecommission{node}
@@ -406,7 +406,7 @@ func drawCommand(t *rapid.T) Command {
 	case kindBalanceSet:
 		return &BalanceSet{rapid.Bool().Draw(t, "on")}
 	case kindNodeStart:
-		return &NodeStart{node, incarnation, rapid.Uint64Range(1, 5).Draw(t, "start"),
+		return &NodeStart{node, directoryID, rapid.Uint64Range(1, 5).Draw(t, "start"),
 			core.Level(rapid.Uint16Range(1, 5).Draw(t, "reads")),
 			rapid.Uint32Range(0, 9).Draw(t, "most"), "r",
 			[]core.Listener{{Name: "a", Address: "b"}}, rapid.Uint16Range(0, 9).Draw(t, "shards"),
@@ -416,7 +416,7 @@ func drawCommand(t *rapid.T) Command {
 	case kindNodeRemove:
 		return &NodeRemove{node}
 	case kindNodeReplace:
-		return &NodeReplace{node, incarnation, rapid.Bool().Draw(t, "bind")}
+		return &NodeReplace{node, directoryID, rapid.Bool().Draw(t, "bind")}
 	case kindDefaultsSet:
 		return &DefaultsSet{settings.Draw(t, "defaults")}
 	case kindTopicCreatePlaced:

@@ -14,8 +14,8 @@ type Move struct {
 	Appointment
 	// To lists the new voters. If they equal the current voters, the move cancels a plan.
 	To []core.NodeID
-	// Successor is the new leader, or 0 for a move of replicas.
-	Successor core.NodeID
+	// Transferee is the new leader, or 0 for a move of replicas.
+	Transferee core.NodeID
 }
 
 // Partition is the id of the partition.
@@ -34,7 +34,7 @@ type planner struct {
 func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
 	p := &planner{m: m, fit: fit, nodes: slices.Clone(m.nodes), moved: map[core.PartitionID]int{}}
 	for i := range p.nodes {
-		p.nodes[i].Draining = p.nodes[i].Leaves() || !fit(p.nodes[i].ID)
+		p.nodes[i].Draining = p.nodes[i].IsLeaving() || !fit(p.nodes[i].ID)
 	}
 	return p
 }
@@ -44,9 +44,9 @@ func (m *Metadata) planner(fit func(core.NodeID) bool) *planner {
 // replicas.
 func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
 	p := m.planner(fit)
-	m.unsettled.all(func(id core.PartitionID, _ unsettled) bool {
+	m.transitions.all(func(id core.PartitionID, _ transition) bool {
 		a, _ := m.Appointment(id)
-		a.holders(func(node core.NodeID) { p.load(-1, node) })
+		a.eachReplica(func(node core.NodeID) { p.load(-1, node) })
 		p.load(1, a.planned()...)
 		return true
 	})
@@ -95,22 +95,22 @@ func (p *planner) add(move Move) {
 
 // repair gives each partition its desired number of replicas, on nodes that are not leaving.
 func (p *planner) repair(topic *core.Topic) {
-	wished := p.m.ReplicasWished(topic)
-	leaves := func(node core.NodeID) bool { return p.m.Node(node).Leaves() }
-	calm := p.m.Settled() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool {
-		return n.Leaves()
+	desired := p.m.DesiredReplicas(topic)
+	leaves := func(node core.NodeID) bool { return p.m.Node(node).IsLeaving() }
+	stable := p.m.Stable() && !slices.ContainsFunc(p.m.nodes, func(n Node) bool {
+		return n.IsLeaving()
 	})
 	for i := range topic.Partitions {
-		if calm && len(topic.Partitions[i].Voters) == wished {
+		if stable && len(topic.Partitions[i].Voters) == desired {
 			continue // fast path: the controller runs this every second
 		}
 		a := p.m.appointment(&topic.Partitions[i])
-		if a.Target == nil && len(a.Voters) == wished && !slices.ContainsFunc(a.Voters, leaves) {
+		if a.Target == nil && len(a.Voters) == desired && !slices.ContainsFunc(a.Voters, leaves) {
 			continue
 		}
 		to := a.Target
-		if !p.feasible(&a, wished) {
-			to = p.improve(&a, wished)
+		if !p.feasible(&a, desired) {
+			to = p.improve(&a, desired)
 		}
 		if a.Target != nil || !slices.Equal(to, a.Voters) {
 			p.add(Move{Topic: topic, Number: core.PartitionNumber(i), Appointment: a, To: to})
@@ -119,8 +119,8 @@ func (p *planner) repair(topic *core.Topic) {
 }
 
 // feasible reports whether a partition has a plan that is still wanted and can be carried out.
-func (p *planner) feasible(a *Appointment, wished int) bool {
-	return min(wished, len(a.Voters)) <= len(a.Target) && len(a.Target) <= wished &&
+func (p *planner) feasible(a *Appointment, desired int) bool {
+	return min(desired, len(a.Voters)) <= len(a.Target) && len(a.Target) <= desired &&
 		!slices.ContainsFunc(a.Target, func(node core.NodeID) bool {
 			return p.nodes[p.at(node)].Draining &&
 				(!slices.Contains(a.Voters, node) || len(a.Target) < len(a.Voters) && !p.fit(node))
@@ -129,27 +129,27 @@ func (p *planner) feasible(a *Appointment, wished int) bool {
 
 // improve chooses the best voters available now. A draining node keeps a replica that no other node
 // can accept.
-func (p *planner) improve(a *Appointment, wished int) []core.NodeID {
+func (p *planner) improve(a *Appointment, desired int) []core.NodeID {
 	var stay, leave []int
 	for _, node := range a.Voters {
-		if at := p.at(node); p.m.nodes[at].Leaves() {
+		if at := p.at(node); p.m.nodes[at].IsLeaving() {
 			leave = append(leave, at)
 		} else {
 			stay = append(stay, at)
 		}
 	}
-	for len(stay) > wished {
-		stay = without(stay, p.spare(stay, a.Leader))
+	for len(stay) > desired {
+		stay = without(stay, p.surplusReplica(stay, a.Leader))
 	}
-	chosen := choose(p.nodes, stay, wished)
-	for len(leave) > wished-len(chosen) {
-		leave = without(leave, p.spare(leave, a.Leader))
+	chosen := choose(p.nodes, stay, desired)
+	for len(leave) > desired-len(chosen) {
+		leave = without(leave, p.surplusReplica(leave, a.Leader))
 	}
 	return p.ids(append(chosen, leave...))
 }
 
-// spare returns the replica that is best to remove.
-func (p *planner) spare(among []int, leader core.NodeID) int {
+// surplusReplica returns the replica that is best to remove.
+func (p *planner) surplusReplica(among []int, leader core.NodeID) int {
 	rank := func(at int) int {
 		switch n := &p.nodes[at]; {
 		case n.Decommissioning || !p.fit(n.ID):
@@ -167,16 +167,16 @@ func (p *planner) spare(among []int, leader core.NodeID) int {
 }
 
 // ids returns the sorted IDs of the nodes at the given indexes.
-func (p *planner) ids(places []int) (ids []core.NodeID) {
-	for _, at := range places {
+func (p *planner) ids(indexes []int) (ids []core.NodeID) {
+	for _, at := range indexes {
 		ids = append(ids, p.nodes[at].ID)
 	}
 	slices.Sort(ids)
 	return ids
 }
 
-func without(places []int, at int) []int {
-	return slices.DeleteFunc(slices.Clone(places), func(other int) bool { return other == at })
+func without(indexes []int, at int) []int {
+	return slices.DeleteFunc(slices.Clone(indexes), func(other int) bool { return other == at })
 }
 
 // MovesWithout is Moves as if the given nodes were being drained.

@@ -23,7 +23,7 @@ func applyAll(t fataler, m *Metadata, commands ...Command) {
 }
 
 func nodeStart(id int, rack string) *NodeStart {
-	return &NodeStart{Node: core.NodeID(id), Incarnation: [16]byte{byte(id)}, Start: 2, Level: 9,
+	return &NodeStart{Node: core.NodeID(id), DirectoryID: [16]byte{byte(id)}, Start: 2, Level: 9,
 		Rack: rack}
 }
 
@@ -40,8 +40,8 @@ func carryOut(t fataler, m *Metadata, rules Rules) {
 		}
 		for _, move := range moves {
 			next := Appoint{move.Partition(), max(move.Epoch, 0) + 1, move.Leader, move.To}
-			if move.Successor != 0 {
-				next.Leader = move.Successor
+			if move.Transferee != 0 {
+				next.Leader = move.Transferee
 			} else if !slices.Contains(move.To, move.Leader) {
 				next.Leader = move.To[0]
 			}
@@ -163,8 +163,8 @@ func TestOperationsOfACluster(t *testing.T) {
 
 func TestFolderThatWasGivenUpStaysOut(t *testing.T) {
 	m := newTestCluster(t, 3)
-	applyAll(t, m, &NodeRemove{3}, &NodeReplace{2, NextFolder, false},
-		&NodeReplace{2, NextFolder, true})
+	applyAll(t, m, &NodeRemove{3}, &NodeReplace{2, NextDirectory, false},
+		&NodeReplace{2, NextDirectory, true})
 	if err := m.Restore(m.AppendSnapshot(nil)); err != nil {
 		t.Fatal(err)
 	}
@@ -173,8 +173,8 @@ func TestFolderThatWasGivenUpStaysOut(t *testing.T) {
 		if _, err := m.Apply(start); err == nil {
 			t.Errorf("node %d is taken with its former folder", id)
 		}
-		start.Incarnation[1]++
-		if applyAll(t, m, start); m.Node(start.Node).Leaves() {
+		start.DirectoryID[1]++
+		if applyAll(t, m, start); m.Node(start.Node).IsLeaving() {
 			t.Errorf("node %d takes nothing with a new folder", id)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // Node is a registered broker and its data directory.
 type Node struct {
 	ID          core.NodeID
-	Incarnation [16]byte // random ID of its data directory
+	DirectoryID [16]byte // random ID of its data directory
 	// Start counts the directory's startups. A directory with a lower count is an old copy.
 	Start uint64
 	// Token is the newest one that the node has registered, from core.LevelSafeguards on.
@@ -42,7 +42,7 @@ type Node struct {
 // written at each startup, before the node takes part in the cluster.
 type NodeStart struct {
 	Node        core.NodeID
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Start       uint64
 	Level       core.Level
 	ReplicasMax uint32
@@ -71,7 +71,7 @@ type NodeRemove struct {
 // in the metadata.
 type NodeReplace struct {
 	Node        core.NodeID
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Bind        bool
 }
 
@@ -87,7 +87,7 @@ func (*NodeRemove) kind() uint8  { return kindNodeRemove }
 func (*NodeReplace) kind() uint8 { return kindNodeReplace }
 
 func (c *NodeStart) append(b []byte) []byte {
-	b = append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.Incarnation[:]...)
+	b = append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.DirectoryID[:]...)
 	b = binary.BigEndian.AppendUint64(b, c.Start)
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Level))
 	b = binary.BigEndian.AppendUint32(b, c.ReplicasMax)
@@ -100,7 +100,7 @@ func (c *NodeStart) append(b []byte) []byte {
 }
 
 func (c *NodeStart) decode(r *reader) {
-	c.Node, c.Incarnation, c.Start = core.NodeID(r.u32()), r.id(), r.u64()
+	c.Node, c.DirectoryID, c.Start = core.NodeID(r.u32()), r.id(), r.u64()
 	c.Level, c.ReplicasMax, c.Rack, c.Listeners = core.Level(r.u16()), r.u32(), r.text(),
 		r.listeners()
 	c.Shards = r.u16()
@@ -123,12 +123,12 @@ func (c *NodeRemove) append(b []byte) []byte {
 func (c *NodeRemove) decode(r *reader) { c.Node = core.NodeID(r.u32()) }
 
 func (c *NodeReplace) append(b []byte) []byte {
-	b = append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.Incarnation[:]...)
+	b = append(binary.BigEndian.AppendUint32(b, uint32(c.Node)), c.DirectoryID[:]...)
 	return appendBool(b, c.Bind)
 }
 
 func (c *NodeReplace) decode(r *reader) {
-	c.Node, c.Incarnation, c.Bind = core.NodeID(r.u32()), r.id(), r.bool()
+	c.Node, c.DirectoryID, c.Bind = core.NodeID(r.u32()), r.id(), r.bool()
 }
 
 func appendListeners(b []byte, listeners []core.Listener) []byte {
@@ -200,13 +200,13 @@ func (m *Metadata) nodeChange(id core.NodeID) (*Node, *proto.Error) {
 
 func (m *Metadata) nodeRegister(c *NodeRegister) *proto.Error {
 	at, known := m.nodeAt(c.Node)
-	if known && (m.nodes[at].Incarnation == c.Incarnation || m.nodes[at].Vacant()) {
+	if known && (m.nodes[at].DirectoryID == c.DirectoryID || m.nodes[at].Vacant()) {
 		return nil
 	}
-	if err := m.nodeAllowed(c.Node, c.Incarnation); err != nil {
+	if err := m.nodeAllowed(c.Node, c.DirectoryID); err != nil {
 		return err
 	}
-	m.nodes = slices.Insert(slices.Clone(m.nodes), at, Node{ID: c.Node, Incarnation: c.Incarnation})
+	m.nodes = slices.Insert(slices.Clone(m.nodes), at, Node{ID: c.Node, DirectoryID: c.DirectoryID})
 	m.recount()
 	return nil
 }
@@ -219,14 +219,14 @@ func (m *Metadata) recount() {
 	}
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {
-			m.count(&topic.Partitions[i], 1)
+			m.addLoad(&topic.Partitions[i], 1)
 		}
 		return true
 	})
 }
 
 func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
-	if err := m.nodeAllowed(c.Node, c.Incarnation); err != nil {
+	if err := m.nodeAllowed(c.Node, c.DirectoryID); err != nil {
 		return err
 	}
 	if c.Level < m.featureLevel {
@@ -235,7 +235,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 			c.Node, c.Level, m.featureLevel)
 	}
 	if m.Node(c.Node) == nil {
-		if err := m.nodeRegister(&NodeRegister{c.Node, c.Incarnation}); err != nil {
+		if err := m.nodeRegister(&NodeRegister{c.Node, c.DirectoryID}); err != nil {
 			return err
 		}
 	}
@@ -250,7 +250,7 @@ func (m *Metadata) nodeStart(c *NodeStart) *proto.Error {
 		return &proto.Error{Code: proto.CodeInvalidRequest, Text: core.OldCopyText(c.Node)}
 	}
 	if n.Vacant() {
-		n.Incarnation, n.Replacement = c.Incarnation, [16]byte{}
+		n.DirectoryID, n.Replacement = c.DirectoryID, [16]byte{}
 	}
 	if n.Start == 0 || n.Rack != c.Rack {
 		m.balancing = m.partitions > 0
@@ -282,7 +282,7 @@ func (m *Metadata) nodeRemove(c *NodeRemove) *proto.Error {
 			"node %d cannot be removed because it still has replicas of %d partitions: move them first (pulsectl cluster drain %d), and delete any topics that have no other replica",
 			n.ID, n.Replicas, n.ID)
 	}
-	m.retire(n.Incarnation)
+	m.retire(n.DirectoryID)
 	m.nodes = slices.DeleteFunc(m.nodes, func(n Node) bool { return n.ID == c.Node })
 	return nil
 }
@@ -293,9 +293,9 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 		return err
 	}
 	for _, other := range m.nodes {
-		if other.Incarnation == c.Incarnation && !other.Vacant() {
+		if other.DirectoryID == c.DirectoryID && !other.Vacant() {
 			return proto.CodeInvalidRequest.Errorf("data directory %x already belongs to node %d",
-				c.Incarnation, other.ID)
+				c.DirectoryID, other.ID)
 		}
 	}
 	votes, alone := m.votes(c.Node)
@@ -306,14 +306,14 @@ func (m *Metadata) nodeReplace(c *NodeReplace) *proto.Error {
 	}
 	switch {
 	case !c.Bind:
-		n.Replacement = c.Incarnation
-	case votes > 0 || n.Replacement != c.Incarnation:
+		n.Replacement = c.DirectoryID
+	case votes > 0 || n.Replacement != c.DirectoryID:
 		return proto.CodeInvalidRequest.Errorf(
 			"data directory %x cannot be assigned to node %d yet: %d partitions still depend on the node's previous data directory",
-			c.Incarnation, c.Node, votes)
+			c.DirectoryID, c.Node, votes)
 	default:
-		m.retire(n.Incarnation)
-		n.Incarnation, n.Start, n.Token = c.Incarnation, 0, core.StartToken{}
+		m.retire(n.DirectoryID)
+		n.DirectoryID, n.Start, n.Token = c.DirectoryID, 0, core.StartToken{}
 		if !n.Vacant() {
 			n.Replacement = [16]byte{}
 		}

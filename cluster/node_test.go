@@ -17,7 +17,7 @@ func newTestCluster(t interface{ Fatal(...any) }, nodes int) *Metadata {
 	}
 	for i := range nodes {
 		if _, err := m.Apply(&NodeStart{Node: core.NodeID(i + 1),
-			Incarnation: [16]byte{byte(i + 1)},
+			DirectoryID: [16]byte{byte(i + 1)},
 			Start:       1, Level: 9}); err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func createPlaced(t interface{ Fatal(...any) }, m *Metadata, name string, id byt
 
 func TestOlderCopyOfAFolderIsRefused(t *testing.T) {
 	m := newTestCluster(t, 3)
-	start := NodeStart{Node: 2, Incarnation: [16]byte{2}, Start: 7, Level: 2, Rack: "b",
+	start := NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 7, Level: 2, Rack: "b",
 		Listeners: []core.Listener{{Name: "clients", Address: "b:9090"}}}
 	if _, err := m.Apply(&start); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestCopiesAreRefusedByTheirHistory(t *testing.T) {
 		{"a snapshot", 3, []core.StartToken{second, {Start: 3, Value: 55}}, false},
 		{"the original", 3, []core.StartToken{renewed, {Start: 3, Value: 66}}, true},
 	} {
-		start := &NodeStart{Node: 1, Incarnation: [16]byte{1}, Start: step.start, Level: core.LevelNewest}
+		start := &NodeStart{Node: 1, DirectoryID: [16]byte{1}, Start: step.start, Level: core.LevelNewest}
 		if step.tokens != nil {
 			start.History = &core.History{Tokens: step.tokens}
 		}
@@ -137,7 +137,7 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 	}
 	refused("without a word before")
 	apply(&NodeReplace{3, fresh, false})
-	if n := m.Node(3); n.Incarnation == fresh || n.Replacement != fresh {
+	if n := m.Node(3); n.DirectoryID == fresh || n.Replacement != fresh {
 		t.Fatalf("a voter has another folder: %+v", n)
 	}
 	refused("while it is a voter")
@@ -146,7 +146,7 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 	refused("while it was a voter of the last active epoch")
 	apply(&PartitionsActive{[]Active{{p, 2}}})
 	apply(&NodeReplace{3, fresh, true})
-	if n := m.Node(3); n.Incarnation != fresh || n.Start != 0 || n.Replacement != [16]byte{} {
+	if n := m.Node(3); n.DirectoryID != fresh || n.Start != 0 || n.Replacement != [16]byte{} {
 		t.Fatalf("the folder is not bound: %+v", n)
 	}
 
@@ -162,7 +162,7 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 
 // Defaults of a node are its own until the cluster has some.
 func TestDefaultsAreTheClusters(t *testing.T) {
-	ours, theirs := builtDefaults(), builtDefaults()
+	ours, theirs := builtInDefaults(), builtInDefaults()
 	ours.Durability, theirs.Durability = core.DurabilityBatch, core.DurabilityNone
 	ours.MessageBytesMax, theirs.MessageBytesMax = 8*core.MiB, 64*core.KiB
 	theirs.SegmentBytes = 4 * core.MiB
@@ -199,8 +199,8 @@ func TestDefaultsAreTheClusters(t *testing.T) {
 		if c != want {
 			t.Errorf("node %d: %+v, want %+v", i, c, want)
 		}
-		if faults := nodes[i].Faults(); len(faults) > 0 {
-			t.Errorf("node %d: %v", i, faults)
+		if errs := nodes[i].ConfigErrors(); len(errs) > 0 {
+			t.Errorf("node %d: %v", i, errs)
 		}
 	}
 	if !slices.IsSortedFunc(command.Settings, func(a, b Setting) int {

@@ -32,13 +32,14 @@ func (m *Metadata) PlanOperation(r *proto.AlterClusterRequest, rules Rules) ([]C
 	}
 	moves := after.Pending(rules.Up)
 	if r.Action == proto.ClusterActionReplace {
-		moves = append(moves, after.refills(core.NodeID(r.NodeID), moves)...)
+		moves = append(moves, after.replicasToRecopy(core.NodeID(r.NodeID), moves)...)
 	}
 	return []Command{command}, moves, nil
 }
 
-// refills lists the replicas that stay on a node and must be copied to its next data directory.
-func (m *Metadata) refills(node core.NodeID, moves []Move) (list []Move) {
+// replicasToRecopy lists the replicas that stay on a node and must be copied to its next data
+// directory.
+func (m *Metadata) replicasToRecopy(node core.NodeID, moves []Move) (list []Move) {
 	moved := map[core.PartitionID]bool{}
 	for _, move := range moves {
 		if !slices.Contains(move.To, node) {
@@ -83,21 +84,21 @@ func (m *Metadata) planOperation(r *proto.AlterClusterRequest, rules Rules) (Com
 	case proto.ClusterActionDrain, proto.ClusterActionUndrain:
 		return &NodeDrain{Node: node, Drain: r.Action == proto.ClusterActionDrain}, nil
 	case proto.ClusterActionDecommission:
-		return &NodeDecommission{Node: node}, m.dispensable(node, rules)
+		return &NodeDecommission{Node: node}, m.checkRemovable(node, rules)
 	case proto.ClusterActionReplace:
 		if m.Node(node) != nil && rules.Up(node) {
 			return nil, proto.CodeInvalidRequest.Errorf(
 				"node %d is up: only a node that is down can be replaced; stop it first", node)
 		}
-		return &NodeReplace{Node: node, Incarnation: NextFolder}, m.dispensable(node, rules)
+		return &NodeReplace{Node: node, DirectoryID: NextDirectory}, m.checkRemovable(node, rules)
 	}
 	return nil, proto.CodeInvalidRequest.Errorf("invalid action %d: must be 0 to %d",
 		uint8(r.Action),
 		uint8(proto.ClusterActionAbandon))
 }
 
-// dispensable returns an error if a partition would have no majority without the node.
-func (m *Metadata) dispensable(node core.NodeID, rules Rules) (err *proto.Error) {
+// checkRemovable returns an error if a partition would have no majority without the node.
+func (m *Metadata) checkRemovable(node core.NodeID, rules Rules) (err *proto.Error) {
 	m.Appointments(func(topic *core.Topic, _ core.PartitionID, a *Appointment) bool {
 		if !slices.Contains(a.Voters, node) {
 			return true
@@ -143,10 +144,10 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 	if err != nil {
 		return nil, err
 	}
-	if wished := m.ReplicasWished(move.Topic); len(r.Replicas) != wished {
+	if desired := m.DesiredReplicas(move.Topic); len(r.Replicas) != desired {
 		return nil, proto.CodeInvalidReplicationFactor.Errorf(
 			"%d nodes given, but topic %s has %d replicas: list one node per replica, or change the count with pulsectl topic alter --replicas",
-			len(r.Replicas), core.Quote(r.Topic), wished)
+			len(r.Replicas), core.Quote(r.Topic), desired)
 	}
 	var target []core.NodeID
 	for _, id := range r.Replicas {
@@ -161,7 +162,7 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 		if err := m.available(node, rules); err != nil {
 			return nil, err
 		}
-		if n := m.Node(node); !n.takes() {
+		if n := m.Node(node); !n.acceptsReplica() {
 			return nil, proto.CodeInvalidRequest.Errorf("node %d has reached its limit of %d replicas",
 				node, n.Replicas)
 		}
@@ -177,16 +178,16 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 
 func (m *Metadata) planTransfer(r *proto.AlterClusterRequest, rules Rules) ([]Move, *proto.Error) {
 	move, err := m.partitionNamed(r)
-	move.To, move.Successor = move.Voters, core.NodeID(r.NodeID)
+	move.To, move.Transferee = move.Voters, core.NodeID(r.NodeID)
 	switch {
-	case err != nil || move.Successor == move.Leader:
+	case err != nil || move.Transferee == move.Leader:
 		return nil, err
-	case !slices.Contains(move.Voters, move.Successor):
+	case !slices.Contains(move.Voters, move.Transferee):
 		return nil, proto.CodeInvalidRequest.Errorf(
 			"node %d has no replica of partition %d of topic %s: the leader must be one of %v",
 			r.NodeID, r.Partition, core.Quote(r.Topic), move.Voters)
 	}
-	return []Move{move}, m.available(move.Successor, rules)
+	return []Move{move}, m.available(move.Transferee, rules)
 }
 
 // partitionNamed finds the partition that a request names, including those of internal topics.
@@ -215,7 +216,7 @@ func (m *Metadata) available(node core.NodeID, rules Rules) *proto.Error {
 	case !rules.Up(node):
 		return proto.CodeInvalidRequest.Errorf("node %d is down: start it, or choose another node",
 			node)
-	case n.Leaves():
+	case n.IsLeaving():
 		return proto.CodeInvalidRequest.Errorf(
 			"node %d is being drained: undo the drain (pulsectl cluster drain %d --undo), or choose another node",
 			node, node)

@@ -42,7 +42,7 @@ func (m *Metadata) place(partitions int, topic *core.Topic, rules Rules) (Placem
 	if !m.Clustered() || partitions == 0 {
 		return nil, nil
 	}
-	return m.Place(partitions, m.ReplicasWished(topic), rules.Up)
+	return m.Place(partitions, m.DesiredReplicas(topic), rules.Up)
 }
 
 // Place chooses nodes for new partitions: least loaded first, and one replica per rack where
@@ -91,7 +91,7 @@ func choose(nodes []Node, have []int, replicas int) []int {
 	for len(chosen) < replicas {
 		best := -1
 		for at := range nodes {
-			if nodes[at].takes() && !slices.Contains(chosen, at) &&
+			if nodes[at].acceptsReplica() && !slices.Contains(chosen, at) &&
 				(best < 0 || better(nodes, chosen, at, best)) {
 				best = at
 			}
@@ -122,9 +122,9 @@ func rackTaken(nodes []Node, chosen []int, at int) bool {
 	})
 }
 
-// takes reports whether the node can accept another replica.
-func (n *Node) takes() bool {
-	return !n.Leaves() && n.Replicas < n.replicasMax()
+// acceptsReplica reports whether the node can accept another replica.
+func (n *Node) acceptsReplica() bool {
+	return !n.IsLeaving() && n.Replicas < n.replicasMax()
 }
 
 func (n *Node) replicasMax() int {
@@ -143,7 +143,7 @@ func (m *Metadata) placementAllowed(p Placement, partitions int) *proto.Error {
 	}
 	added := map[core.NodeID]int{}
 	for i := range p {
-		if !m.known(p[i].Voters) || !slices.Contains(p[i].Voters, p[i].Leader) {
+		if !m.validReplicas(p[i].Voters) || !slices.Contains(p[i].Voters, p[i].Leader) {
 			return proto.CodeInvalidRequest.Errorf(
 				"partition %d was placed on nodes %v, some of which have left the cluster; try again",
 				i, p[i].Voters)

@@ -38,10 +38,10 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 	if problem := core.GroupNameProblem(r.Group); problem != "" {
 		return nil, proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	set, faults := gatherOf("queue group", core.QueueGroupKeyNames(), r.Set, r.Unset)
+	set, errs := parseSettings("queue group", core.QueueGroupKeyNames(), r.Set, r.Unset)
 	given, more := core.ParseQueueGroup(r.Group, set)
-	if faults = append(faults, more...); len(faults) > 0 {
-		return nil, queueFaults(r.Group, faults)
+	if errs = append(errs, more...); len(errs) > 0 {
+		return nil, queueConfigError(r.Group, errs)
 	}
 	for _, key := range core.QueueGroupKeys() {
 		if _, named := set[key.Name]; named || slices.Contains(r.Unset, key.Name) {
@@ -55,8 +55,8 @@ func (m *Metadata) PlanQueue(r *proto.AlterQueueRequest) (*QueueAlter, *proto.Er
 	return c, nil
 }
 
-func queueFaults(group string, faults core.Faults) *proto.Error {
-	return proto.CodeInvalidConfig.Errorf("group %s: %s", core.Quote(group), faults.Error())
+func queueConfigError(group string, errs core.ConfigErrors) *proto.Error {
+	return proto.CodeInvalidConfig.Errorf("group %s: %s", core.Quote(group), errs.Error())
 }
 
 func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
@@ -68,10 +68,10 @@ func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
 	for _, s := range c.Set {
 		given[s.Key] = s.Value
 	}
-	after, faults := core.ParseQueueGroup(c.Group, given)
+	after, errs := core.ParseQueueGroup(c.Group, given)
 	switch {
-	case len(faults) > 0:
-		return queueFaults(c.Group, faults)
+	case len(errs) > 0:
+		return queueConfigError(c.Group, errs)
 	case len(after.Overrides) == 0:
 		m.queueGroups = m.queueGroups.without(c.Group)
 	case !known && m.queueGroups.size >= core.QueueGroupsConfiguredMax:

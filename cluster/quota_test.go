@@ -26,7 +26,7 @@ func TestNewQuotasNeedTheirFeatureLevel(t *testing.T) {
 }
 
 func TestManySettingsMakeOneFault(t *testing.T) {
-	if _, faults := gather(nil, make([]string, settingsMax+1)); len(faults) != 1 {
-		t.Errorf("got %d faults, want 1", len(faults))
+	if _, errs := parseTopicSettings(nil, make([]string, settingsMax+1)); len(errs) != 1 {
+		t.Errorf("got %d faults, want 1", len(errs))
 	}
 }

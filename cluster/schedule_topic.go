@@ -11,10 +11,10 @@ var scheduleSettings = []Setting{{"durability", "sync"}, {"message.timestamp.typ
 	{"producer.overload", "delay"}, {"retention.bytes", "unlimited"}, {"retention.ms", "unlimited"},
 	{"segment.bytes", "32MB"}}
 
-// PlanNamed is like PlanCreate, for a topic that is auto-created when a client names it. This is
-// the only way to create a schedule topic, which shares its topic's replication factor and is
+// PlanAutoCreate is like PlanCreate, for a topic that is auto-created when a client names it. This
+// is the only way to create a schedule topic, which shares its topic's replication factor and is
 // deleted with it.
-func (m *Metadata) PlanNamed(name string, id core.TopicID, rules Rules) (*TopicCreate,
+func (m *Metadata) PlanAutoCreate(name string, id core.TopicID, rules Rules) (*TopicCreate,
 	*proto.Error) {
 	target, ok := proto.ScheduledFor(name)
 	if !ok {
@@ -24,7 +24,7 @@ func (m *Metadata) PlanNamed(name string, id core.TopicID, rules Rules) (*TopicC
 	if err != nil {
 		return nil, err
 	}
-	if err := m.topicFree(name); err != nil {
+	if err := m.checkNameUnused(name); err != nil {
 		return nil, err
 	}
 	c := &TopicCreate{Topic: id, Name: name, Partitions: 1, Replicas: uint16(topic.Replicas),

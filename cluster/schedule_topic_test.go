@@ -9,14 +9,14 @@ import (
 
 func TestAScheduleTopicFollowsItsTopic(t *testing.T) {
 	m, name, id := NewMetadata(Options{}), proto.ScheduleTopic("t"), core.TopicID{1}
-	m.Apply(&NodeRegister{Node: 1, Incarnation: [16]byte{1}})
+	m.Apply(&NodeRegister{Node: 1, DirectoryID: [16]byte{1}})
 	m.Apply(&FeatureFinalize{Level: core.LevelCluster})
 	m.Apply(&TopicCreate{Topic: id, Name: "t", Partitions: 2, Replicas: 1, Leader: 1})
-	if _, err := m.PlanNamed(name, core.TopicID{2}, Rules{Node: 1}); err == nil {
+	if _, err := m.PlanAutoCreate(name, core.TopicID{2}, Rules{Node: 1}); err == nil {
 		t.Fatal("it is planned at a level whose releases cannot read it")
 	}
 	m.Apply(&FeatureFinalize{Level: core.LevelQueues})
-	create, err := m.PlanNamed(name, core.TopicID{2}, Rules{Node: 1})
+	create, err := m.PlanAutoCreate(name, core.TopicID{2}, Rules{Node: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (m *Metadata) Fits(c Command) *proto.Error {
 	}
 	after := m.Clone()
 	_ = after.apply(c, new(Change)) // a command that is rejected adds nothing
-	if err := after.outgrown(m, c); err != nil {
+	if err := after.checkGrowth(m, c); err != nil {
 		return err
 	}
 	if after.sizeBytes() > max(settingsBytesMax, m.sizeBytes()) {
@@ -88,8 +88,8 @@ func (m *Metadata) Fits(c Command) *proto.Error {
 	return nil
 }
 
-// outgrown compares the state after a command with the one before it.
-func (m *Metadata) outgrown(before *Metadata, c Command) *proto.Error {
+// checkGrowth compares the state after a command with the one before it.
+func (m *Metadata) checkGrowth(before *Metadata, c Command) *proto.Error {
 	size, limit := m.sizeBytes(), sizeLimit(c)
 	inherited := limit == settingsBytesMax && before.sizeBytes() > limit // see snapshotBytesMax
 	if limit == 0 || inherited || size <= max(limit, before.sizeBytes()) {
@@ -117,7 +117,7 @@ func (m *Metadata) applyAllowed(c Command, change *Change) *proto.Error {
 	if err := m.apply(c, change); err != nil {
 		return err
 	}
-	err := m.outgrown(before, c)
+	err := m.checkGrowth(before, c)
 	if err != nil {
 		*m, *change = *before, Change{Epoch: m.epoch}
 	}

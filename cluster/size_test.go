@@ -67,7 +67,7 @@ func TestOversizedMetadata(t *testing.T) {
 
 func testKeepsWorking(t *testing.T, m *Metadata) {
 	groups, groupsErr := m.PlanGroups(topicID(200), testRules)
-	schedule, scheduleErr := m.PlanNamed(proto.ScheduleTopic("t1"), topicID(201), testRules)
+	schedule, scheduleErr := m.PlanAutoCreate(proto.ScheduleTopic("t1"), topicID(201), testRules)
 	if groupsErr != nil || scheduleErr != nil {
 		t.Fatal(groupsErr, scheduleErr)
 	}

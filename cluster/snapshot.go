@@ -37,7 +37,7 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(m.featureLevel))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(m.nodes)))
 	for _, n := range m.nodes {
-		b = append(binary.BigEndian.AppendUint32(b, uint32(n.ID)), n.Incarnation[:]...)
+		b = append(binary.BigEndian.AppendUint32(b, uint32(n.ID)), n.DirectoryID[:]...)
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(m.byName.size))
 	m.byName.all(func(_ string, topic *core.Topic) bool {
@@ -64,13 +64,13 @@ func (m *Metadata) AppendSnapshot(b []byte) []byte {
 func (m *Metadata) appendCluster(b []byte) []byte {
 	for i := range m.nodes {
 		n := &m.nodes[i]
-		b = (&NodeStart{n.ID, n.Incarnation, n.Start, n.Level, n.ReplicasMax, n.Rack,
+		b = (&NodeStart{n.ID, n.DirectoryID, n.Start, n.Level, n.ReplicasMax, n.Rack,
 			n.Listeners, n.Shards, nil}).append(b)
 		b = append(appendBool(appendBool(b, n.Draining), n.Decommissioning), n.Replacement[:]...)
 	}
 	b = binary.BigEndian.AppendUint32(appendBool(b, m.balancing), uint32(len(m.retired)))
-	for _, folder := range m.retired {
-		b = append(b, folder[:]...)
+	for _, directoryID := range m.retired {
+		b = append(b, directoryID[:]...)
 	}
 	b = appendBool(b, m.defaults != nil)
 	if m.defaults != nil {
@@ -81,7 +81,7 @@ func (m *Metadata) appendCluster(b []byte) []byte {
 	m.byName.all(func(_ string, topic *core.Topic) bool {
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
-			u, open := m.unsettled.get(p.ID)
+			u, open := m.transitions.get(p.ID)
 			if p.Voters == nil && !open {
 				continue
 			}
@@ -128,7 +128,7 @@ func (m *Metadata) Restore(snapshot []byte) error {
 	fresh.producerNext = core.ProducerID(r.u64())
 	fresh.featureLevel = core.Level(r.u16())
 	for range r.count(4 + 16) {
-		fresh.nodes = append(fresh.nodes, Node{ID: core.NodeID(r.u32()), Incarnation: r.id()})
+		fresh.nodes = append(fresh.nodes, Node{ID: core.NodeID(r.u32()), DirectoryID: r.id()})
 	}
 	for range r.count(16 + 4 + 2 + 4 + 4) {
 		if err := fresh.restoreTopic(&r); err != nil {
@@ -194,7 +194,7 @@ func (m *Metadata) restoreCluster(r *reader) error {
 		}
 		p := &topic.Partitions[number]
 		p.LeaderEpoch, p.Voters = epoch, voters
-		m.settle(id, base, target)
+		m.setTransition(id, base, target)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 	if problem := core.TopicNameProblem(r.Name); problem != "" {
 		return nil, proto.CodeInvalidName.Errorf("%s", problem)
 	}
-	if err := m.topicFree(r.Name); err != nil {
+	if err := m.checkNameUnused(r.Name); err != nil {
 		return nil, err
 	}
 	partitions := r.Partitions
@@ -45,8 +45,8 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 		return nil, err
 	}
 	replicas := cmp.Or(r.Replicas, m.factorDefault(rules))
-	given, faults := gather(r.Configs, nil)
-	if err := m.configAllowed(r.Name, given, core.TopicConfig{}, faults); err != nil {
+	given, errs := parseTopicSettings(r.Configs, nil)
+	if err := m.configAllowed(r.Name, given, core.TopicConfig{}, errs); err != nil {
 		return nil, err
 	}
 	placement, err := m.place(int(partitions), &core.Topic{Replicas: int(replicas)}, rules)
@@ -62,7 +62,7 @@ func (m *Metadata) PlanCreate(r *proto.CreateTopicRequest, id core.TopicID,
 // PlanGroups is like PlanCreate, for the topic that stores groups. Its log holds group records and
 // no messages. Old segments are deleted as soon as a state snapshot covers them.
 func (m *Metadata) PlanGroups(id core.TopicID, rules Rules) (*TopicCreate, *proto.Error) {
-	if err := m.topicFree(core.GroupsTopic); err != nil {
+	if err := m.checkNameUnused(core.GroupsTopic); err != nil {
 		return nil, err
 	}
 	if err := m.partitionsAllowed(core.GroupsTopic, core.GroupsPartitions, 0, nil); err != nil {
@@ -88,7 +88,7 @@ func (m *Metadata) PlanDelete(r *proto.DeleteTopicRequest) (*TopicDelete, *proto
 	if err != nil {
 		return nil, err
 	}
-	if err := m.deadLetterFree(topic); err != nil {
+	if err := m.checkNotDeadLetterTopic(topic); err != nil {
 		return nil, err
 	}
 	return &TopicDelete{Topic: topic.ID}, nil
@@ -103,14 +103,14 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	}
 	if r.Partitions != 0 {
 		if int64(r.Partitions) < int64(len(topic.Partitions)) {
-			return nil, nil, partitionsFewer(topic, r.Partitions)
+			return nil, nil, errFewerPartitions(topic, r.Partitions)
 		}
 		if err := m.partitionsAllowed(topic.Name, r.Partitions, len(topic.Partitions),
 			nil); err != nil {
 			return nil, nil, err
 		}
 	}
-	set, faults := gather(r.Set, r.Unset)
+	set, errs := parseTopicSettings(r.Set, r.Unset)
 	after := make(map[string]string, len(topic.Overrides)+len(set))
 	for key, value := range topic.Overrides {
 		after[key] = value
@@ -121,7 +121,7 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 	for key, value := range set {
 		after[key] = value
 	}
-	if err := m.configAllowed(topic.Name, after, topic.Config, faults); err != nil {
+	if err := m.configAllowed(topic.Name, after, topic.Config, errs); err != nil {
 		return nil, nil, err
 	}
 	added := max(0, int(r.Partitions)-len(topic.Partitions))
@@ -142,37 +142,37 @@ func (m *Metadata) PlanAlter(r *proto.AlterTopicRequest, rules Rules) (*TopicAlt
 
 // PlanRegister returns the command that binds the node to its data directory, or nil if it is
 // already bound.
-func (m *Metadata) PlanRegister(node core.NodeID, incarnation [16]byte) (*NodeRegister, error) {
+func (m *Metadata) PlanRegister(node core.NodeID, directoryID [16]byte) (*NodeRegister, error) {
 	for _, n := range m.nodes {
-		if n.ID == node && n.Incarnation == incarnation {
+		if n.ID == node && n.DirectoryID == directoryID {
 			return nil, nil
 		}
 	}
-	if err := m.nodeAllowed(node, incarnation); err != nil {
+	if err := m.nodeAllowed(node, directoryID); err != nil {
 		return nil, err
 	}
-	return &NodeRegister{Node: node, Incarnation: incarnation}, nil
+	return &NodeRegister{Node: node, DirectoryID: directoryID}, nil
 }
 
 // nodeAllowed rejects two data directories with one node ID, and two IDs for one directory.
-func (m *Metadata) nodeAllowed(node core.NodeID, incarnation [16]byte) *proto.Error {
+func (m *Metadata) nodeAllowed(node core.NodeID, directoryID [16]byte) *proto.Error {
 	for _, n := range m.nodes {
-		if n.ID == node && n.Incarnation != incarnation && !n.Vacant() {
+		if n.ID == node && n.DirectoryID != directoryID && !n.Vacant() {
 			return proto.CodeInvalidRequest.Errorf(
 				"node ID %d is registered with data directory %x, but this directory is %x: start the node with its original directory, or add it with a new ID",
-				node, n.Incarnation, incarnation)
+				node, n.DirectoryID, directoryID)
 		}
-		if n.ID != node && n.Incarnation == incarnation {
+		if n.ID != node && n.DirectoryID == directoryID {
 			return proto.CodeInvalidRequest.Errorf(
 				"this data directory (%x) belongs to node id %d but was started as node %d: set broker.node-id back to %d",
-				incarnation, n.ID, node, n.ID)
+				directoryID, n.ID, node, n.ID)
 		}
 	}
-	return m.Retired(node, incarnation)
+	return m.Retired(node, directoryID)
 }
 
-// topicFree refuses a name that is taken.
-func (m *Metadata) topicFree(name string) *proto.Error {
+// checkNameUnused refuses a name that is taken.
+func (m *Metadata) checkNameUnused(name string) *proto.Error {
 	if topic, taken := m.byName.get(name); taken {
 		return proto.CodeTopicExists.Errorf("topic %s already exists (%d partitions, ID %v); nothing was changed",
 			core.Quote(name), len(topic.Partitions), topic.ID)
@@ -240,7 +240,7 @@ func keepsDedupWindow(topic *core.Topic, set, after map[string]string) bool {
 	return topic.Config.Message.DedupWindow > 0 && after[key] != "" && set[key] == ""
 }
 
-func partitionsFewer(topic *core.Topic, count uint32) *proto.Error {
+func errFewerPartitions(topic *core.Topic, count uint32) *proto.Error {
 	err := proto.CodeInvalidPartitionCount.Errorf("topic %s has %d partitions and cannot be reduced to %d: the number must be %d to %d",
 		core.Quote(topic.Name), len(topic.Partitions), count, len(topic.Partitions),
 		core.PartitionsPerTopicMax)
@@ -248,8 +248,8 @@ func partitionsFewer(topic *core.Topic, count uint32) *proto.Error {
 	return err
 }
 
-// gather is gatherOf for a topic.
-func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Faults) {
+// parseTopicSettings is parseSettings for a topic.
+func parseTopicSettings(set []proto.TopicConfig, unset []string) (map[string]string, core.ConfigErrors) {
 	var known []string
 	for _, key := range core.TopicKeys() {
 		known = append(known, key.Name)
@@ -259,25 +259,25 @@ func gather(set []proto.TopicConfig, unset []string) (map[string]string, core.Fa
 			known = append(known, key)
 		}
 	}
-	return gatherOf("topic", known, set, unset)
+	return parseSettings("topic", known, set, unset)
 }
 
 // settingsMax limits the settings in one request. It is more than a topic or group has.
 const settingsMax = 512
 
-// gatherOf turns settings into a map. A key given twice is a fault.
-func gatherOf(noun string, known []string, set []proto.TopicConfig,
-	unset []string) (map[string]string, core.Faults) {
+// parseSettings turns settings into a map. A key given twice is a fault.
+func parseSettings(noun string, known []string, set []proto.TopicConfig,
+	unset []string) (map[string]string, core.ConfigErrors) {
 	// Each fault costs far more memory and time than the few bytes that cause it.
 	if n := len(set) + len(unset); n > settingsMax {
-		return nil, core.Faults{{Key: "settings", Problem: fmt.Sprintf(
+		return nil, core.ConfigErrors{{Key: "settings", Problem: fmt.Sprintf(
 			"the request has %d settings, but the limit is %d", n, settingsMax)}}
 	}
 	given := make(map[string]string, len(set))
-	var faults core.Faults
+	var errs core.ConfigErrors
 	for _, s := range set {
 		if _, twice := given[s.Key]; twice {
-			faults = append(faults, core.Fault{Key: s.Key, Value: s.Value,
+			errs = append(errs, core.ConfigError{Key: s.Key, Value: s.Value,
 				Problem: "the setting is given twice"})
 			continue
 		}
@@ -288,19 +288,19 @@ func gatherOf(noun string, known []string, set []proto.TopicConfig,
 		_, alsoSet := given[key]
 		switch {
 		case alsoSet:
-			faults = append(faults, core.Fault{Key: key,
+			errs = append(errs, core.ConfigError{Key: key,
 				Problem: "the setting cannot be both set and unset"})
 		case seen[key]:
-			faults = append(faults, core.Fault{Key: key,
+			errs = append(errs, core.ConfigError{Key: key,
 				Problem: "the setting is unset twice"})
 		case !slices.Contains(known, key):
-			faults = append(faults, core.Fault{Key: key,
+			errs = append(errs, core.ConfigError{Key: key,
 				Problem: "unknown " + noun + " setting, so it cannot be unset" +
 					didYouMean(key, known)})
 		}
 		seen[key] = true
 	}
-	return given, faults
+	return given, errs
 }
 
 func didYouMean(key string, names []string) string {
@@ -313,29 +313,29 @@ func didYouMean(key string, names []string) string {
 // configAllowed reports all invalid settings of a topic in one error. before is the topic's current
 // configuration.
 func (m *Metadata) configAllowed(name string, given map[string]string, before core.TopicConfig,
-	faults core.Faults) *proto.Error {
+	errs core.ConfigErrors) *proto.Error {
 	after, more := core.ParseTopicConfig(given, m.Defaults())
-	if faults = append(faults, more...); len(more) == 0 {
-		faults = append(faults, after.SizeFaults(m.Defaults(), m.FeatureLevel())...)
-		if fault := m.deadLetterProblem(name, before, after); fault != nil {
-			faults = append(faults, *fault)
+	if errs = append(errs, more...); len(more) == 0 {
+		errs = append(errs, after.SizeErrors(m.Defaults(), m.FeatureLevel())...)
+		if configErr := m.deadLetterProblem(name, before, after); configErr != nil {
+			errs = append(errs, *configErr)
 		}
 	}
 	if after.Cleanup == core.CleanupCompactDelete && m.FeatureLevel() < core.LevelCluster {
-		faults = append(faults, core.Fault{Key: "cleanup.policy", Value: after.Cleanup.String(),
+		errs = append(errs, core.ConfigError{Key: "cleanup.policy", Value: after.Cleanup.String(),
 			Problem: "release 0.1 cannot read this setting: run pulsectl upgrade finalize first"})
 	}
 	for key, value := range given {
 		if level := core.TopicKeyLevel(key); level > m.FeatureLevel() {
-			faults = append(faults, core.Fault{Key: key, Value: value, Problem: fmt.Sprintf(
+			errs = append(errs, core.ConfigError{Key: key, Value: value, Problem: fmt.Sprintf(
 				"this needs feature %v: run pulsectl upgrade finalize first", level)})
 		}
 	}
-	if len(faults) == 0 {
+	if len(errs) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(faults, func(a, b core.Fault) int { return cmp.Compare(a.Key, b.Key) })
-	return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(name), faults.Error())
+	slices.SortStableFunc(errs, func(a, b core.ConfigError) int { return cmp.Compare(a.Key, b.Key) })
+	return proto.CodeInvalidConfig.Errorf("topic %s: %s", core.Quote(name), errs.Error())
 }
 
 func settingsOf(given map[string]string) []Setting {

@@ -33,7 +33,7 @@ func (m *Metadata) View() core.View {
 			ranges: m.ranges, next: m.partitionNext, level: m.FeatureLevel()}
 		for _, n := range m.nodes {
 			v.brokers = append(v.brokers, core.Broker{ID: n.ID, Rack: n.Rack,
-				Listeners: n.Listeners, Shards: int(n.Shards), Incarnation: n.Incarnation,
+				Listeners: n.Listeners, Shards: int(n.Shards), DirectoryID: n.DirectoryID,
 				Start: n.Start, Token: n.Token, Vacant: n.Vacant(), Leaders: n.Leaders})
 		}
 		v.access, v.queueGroups = m.access, m.queueGroups
@@ -81,4 +81,4 @@ func (v *view) TopicsAfter(name string, each func(*core.Topic) bool) {
 }
 
 // Retired reports whether a data directory was decommissioned or replaced.
-func (v *view) Retired(incarnation [16]byte) bool { return slices.Contains(v.retired, incarnation) }
+func (v *view) Retired(directoryID [16]byte) bool { return slices.Contains(v.retired, directoryID) }

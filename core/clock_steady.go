@@ -34,8 +34,8 @@ type ClockEra struct {
 	Ahead    int64 // the wall clock minus the steady time
 }
 
-// ClockPast is the state of a SteadyClock that is kept across restarts.
-type ClockPast struct {
+// ClockState is the state of a SteadyClock that is kept across restarts.
+type ClockState struct {
 	Eras    []ClockEra // empty if nothing is known
 	Skipped int64
 	// Synced reports whether the wall clock was synchronized at the last reading.
@@ -65,7 +65,7 @@ const (
 // is accepted on the evidence of the wall clock alone. Any downtime is accepted if the clock was
 // synchronized both before and after it. gap is the downtime that the wall clock shows, and counted
 // is the part of it that counts toward ages.
-func NewSteadyClock(past ClockPast, r ClockReading, gapMax int64) (c SteadyClock, gap,
+func NewSteadyClock(past ClockState, r ClockReading, gapMax int64) (c SteadyClock, gap,
 	counted int64) {
 	if len(past.Eras) == 0 { // there is nothing to compare the wall clock with
 		return SteadyClock{eras: []ClockEra{{From: r.Wall, To: r.Wall}}, base: r.Wall - r.Monotonic,
@@ -121,16 +121,16 @@ func (c *SteadyClock) At(monotonic int64) int64 { return c.base + monotonic }
 // Stamp returns the timestamp for data that is stored at the given reading. ahead is the Ahead of
 // the last era on disk. After the clock is set, that era continues until the new one is on disk.
 func (c *SteadyClock) Stamp(wall, monotonic, ahead int64) int64 {
-	goesOn := c.At(monotonic) + ahead
-	if step := wall - goesOn; step >= -clockStepMax && step <= clockStepMax {
+	continued := c.At(monotonic) + ahead
+	if step := wall - continued; step >= -clockStepMax && step <= clockStepMax {
 		return wall
 	}
 	for i := range c.eras {
 		if e := &c.eras[i]; e.Ahead == ahead {
-			e.To = max(e.To, goesOn)
+			e.To = max(e.To, continued)
 		}
 	}
-	return goesOn
+	return continued
 }
 
 // Schedule returns the time that delays are measured in. Unlike steady time, it counts all
@@ -177,18 +177,18 @@ func (c *SteadyClock) Clone() SteadyClock {
 		skipped: c.skipped}
 }
 
-// Past returns the state to save for the next process.
-func (c *SteadyClock) Past(synced bool) ClockPast {
-	return ClockPast{Eras: append([]ClockEra(nil), c.eras...), Skipped: c.skipped, Synced: synced}
+// State returns the state to save for the next process.
+func (c *SteadyClock) State(synced bool) ClockState {
+	return ClockState{Eras: append([]ClockEra(nil), c.eras...), Skipped: c.skipped, Synced: synced}
 }
 
 // Clock returns a Clock whose Now returns the steady time. Any thread may use it.
-func (c *SteadyClock) Clock(machine Clock) Clock { return steadyPort{machine, c.base} }
+func (c *SteadyClock) Clock(machine Clock) Clock { return steadyAdapter{machine, c.base} }
 
-type steadyPort struct {
+type steadyAdapter struct {
 	Clock
 	base int64
 }
 
 // Now is the steady time.
-func (s steadyPort) Now() int64 { return s.base + s.Monotonic() }
+func (s steadyAdapter) Now() int64 { return s.base + s.Monotonic() }

@@ -20,7 +20,7 @@ type timedMachine struct {
 	wrong    int64 // wall clock minus truth
 	started  int64 // truth when the monotonic clock began
 	clock    SteadyClock
-	saved    ClockPast
+	saved    ClockState
 	credited int64 // of downtimes that did not happen
 }
 
@@ -43,7 +43,7 @@ func (m *timedMachine) start() int64 {
 	return counted
 }
 
-func (m *timedMachine) save() { m.saved = m.clock.Past(m.wrong == 0) }
+func (m *timedMachine) save() { m.saved = m.clock.State(m.wrong == 0) }
 
 // run lets time pass; the clocks are read every now and then.
 func (m *timedMachine) run(nanos int64) {
@@ -242,7 +242,7 @@ func TestSteadyClockStamp(t *testing.T) {
 		m := newTimedMachine(in2026, 0)
 		m.run(hour)
 		onDisk := m.saved
-		stamp := func(p ClockPast) int64 {
+		stamp := func(p ClockState) int64 {
 			return m.clock.Stamp(m.wall(), m.monotonic(), p.Eras[len(p.Eras)-1].Ahead)
 		}
 		if got := stamp(onDisk); got != m.wall() {

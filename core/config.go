@@ -275,7 +275,7 @@ func (c *Config) resolve(m Machine) {
 	c.Broker.Shards = min(c.Broker.Shards, ShardsMax)
 	c.Broker.Reactors = min(c.Broker.Reactors, ReactorsMax)
 	if c.Memory.Limit == 0 {
-		c.Memory.Limit = max(limit, memoryNeed(c.Broker.Shards+c.Broker.Reactors))
+		c.Memory.Limit = max(limit, minMemory(c.Broker.Shards+c.Broker.Reactors))
 	}
 	if c.Storage.TailCache == 0 {
 		c.Storage.TailCache = max(tailCacheMin, c.Memory.Limit/tailCacheShare/MiB*MiB)
@@ -319,8 +319,8 @@ func (c *Config) resolve(m Machine) {
 // clusterPort is the default port for connections between nodes.
 const clusterPort = "9091"
 
-// memoryNeed returns the minimum memory for the given number of threads.
-func memoryNeed(threads int) Size {
+// minMemory returns the minimum memory for the given number of threads.
+func minMemory(threads int) Size {
 	return memoryLimitMin + Size(max(0, threads-2))*memoryPerThreadMin
 }
 

@@ -24,16 +24,16 @@ func TestKafkaSettings(t *testing.T) {
 		{[]Setting{{Key: "kafka.port", Value: "9080"}}, KafkaConfig{}, "kafka.port"},
 		{[]Setting{{Key: "kafka.port", Value: "-1"}}, KafkaConfig{}, "kafka.port"},
 	} {
-		config, faults := ParseConfig(c.settings, Machine{CPUs: 2, MemoryBytes: 4 * GiB})
+		config, errs := ParseConfig(c.settings, Machine{CPUs: 2, MemoryBytes: 4 * GiB})
 		if c.fault != "" {
-			if len(faults) != 1 || faults[0].Key != c.fault {
-				t.Errorf("%v: %v, want a fault of %s", c.settings, faults, c.fault)
+			if len(errs) != 1 || errs[0].Key != c.fault {
+				t.Errorf("%v: %v, want a fault of %s", c.settings, errs, c.fault)
 			}
 			continue
 		}
 		c.want.PromoteTwoReplicas, c.want.FollowerFetching = true, true // the defaults
-		if faults != nil || config.Kafka != c.want {
-			t.Errorf("%v: %+v, %v; want %+v", c.settings, config.Kafka, faults, c.want)
+		if errs != nil || config.Kafka != c.want {
+			t.Errorf("%v: %+v, %v; want %+v", c.settings, config.Kafka, errs, c.want)
 		}
 	}
 }

@@ -53,7 +53,7 @@ const (
 	// a reserve that keeps trimming and deleting possible on a full disk.
 	journalFilesMin = 4
 
-	yearsTen = 3650 * Day
+	tenYears = 3650 * Day
 )
 
 // The domains that a broker key and a topic key share.
@@ -61,15 +61,15 @@ var (
 	flushTimeDomain = Domain{Kind: KindDuration, Min: int64(time.Millisecond),
 		Max: int64(time.Hour)}
 	flushBytesDomain    = Domain{Kind: KindSize, Min: int64(4 * KiB), Max: int64(GiB)}
-	retentionTimeDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(yearsTen),
+	retentionTimeDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
 		Unlimited: true}
 	retentionBytesDomain = Domain{Kind: KindSize, Min: int64(MiB), Max: int64(1024 * TiB),
 		Unlimited: true}
 	segmentBytesDomain = Domain{Kind: KindSize, Min: int64(MiB), Max: int64(16 * GiB)}
-	segmentTimeDomain  = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(yearsTen),
+	segmentTimeDomain  = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
 		Unlimited: true}
 	batchBytesDomain     = Domain{Kind: KindSize, Min: int64(KiB), Max: BatchBytesMax}
-	timestampAheadDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(yearsTen),
+	timestampAheadDomain = Domain{Kind: KindDuration, Min: int64(time.Second), Max: int64(tenYears),
 		Unlimited: true}
 )
 
@@ -265,7 +265,7 @@ var keys = append([]Key{
 		"Read rate of the scrubber in bytes per second, for all shards together. The scrubber rereads stored data in the background to find corruption while it can still be repaired.",
 		func(c *Config) any { return &c.Storage.ScrubRate }},
 	{"storage.scrub-interval", "1d", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(yearsTen), Unlimited: true},
+		Max: int64(tenYears), Unlimited: true},
 		"Minimum time between the starts of two scrubber passes. With `unlimited`, the scrubber runs only when you run `pulsectl scrub start`.",
 		func(c *Config) any { return &c.Storage.ScrubInterval }},
 
@@ -371,7 +371,7 @@ var keys = append([]Key{
 		"Maximum memory per partition for batches that have not yet reached their durability level. A single batch is accepted even if it is larger. `auto` is 1/32 of memory.limit divided by the number of shards.",
 		func(c *Config) any { return &c.Producer.PartitionMax }},
 	{"producer.expiry", "7d", Domain{Kind: KindDuration, Min: int64(time.Minute),
-		Max: int64(yearsTen)},
+		Max: int64(tenYears)},
 		"How long a partition remembers an idle idempotent producer. After that, the producer's retries are not detected as duplicates. Gaps of over an hour in which nobody writes to the partition don't count as idle time.",
 		func(c *Config) any { return &c.Producer.Expiry }},
 
@@ -388,7 +388,7 @@ var keys = append([]Key{
 		func(c *Config) any { return &c.Consumer.MaxFetchWait }},
 
 	{"offsets.retention", "7d", Domain{Kind: KindDuration, Min: int64(time.Second),
-		Max: int64(yearsTen)},
+		Max: int64(tenYears)},
 		"How long committed offsets are kept for a consumer group that has no consumers and makes no commits.",
 		func(c *Config) any { return &c.Offsets.Retention }},
 

@@ -10,29 +10,29 @@ type Setting struct {
 // ParseConfig builds a configuration from settings in order of increasing precedence: a later
 // setting overrides an earlier one with the same key. It reports all faults, including those in
 // overridden settings. If there are any, the config must not be used.
-func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
+func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	var c Config
-	var faults Faults
+	var errs ConfigErrors
 	for _, key := range keys {
 		v, err := key.parse(key.Default)
 		Assert(err == nil, "a declared default lies in its key's domain")
 		store(key.field(&c), v)
 	}
 	last := make(map[string]Setting)
-	faulty := make(map[string]bool)
+	invalid := make(map[string]bool)
 	for _, s := range settings {
 		at := keyIndex(s.Key)
 		if at < 0 {
 			// The value of an unknown key may be a secret, so leave it out of the error.
-			faults = append(faults, Fault{Key: s.Key, Source: s.Source,
+			errs = append(errs, ConfigError{Key: s.Key, Source: s.Source,
 				Problem: "unknown setting" + didYouMean(s.Key, KeyNames(),
 					"pulsemq config print lists all settings")})
 			continue
 		}
 		v, err := keys[at].parse(s.Value)
 		if err != nil {
-			faults = append(faults, Fault{s.Key, s.Value, s.Source, err.Error()})
-			faulty[s.Key] = true
+			errs = append(errs, ConfigError{s.Key, s.Value, s.Source, err.Error()})
+			invalid[s.Key] = true
 			continue
 		}
 		store(keys[at].field(&c), v)
@@ -41,34 +41,34 @@ func ParseConfig(settings []Setting, machine Machine) (Config, Faults) {
 	c.Kafka.Optional = last["kafka.port"].Key == ""
 	c.resolve(machine)
 	// Skip relations that involve an invalid value. They would only repeat its fault.
-	understood := func(name string) bool { return !faulty[name] }
-	for _, fault := range c.relationFaults(understood) {
-		fault.Source = last[fault.Key].Source
-		faults = append(faults, fault)
+	understood := func(name string) bool { return !invalid[name] }
+	for _, configErr := range c.relationErrors(understood) {
+		configErr.Source = last[configErr.Key].Source
+		errs = append(errs, configErr)
 	}
-	return c, faults
+	return c, errs
 }
 
 // DefaultConfig is the configuration when nothing is set.
 func DefaultConfig(machine Machine) Config {
-	c, faults := ParseConfig(nil, machine)
-	Assert(faults == nil, "the defaults are valid on every machine")
+	c, errs := ParseConfig(nil, machine)
+	Assert(errs == nil, "the defaults are valid on every machine")
 	return c
 }
 
 // Validate reports every fault of a configuration that was built in code.
-func (c *Config) Validate() Faults {
-	var faults Faults
+func (c *Config) Validate() ConfigErrors {
+	var errs ConfigErrors
 	for _, key := range keys {
 		v := load(key.field(c))
 		if key.auto(v) {
 			continue
 		}
 		if problem := key.problem(v); problem != "" {
-			faults = append(faults, Fault{Key: key.Name, Value: key.format(v), Problem: problem})
+			errs = append(errs, ConfigError{Key: key.Name, Value: key.format(v), Problem: problem})
 		}
 	}
-	return append(faults, c.relationFaults(func(string) bool { return true })...)
+	return append(errs, c.relationErrors(func(string) bool { return true })...)
 }
 
 // ConfigValue is one line of a printed configuration.

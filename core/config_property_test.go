@@ -71,30 +71,30 @@ func TestPrintedConfigurationReadsBack(t *testing.T) {
 					Value: drawValue(t, key.Name, key.Domain), Source: "drawn"})
 			}
 		}
-		config, faults := ParseConfig(settings, testMachine)
-		for _, f := range faults {
+		config, errs := ParseConfig(settings, testMachine)
+		for _, f := range errs {
 			if !related[f.Key] {
 				t.Fatalf("a value of its domain is refused: %v", f)
 			}
 		}
-		if faults != nil {
+		if errs != nil {
 			// Without the keys that have relations, everything else still holds.
 			settings = slices.DeleteFunc(settings, func(s Setting) bool { return related[s.Key] })
-			if config, faults = ParseConfig(settings, testMachine); faults != nil {
-				t.Fatalf("refused: %v", faults)
+			if config, errs = ParseConfig(settings, testMachine); errs != nil {
+				t.Fatalf("refused: %v", errs)
 			}
 		}
-		if faults := config.Validate(); faults != nil {
-			t.Fatalf("parsed without faults, then: %v", faults)
+		if errs := config.Validate(); errs != nil {
+			t.Fatalf("parsed without faults, then: %v", errs)
 		}
 		settings = nil
 		for _, v := range config.List(nil) {
 			settings = append(settings, Setting{Key: v.Name, Value: v.Value})
 		}
-		again, faults := ParseConfig(settings, testMachine)
+		again, errs := ParseConfig(settings, testMachine)
 		config.Kafka.Optional = false // the port is set now
-		if faults != nil || again != config {
-			t.Fatalf("%+v reads back as %+v, %v", config, again, faults)
+		if errs != nil || again != config {
+			t.Fatalf("%+v reads back as %+v, %v", config, again, errs)
 		}
 	})
 }
@@ -107,20 +107,20 @@ func TestTopicConfigurationReadsBack(t *testing.T) {
 				given[key.Name] = drawValue(t, key.Name, key.Domain)
 			}
 		}
-		config, faults := ParseTopicConfig(given, topicDefaults())
-		if faults != nil {
+		config, errs := ParseTopicConfig(given, topicDefaults())
+		if errs != nil {
 			delete(given, "max.compaction.lag.ms")
-			if config, faults = ParseTopicConfig(given, topicDefaults()); faults != nil {
-				t.Fatalf("refused: %v", faults)
+			if config, errs = ParseTopicConfig(given, topicDefaults()); errs != nil {
+				t.Fatalf("refused: %v", errs)
 			}
 		}
 		listed := make(map[string]string)
 		for _, setting := range config.List(given) {
 			listed[setting.Name] = setting.Value
 		}
-		if again, faults := ParseTopicConfig(listed, topicDefaults()); faults != nil ||
+		if again, errs := ParseTopicConfig(listed, topicDefaults()); errs != nil ||
 			again != config {
-			t.Fatalf("%+v reads back as %+v, %v", config, again, faults)
+			t.Fatalf("%+v reads back as %+v, %v", config, again, errs)
 		}
 	})
 }

@@ -19,7 +19,7 @@ var relations = append([]Relation{
 		fmt.Sprintf("must be at least %v for one shard and one reactor, plus %v for each additional shard or reactor.",
 			memoryLimitMin, memoryPerThreadMin),
 		func(c *Config) string {
-			least := memoryNeed(c.Broker.Shards + c.Broker.Reactors)
+			least := minMemory(c.Broker.Shards + c.Broker.Reactors)
 			if c.Memory.Limit >= least {
 				return ""
 			}
@@ -129,9 +129,9 @@ var relations = append([]Relation{
 // Relations returns the declarations in the order in which they are listed.
 func Relations() []Relation { return slices.Clone(relations) }
 
-// relationFaults checks every relation whose keys are all usable.
-func (c *Config) relationFaults(usable func(name string) bool) Faults {
-	var faults Faults
+// relationErrors checks every relation whose keys are all usable.
+func (c *Config) relationErrors(usable func(name string) bool) ConfigErrors {
+	var errs ConfigErrors
 	for _, r := range relations {
 		if !usable(r.Key) || slices.ContainsFunc(r.With, func(name string) bool {
 			return !usable(name)
@@ -140,9 +140,9 @@ func (c *Config) relationFaults(usable func(name string) bool) Faults {
 		}
 		if problem := r.problem(c); problem != "" {
 			key := keys[keyIndex(r.Key)]
-			faults = append(faults, Fault{Key: r.Key, Value: key.format(load(key.field(c))),
+			errs = append(errs, ConfigError{Key: r.Key, Value: key.format(load(key.field(c))),
 				Problem: problem})
 		}
 	}
-	return faults
+	return errs
 }

@@ -80,10 +80,10 @@ func TestChoicesMatchTheirConstants(t *testing.T) {
 		}
 	}
 	for _, level := range []string{"DEBUG", "INFO", "WARN", "ERROR"} {
-		c, faults := ParseConfig([]Setting{{Key: "log.level", Value: strings.ToLower(level)}},
+		c, errs := ParseConfig([]Setting{{Key: "log.level", Value: strings.ToLower(level)}},
 			testMachine)
-		if faults != nil || c.Log.Level.String() != level {
-			t.Errorf("log.level %s became %v, faults %v", level, c.Log.Level, faults)
+		if errs != nil || c.Log.Level.String() != level {
+			t.Errorf("log.level %s became %v, faults %v", level, c.Log.Level, errs)
 		}
 	}
 }
@@ -93,8 +93,8 @@ func TestDefaultsAreValidOnEveryMachine(t *testing.T) {
 		for _, memory := range []Size{1, 64 * MiB, 256 * MiB, 513 * MiB, GiB, 2 * GiB, 64 * GiB,
 			4 * TiB} {
 			c := DefaultConfig(Machine{CPUs: cpus, MemoryBytes: memory})
-			if faults := c.Validate(); faults != nil {
-				t.Errorf("%d processors, %v: %v", cpus, memory, faults)
+			if errs := c.Validate(); errs != nil {
+				t.Errorf("%d processors, %v: %v", cpus, memory, errs)
 			}
 			if c.Broker.Shards < 1 || c.Broker.Reactors < 1 {
 				t.Errorf("%d processors: %d shards, %d reactors", cpus, c.Broker.Shards,
@@ -116,9 +116,9 @@ func TestParseConfigLaterSettingsWin(t *testing.T) {
 		{"network.port", "2", "PULSEMQ_NETWORK_PORT"},
 		{"network.port", "3", "--set"},
 	}
-	c, faults := ParseConfig(settings, testMachine)
-	if faults != nil {
-		t.Fatal(faults)
+	c, errs := ParseConfig(settings, testMachine)
+	if errs != nil {
+		t.Fatal(errs)
 	}
 	if c.Network.Port != 3 || c.Network.AdvertisedPort != 3 || c.Storage.SegmentSize != GiB {
 		t.Errorf("got %+v %v", c.Network, c.Storage.SegmentSize)
@@ -142,7 +142,7 @@ func TestParseConfigLaterSettingsWin(t *testing.T) {
 }
 
 func TestParseConfigReportsEveryFaultAtOnce(t *testing.T) {
-	_, faults := ParseConfig([]Setting{
+	_, errs := ParseConfig([]Setting{
 		{"network.prot", "1", "a.yaml:1"},
 		{"network.port", "70000", "a.yaml:2"},
 		{"durability.mode", "fsync", "a.yaml:3"},
@@ -167,12 +167,12 @@ func TestParseConfigReportsEveryFaultAtOnce(t *testing.T) {
 		`"topics.auto-create" = "yes" (a.yaml:9): must be true or false`,
 		`"storage.journal-size" = "32MiB" (a.yaml:11): must hold at least 4 files`,
 	}
-	if len(faults) != len(wants) {
-		t.Errorf("got %d faults, want %d:\n%v", len(faults), len(wants), faults)
+	if len(errs) != len(wants) {
+		t.Errorf("got %d faults, want %d:\n%v", len(errs), len(wants), errs)
 	}
 	for i, want := range wants {
-		if i < len(faults) && !strings.HasPrefix(faults[i].Error(), want) {
-			t.Errorf("fault %d:\n got %s\nwant %s", i, faults[i].Error(), want)
+		if i < len(errs) && !strings.HasPrefix(errs[i].Error(), want) {
+			t.Errorf("fault %d:\n got %s\nwant %s", i, errs[i].Error(), want)
 		}
 	}
 }
@@ -225,12 +225,12 @@ func TestRelations(t *testing.T) {
 			key, value, _ := strings.Cut(field, "=")
 			settings = append(settings, Setting{key, value, "test"})
 		}
-		_, faults := ParseConfig(settings, testMachine)
+		_, errs := ParseConfig(settings, testMachine)
 		switch {
-		case c.key == "" && faults != nil:
-			t.Errorf("%s: %v", c.settings, faults)
-		case c.key != "" && (len(faults) != 1 || faults[0].Key != c.key):
-			t.Errorf("%s: want one fault of %s, got %v", c.settings, c.key, faults)
+		case c.key == "" && errs != nil:
+			t.Errorf("%s: %v", c.settings, errs)
+		case c.key != "" && (len(errs) != 1 || errs[0].Key != c.key):
+			t.Errorf("%s: want one fault of %s, got %v", c.settings, c.key, errs)
 		}
 	}
 }
@@ -242,11 +242,11 @@ func TestAdvertisedAddress(t *testing.T) {
 		{"::", "auto", ""},
 		{"0.0.0.0", "broker-1.example.com", "broker-1.example.com"},
 	} {
-		config, faults := ParseConfig([]Setting{{"network.host", c.host, ""},
+		config, errs := ParseConfig([]Setting{{"network.host", c.host, ""},
 			{"network.advertised-host", c.advertised, ""}}, testMachine)
-		if faults != nil || config.Network.AdvertisedHost != c.want {
+		if errs != nil || config.Network.AdvertisedHost != c.want {
 			t.Errorf("%s advertised as %q, faults %v", c.host, config.Network.AdvertisedHost,
-				faults)
+				errs)
 		}
 	}
 }
@@ -257,9 +257,9 @@ func TestValidateConfigBuiltInCode(t *testing.T) {
 	c.Durability.Mode = 9
 	c.Storage.SegmentSize = 0
 	c.Network.HandshakeTimeout = time.Hour
-	faults := c.Validate()
+	errs := c.Validate()
 	var got []string
-	for _, f := range faults {
+	for _, f := range errs {
 		got = append(got, f.Key)
 	}
 	want := "network.port network.handshake-timeout storage.segment-size durability.mode storage.segment-size"

@@ -17,7 +17,7 @@ const (
 	// no error.
 	DiskRead
 	// DiskWrite writes Buf to File at Offset. A partial write is continued, and fails with
-	// ErrDiskShort if retries cannot complete it.
+	// ErrShortWrite if retries cannot complete it.
 	DiskWrite
 	// DiskSync makes File's written data durable (fdatasync).
 	DiskSync
@@ -59,17 +59,19 @@ type FileID int32
 const DiskAlignment = 4096
 
 var (
-	// ErrDiskShort reports a write that was still incomplete after retries.
-	ErrDiskShort = errors.New("short write")
+	// ErrShortWrite reports a write that was still incomplete after retries.
+	ErrShortWrite = errors.New("short write")
 	// ErrDiskCanceled reports an operation that was not tried because one before it in its chain
 	// failed.
 	ErrDiskCanceled = errors.New("canceled because an earlier disk operation failed")
 	// ErrDiskFull reports that the file system has no space left (ENOSPC, EDQUOT).
 	ErrDiskFull = errors.New("no space left on device")
-	// ErrDiskMoves reports that the file system is copy-on-write and does not overwrite in place.
-	ErrDiskMoves = errors.New("the file system does not overwrite in place (copy-on-write)")
-	// ErrDiskFiles reports that no file can be opened because there are too many (EMFILE, ENFILE).
-	ErrDiskFiles = errors.New("out of file descriptors")
+	// ErrDiskCopyOnWrite reports that the file system is copy-on-write and does not overwrite in
+	// place.
+	ErrDiskCopyOnWrite = errors.New("the file system does not overwrite in place (copy-on-write)")
+	// ErrTooManyFiles reports that no file can be opened because there are too many (EMFILE,
+	// ENFILE).
+	ErrTooManyFiles = errors.New("out of file descriptors")
 )
 
 // DiskOp is one disk operation. Its owner embeds or reuses it to avoid allocations in steady state.

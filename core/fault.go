@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Fault is one error in the settings from an operator or a client. Faults are collected and
+// ConfigError is one error in the settings from an operator or a client. Faults are collected and
 // reported together, so that they can all be fixed at once.
-type Fault struct {
+type ConfigError struct {
 	Key     string // the key, as given
 	Value   string // the value, as given; empty when the key itself is wrong
 	Source  string // where it came from: a file and line, a variable, a flag; may be empty
@@ -17,7 +17,7 @@ type Fault struct {
 
 // Error returns a single line. The key and value are quoted and truncated, so that no input can
 // break or flood a log line.
-func (f Fault) Error() string {
+func (f ConfigError) Error() string {
 	var b strings.Builder
 	b.WriteString(Quote(f.Key))
 	if f.Value != "" {
@@ -30,11 +30,11 @@ func (f Fault) Error() string {
 	return b.String()
 }
 
-// Faults is an error of one line per fault.
-type Faults []Fault
+// ConfigErrors is an error of one line per fault.
+type ConfigErrors []ConfigError
 
 // Error joins the faults with line breaks.
-func (fs Faults) Error() string {
+func (fs ConfigErrors) Error() string {
 	lines := make([]string, len(fs))
 	for i, f := range fs {
 		lines[i] = f.Error()
@@ -73,7 +73,7 @@ func Nearest(given string, names []string) string {
 // such as storage.data-dir for storage.dir. It keeps only the matches with the fewest words. It
 // returns nil if the name is a whole section, or if there are too many matches to be useful.
 func sameWords(given string, names []string) []string {
-	const sayNothing = 4
+	const tooMany = 4
 	words := func(name string) []string {
 		return strings.FieldsFunc(name, func(r rune) bool {
 			return r == '.' || r == '-' || r == '_'
@@ -103,7 +103,7 @@ func sameWords(given string, names []string) []string {
 		}
 		found, fewest = append(found, strconv.Quote(name)), len(has)
 	}
-	if max(len(found), inSection) >= sayNothing {
+	if max(len(found), inSection) >= tooMany {
 		return nil
 	}
 	return found

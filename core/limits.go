@@ -98,9 +98,9 @@ const (
 	GroupPartitionsMax  = 10_000
 	GroupRecordBytesMax = 480 << 10
 
-	// GroupSharesMax limits the member-partition assignments in a queue group. For example, 1,000
-	// members can all share 32 partitions. Beyond that, each partition gets fewer members.
-	GroupSharesMax = 1 << 15
+	// GroupAssignmentsMax limits the member-partition assignments in a queue group. For example,
+	// 1,000 members can all share 32 partitions. Beyond that, each partition gets fewer members.
+	GroupAssignmentsMax = 1 << 15
 
 	// GroupsPerCoordinatorMax limits the groups in one partition of GroupsTopic. GroupsBytesMax
 	// limits the total size of their records, which must fit in a state file.
@@ -138,10 +138,10 @@ const (
 	QueueBytesMax     = 5 << 20
 	QueueTextBytesMax = 1 << 20
 
-	// QueuePlacesMax limits how many positions of skipped dead records a partition keeps for its
-	// queue groups. QueuePlacesBytesMax is their share of QueueBytesMax.
-	QueuePlacesMax      = 10_000
-	QueuePlacesBytesMax = 24 * QueuePlacesMax
+	// QueuePositionsMax limits how many positions of skipped dead records a partition keeps for its
+	// queue groups. QueuePositionsBytesMax is their share of QueueBytesMax.
+	QueuePositionsMax      = 10_000
+	QueuePositionsBytesMax = 24 * QueuePositionsMax
 
 	// IDsPerPartitionMax limits the message IDs that a partition remembers. Each uses 18 to 24
 	// bytes of the remaining space in the state file.
@@ -166,9 +166,9 @@ const (
 	_ = uint(GatherFrameBytesMax - DirectWriteBytesMin)
 	_ = uint(1024 - AnswerSlicesMax)
 	_ = uint(StateOwnerBytesMax - GroupsBytesMax - 4*GroupRecordBytesMax)
-	_ = uint(GroupSharesMax - GroupPartitionsMax)
+	_ = uint(GroupAssignmentsMax - GroupPartitionsMax)
 	_ = uint(StateOwnerBytesMax - CursorBytesMax - QueueBytesMax - 200*ProducersPerPartitionMax)
-	_ = uint(QueueBytesMax - QueueTextBytesMax - QueuePlacesBytesMax - 2*16*QueueWindowMax)
+	_ = uint(QueueBytesMax - QueueTextBytesMax - QueuePositionsBytesMax - 2*16*QueueWindowMax)
 	_ = uint(SegmentExtentBytes - SegmentExtentIdleBytes)
 )
 

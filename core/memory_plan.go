@@ -53,8 +53,8 @@ type MemoryPlan struct {
 
 // MemoryBudget is the memory for one use of the heap, in bytes.
 type MemoryBudget struct {
-	Own int // guaranteed
-	Max int // including what it borrows from the pool
+	Guaranteed int // guaranteed
+	Max        int // including what it borrows from the pool
 }
 
 const (
@@ -87,9 +87,9 @@ const (
 // Total returns the most memory that the broker uses if every budget is full.
 func (p *MemoryPlan) Total() int {
 	return programBytes + p.arenas() + p.garbage + p.state + p.Connections*p.connectionBytes +
-		p.reactors*(p.Requests.Own+p.SmallRequests.Own+p.KafkaInput.Own+p.Unsent.Own) +
-		p.shards*(p.IDs.Own+2*p.Scheduled) +
-		p.Inspection.Own + p.AdminConnections.Own + p.API.Own + p.APIBatches.Own + p.Pool
+		p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) +
+		p.shards*(p.IDs.Guaranteed+2*p.Scheduled) +
+		p.Inspection.Guaranteed + p.AdminConnections.Guaranteed + p.API.Guaranteed + p.APIBatches.Guaranteed + p.Pool
 }
 
 func (p *MemoryPlan) arenas() int {
@@ -128,13 +128,13 @@ func PlanMemory(c *Config) *MemoryPlan {
 		{&p.APIBatches, 1 * mib, limit / 8},
 	}
 	for _, row := range table {
-		row.budget.Own = max(row.min, row.max/64)
+		row.budget.Guaranteed = max(row.min, row.max/64)
 	}
 	p.Pool = max(programBytes+p.arenas()+p.Heap-p.Total(), poolBytesMin, p.Heap/8)
 	for _, row := range table {
-		row.budget.Max = min(row.max, row.budget.Own+p.Pool)
+		row.budget.Max = min(row.max, row.budget.Guaranteed+p.Pool)
 	}
-	p.IDs.Max = min(p.IDs.Max, p.IDs.Own+(p.Pool-max(poolBytesMin, p.Pool/4))/p.shards)
+	p.IDs.Max = min(p.IDs.Max, p.IDs.Guaranteed+(p.Pool-max(poolBytesMin, p.Pool/4))/p.shards)
 	return p
 }
 
@@ -151,7 +151,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 func (p *MemoryPlan) planArenas(c *Config) {
 	limit, shards, reactors := int64(c.Memory.Limit), int64(p.shards), int64(p.reactors)
 	pairs := shards * reactors
-	p.Ingest = max(ingestLeast(c, pairs), int64(c.IngestBytes()))
+	p.Ingest = max(minIngestBytes(c, pairs), int64(c.IngestBytes()))
 	p.Windows = limit / 16 / reactors // their batches can be in slabs of twice the size
 	p.Hold = max(localMin, limit/4/shards)
 	p.Cache = min(int64(c.Storage.TailCache)/shards, p.Ingest*reactors/2)
@@ -167,9 +167,9 @@ func (p *MemoryPlan) planArenas(c *Config) {
 	p.Burst = 6 * part / shards
 }
 
-// ingestLeast returns the arena size that a reactor-shard pair needs for the largest configured
+// minIngestBytes returns the arena size that a reactor-shard pair needs for the largest configured
 // batch: room for two, or for one if there are too many pairs for the memory limit.
-func ingestLeast(c *Config, pairs int64) int64 {
+func minIngestBytes(c *Config, pairs int64) int64 {
 	slab := int64(SlabClassBytes(BatchRoomBytes + int(c.Producer.MaxBatchBytes)))
 	if slab <= SlabClassBytesMax {
 		return ingestMin

@@ -15,8 +15,8 @@ func planned(cpus int, settings string) (Config, bool) {
 		key, value, _ := strings.Cut(setting, "=")
 		all = append(all, Setting{Key: key, Value: value})
 	}
-	c, faults := ParseConfig(all, Machine{CPUs: cpus, MemoryBytes: GiB})
-	return c, len(faults) == 0
+	c, errs := ParseConfig(all, Machine{CPUs: cpus, MemoryBytes: GiB})
+	return c, len(errs) == 0
 }
 
 var memoryVariants = []string{"", "cluster.listen=127.0.0.1:9091",
@@ -95,7 +95,7 @@ func TestTotalCountsEveryBudget(t *testing.T) {
 			continue
 		}
 		if field.Type == reflect.TypeFor[MemoryBudget]() {
-			value = value.FieldByName("Own")
+			value = value.FieldByName("Guaranteed")
 		}
 		before := p.Total()
 		if value.SetInt(value.Int() + 1); p.Total() <= before {
@@ -136,10 +136,10 @@ func TestSmallChangesDoNotTouchThePool(t *testing.T) {
 
 func TestExpanderRaisesItsLimitWhileThereIsMemory(t *testing.T) {
 	pool := NewMemoryPool(20 << 20)
-	e, other := NewExpander(MemoryBudget{Own: 4 << 20, Max: 24 << 20}, pool), pool.Loan(0)
+	e, other := NewDecompressBudget(MemoryBudget{Guaranteed: 4 << 20, Max: 24 << 20}, pool), pool.Loan(0)
 	expand := func(mib int) string {
 		var limits []int
-		finished := e.Expand(func(bytesMax int) bool {
+		finished := e.Run(func(bytesMax int) bool {
 			limits = append(limits, bytesMax>>20)
 			return mib<<20 > bytesMax
 		})

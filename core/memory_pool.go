@@ -21,18 +21,20 @@ func NewMemoryPool(bytes int) *MemoryPool {
 }
 
 // Loan returns an empty loan for a budget that is guaranteed own bytes.
-func (p *MemoryPool) Loan(own int) Loan {
-	return p.CappedLoan(MemoryBudget{Own: own, Max: math.MaxInt})
+func (p *MemoryPool) Loan(guaranteed int) Loan {
+	return p.CappedLoan(MemoryBudget{Guaranteed: guaranteed, Max: math.MaxInt})
 }
 
 // CappedLoan is like Loan, but any use above b.Max takes nothing more from the pool.
-func (p *MemoryPool) CappedLoan(b MemoryBudget) Loan { return Loan{pool: p, own: b.Own, max: b.Max} }
+func (p *MemoryPool) CappedLoan(b MemoryBudget) Loan {
+	return Loan{pool: p, guaranteed: b.Guaranteed, max: b.Max}
+}
 
 // Loan tracks how much one budget has borrowed from a pool. It never blocks, and is not safe for
 // concurrent use. The zero value is unlimited.
 type Loan struct {
-	pool               *MemoryPool
-	own, max, borrowed int
+	pool                      *MemoryPool
+	guaranteed, max, borrowed int
 }
 
 // Limit returns the most that the budget could use now, including what it already uses. While
@@ -41,7 +43,7 @@ func (l *Loan) Limit() int {
 	if l.pool == nil {
 		return math.MaxInt / 4
 	}
-	return l.own + max(0, l.borrowed+int(l.pool.free.Load()))
+	return l.guaranteed + max(0, l.borrowed+int(l.pool.free.Load()))
 }
 
 // Use records the budget's total use, even if the pool has no room for it. Other budgets then can't
@@ -49,9 +51,9 @@ func (l *Loan) Limit() int {
 //
 // It borrows a little more than it needs, so that small changes don't write to the shared counter.
 func (l *Loan) Use(bytes int) {
-	needed, spare := max(0, min(bytes, l.max)-l.own), 0
+	needed, spare := max(0, min(bytes, l.max)-l.guaranteed), 0
 	if needed > 0 {
-		spare = l.own / 32
+		spare = l.guaranteed / 32
 	}
 	if l.pool != nil && (l.borrowed < needed || l.borrowed > needed+2*spare) {
 		l.pool.free.Add(int64(l.borrowed - needed - spare))
@@ -61,7 +63,7 @@ func (l *Loan) Use(bytes int) {
 
 // Fit is like Use, but returns false and changes nothing if the pool has no room.
 func (l *Loan) Fit(bytes int) bool {
-	more := int64(bytes - l.own - l.borrowed)
+	more := int64(bytes - l.guaranteed - l.borrowed)
 	if more <= 0 || l.pool == nil {
 		l.Use(bytes)
 		return true
@@ -75,9 +77,9 @@ func (l *Loan) Fit(bytes int) bool {
 	return false
 }
 
-// Expander gives workers memory for decompressing a batch, whose size is unknown until it has been
+// DecompressBudget gives workers memory for decompressing a batch, whose size is unknown until it has been
 // decompressed. It is safe for concurrent use. A nil Expander always allows DecompressedBytesMax.
-type Expander struct {
+type DecompressBudget struct {
 	max int
 
 	mu   sync.Mutex
@@ -85,18 +87,18 @@ type Expander struct {
 	used int
 }
 
-// expandBytesFirst is the limit for the first attempt, which is enough for most batches.
-const expandBytesFirst = 1 << 20
+// decompressBytesFirst is the limit for the first attempt, which is enough for most batches.
+const decompressBytesFirst = 1 << 20
 
-// NewExpander returns an Expander that stays within a budget.
-func NewExpander(b MemoryBudget, pool *MemoryPool) *Expander {
-	return &Expander{max: min(b.Max, DecompressedBytesMax), loan: pool.Loan(b.Own)}
+// NewDecompressBudget returns an Expander that stays within a budget.
+func NewDecompressBudget(b MemoryBudget, pool *MemoryPool) *DecompressBudget {
+	return &DecompressBudget{max: min(b.Max, DecompressedBytesMax), loan: pool.Loan(b.Guaranteed)}
 }
 
-// Expand calls decompress with a growing limit for as long as it reports that the batch is too
+// Run calls decompress with a growing limit for as long as it reports that the batch is too
 // large, up to the budget's maximum. It returns false if it had to stop earlier because the memory is
 // in use.
-func (e *Expander) Expand(decompress func(bytesMax int) (tooLarge bool)) bool {
+func (e *DecompressBudget) Run(decompress func(bytesMax int) (tooLarge bool)) bool {
 	if e == nil {
 		decompress(DecompressedBytesMax)
 		return true
@@ -112,10 +114,10 @@ func (e *Expander) Expand(decompress func(bytesMax int) (tooLarge bool)) bool {
 
 // take reserves memory for the next attempt and returns its size, which is up to four times that of
 // the previous one. It returns 0 if no more than the previous size is free.
-func (e *Expander) take(previous int) int {
+func (e *DecompressBudget) take(previous int) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	bytes := expandBytesFirst // always granted, because the number of workers bounds first attempts
+	bytes := decompressBytesFirst // always granted, because the number of workers bounds first attempts
 	if previous > 0 {
 		bytes = min(4*previous, e.max, e.loan.Limit()-e.used)
 	}
@@ -127,7 +129,7 @@ func (e *Expander) take(previous int) int {
 	return bytes
 }
 
-func (e *Expander) release(bytes int) {
+func (e *DecompressBudget) release(bytes int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.used -= bytes

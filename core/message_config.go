@@ -40,10 +40,10 @@ func (c *TopicConfig) TTL() time.Duration {
 	return c.Message.TTL
 }
 
-// KeptFor returns the age at which records are removed. It allows for a lease that began just
-// before expiry. Records that will be dead-lettered stay for the full retention time, so that a
-// group can reach them.
-func (c *TopicConfig) KeptFor() time.Duration {
+// EffectiveRetention returns the age at which records are removed. It allows for a lease that began
+// just before expiry. Records that will be dead-lettered stay for the full retention time, so that
+// a group can reach them.
+func (c *TopicConfig) EffectiveRetention() time.Duration {
 	if c.TTL() == 0 || c.Message.Expired == ExpiredDeadLetter {
 		return c.RetentionTime
 	}
@@ -72,6 +72,6 @@ func (c *TopicConfig) KeepsUnfinished() bool {
 	return c.RetentionUnfinished == UnfinishedKeep && !c.AgesOutOnlyDroppedJobs()
 }
 
-// HeedsAttributes reports whether message attributes take effect in the topic. They don't in the
+// HonorsAttributes reports whether message attributes take effect in the topic. They don't in the
 // broker's internal topics, which only hold messages for later.
-func (t *Topic) HeedsAttributes() bool { return !strings.HasPrefix(t.Name, "__pulsemq.") }
+func (t *Topic) HonorsAttributes() bool { return !strings.HasPrefix(t.Name, "__pulsemq.") }

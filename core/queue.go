@@ -56,9 +56,9 @@ func (q *Queue[T]) PopBack() T {
 	return item
 }
 
-// Rest frees a large buffer if the queue is empty, so that a long-lived queue does not keep the
+// Shrink frees a large buffer if the queue is empty, so that a long-lived queue does not keep the
 // memory of a short burst for hours.
-func (q *Queue[T]) Rest() {
+func (q *Queue[T]) Shrink() {
 	if q.count == 0 && len(q.items) > queueKeepMax {
 		q.items, q.first = nil, 0
 	}

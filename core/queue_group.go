@@ -135,21 +135,21 @@ func QueueGroupKeyNames() (names []string) {
 
 // ParseQueueGroup applies the given settings to the defaults. Settings that equal their default are
 // not kept, so a group that was paused and resumed uses no space.
-func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, Faults) {
+func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, ConfigErrors) {
 	g := &QueueGroup{Name: name, Config: QueueGroupDefaults(), Overrides: map[string]string{}}
-	var faults Faults
+	var errs ConfigErrors
 	names := QueueGroupKeyNames()
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		at := slices.Index(names, name)
 		if at < 0 {
-			faults = append(faults, Fault{Key: name, Problem: "unknown queue group setting" +
+			errs = append(errs, ConfigError{Key: name, Problem: "unknown queue group setting" +
 				didYouMean(name, names, "the settings are "+strings.Join(names, ", "))})
 			continue
 		}
 		key := queueGroupKeys[at]
 		v, err := key.parse(given[name])
 		if err != nil {
-			faults = append(faults, Fault{Key: name, Value: given[name], Problem: err.Error()})
+			errs = append(errs, ConfigError{Key: name, Value: given[name], Problem: err.Error()})
 			continue
 		}
 		store(key.field(&g.Config), v)
@@ -157,5 +157,5 @@ func ParseQueueGroup(name string, given map[string]string) (*QueueGroup, Faults)
 			g.Overrides[name] = value
 		}
 	}
-	return g, faults
+	return g, errs
 }

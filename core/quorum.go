@@ -2,9 +2,9 @@ package core
 
 import "fmt"
 
-// VotersWanted returns how many metadata voters a cluster should have. racks has the rack of each
+// DesiredVoters returns how many metadata voters a cluster should have. racks has the rack of each
 // node, and "" counts as a rack of its own.
-func VotersWanted(level Level, racks []string) int {
+func DesiredVoters(level Level, racks []string) int {
 	switch nodes := len(racks); {
 	case nodes < 3:
 		return 1

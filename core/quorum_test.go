@@ -16,7 +16,7 @@ func TestVotersWanted(t *testing.T) {
 		for i := range racks {
 			racks[i] = strings.Trim(racks[i], "-")
 		}
-		got := [2]int{VotersWanted(LevelSafeguards-1, racks), VotersWanted(LevelSafeguards, racks)}
+		got := [2]int{DesiredVoters(LevelSafeguards-1, racks), DesiredVoters(LevelSafeguards, racks)}
 		if got != want {
 			t.Errorf("nodes %s get %v voters, want %v", nodes, got, want)
 		}

@@ -16,7 +16,7 @@ func TestShrinkMap(t *testing.T) {
 	for i := range most {
 		delete(m, i)
 		smaller := ShrinkMap(m, &peak)
-		if peak > max(shrinkLeast, 4*len(smaller)+4) {
+		if peak > max(shrinkMin, 4*len(smaller)+4) {
 			t.Fatalf("of %d entries the memory of %d is kept", len(smaller), peak)
 		}
 		if len(smaller) != most-1-i || peak == len(smaller) && !maps.Equal(m, smaller) {
@@ -35,7 +35,7 @@ func TestShrinkMap(t *testing.T) {
 func TestShrinkSlice(t *testing.T) {
 	s := make([]int, 10, 10_000)
 	s[9] = 9
-	if s = ShrinkSlice(s); cap(s) > shrinkLeast || len(s) != 10 || s[9] != 9 {
+	if s = ShrinkSlice(s); cap(s) > shrinkMin || len(s) != 10 || s[9] != 9 {
 		t.Errorf("%d of %d: %v", len(s), cap(s), s)
 	}
 	if s = make([]int, 5_000, 10_000); cap(ShrinkSlice(s)) != 10_000 {

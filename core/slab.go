@@ -8,13 +8,13 @@ import "unsafe"
 // shard after it), so the count needs no atomics.
 type Slab struct {
 	// Bytes is the whole block; its length is the size class.
-	Bytes []byte
-	home  SlabHome
-	refs  int32
+	Bytes     []byte
+	allocator SlabAllocator
+	refs      int32
 }
 
-// SlabHome takes back slabs whose last reference was released.
-type SlabHome interface {
+// SlabAllocator takes back slabs whose last reference was released.
+type SlabAllocator interface {
 	Put(*Slab)
 }
 
@@ -26,15 +26,17 @@ type SlabSource interface {
 }
 
 // NewSlab creates a slab header. A source calls it once for each block that it allocates.
-func NewSlab(bytes []byte, home SlabHome) *Slab { return &Slab{Bytes: bytes, home: home} }
+func NewSlab(bytes []byte, allocator SlabAllocator) *Slab {
+	return &Slab{Bytes: bytes, allocator: allocator}
+}
 
 // NewSlabs splits a block into slabs of the given size, and creates their headers in one
 // allocation.
-func NewSlabs(block []byte, size int, home SlabHome) []Slab {
+func NewSlabs(block []byte, size int, allocator SlabAllocator) []Slab {
 	Assert(size > 0 && len(block)%size == 0, "a block is carved without a rest")
 	slabs := make([]Slab, len(block)/size)
 	for i := range slabs {
-		slabs[i] = Slab{Bytes: block[i*size : (i+1)*size : (i+1)*size], home: home}
+		slabs[i] = Slab{Bytes: block[i*size : (i+1)*size : (i+1)*size], allocator: allocator}
 	}
 	return slabs
 }
@@ -57,15 +59,15 @@ func (s *Slab) Release() {
 	Assert(s.refs > 0, "a slab is released once per reference")
 	s.refs--
 	if s.refs == 0 {
-		s.home.Put(s)
+		s.allocator.Put(s)
 	}
 }
 
 // Scarce reports whether the slab's allocator is low on memory. It returns false if the allocator
 // does not track that.
 func (s *Slab) Scarce() bool {
-	home, ok := s.home.(interface{ Scarce() bool })
-	return ok && home.Scarce()
+	allocator, ok := s.allocator.(interface{ Scarce() bool })
+	return ok && allocator.Scarce()
 }
 
 // Recall drops the only reference without returning the slab to its allocator. A source uses it to

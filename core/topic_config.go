@@ -172,7 +172,7 @@ var topicKeys = []TopicKey{
 		"Topic that receives jobs that have failed permanently. It must exist and must not be compacted. If this is empty, failed jobs stay in their partition and the queue group skips them.",
 		func(c *TopicConfig) any { return &c.Queue.DeadLetterTopic }},
 	{"message.ttl.ms", "", Domain{Kind: KindDuration, Min: int64(time.Millisecond),
-		Max: int64(yearsTen), Unlimited: true, Millis: true},
+		Max: int64(tenYears), Unlimited: true, Millis: true},
 		"Time to live, counted from when a message is stored. An expired message is no longer delivered, and retention removes it.",
 		func(c *TopicConfig) any { return &c.Message.TTL }},
 	{"queue.expired", "", Domain{Kind: KindChoice, Choices: expiredPolicies},
@@ -184,7 +184,7 @@ var topicKeys = []TopicKey{
 }
 
 func compactionTimeDomain(least time.Duration) Domain {
-	return Domain{Kind: KindDuration, Min: int64(least), Max: int64(yearsTen), Unlimited: true,
+	return Domain{Kind: KindDuration, Min: int64(least), Max: int64(tenYears), Unlimited: true,
 		Millis: true}
 }
 
@@ -193,8 +193,8 @@ func TopicKeys() []TopicKey { return slices.Clone(topicKeys) }
 
 // ParseTopicConfig applies the given settings to the defaults. Faults are sorted by key. If there
 // are any, the returned config must not be used.
-func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfig, Faults) {
-	config, faults := defaults, Faults(nil)
+func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfig, ConfigErrors) {
+	config, errs := defaults, ConfigErrors(nil)
 	names := make([]string, 0, len(given))
 	for name := range given {
 		names = append(names, name)
@@ -202,28 +202,28 @@ func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfi
 	slices.Sort(names)
 	for _, name := range names {
 		if IsKafkaSetting(name) {
-			faults = append(faults, kafkaSettingFaults(name, given[name])...)
+			errs = append(errs, kafkaSettingErrors(name, given[name])...)
 			continue
 		}
 		at := slices.IndexFunc(topicKeys, func(k TopicKey) bool { return k.Name == name })
 		if at < 0 {
-			faults = append(faults, Fault{Key: name, Problem: unknownTopicKey(name)})
+			errs = append(errs, ConfigError{Key: name, Problem: unknownTopicKey(name)})
 			continue
 		}
 		v, err := topicKeys[at].parse(given[name])
 		if err != nil {
-			faults = append(faults, Fault{Key: name, Value: given[name], Problem: err.Error()})
+			errs = append(errs, ConfigError{Key: name, Value: given[name], Problem: err.Error()})
 			continue
 		}
 		store(topicKeys[at].field(&config), v)
 	}
 	if config.CompactionLagMax != 0 && config.CompactionLagMax < config.CompactionLagMin {
-		faults = append(faults, Fault{Key: "max.compaction.lag.ms",
+		errs = append(errs, ConfigError{Key: "max.compaction.lag.ms",
 			Value: FormatDuration(config.CompactionLagMax),
 			Problem: fmt.Sprintf("must be at least min.compaction.lag.ms (%s)",
 				FormatDuration(config.CompactionLagMin))})
 	}
-	return config, faults
+	return config, errs
 }
 
 // SettingSource says where an effective value of a topic comes from.

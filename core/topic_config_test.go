@@ -48,9 +48,9 @@ func TestTopicDefaultsComeFromTheirBrokerKeys(t *testing.T) {
 		"producer.overload=delay":         "producer.overload",
 	} {
 		brokerKey, value, _ := strings.Cut(setting, "=")
-		c, faults := ParseConfig([]Setting{{Key: brokerKey, Value: value}}, testMachine)
-		if faults != nil {
-			t.Fatal(faults)
+		c, errs := ParseConfig([]Setting{{Key: brokerKey, Value: value}}, testMachine)
+		if errs != nil {
+			t.Fatal(errs)
 		}
 		found := false
 		for i, entry := range c.TopicDefaults().List(nil) {
@@ -83,9 +83,9 @@ func TestParseTopicConfig(t *testing.T) {
 	given := map[string]string{"retention.ms": "60000", "segment.bytes": "16777216",
 		"flush.ms": "5ms", "cleanup.policy": "compact",
 		"retention.bytes": "unlimited", "durability": "batch", "max.message.bytes": "64KB"}
-	c, faults := ParseTopicConfig(given, topicDefaults())
-	if faults != nil {
-		t.Fatal(faults)
+	c, errs := ParseTopicConfig(given, topicDefaults())
+	if errs != nil {
+		t.Fatal(errs)
 	}
 	want := topicDefaults()
 	want.RetentionTime, want.SegmentBytes, want.FlushTime, want.Cleanup = time.Minute, 16*MiB,
@@ -106,7 +106,7 @@ func TestParseTopicConfig(t *testing.T) {
 }
 
 func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
-	_, faults := ParseTopicConfig(map[string]string{
+	_, errs := ParseTopicConfig(map[string]string{
 		"retention.msec": "1", "retention.ms": "0", "segment.bytes": "12",
 		"cleanup.policy": "shrink", "durability": "\n",
 	}, topicDefaults())
@@ -115,7 +115,7 @@ func TestParseTopicConfigReportsEveryFaultAtOnce(t *testing.T) {
 "retention.ms" = "0": must be 1s to 3650d, or unlimited
 "retention.msec": unknown topic setting; did you mean "retention.ms"?
 "segment.bytes" = "12": must be 1MiB to 16GiB`
-	if got := faults.Error(); got != want {
+	if got := errs.Error(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -125,23 +125,23 @@ func TestSizesThatNeedSafeguards(t *testing.T) {
 	for given, want := range map[string]string{"segment.bytes=1MB": "at least 1040KiB",
 		"max.message.bytes=1048577": "(1MiB)", "max.message.bytes=1MB": ""} {
 		key, value, _ := strings.Cut(given, "=")
-		c, faults := ParseTopicConfig(map[string]string{key: value}, topicDefaults())
-		if faults = append(faults, c.SizeFaults(topicDefaults(), LevelSafeguards)...); faults != nil {
-			t.Errorf("%s: %v", given, faults)
+		c, errs := ParseTopicConfig(map[string]string{key: value}, topicDefaults())
+		if errs = append(errs, c.SizeErrors(topicDefaults(), LevelSafeguards)...); errs != nil {
+			t.Errorf("%s: %v", given, errs)
 		}
-		faults = c.SizeFaults(topicDefaults(), LevelWindows)
-		if want == "" && faults != nil || want != "" &&
-			(len(faults) != 1 || faults[0].Key != key || !strings.Contains(faults[0].Problem, want)) {
-			t.Errorf("%s at level 4: got %v, want %q", given, faults, want)
+		errs = c.SizeErrors(topicDefaults(), LevelWindows)
+		if want == "" && errs != nil || want != "" &&
+			(len(errs) != 1 || errs[0].Key != key || !strings.Contains(errs[0].Problem, want)) {
+			t.Errorf("%s at level 4: got %v, want %q", given, errs, want)
 		}
 	}
 }
 
 func TestCompactionLagsAreOrdered(t *testing.T) {
-	_, faults := ParseTopicConfig(map[string]string{"min.compaction.lag.ms": "2h",
+	_, errs := ParseTopicConfig(map[string]string{"min.compaction.lag.ms": "2h",
 		"max.compaction.lag.ms": "1h"}, topicDefaults())
-	if len(faults) != 1 || faults[0].Key != "max.compaction.lag.ms" {
-		t.Errorf("got %v, want a fault for max.compaction.lag.ms", faults)
+	if len(errs) != 1 || errs[0].Key != "max.compaction.lag.ms" {
+		t.Errorf("got %v, want a fault for max.compaction.lag.ms", errs)
 	}
 }
 
@@ -150,9 +150,9 @@ func TestQueueSettings(t *testing.T) {
 		"queue.max.deliveries": "unlimited",
 		"queue.backoff.ms":     "100, 2s,1m,1m", "queue.attempts": "relaxed",
 		"dead.letter.topic": "orders.dead"}
-	c, faults := ParseTopicConfig(given, topicDefaults())
-	if faults != nil {
-		t.Fatal(faults)
+	c, errs := ParseTopicConfig(given, topicDefaults())
+	if errs != nil {
+		t.Fatal(errs)
 	}
 	q := c.Queue
 	if q.WindowMax != 7 || q.AckTimeout != 2500*time.Millisecond ||
@@ -197,9 +197,9 @@ func TestQueueSettingsAreBounded(t *testing.T) {
 		"order=key":                  "pulsectl queue alter GROUP --config order=",
 	} {
 		key, value, _ := strings.Cut(given, "=")
-		_, faults := ParseTopicConfig(map[string]string{key: value}, topicDefaults())
-		if len(faults) != 1 || faults[0].Key != key || !strings.Contains(faults[0].Problem, says) {
-			t.Errorf("%s: %v", given, faults)
+		_, errs := ParseTopicConfig(map[string]string{key: value}, topicDefaults())
+		if len(errs) != 1 || errs[0].Key != key || !strings.Contains(errs[0].Problem, says) {
+			t.Errorf("%s: %v", given, errs)
 		}
 	}
 }

@@ -37,10 +37,10 @@ func IsKafkaSetting(key string) bool {
 	return ok && slices.Contains(KafkaSettingNames, name)
 }
 
-func kafkaSettingFaults(key, value string) Faults {
+func kafkaSettingErrors(key, value string) ConfigErrors {
 	if len(value) <= kafkaSettingBytesMax {
 		return nil
 	}
-	return Faults{{Key: key, Problem: fmt.Sprintf("the value is %d bytes, but the limit is %d",
+	return ConfigErrors{{Key: key, Problem: fmt.Sprintf("the value is %d bytes, but the limit is %d",
 		len(value), kafkaSettingBytesMax)}}
 }

@@ -24,18 +24,18 @@ func TopicKeyLevel(name string) Level {
 	return max(LevelFirst, topicKeyLevels[name])
 }
 
-// SizeFaults reports the sizes that release 0.2 would not honor, if the level still allows that
+// SizeErrors reports the sizes that release 0.2 would not honor, if the level still allows that
 // release to run.
-func (c TopicConfig) SizeFaults(defaults TopicConfig, level Level) Faults {
+func (c TopicConfig) SizeErrors(defaults TopicConfig, level Level) ConfigErrors {
 	switch {
 	case level >= LevelSafeguards:
 	case c.MessageBytesMax > defaults.MessageBytesMax:
-		return Faults{{Key: "max.message.bytes", Value: c.MessageBytesMax.String(),
+		return ConfigErrors{{Key: "max.message.bytes", Value: c.MessageBytesMax.String(),
 			Problem: fmt.Sprintf(
 				"must be at most the broker's producer.max-batch-bytes (%v) until you run pulsectl upgrade finalize",
 				defaults.MessageBytesMax)}}
 	case c.SegmentBytes < c.MessageBytesMax+segmentRoomBytes:
-		return Faults{{Key: "segment.bytes", Value: c.SegmentBytes.String(),
+		return ConfigErrors{{Key: "segment.bytes", Value: c.SegmentBytes.String(),
 			Problem: fmt.Sprintf(
 				"a segment must fit the largest batch plus %v of headers: raise segment.bytes to at least %v, lower max.message.bytes (%v), or run pulsectl upgrade finalize",
 				segmentRoomBytes, c.MessageBytesMax+segmentRoomBytes, c.MessageBytesMax)}}

@@ -38,7 +38,7 @@ func versionOf(info *debug.BuildInfo) string {
 	for _, setting := range info.Settings {
 		switch {
 		case setting.Key == "vcs.revision":
-			revision = setting.Value[:min(len(setting.Value), revisionLetters)]
+			revision = setting.Value[:min(len(setting.Value), revisionLength)]
 		case setting.Key == "vcs.modified" && setting.Value == "true":
 			dirty = ".dirty"
 		}
@@ -49,5 +49,5 @@ func versionOf(info *debug.BuildInfo) string {
 	return Release + "-dev+" + revision + dirty
 }
 
-// revisionLetters is the length of an abbreviated revision, as in Go's pseudo-versions.
-const revisionLetters = 12
+// revisionLength is the length of an abbreviated revision, as in Go's pseudo-versions.
+const revisionLength = 12

@@ -36,8 +36,8 @@ type Broker struct {
 	Listeners []Listener // in ascending order of names
 	Shards    int
 	Leaders   int // partitions that it leads
-	// Incarnation identifies the data directory, and Start counts that directory's startups.
-	Incarnation [16]byte
+	// DirectoryID identifies the data directory, and Start counts that directory's startups.
+	DirectoryID [16]byte
 	Start       uint64
 	Token       StartToken // the newest one that it has registered
 	// Vacant is true if the data directory was abandoned, and the next one will replace it.

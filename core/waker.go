@@ -17,10 +17,10 @@ type Waker interface {
 	// Kick wakes the thread if it has called Announce. Otherwise it costs one atomic load. Any
 	// thread may call it.
 	Kick()
-	// Announce marks the thread as about to sleep.
-	Announce()
-	// Retract marks the thread as awake and clears pending kicks.
-	Retract()
+	// PrepareToPark marks the thread as about to sleep.
+	PrepareToPark()
+	// Unpark marks the thread as awake and clears pending kicks.
+	Unpark()
 	// FD is readable when a kick has arrived since the last Retract.
 	FD() int
 }

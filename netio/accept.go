@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// acceptPauseMax is the longest pause after a failed accept. The usual cause is that the
+	// acceptBackoffMax is the longest pause after a failed accept. The usual cause is that the
 	// process is out of file descriptors until a connection closes.
-	acceptPauseMax = time.Second
+	acceptBackoffMax = time.Second
 
 	// enrollsMax limits the accepted connections that are not yet registered with their loop.
 	enrollsMax = 64
@@ -45,7 +45,7 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 		if pause == 0 {
 			a.log.Warn("accepting connections fails", "address", l.Addr().String(), "error", err)
 		}
-		pause = min(max(2*pause, 5*time.Millisecond), acceptPauseMax)
+		pause = min(max(2*pause, 5*time.Millisecond), acceptBackoffMax)
 		select {
 		case <-a.stopping:
 			return false
@@ -63,7 +63,7 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 		}
 		// gnet duplicates the descriptor and closes the connection if that fails. Wait for a free
 		// descriptor, so that the client is not reset.
-		for err := a.spare(conn); err != nil; err = a.spare(conn) {
+		for err := a.checkFreeDescriptors(conn); err != nil; err = a.checkFreeDescriptors(conn) {
 			if !retry(err) {
 				conn.Close()
 				return
@@ -75,9 +75,9 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 	}
 }
 
-// spare returns an error if the process lacks the descriptors to duplicate this connection and all
-// those being enrolled.
-func (a *acceptor) spare(conn *net.TCPConn) error {
+// checkFreeDescriptors returns an error if the process lacks the descriptors to duplicate this
+// connection and all those being enrolled.
+func (a *acceptor) checkFreeDescriptors(conn *net.TCPConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err

@@ -10,68 +10,68 @@ import (
 
 // expectLogin removes all permissions from a new connection if authentication is required.
 func (c *Conn) expectLogin() {
-	g := &c.reactor.gate
+	g := &c.reactor.auth
 	if !g.required {
 		return
 	}
-	c.Principal = stranger
-	most := c.reactor.settings.StrangersMax
-	if g.strangers.Push(c.ref); g.strangers.Len() > most {
-		if oldest := c.reactor.conn(g.strangers.Pop()); oldest != nil && !oldest.LoggedIn() {
-			oldest.dismiss(tooManyConnections(most,
+	c.Principal = unauthenticated
+	limit := c.reactor.settings.UnauthenticatedMax
+	if g.unauthenticated.Push(c.ref); g.unauthenticated.Len() > limit {
+		if oldest := c.reactor.conn(g.unauthenticated.Pop()); oldest != nil && !oldest.LoggedIn() {
+			oldest.endWithError(tooManyConnections(limit,
 				"too many connections are waiting to authenticate"))
-			oldest.ended -= lingerTime // the next tick closes it
+			oldest.endedAt -= lingerTime // the next tick closes it
 		}
 	}
 }
 
-// admit applies the latest policy before the session receives bytes or a shard's response.
-func (c *Conn) admit() {
-	if c.login.policy != c.reactor.gate.policy {
-		c.review()
+// enforcePolicy applies the latest policy before the session receives bytes or a shard's response.
+func (c *Conn) enforcePolicy() {
+	if c.login.policy != c.reactor.auth.policy {
+		c.checkAccess()
 	}
-	if !c.LoggedIn() && c.received > strangerBytesMax {
-		c.dismiss(ErrLoginRequired)
+	if !c.LoggedIn() && c.received > unauthenticatedBytesMax {
+		c.endWithError(ErrLoginRequired)
 	}
 }
 
-// review checks a connection against the policy, the certificates and the clock. It runs on every
-// tick, which limits how long revoked access lasts.
-func (c *Conn) review() {
+// checkAccess checks a connection against the policy, the certificates and the clock. It runs on
+// every tick, which limits how long revoked access lasts.
+func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
-	g := &r.gate
+	g := &r.auth
 	l.policy = g.policy
-	if g.Security == nil || !c.Open() || !g.required && l.proof.identity == nil {
+	if g.Security == nil || !c.Open() || !g.required && l.transport.identity == nil {
 		return
 	}
-	_, guarded := c.session.(Guarded)
-	switch why := c.certificateEnded(); {
+	_, guarded := c.session.(AuthSession)
+	switch why := c.certificateProblem(); {
 	case g.required && !guarded:
 		c.End()
 	case why != "":
 		c.endLogin(why)
 	case l.identity != nil:
-		c.reviewLogin()
-	case l.proof.identity != nil && (g.required || l.proof.identity.Via == viaSocket):
-		if e := c.become(l.proof.identity); e != nil {
-			c.dismiss(e)
+		c.checkLogin()
+	case l.transport.identity != nil && (g.required || l.transport.identity.Via == viaSocket):
+		if e := c.setIdentity(l.transport.identity); e != nil {
+			c.endWithError(e)
 		}
 	case !g.required:
 	case c.Principal == Anonymous:
 		c.endLogin("authentication is now required")
-	case time.Duration(r.now-c.opened)+l.proof.took >= g.Timeout:
-		c.dismiss(proto.CodeConnectionIdle.Errorf("the client did not authenticate within %v",
+	case time.Duration(r.now-c.openedAt)+l.transport.took >= g.Timeout:
+		c.endWithError(proto.CodeConnectionIdle.Errorf("the client did not authenticate within %v",
 			g.Timeout))
 	}
 }
 
-// certificateEnded returns why the client's certificate is no longer valid, or "".
-func (c *Conn) certificateEnded() string {
-	p := &c.login.proof
+// certificateProblem returns why the client's certificate is no longer valid, or "".
+func (c *Conn) certificateProblem() string {
+	p := &c.login.transport
 	if p.chains == nil {
 		return ""
 	}
-	if newest := c.reactor.gate.TLS.Current(); newest != p.trust {
+	if newest := c.reactor.auth.TLS.Current(); newest != p.trust {
 		if p.trust = newest; !newest.Trusts(p.chains) {
 			return "the certificate is no longer trusted"
 		}
@@ -85,34 +85,34 @@ func (c *Conn) certificateEnded() string {
 // ownChangeGrace is how long a connection may wait for the response to a change of users.
 const ownChangeGrace = time.Second
 
-// AltersAccess keeps the connection open briefly if the change that it requests ends its own login.
-// Otherwise, users who change their own password might never learn that the change succeeded. In
-// that time, the connection's requests are discarded and it gets no records. A login that has
-// already ended cannot extend the grace period.
-func (c *Conn) AltersAccess() {
+// BeginAccessChange keeps the connection open briefly if the change that it requests ends its own
+// login. Otherwise, users who change their own password might never learn that the change
+// succeeded. In that time, the connection's requests are discarded and it gets no records. A login
+// that has already ended cannot extend the grace period.
+func (c *Conn) BeginAccessChange() {
 	r, l := c.reactor, &c.login
-	if l.identity != nil && r.gate.policy.Ended(l.identity, r.Wall()) == "" {
-		l.sparedUntil = r.now + int64(ownChangeGrace)
+	if l.identity != nil && r.auth.policy.InvalidReason(l.identity, r.Wall()) == "" {
+		l.graceUntil = r.now + int64(ownChangeGrace)
 	}
 }
 
-// AlteredAccess ends the grace period of AltersAccess.
-func (c *Conn) AlteredAccess() { c.login.sparedUntil = 0 }
+// EndAccessChange ends the grace period of BeginAccessChange.
+func (c *Conn) EndAccessChange() { c.login.graceUntil = 0 }
 
-func (c *Conn) reviewLogin() {
+func (c *Conn) checkLogin() {
 	l := &c.login
-	c.Principal.follow(l.policy)
-	if l.ended == "" {
-		l.ended = l.policy.Ended(l.identity, c.reactor.Wall())
+	c.Principal.applyPolicy(l.policy)
+	if l.endReason == "" {
+		l.endReason = l.policy.InvalidReason(l.identity, c.reactor.Wall())
 	}
-	if l.ended != "" {
-		if c.reactor.now >= l.sparedUntil {
-			c.endLogin(l.ended)
+	if l.endReason != "" {
+		if c.reactor.now >= l.graceUntil {
+			c.endLogin(l.endReason)
 		}
-	} else if l.reads && l.narrowed != c.Principal.narrowed {
+	} else if l.hasRead && l.readRevocations != c.Principal.readRevocations {
 		// In every protocol, subscriptions, long polls and leases end with their connection. The
 		// client's next connection is authorized again.
-		c.endLogin(rightTaken)
+		c.endLogin(reasonReadRevoked)
 	}
-	l.narrowed = c.Principal.narrowed
+	l.readRevocations = c.Principal.readRevocations
 }

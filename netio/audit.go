@@ -18,23 +18,23 @@ func (c *Conn) Audit(event, outcome, object, detail string) {
 	}
 }
 
-func (c *Conn) audit(who *access.Identity, e core.AuditEvent) {
-	e.Principal, e.Via, e.Remote = who.Name, who.Via, c.Remote()
+func (c *Conn) audit(id *access.Identity, e core.AuditEvent) {
+	e.Principal, e.Via, e.Remote = id.Name, id.Via, c.Remote()
 	e.Conn = fmt.Sprintf("%d.%d.%d", c.reactor.index, c.ref.Slot, c.ref.Serial)
 	if caller, is := strings.CutPrefix(c.Client.Name, core.APIClientPrefix); is {
 		if address, err := netip.ParseAddr(caller); err == nil {
 			e.ForwardedFor = address.WithZone("").String()
 		}
 	}
-	c.reactor.gate.Audit.Record(e)
+	c.reactor.auth.Audit.Record(e)
 }
 
-var nobody = &access.Identity{Name: Anonymous.Name}
+var anonymousIdentity = &access.Identity{Name: Anonymous.Name}
 
 // Identity returns the connection's authenticated identity.
 func (c *Conn) Identity() *access.Identity {
 	if c.login.identity == nil {
-		return nobody
+		return anonymousIdentity
 	}
 	return c.login.identity
 }

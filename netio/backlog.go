@@ -21,13 +21,13 @@ var ErrOverloaded = &proto.Error{Code: proto.CodeOverloaded,
 	Text:   "the broker is too busy to accept the request; try again shortly",
 	WaitMs: overloadedWaitMs}
 
-// admits reports whether a shard's backlog has space for a rejectable request.
-func (r *Reactor) admits(shard core.ShardID) bool {
+// backlogHasSpace reports whether a shard's backlog has space for a rejectable request.
+func (r *Reactor) backlogHasSpace(shard core.ShardID) bool {
 	return r.backlogs[shard].Len() < backlogRequestsMax
 }
 
-// tell sends a request to a shard, after any requests in the backlog.
-func (r *Reactor) tell(shard core.ShardID, request *mail.Request) {
+// send sends a request to a shard, after any requests in the backlog.
+func (r *Reactor) send(shard core.ShardID, request *mail.Request) {
 	request.Reactor = r.index
 	backlog := &r.backlogs[shard]
 	if backlog.Len() > 0 || !r.links[shard].Requests.Stage(*request) {
@@ -37,34 +37,34 @@ func (r *Reactor) tell(shard core.ShardID, request *mail.Request) {
 	r.unpublished[shard] = true
 }
 
-// place returns a zeroed request to fill in for a shard: a ring slot, or the reactor's scratch
-// request if the ring is full or has a backlog. Building the request elsewhere and copying it would
-// stall the CPU: the copy's wide loads must wait for the preceding narrow stores, including those
-// to a cold slab, to leave the store buffer.
-func (r *Reactor) place(shard core.ShardID) *mail.Request {
+// nextRequest returns a zeroed request to fill in for a shard: a ring slot, or the reactor's
+// scratch request if the ring is full or has a backlog. Building the request elsewhere and copying
+// it would stall the CPU: the copy's wide loads must wait for the preceding narrow stores,
+// including those to a cold slab, to leave the store buffer.
+func (r *Reactor) nextRequest(shard core.ShardID) *mail.Request {
 	if r.backlogs[shard].Len() == 0 {
-		if slot := r.links[shard].Requests.Room(); slot != nil {
+		if slot := r.links[shard].Requests.NextSlot(); slot != nil {
 			return slot
 		}
 	}
 	return &r.request
 }
 
-// placed sends the request that place returned.
-func (r *Reactor) placed(shard core.ShardID, q *mail.Request) {
+// commitRequest sends the request that place returned.
+func (r *Reactor) commitRequest(shard core.ShardID, q *mail.Request) {
 	q.Reactor = r.index
 	if q == &r.request {
 		r.backlogs[shard].Push(*q)
 		*q = mail.Request{}
 		return
 	}
-	r.links[shard].Requests.Fill()
+	r.links[shard].Requests.StageSlot()
 	r.unpublished[shard] = true
 }
 
 // Return gives batches back to the shard that lent them. It ignores nil.
 func (r *Reactor) Return(shard core.ShardID, batches *mail.Batches) {
 	if batches != nil {
-		r.tell(shard, &mail.Request{Kind: mail.RequestReturn, Batches: batches})
+		r.send(shard, &mail.Request{Kind: mail.RequestReturn, Batches: batches})
 	}
 }

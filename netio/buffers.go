@@ -1,18 +1,18 @@
 package netio
 
 const (
-	// buffersSpareMax and bufferSpareBytesMax limit the number and size of pooled buffers.
-	buffersSpareMax     = 64
-	bufferSpareBytesMax = 256 << 10
+	// pooledBuffersMax and pooledBufferBytesMax limit the number and size of pooled buffers.
+	pooledBuffersMax     = 64
+	pooledBufferBytesMax = 256 << 10
 	// bufferBytesMin is the size of a new buffer.
 	bufferBytesMin = 4 << 10
 )
 
-// buffers is a pool shared by a reactor's connections.
-type buffers [][]byte
+// bufferPool is a pool shared by a reactor's connections.
+type bufferPool [][]byte
 
-// lend returns an empty buffer.
-func (l *buffers) lend() []byte {
+// get returns an empty buffer.
+func (l *bufferPool) get() []byte {
 	if n := len(*l); n > 0 {
 		b := (*l)[n-1]
 		(*l)[n-1] = nil
@@ -22,9 +22,9 @@ func (l *buffers) lend() []byte {
 	return make([]byte, 0, bufferBytesMin)
 }
 
-// take returns a buffer to the pool. It ignores nil, and buffers that are too small or too large.
-func (l *buffers) take(b []byte) {
-	if cap(b) >= bufferBytesMin && cap(b) <= bufferSpareBytesMax && len(*l) < buffersSpareMax {
+// put returns a buffer to the pool. It ignores nil, and buffers that are too small or too large.
+func (l *bufferPool) put(b []byte) {
+	if cap(b) >= bufferBytesMin && cap(b) <= pooledBufferBytesMax && len(*l) < pooledBuffersMax {
 		*l = append(*l, b)
 	}
 }

@@ -55,11 +55,11 @@ type ConnInfo struct {
 func (c *Conn) info() ConnInfo {
 	r := c.reactor
 	info := ConnInfo{Client: c.Client, ID: ConnID{int(r.index), c.ref}, Remote: c.Remote(),
-		Principal: c.Principal.Name, Age: time.Duration(r.now - c.opened),
-		Idle: time.Duration(c.Silence()), BytesReceived: c.received, BytesSent: c.out.written,
+		Principal: c.Principal.Name, Age: time.Duration(r.now - c.openedAt),
+		Idle: time.Duration(c.IdleTime()), BytesReceived: c.received, BytesSent: c.out.written,
 		BytesWaiting: c.socket.Buffered() + c.out.recordBytes}
 	if c.blocked {
-		info.Blocked = time.Duration(r.awake - c.out.stuckSince)
+		info.Blocked = time.Duration(r.uptime - c.out.stuckSince)
 	}
 	return info
 }
@@ -76,9 +76,9 @@ func (s *Server) Connections(ctx context.Context) ([]ConnInfo, error) {
 			all = slices.Grow(all, infosPerTurn)
 			err := r.call(ctx, func() {
 				more = next+infosPerTurn < len(r.slots)
-				for _, place := range r.slots[next:min(next+infosPerTurn, len(r.slots))] {
-					if place.conn != nil && place.conn.Open() {
-						all = append(all, place.conn.info())
+				for _, slot := range r.slots[next:min(next+infosPerTurn, len(r.slots))] {
+					if slot.conn != nil && slot.conn.Open() {
+						all = append(all, slot.conn.info())
 					}
 				}
 			})

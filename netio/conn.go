@@ -21,11 +21,11 @@ const (
 // Conn is a session's interface for writing to the client and sending requests to shards. It wraps
 // a core.Conn, which is a socket or a layer on top of one.
 type Conn struct {
-	reactor *Reactor
-	socket  core.Conn
-	polled  *socket // the underlying socket; nil in a simulation
-	session Session
-	ref     mail.ConnRef
+	reactor   *Reactor
+	socket    core.Conn
+	rawSocket *socket // the underlying socket; nil in a simulation
+	session   Session
+	ref       mail.ConnRef
 
 	// Address is the address advertised to this client.
 	Address Address
@@ -41,17 +41,17 @@ type Conn struct {
 	blocked    bool // in reactor.blocked
 	waiting    bool // in reactor.waiting
 
-	heard int64 // Reactor.Awake when the last byte arrived
-	ended int64 // when connEnding began
+	lastReadAt int64 // Reactor.Uptime when the last byte arrived
+	endedAt    int64 // when connEnding began
 
-	opened   int64 // Reactor.Now when the connection was opened
+	openedAt int64 // Reactor.Now when the connection was opened
 	received int64 // bytes
 
-	room    []byte // preferred buffer for the next read; set by Ingest
-	touched uint64 // one bit per shard that was sent a request for this connection
+	readBuffer []byte // preferred buffer for the next read; set by Ingest
+	usedShards uint64 // one bit per shard that was sent a request for this connection
 
 	out      output
-	login    standing
+	login    loginState
 	throttle throttle
 }
 
@@ -67,32 +67,32 @@ func (c *Conn) Remote() string { return c.socket.Remote() }
 // Open reports whether the connection still accepts output.
 func (c *Conn) Open() bool { return c.state == connOpen }
 
-// Silence returns the nanoseconds since data last arrived.
-func (c *Conn) Silence() int64 { return c.reactor.awake - c.heard }
+// IdleTime returns the nanoseconds since data last arrived.
+func (c *Conn) IdleTime() int64 { return c.reactor.uptime - c.lastReadAt }
 
-// Room returns the buffer to read into before calling Receive, so that the rest of a large batch
-// goes straight into its slab. It returns nil if any buffer will do.
-func (c *Conn) Room() []byte { return c.room }
+// ReadBuffer returns the buffer to read into before calling Receive, so that the rest of a large
+// batch goes straight into its slab. It returns nil if any buffer will do.
+func (c *Conn) ReadBuffer() []byte { return c.readBuffer }
 
-// Ask sends a request to a shard, which responds to the session. If the backlog is full, Ask
+// TrySubmit sends a request to a shard, which responds to the session. If the backlog is full, Ask
 // returns false, the caller still owns the request, and the client should get OVERLOADED.
-func (c *Conn) Ask(shard core.ShardID, request *mail.Request) bool {
-	if !c.reactor.admits(shard) {
+func (c *Conn) TrySubmit(shard core.ShardID, request *mail.Request) bool {
+	if !c.reactor.backlogHasSpace(shard) {
 		return false
 	}
 	if quota := c.Principal.creation; quota != nil {
 		attachQuota(request, quota)
 	}
-	c.Tell(shard, request)
+	c.Submit(shard, request)
 	return true
 }
 
-// Tell sends a request that cannot be rejected, such as one that returns or ends a resource. These
-// are bounded, because there is at most one for each resource lent or started earlier.
-func (c *Conn) Tell(shard core.ShardID, request *mail.Request) {
+// Submit sends a request that cannot be rejected, such as one that returns or ends a resource.
+// These are bounded, because there is at most one for each resource lent or started earlier.
+func (c *Conn) Submit(shard core.ShardID, request *mail.Request) {
 	request.Conn = c.ref
-	c.touched |= 1 << shard
-	c.reactor.tell(shard, request)
+	c.usedShards |= 1 << shard
+	c.reactor.send(shard, request)
 }
 
 // AwaitTurn schedules a call to the session's Room on the reactor's next turn, to retry requests

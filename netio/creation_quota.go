@@ -6,7 +6,7 @@ import (
 )
 
 // Only shards know whether a request creates a topic or a group, so they enforce the quotas on
-// those. Conn.Ask attaches the quota to the requests of every protocol.
+// those. Conn.TrySubmit attaches the quota to the requests of every protocol.
 
 // creationQuota returns the principal's quota in the form that shards need, or nil.
 func (p *Principal) creationQuota() *mail.Quota {

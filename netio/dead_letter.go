@@ -26,19 +26,19 @@ type deadLetterView interface{ IsDeadLetterTopic(name string) bool }
 
 func (d *deadLetterCheck) update(c *Conn, topic *core.Topic) {
 	r := c.reactor
-	if c.login.identity == nil || d.topic == topic && d.epoch == r.gate.changes {
+	if c.login.identity == nil || d.topic == topic && d.epoch == r.auth.changes {
 		return
 	}
-	*d = deadLetterCheck{epoch: r.gate.changes, topic: topic}
+	*d = deadLetterCheck{epoch: r.auth.changes, topic: topic}
 	name, _ := proto.ScheduledFor(topic.Name)
-	if v, ok := r.gate.view.(deadLetterView); ok && v.IsDeadLetterTopic(name) {
+	if v, ok := r.auth.view.(deadLetterView); ok && v.IsDeadLetterTopic(name) {
 		d.target = name
 	}
 }
 
 // allowDeadLetters checks the headers of a valid batch for a dead-letter topic.
 func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
-	if c.worksOn("") { // all topics
+	if c.mayDeadLetter("") { // all topics
 		return nil
 	}
 	records := b.Records()
@@ -55,7 +55,7 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 			continue
 		}
 		source := c.reactor.view.TopicByName(string(value))
-		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.worksOn(source.Name) {
+		if source != nil && source.Config.Queue.DeadLetterTopic == target && !c.mayDeadLetter(source.Name) {
 			return c.denial("topic:"+source.Name, proto.RightProduce, "topic "+core.Quote(source.Name)+
 				", which is named in the "+proto.HeaderTopic+" header of a message sent to its dead-letter topic")
 		}
@@ -63,9 +63,9 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 	return nil
 }
 
-// worksOn reports whether the connection may write dead letters for a topic. Consumers may, because
-// libraries dead-letter the messages that they fail to process.
-func (c *Conn) worksOn(topic string) bool {
+// mayDeadLetter reports whether the connection may write dead letters for a topic. Consumers may,
+// because libraries dead-letter the messages that they fail to process.
+func (c *Conn) mayDeadLetter(topic string) bool {
 	rights := c.Permissions().On(proto.ResourceTopic, topic)
 	return rights.Has(proto.RightProduce) || rights.Has(proto.RightConsume)
 }

@@ -19,8 +19,8 @@
 //
 // # Between socket and session
 //
-// A Conn writes to a core.Conn. Conn.Receive accepts bytes from any buffer, preferably Conn.Room.
-// TLS plugs in here as a stream (see socket.go). A plain socket is its own stream.
+// A Conn writes to a core.Conn. Conn.Receive accepts bytes from any buffer, preferably
+// Conn.ReadBuffer. TLS plugs in here as a stream (see socket.go). A plain socket is its own stream.
 //
 // # Authentication and authorization
 //

@@ -9,58 +9,58 @@ import (
 // are already in place.
 func (c *Conn) Receive(b []byte) {
 	r := c.reactor
-	r.begin()
-	c.heard = r.awake
+	r.beginEvent()
+	c.lastReadAt = r.uptime
 	r.Stats.BytesReceived += uint64(len(b))
 	c.received += int64(len(b))
 	r.limitUnsent(c)
-	c.admit()
-	if c.state == connOpen && c.login.ended == "" {
+	c.enforcePolicy()
+	if c.state == connOpen && c.login.endReason == "" {
 		c.session.Receive(b)
 	}
 	r.packs.end()
 }
 
-// Lost is called once when the connection is gone, whichever side closed it.
-func (c *Conn) Lost() {
+// OnClose is called once when the connection is gone, whichever side closed it.
+func (c *Conn) OnClose() {
 	if c.state == connClosed {
 		return
 	}
 	c.state = connClosed
 	c.dropOutput()
-	c.session.Lost()
+	c.session.OnClose()
 	for shard := range c.reactor.links {
-		if c.touched&(1<<shard) != 0 {
-			c.Tell(core.ShardID(shard), &mail.Request{Kind: mail.RequestDisconnect})
+		if c.usedShards&(1<<shard) != 0 {
+			c.Submit(core.ShardID(shard), &mail.Request{Kind: mail.RequestDisconnect})
 		}
 	}
-	c.reactor.gate.leave(c.Principal, c.reactor.now)
+	c.reactor.auth.release(c.Principal, c.reactor.now)
 	c.reactor.release(c)
 }
 
-// restTime is the idle time after which a connection frees the memory that a burst needed.
-const restTime = int64(1e9)
+// shrinkIdleTime is the idle time after which a connection frees the memory that a burst needed.
+const shrinkIdleTime = int64(1e9)
 
 // tick checks deadlines.
 func (c *Conn) tick() {
-	c.review()
+	c.checkAccess()
 	c.unthrottle()
 	switch c.state {
 	case connOpen:
-		c.watch()
+		c.trackWriteProgress()
 		_, slow := c.Slow()
 		c.session.Tick()
 		if slow {
 			c.End()
 		}
-		if c.Silence() >= restTime {
-			c.out.records.Rest()
+		if c.IdleTime() >= shrinkIdleTime {
+			c.out.records.Shrink()
 		}
 	case connEnding:
 		c.halfClose()
-		if c.reactor.awake-c.ended >= lingerTime {
+		if c.reactor.uptime-c.endedAt >= lingerTime {
 			c.socket.Close()
 		}
 	}
-	c.giveWay()
+	c.evictIfRequested()
 }

@@ -48,7 +48,7 @@ func (s *testSocket) Buffered() int  { return s.buffered }
 func (s *testSocket) Remote() string { return "test" }
 func (s *testSocket) Close() {
 	s.closed = true
-	s.conn.Lost()
+	s.conn.OnClose()
 }
 
 // testSlabs counts those that are out.
@@ -108,7 +108,7 @@ func (s *echoSession) say(b []byte) {
 
 func (s *echoSession) Receive(b []byte) {
 	if bytes.Equal(b, []byte("?")) {
-		s.busy = s.conn.Ask(0, &mail.Request{Kind: mail.RequestDescribe})
+		s.busy = s.conn.TrySubmit(0, &mail.Request{Kind: mail.RequestDescribe})
 		return
 	}
 	s.say(b)
@@ -133,9 +133,9 @@ func (s *echoSession) Tick() {
 		s.conn.End()
 	}
 }
-func (s *echoSession) Room()      {}
+func (s *echoSession) Resume()    {}
 func (s *echoSession) Busy() bool { return s.busy }
-func (s *echoSession) Lost()      { s.lost++ }
+func (s *echoSession) OnClose()   { s.lost++ }
 
 // testBatch has some records of some bytes.
 func testBatch(t *testing.T, records, bytesEach int) []byte {

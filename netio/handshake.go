@@ -21,28 +21,28 @@ import (
 const (
 	// handshakesMax limits the TLS handshakes in progress.
 	handshakesMax = 1024
-	// handshakesPerProcessor limits handshakes per CPU per second, so that a flood leaves most of
+	// handshakesPerCPU limits handshakes per CPU per second, so that a flood leaves most of
 	// the machine to connected clients.
-	handshakesPerProcessor = 200
+	handshakesPerCPU = 200
 )
 
-var errSpeaksTLS = proto.CodeHandshakeRequired.Errorf("this port requires TLS: use mqs://")
+var errTLSRequired = proto.CodeHandshakeRequired.Errorf("this port requires TLS: use mqs://")
 
 // handshakes runs the TLS handshakes of new connections, each in its own goroutine.
 type handshakes struct {
 	security *Security
 	log      *slog.Logger
 	config   *tls.Config
-	most     int           // limit on handshakes in progress
+	limit    int           // limit on handshakes in progress
 	tokens   chan struct{} // one per handshake in the last second
 	failures atomic.Uint64
 
-	mu      sync.Mutex
-	waiting map[limitKey][]*handshake // oldest first
-	count   int
-	lobby   core.Queue[*handshake] // the newest that are above the connection limit
-	stopped bool
-	logged  time.Time
+	mu       sync.Mutex
+	waiting  map[limitKey][]*handshake // oldest first
+	count    int
+	overflow core.Queue[*handshake] // the newest that are above the connection limit
+	stopped  bool
+	logged   time.Time
 }
 
 // handshake is a TLS handshake in progress.
@@ -52,10 +52,10 @@ type handshake struct {
 	from   limitKey
 }
 
-func newHandshakes(security *Security, most int, log *slog.Logger) *handshakes {
-	h := &handshakes{security: security, log: log, most: most,
+func newHandshakes(security *Security, limit int, log *slog.Logger) *handshakes {
+	h := &handshakes{security: security, log: log, limit: limit,
 		waiting: make(map[limitKey][]*handshake),
-		tokens:  make(chan struct{}, handshakesPerProcessor*runtime.GOMAXPROCS(0))}
+		tokens:  make(chan struct{}, handshakesPerCPU*runtime.GOMAXPROCS(0))}
 	h.config = &tls.Config{GetConfigForClient: h.awaitToken}
 	return h
 }
@@ -80,14 +80,14 @@ func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error)
 func (h *handshakes) begin(from limitKey) *handshake {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.count == h.most {
-		var most []*handshake
+	if h.count == h.limit {
+		var limit []*handshake
 		for _, list := range h.waiting {
-			if len(list) > len(most) {
-				most = list
+			if len(list) > len(limit) {
+				limit = list
 			}
 		}
-		h.endLocked(most[0])
+		h.endLocked(limit[0])
 	}
 	one := &handshake{from: from}
 	one.ctx, one.cancel = context.WithTimeout(context.Background(), h.security.Timeout)
@@ -140,8 +140,8 @@ func (h *handshakes) run(one *handshake, conn net.Conn, s *socket) error {
 	if err == nil {
 		secured.Attach(&s.loop.tls, s.Write)
 		s.stream = &tlsStream{socket: s, tls: secured}
-		s.proof = proof{chains: chains, trust: h.security.TLS.Current(), took: time.Since(began)}
-		s.proof.identity, err = s.proof.trust.Identity(s.proof.chains)
+		s.transport = transportAuth{chains: chains, trust: h.security.TLS.Current(), took: time.Since(began)}
+		s.transport.identity, err = s.transport.trust.Identity(s.transport.chains)
 	}
 	if err != nil && err != io.EOF { // EOF is a load balancer's probe
 		h.failed(s.remote, err)
@@ -176,11 +176,11 @@ func (h *handshakes) failed(remote string, err error) {
 	}
 }
 
-// secure performs the TLS handshake and then hands the connection to its loop.
-func (s *Server) secure(conn *net.TCPConn, c *socket) {
+// startTLS performs the TLS handshake and then hands the connection to its loop.
+func (s *Server) startTLS(conn *net.TCPConn, c *socket) {
 	one := s.handshakes.begin(c.address)
-	if c.awaited != nil {
-		s.handshakes.waitInLobby(one, c.loop.reactor.settings.LobbyMax)
+	if c.regularLimits != nil {
+		s.handshakes.addOverflow(one, c.loop.reactor.settings.OverflowMax)
 	}
 	s.accept.running.Go(func() {
 		err := s.handshakes.run(one, conn, c)
@@ -193,8 +193,8 @@ func (s *Server) secure(conn *net.TCPConn, c *socket) {
 		s.forget(c)
 		var last []byte // the alert has been written
 		header, plain := errors.AsType[tls.RecordHeaderError](err)
-		if say := s.listeners[c.listener].Refuse; plain && header.Conn != nil && say != nil {
-			last = say(errSpeaksTLS)
+		if encode := s.listeners[c.listener].Refuse; plain && header.Conn != nil && encode != nil {
+			last = encode(errTLSRequired)
 		}
 		s.sendLast(conn, last)
 	})

@@ -10,15 +10,15 @@ const (
 	trimBytesPerTick = 32 << 20
 )
 
-// idle returns payload memory to the kernel: the excess after a burst, and all free memory when no
-// client is producing.
-type idle struct {
+// idleTrimmer returns payload memory to the kernel: the excess after a burst, and all free memory
+// when no client is producing.
+type idleTrimmer struct {
 	batchesSeen uint64 // at the last tick
 	since       int64  // when the last batch was seen
 }
 
 // tick frees a bounded amount of memory.
-func (i *idle) tick(now int64, batches uint64, links []*mail.Link) {
+func (i *idleTrimmer) tick(now int64, batches uint64, links []*mail.Link) {
 	if batches != i.batchesSeen {
 		i.batchesSeen, i.since = batches, now
 	}

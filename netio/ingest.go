@@ -24,8 +24,9 @@ const (
 )
 
 // Ingest copies one connection's record batches into slabs, one batch at a time, and sends them to
-// their shards. Each byte is copied and checksummed once, and bytes read into Conn.Room are not
-// copied at all. Every protocol uses it. The session parses the header before a batch and calls:
+// their shards. Each byte is copied and checksummed once, and bytes read into Conn.ReadBuffer are
+// not copied at all. Every protocol uses it. The session parses the header before a batch and
+// calls:
 //
 //	e := ingest.Begin(&destination, size, b)   b: all that is left of the event
 //	e  = ingest.More(b)                        the next piece, until there are size bytes
@@ -39,14 +40,14 @@ const (
 type Ingest struct {
 	conn *Conn
 
-	// Damaged is set if the last batch failed its checksum. It was corrupted in transit, so a retry
+	// Corrupt is set if the last batch failed its checksum. It was corrupted in transit, so a retry
 	// may succeed.
-	Damaged bool
+	Corrupt bool
 
 	slab       *core.Slab // nil when no batch is in progress
 	shard      core.ShardID
 	size       int
-	got        int
+	received   int
 	recordsCRC uint32
 	request    mail.Request
 
@@ -73,8 +74,8 @@ func NewIngest(c *Conn) Ingest { return Ingest{conn: c} }
 // Begin starts a batch of size bytes at the start of b. b holds the rest of the event's input,
 // which may be shorter or longer than the batch.
 func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
-	in.Damaged = false
-	if e := in.sizeAllowed(to.Topic, size); e != nil {
+	in.Corrupt = false
+	if e := in.checkSize(to.Topic, size); e != nil {
 		return e
 	}
 	if in.conn.Principal.quota.ProduceBytes != 0 {
@@ -92,7 +93,7 @@ func (in *Ingest) Begin(to *Destination, size int, b []byte) *proto.Error {
 	if slab == nil {
 		return r.noSlab(shard)
 	}
-	in.slab, in.shard, in.size, in.got, in.recordsCRC = slab, shard, size, 0, 0
+	in.slab, in.shard, in.size, in.received, in.recordsCRC = slab, shard, size, 0, 0
 	in.request = mail.Request{
 		Kind:        mail.RequestProduce,
 		Acks:        uint8(to.Acks),
@@ -117,33 +118,33 @@ func (in *Ingest) More(b []byte) *proto.Error {
 	for len(b) > 0 {
 		chunk := b[:min(len(b), ingestChunkBytes)]
 		b = b[len(chunk):]
-		copy(batch[in.got:], chunk) // a no-op if read into Conn.Room
-		if e := in.look(batch, len(chunk)); e != nil {
+		copy(batch[in.received:], chunk) // a no-op if read into Conn.ReadBuffer
+		if e := in.checkChunk(batch, len(chunk)); e != nil {
 			in.Drop()
 			return e
 		}
 	}
-	if in.got == in.size {
+	if in.received == in.size {
 		return in.end(batch)
 	}
-	in.conn.room = nil
-	if in.size-in.got >= directBytesMin {
-		in.conn.room = batch[in.got:min(in.size, in.got+ingestChunkBytes)]
+	in.conn.readBuffer = nil
+	if in.size-in.received >= directBytesMin {
+		in.conn.readBuffer = batch[in.received:min(in.size, in.received+ingestChunkBytes)]
 	}
 	return nil
 }
 
-// look validates and checksums n more bytes in the slab.
-func (in *Ingest) look(batch []byte, n int) *proto.Error {
-	before := in.got
-	in.got += n
-	if before < proto.BatchHeaderBytes && in.got >= proto.BatchHeaderBytes {
-		if e := in.headerAllowed(batch, in.request.RepairTime); e != nil {
+// checkChunk validates and checksums n more bytes in the slab.
+func (in *Ingest) checkChunk(batch []byte, n int) *proto.Error {
+	before := in.received
+	in.received += n
+	if before < proto.BatchHeaderBytes && in.received >= proto.BatchHeaderBytes {
+		if e := in.checkHeader(batch, in.request.RepairTime); e != nil {
 			return e
 		}
 	}
-	if from := max(before, proto.BatchHeaderBytes); in.got > from {
-		in.recordsCRC = proto.CRCUpdate(in.recordsCRC, batch[from:in.got])
+	if from := max(before, proto.BatchHeaderBytes); in.received > from {
+		in.recordsCRC = proto.CRCUpdate(in.recordsCRC, batch[from:in.received])
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 	} else {
 		err = b.ValidateCRCParts(in.recordsCRC)
 	}
-	if in.Damaged = err != nil; !in.Damaged {
+	if in.Corrupt = err != nil; !in.Corrupt {
 		err = checkRecords(b, in.request.RepairTime) // the shard checks compressed records
 	}
 	if err != nil {
@@ -172,13 +173,13 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 	r := in.conn.reactor
 	in.request.RecordsCRC = in.recordsCRC
 	in.request.Received = r.now
-	if !in.conn.Ask(in.shard, &in.request) {
+	if !in.conn.TrySubmit(in.shard, &in.request) {
 		in.Drop()
 		return ErrOverloaded
 	}
 	r.Stats.ingested(b)
 	// The shard now owns the slab.
-	in.slab, in.conn.room, in.request = nil, nil, mail.Request{}
+	in.slab, in.conn.readBuffer, in.request = nil, nil, mail.Request{}
 	return nil
 }
 
@@ -186,18 +187,18 @@ func (in *Ingest) end(b proto.Batch) *proto.Error {
 func (in *Ingest) Drop() {
 	if in.slab != nil {
 		in.conn.reactor.links[in.shard].Arena.Discard(in.slab)
-		in.slab, in.conn.room, in.request = nil, nil, mail.Request{}
+		in.slab, in.conn.readBuffer, in.request = nil, nil, mail.Request{}
 	}
 }
 
 // pack handles a complete batch that may share a slab. The batch is verified in place and copied
 // only if it is valid.
 func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
-	if e := in.headerAllowed(b, to.RepairTime); e != nil {
+	if e := in.checkHeader(b, to.RepairTime); e != nil {
 		return e
 	}
 	if err := b.ValidateCRC(); err != nil {
-		in.Damaged = true
+		in.Corrupt = true
 		return proto.AsError(err)
 	}
 	if err := checkRecords(b, to.RepairTime); err != nil {
@@ -210,15 +211,15 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 		}
 	}
 	shard := r.Shard(to.Partition.ID)
-	if !r.admits(shard) {
+	if !r.backlogHasSpace(shard) {
 		return ErrOverloaded
 	}
-	slab, start := r.packs.room(r.links[shard].Arena, shard, len(b), left)
+	slab, start := r.packs.allocate(r.links[shard].Arena, shard, len(b), left)
 	if slab == nil {
 		return r.noSlab(shard)
 	}
 	copy(slab.Bytes[start:], b)
-	q := r.place(shard)
+	q := r.nextRequest(shard)
 	q.Kind = mail.RequestProduce
 	q.Acks = uint8(to.Acks)
 	q.Version = to.Version
@@ -234,8 +235,8 @@ func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	q.Bytes = uint32(len(b))
 	q.Wait = to.Wait
 	q.Received = r.now
-	r.placed(shard, q)
-	c.touched |= 1 << shard
+	r.commitRequest(shard, q)
+	c.usedShards |= 1 << shard
 	r.Stats.ingested(b)
 	return nil
 }
@@ -248,8 +249,8 @@ func checkRecords(b proto.Batch, repairTime bool) error {
 	return b.ValidateRecords()
 }
 
-// headerAllowed checks a batch's header. The rest of the batch need not have arrived.
-func (in *Ingest) headerAllowed(batch []byte, repairTime bool) *proto.Error {
+// checkHeader checks a batch's header. The rest of the batch need not have arrived.
+func (in *Ingest) checkHeader(batch []byte, repairTime bool) *proto.Error {
 	var err error
 	if header := batch[:proto.BatchHeaderBytes]; repairTime {
 		err = proto.ValidateRepairableHeader(header, len(batch))
@@ -276,8 +277,8 @@ func (in *Ingest) headerAllowed(batch []byte, repairTime bool) *proto.Error {
 	}
 }
 
-// sizeAllowed checks the size of a batch for a topic.
-func (in *Ingest) sizeAllowed(topic *core.Topic, size int) *proto.Error {
+// checkSize checks the size of a batch for a topic.
+func (in *Ingest) checkSize(topic *core.Topic, size int) *proto.Error {
 	if size < proto.BatchHeaderBytes {
 		return proto.CodeCorruptBatch.Errorf("%d bytes is too short for a record batch, whose header alone is %d bytes",
 			size, proto.BatchHeaderBytes)

@@ -35,7 +35,7 @@ func TestIngest(t *testing.T) {
 		for left = left[first:]; len(left) > 0 && e == nil; {
 			n := rapid.IntRange(1, len(left)).Draw(t, "n")
 			piece := left[:n]
-			if room := s.conn.Room(); len(room) > 0 && rapid.Bool().Draw(t, "direct") {
+			if room := s.conn.ReadBuffer(); len(room) > 0 && rapid.Bool().Draw(t, "direct") {
 				n = copy(room, piece)
 				piece = room[:n]
 			}
@@ -56,7 +56,7 @@ func TestIngest(t *testing.T) {
 			}
 			q.Slab.Release()
 		}
-		if n := links[shard].Arena.(*testSlabs).out; n != 0 || s.conn.Room() != nil {
+		if n := links[shard].Arena.(*testSlabs).out; n != 0 || s.conn.ReadBuffer() != nil {
 			t.Fatalf("%d slabs are lost", n)
 		}
 	})

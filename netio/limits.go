@@ -39,12 +39,12 @@ type connectionLimits struct {
 	refusals int
 }
 
-func newConnectionLimits(most, perIP int) *connectionLimits {
-	return &connectionLimits{max: most, perIPMax: perIP, perIP: make(map[limitKey]int)}
+func newConnectionLimits(limit, perIP int) *connectionLimits {
+	return &connectionLimits{max: limit, perIPMax: perIP, perIP: make(map[limitKey]int)}
 }
 
-// enter counts a connection, or returns an error if it would exceed a limit.
-func (c *connectionLimits) enter(key limitKey) *proto.Error {
+// acquire counts a connection, or returns an error if it would exceed a limit.
+func (c *connectionLimits) acquire(key limitKey) *proto.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -67,15 +67,15 @@ func (c *connectionLimits) fullFor(key limitKey) bool {
 	return c.count >= c.max && c.perIP[key] < c.perIPMax
 }
 
-// force counts a connection that replaces one which is about to be closed.
-func (c *connectionLimits) force(key limitKey) {
+// forceAcquire counts a connection that replaces one which is about to be closed.
+func (c *connectionLimits) forceAcquire(key limitKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.count++
 	c.perIP[key]++
 }
 
-func (c *connectionLimits) leave(key limitKey) {
+func (c *connectionLimits) release(key limitKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.count--

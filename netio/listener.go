@@ -31,8 +31,8 @@ type Listener struct {
 	// that the client connected to.
 	Advertised Address
 
-	// Kind returns a reactor's session factory. It is called once per reactor.
-	Kind func(*Reactor) Kind
+	// NewFactory returns a reactor's session factory. It is called once per reactor.
+	NewFactory func(*Reactor) SessionFactory
 
 	// Refuse encodes the error for a client that cannot be served. If nil, nothing is sent.
 	Refuse func(*proto.Error) []byte
@@ -115,13 +115,13 @@ func (l *Listener) hosts() ([]string, error) {
 		return nil, fmt.Errorf("cannot resolve %s %s: %w", core.Quote(l.Host), l.Settings,
 			err)
 	}
-	var once []string
+	var distinct []string
 	for _, host := range hosts {
-		if !slices.Contains(once, host) { // a hosts file may list an address twice
-			once = append(once, host)
+		if !slices.Contains(distinct, host) { // a hosts file may list an address twice
+			distinct = append(distinct, host)
 		}
 	}
-	return once, nil
+	return distinct, nil
 }
 
 // advertised returns the address that a client is told to use. It defaults to the address that the

@@ -17,96 +17,98 @@ import (
 // no other principal has more.
 const administratorConnections = 8
 
-// lobbyShare is how many connections of the lobby may wait in each reactor, and how many more may be
-// in the TLS handshake. The oldest is closed first, so silent sockets cannot block the lobby.
-func lobbyShare(c *core.Config) int {
+// overflowPerReactor is how many connections of the lobby may wait in each reactor, and how many
+// more may be in the TLS handshake. The oldest is closed first, so silent sockets cannot block the
+// lobby.
+func overflowPerReactor(c *core.Config) int {
 	return min(max(c.Network.MaxConnections/16/(c.Broker.Reactors+1), 4), 32)
 }
 
-// newLobby returns the limit of the whole lobby, with room for connections that are being closed.
-func newLobby(c *core.Config) *connectionLimits {
-	size := 2 * lobbyShare(c) * (c.Broker.Reactors + 1)
+// newOverflowLimits returns the limit of the whole lobby, with room for connections that are being
+// closed.
+func newOverflowLimits(c *core.Config) *connectionLimits {
+	size := 2 * overflowPerReactor(c) * (c.Broker.Reactors + 1)
 	return newConnectionLimits(size, size)
 }
 
-// entersLobby counts a new connection toward the lobby, if it belongs there and there is room.
-func (s *Server) entersLobby(key limitKey) bool {
+// acquireOverflow counts a new connection toward the lobby, if it belongs there and there is room.
+func (s *Server) acquireOverflow(key limitKey) bool {
 	return s.security != nil && s.limits.fullFor(key) &&
-		s.security.Logins.Required(access.Of(s.views.Load())) && s.lobby.enter(key) == nil
+		s.security.Logins.Required(access.Of(s.views.Load())) && s.overflow.acquire(key) == nil
 }
 
-// waitInLobby adds a connection to its reactor's part of the lobby.
-func (c *Conn) waitInLobby() {
+// addOverflow adds a connection to its reactor's part of the lobby.
+func (c *Conn) addOverflow() {
 	r := c.reactor
-	if r.gate.lobby.Push(c.ref); r.gate.lobby.Len() > r.settings.LobbyMax {
-		if oldest := r.conn(r.gate.lobby.Pop()); oldest != nil && !oldest.LoggedIn() {
+	if r.auth.overflow.Push(c.ref); r.auth.overflow.Len() > r.settings.OverflowMax {
+		if oldest := r.conn(r.auth.overflow.Pop()); oldest != nil && !oldest.LoggedIn() {
 			oldest.socket.Close()
 		}
 	}
 }
 
-// waitInLobby does the same for a TLS handshake.
-func (h *handshakes) waitInLobby(one *handshake, limit int) {
+// addOverflow does the same for a TLS handshake.
+func (h *handshakes) addOverflow(one *handshake, limit int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.lobby.Push(one); h.lobby.Len() > limit {
-		h.endLocked(h.lobby.Pop())
+	if h.overflow.Push(one); h.overflow.Len() > limit {
+		h.endLocked(h.overflow.Pop())
 	}
 }
 
-// leaveLobby moves a connection that has authenticated as p out of the lobby, if it is there.
-func (c *Conn) leaveLobby(p *Principal) *proto.Error {
-	s := c.polled
-	if s == nil || s.awaited == nil {
+// promoteOverflow moves a connection that has authenticated as p out of the lobby, if it is there.
+func (c *Conn) promoteOverflow(p *Principal) *proto.Error {
+	s := c.rawSocket
+	if s == nil || s.regularLimits == nil {
 		return nil
 	}
-	if s.awaited.fullFor(s.address) &&
-		c.reactor.gate.meters.displace(p.meter, p.permissions.Administers()) {
-		s.awaited.force(s.address)
-	} else if e := s.awaited.enter(s.address); e != nil {
+	if s.regularLimits.fullFor(s.address) &&
+		c.reactor.auth.meters.requestEviction(p.meter, p.permissions.IsAdmin()) {
+		s.regularLimits.forceAcquire(s.address)
+	} else if e := s.regularLimits.acquire(s.address); e != nil {
 		return e
 	}
-	s.limits.leave(s.address)
-	s.limits, s.awaited = s.awaited, nil
+	s.limits.release(s.address)
+	s.limits, s.regularLimits = s.regularLimits, nil
 	return nil
 }
 
-// displace has the principal with the most connections close one, if that is fair to the principal
-// of a new connection. The meter of that principal already counts the new connection.
-func (l *meters) displace(newcomer *meter, administrator bool) bool {
+// requestEviction has the principal with the most connections close one, if that is fair to the
+// principal of a new connection. The meter of that principal already counts the new connection.
+func (l *meters) requestEviction(newcomer *meter, administrator bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var largest *meter
-	most := 0
+	limit := 0
 	for name, m := range l.byName {
-		kept := m.connections - int(m.surplus.Load())
-		if kept > most && m != newcomer && !strings.HasPrefix(name, localPrefix) {
-			largest, most = m, kept
+		kept := m.connections - int(m.pendingEvictions.Load())
+		if kept > limit && m != newcomer && !strings.HasPrefix(name, localPrefix) {
+			largest, limit = m, kept
 		}
 	}
-	fair := newcomer.connections < most ||
+	fair := newcomer.connections < limit ||
 		administrator && newcomer.connections <= administratorConnections
 	if largest == nil || !fair {
 		return false
 	}
-	largest.surplus.Add(1)
+	largest.pendingEvictions.Add(1)
 	return true
 }
 
-var errDisplaced = &proto.Error{Code: proto.CodeTooManyConnections,
+var errEvicted = &proto.Error{Code: proto.CodeTooManyConnections,
 	Text: "the broker has reached network.max-connections, and closed this connection to make room for a principal with fewer connections"}
 
-// giveWay closes the connection if its principal has to make room for others.
-func (c *Conn) giveWay() {
+// evictIfRequested closes the connection if its principal has to make room for others.
+func (c *Conn) evictIfRequested() {
 	m := c.Principal.meter
 	if m == nil || !c.Open() {
 		return
 	}
-	if n := m.surplus.Load(); n > 0 && m.surplus.CompareAndSwap(n, n-1) {
-		c.Audit(core.AuditLogin, core.AuditEnded, "", errDisplaced.Text)
-		c.dismiss(errDisplaced)
-		c.ended -= lingerTime // the next tick frees its place
-		c.reactor.gate.leave(c.Principal, c.reactor.now)
-		c.Principal = stranger // so that the next newcomer does not count this connection
+	if n := m.pendingEvictions.Load(); n > 0 && m.pendingEvictions.CompareAndSwap(n, n-1) {
+		c.Audit(core.AuditLogin, core.AuditEnded, "", errEvicted.Text)
+		c.endWithError(errEvicted)
+		c.endedAt -= lingerTime // the next tick frees its place
+		c.reactor.auth.release(c.Principal, c.reactor.now)
+		c.Principal = unauthenticated // so that the next newcomer does not count this connection
 	}
 }

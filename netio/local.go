@@ -29,14 +29,14 @@ const (
 
 // ServeLocal serves the first listener's protocol on SocketName in a directory that the caller has
 // locked. Call it after Start.
-func (s *Server) ServeLocal(folder string) error {
-	path := filepath.Join(folder, SocketName)
+func (s *Server) ServeLocal(dataDir string) error {
+	path := filepath.Join(dataDir, SocketName)
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() == fs.ModeSocket {
 		_ = os.Remove(path) // left by a broker that was killed
 	}
 	address := path
 	if len(path) > socketPathBytesMax { // Linux has a short path for every open directory
-		dir, err := os.Open(folder)
+		dir, err := os.Open(dataDir)
 		if err != nil {
 			return err
 		}
@@ -65,18 +65,18 @@ func (s *Server) acceptLocal(l *net.UnixListener) {
 			return
 		}
 		if err != nil {
-			time.Sleep(acceptPauseMax)
+			time.Sleep(acceptBackoffMax)
 			continue
 		}
 		// The mode is set only after the socket exists, and not every file system honors it.
 		uid, ok := peerUID(conn)
-		if !ok || uid != 0 && int(uid) != os.Geteuid() || limits.enter(limitKey{}) != nil {
+		if !ok || uid != 0 && int(uid) != os.Geteuid() || limits.acquire(limitKey{}) != nil {
 			conn.Close()
 			continue
 		}
 		c := s.newSocket(0, SocketName, limits, limitKey{})
 		c.advertised = s.listeners[0].advertised(s.Addresses()[0].(*net.TCPAddr))
-		c.proof.identity = &access.Identity{Name: fmt.Sprint(localPrefix, uid), Via: viaSocket}
+		c.transport.identity = &access.Identity{Name: fmt.Sprint(localPrefix, uid), Via: viaSocket}
 		s.enroll(conn, c)
 	}
 }

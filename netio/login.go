@@ -18,8 +18,8 @@ const (
 	loginFailuresMax = 3
 	// loginStepsMax limits the authentication steps in progress across all connections.
 	loginStepsMax = 1024
-	// postPause is the retry interval when a reactor's task queue is full.
-	postPause = 10 * time.Millisecond
+	// postRetryInterval is the retry interval when a reactor's task queue is full.
+	postRetryInterval = 10 * time.Millisecond
 )
 
 var (
@@ -45,11 +45,11 @@ type LoginStep struct {
 }
 
 // LoggedIn reports whether the connection has authenticated or does not need to.
-func (c *Conn) LoggedIn() bool { return c.Principal != stranger }
+func (c *Conn) LoggedIn() bool { return c.Principal != unauthenticated }
 
 // Mechanisms returns the SASL mechanisms, or nil if authentication is not required.
 func (c *Conn) Mechanisms() []string {
-	if g := &c.reactor.gate; g.required {
+	if g := &c.reactor.auth; g.required {
 		return g.Logins.Mechanisms()
 	}
 	return nil
@@ -59,7 +59,7 @@ func (c *Conn) Mechanisms() []string {
 // credentials. If users exist but authentication is not required yet, it lets Login check the
 // credentials anyway. The connection then stays anonymous.
 func (c *Conn) OfferLogin() []string {
-	if g := &c.reactor.gate; !g.required && g.policy != nil && g.policy.HadUser() {
+	if g := &c.reactor.auth; !g.required && g.policy != nil && g.policy.HadUser() {
 		c.login.optional = true
 		return g.Logins.Mechanisms()
 	}
@@ -70,9 +70,9 @@ func (c *Conn) OfferLogin() []string {
 // on the reactor's thread, during this call or later, unless the connection ends first.
 func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 	r, l := c.reactor, &c.login
-	security, policy := r.gate.Security, r.gate.policy
+	security, policy := r.auth.Security, r.auth.policy
 	switch {
-	case !r.gate.required && !l.optional:
+	case !r.auth.required && !l.optional:
 		done(LoginStep{Err: proto.CodeInvalidRequest.Errorf("authentication is not enabled on this broker")})
 		return
 	case l.stepping:
@@ -96,7 +96,7 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 		}
 		finish := func() { c.finishStep(reply, id, err, done) }
 		for !r.Post(finish) && time.Since(began) < security.Timeout {
-			time.Sleep(postPause)
+			time.Sleep(postRetryInterval)
 		}
 	}()
 }
@@ -104,11 +104,11 @@ func (c *Conn) Login(mechanism string, data []byte, done func(LoginStep)) {
 func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done func(LoginStep)) {
 	l := &c.login
 	l.stepping = false
-	if id != nil && l.identity != l.proof.identity && id.Name != c.Identity().Name {
+	if id != nil && l.identity != l.transport.identity && id.Name != c.Identity().Name {
 		err = errors.New("the connection is already authenticated as someone else")
 	}
 	step := LoginStep{Reply: reply}
-	c.review()
+	c.checkAccess()
 	switch {
 	case errors.Is(err, login.ErrUnavailable): // does not count toward loginFailuresMax
 		step = LoginStep{Err: errLoginUnavailable}
@@ -116,11 +116,11 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 			Outcome: core.AuditDenied, Detail: err.Error()})
 	case err != nil: // audited even if the client did not wait for the response
 		step = LoginStep{Err: c.reactor.loginFailed()}
-		c.refuseLogin(&access.Identity{Name: l.exchange.Claimed}, err.Error())
-	case id != nil && !c.reactor.gate.required:
+		c.recordLoginFailure(&access.Identity{Name: l.exchange.Claimed}, err.Error())
+	case id != nil && !c.reactor.auth.required:
 		step.Done = true
-	case id != nil && c.Open() && l.ended == "":
-		step.Err = c.become(id)
+	case id != nil && c.Open() && l.endReason == "":
+		step.Err = c.setIdentity(id)
 		step.Done = step.Err == nil
 		if !id.Expires.IsZero() {
 			step.Lifetime = id.Expires.Sub(c.reactor.Wall())
@@ -133,7 +133,7 @@ func (c *Conn) finishStep(reply []byte, id *access.Identity, err error, done fun
 		done(step)
 	}
 	if l.failures >= loginFailuresMax {
-		c.dismiss(c.reactor.loginFailed())
+		c.endWithError(c.reactor.loginFailed())
 	}
 }
 
@@ -146,49 +146,49 @@ func (r *Reactor) loginFailed() *proto.Error {
 	return errLoginFailed
 }
 
-func (c *Conn) refuseLogin(claimed *access.Identity, why string) {
+func (c *Conn) recordLoginFailure(claimed *access.Identity, why string) {
 	c.login.failures++
 	c.reactor.Stats.LoginsFailed++
 	c.audit(claimed, core.AuditEvent{Event: core.AuditLogin, Outcome: core.AuditDenied,
 		Detail: why})
 }
 
-// become switches the connection to the given identity.
-func (c *Conn) become(id *access.Identity) *proto.Error {
-	g, l := &c.reactor.gate, &c.login
-	if why := g.policy.Ended(id, c.reactor.Wall()); why != "" {
-		c.refuseLogin(id, why)
+// setIdentity switches the connection to the given identity.
+func (c *Conn) setIdentity(id *access.Identity) *proto.Error {
+	g, l := &c.reactor.auth, &c.login
+	if why := g.policy.InvalidReason(id, c.reactor.Wall()); why != "" {
+		c.recordLoginFailure(id, why)
 		return errLoginFailed
 	}
 	before := c.Principal
-	p, connections := g.enter(id)
-	if most := int(p.quota.Connections); most > 0 && connections > most && p.Name != before.Name {
-		g.leave(p, c.reactor.now)
-		c.refuseLogin(id, "the principal has reached its connection quota")
-		return tooManyConnections(most, "the quota of "+id.Name)
+	p, connections := g.acquire(id)
+	if limit := int(p.quota.Connections); limit > 0 && connections > limit && p.Name != before.Name {
+		g.release(p, c.reactor.now)
+		c.recordLoginFailure(id, "the principal has reached its connection quota")
+		return tooManyConnections(limit, "the quota of "+id.Name)
 	}
-	if e := c.leaveLobby(p); e != nil {
-		g.leave(p, c.reactor.now)
-		c.refuseLogin(id, "the broker has reached network.max-connections")
+	if e := c.promoteOverflow(p); e != nil {
+		g.release(p, c.reactor.now)
+		c.recordLoginFailure(id, "the broker has reached network.max-connections")
 		return e
 	}
-	g.leave(before, c.reactor.now)
-	c.Principal, l.identity, l.narrowed = p, id, p.narrowed
+	g.release(before, c.reactor.now)
+	c.Principal, l.identity, l.readRevocations = p, id, p.readRevocations
 	c.reactor.Stats.Logins++
 	c.Audit(core.AuditLogin, core.AuditOK, "", "")
-	if l.reads && !p.permissions.KeepsReading(before.permissions) { // a token with fewer groups
-		c.endLogin(rightTaken)
+	if l.hasRead && !p.permissions.KeepsReading(before.permissions) { // a token with fewer groups
+		c.endLogin(reasonReadRevoked)
 	}
 	return nil
 }
 
 func (c *Conn) endLogin(why string) {
 	c.Audit(core.AuditLogin, core.AuditEnded, "", why)
-	c.dismiss(proto.CodeLoginEnded.Errorf("%s; reconnect to continue", why))
+	c.endWithError(proto.CodeLoginEnded.Errorf("%s; reconnect to continue", why))
 }
 
-func (c *Conn) dismiss(why *proto.Error) {
-	if s, ok := c.session.(Guarded); ok && c.Open() {
+func (c *Conn) endWithError(why *proto.Error) {
+	if s, ok := c.session.(AuthSession); ok && c.Open() {
 		s.EndLogin(why)
 	}
 	c.End()

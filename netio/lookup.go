@@ -23,14 +23,14 @@ func (r *Reactor) partitionOf(topic *core.Topic, number uint32) (*core.Topic, *c
 		return nil, nil, r.UnlessStale(invalidPartition(topic, number))
 	}
 	p := &topic.Partitions[number]
-	if e := r.Leads(p); e != nil {
+	if e := r.CheckLeader(p); e != nil {
 		return nil, nil, e
 	}
 	return topic, p, nil
 }
 
-// Leads returns an error if this node does not lead the partition.
-func (r *Reactor) Leads(p *core.TopicPartition) *proto.Error {
+// CheckLeader returns an error if this node does not lead the partition.
+func (r *Reactor) CheckLeader(p *core.TopicPartition) *proto.Error {
 	if p.Leader == r.settings.NodeID {
 		return nil
 	}

@@ -12,16 +12,16 @@ import (
 
 // loop drives one Reactor from one gnet event loop.
 type loop struct {
-	reactor *Reactor
-	kinds   []Kind // session factories, by listener
-	wake    *wake.Wake
-	tls     secure.Buffers
-	events  gnet.EventLoop
-	timer   *time.Timer // wakes the loop for a delayed turn
-	round   int         // socket events since the last turn
-	lastFD  int         // descriptor of the last event
-	lone    bool        // the last event was small and on the same socket as the one before
-	cpu     int         // CPU to pin to, or -1 for any
+	reactor      *Reactor
+	factories    []SessionFactory // session factories, by listener
+	wake         *wake.Waker
+	tls          secure.Buffers
+	events       gnet.EventLoop
+	timer        *time.Timer // wakes the loop for a delayed turn
+	roundEvents  int         // socket events since the last turn
+	lastFD       int         // descriptor of the last event
+	singleClient bool        // the last event was small and on the same socket as the one before
+	cpu          int         // CPU to pin to, or -1 for any
 
 	// used to pick the loop for a new connection
 	connections atomic.Int64
@@ -30,8 +30,8 @@ type loop struct {
 	drainDue                              atomic.Bool
 	drained                               atomic.Bool
 	shutdownNoticeDue, shutdownNoticeSent atomic.Bool
-	turned                                atomic.Int64 // monotonic time of the last turn
-	ticked                                int64        // monotonic time of the last tick
+	lastTurnAt                            atomic.Int64 // monotonic time of the last turn
+	lastTickAt                            int64        // monotonic time of the last tick
 }
 
 const (
@@ -42,37 +42,37 @@ const (
 	// other threads need the CPU more.
 	spinRoundMax = 2
 
-	// spinAnswered is how long a nearby client takes from a response to its next request. For a
-	// single client with small requests, spinSynced also covers an fsync on a fast disk.
-	spinAnswered = 100 * time.Microsecond
-	spinSynced   = 250 * time.Microsecond
+	// spinAfterResponse is how long a nearby client takes from a response to its next request. For
+	// a single client with small requests, spinForFsync also covers an fsync on a fast disk.
+	spinAfterResponse = 100 * time.Microsecond
+	spinForFsync      = 250 * time.Microsecond
 )
 
 // spin returns how long the loop may poll for the next event before it sleeps.
 func (l *loop) spin() time.Duration {
 	switch {
-	case l.cpu < 0 || l.round > spinRoundMax:
+	case l.cpu < 0 || l.roundEvents > spinRoundMax:
 		return 0
-	case l.lone:
-		return spinSynced
+	case l.singleClient:
+		return spinForFsync
 	}
-	return spinAnswered
+	return spinAfterResponse
 }
 
 // received finishes a socket event. Each round of events ends with a turn. Shards are woken for the
 // first event and in that turn, but not for the small events in between.
 func (l *loop) received(fd, bytes int) {
-	l.round++
-	l.lastFD, l.lone = fd, fd == l.lastFD && bytes <= smallEventBytes
-	l.reactor.kickLater = l.round > 1 && bytes <= smallEventBytes
-	l.later(l.reactor.Flush())
+	l.roundEvents++
+	l.lastFD, l.singleClient = fd, fd == l.lastFD && bytes <= smallEventBytes
+	l.reactor.kickLater = l.roundEvents > 1 && bytes <= smallEventBytes
+	l.scheduleTurn(l.reactor.Flush())
 	l.reactor.kickLater = false
 	l.wake.Kick()
 }
 
 // turn handles a wake-up.
 func (l *loop) turn() {
-	l.turned.Store(l.reactor.clock.Monotonic())
+	l.lastTurnAt.Store(l.reactor.clock.Monotonic())
 	if l.drainDue.Load() {
 		l.reactor.Drain()
 		l.drained.Store(l.reactor.Drained())
@@ -85,26 +85,26 @@ func (l *loop) turn() {
 		l.tick(since)
 		return
 	}
-	l.later(l.reactor.Turn())
+	l.scheduleTurn(l.reactor.Turn())
 }
 
-// pauseMin is how late a tick must be to conclude that the process or machine was suspended rather
-// than busy.
-const pauseMin = int64(time.Second)
+// suspendMin is how late a tick must be to conclude that the process or machine was suspended
+// rather than busy.
+const suspendMin = int64(time.Second)
 
 // tick checks deadlines, excluding time that the process was suspended. The tick was scheduled
 // since nanoseconds after the previous one.
 func (l *loop) tick(since int64) {
 	now := l.reactor.clock.Monotonic()
-	if late := now - l.ticked - since; l.ticked != 0 && late >= pauseMin {
-		l.reactor.Paused(late)
+	if late := now - l.lastTickAt - since; l.lastTickAt != 0 && late >= suspendMin {
+		l.reactor.RecordSuspend(late)
 	}
-	l.ticked = now
-	l.later(l.reactor.Tick())
+	l.lastTickAt = now
+	l.scheduleTurn(l.reactor.Tick())
 }
 
-// later schedules a turn in wait nanoseconds, if wait is positive.
-func (l *loop) later(wait int64) {
+// scheduleTurn schedules a turn in wait nanoseconds, if wait is positive.
+func (l *loop) scheduleTurn(wait int64) {
 	if wait > 0 {
 		l.timer.Reset(time.Duration(wait))
 	}

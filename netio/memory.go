@@ -57,19 +57,19 @@ func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }
 
 // CanReserve reports whether the budget for large requests and the principal's share of it have room.
-func (c *Conn) CanReserve(bytes int) bool { return c.hasRoom(false, bytes) }
+func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 
 // CanReserveSmall is CanReserve for the budget for small requests.
-func (c *Conn) CanReserveSmall(bytes int) bool { return c.hasRoom(true, bytes) }
+func (c *Conn) CanReserveSmall(bytes int) bool { return c.canReserve(true, bytes) }
 
-// hasRoom lets an authenticated principal use a quarter of the budget even if others have emptied the
-// pool. The pool is then overdrawn, and limitUnsent repays it if unread responses have taken it. An
-// administrator gets that quarter even if others have filled the budget.
-func (c *Conn) hasRoom(small bool, bytes int) bool {
+// canReserve lets an authenticated principal use a quarter of the budget even if others have
+// emptied the pool. The pool is then overdrawn, and limitUnsent repays it if unread responses have
+// taken it. An administrator gets that quarter even if others have filled the budget.
+func (c *Conn) canReserve(small bool, bytes int) bool {
 	p := c.Principal
 	b, byPrincipal := c.reactor.budgetOf(small, p)
 	if p.identity != nil && *byPrincipal+bytes <= b.max/4 &&
-		(b.used+bytes <= b.max || p.permissions.Administers()) {
+		(b.used+bytes <= b.max || p.permissions.IsAdmin()) {
 		return true
 	}
 	limit := min(b.max, b.loan.Limit())
@@ -130,7 +130,7 @@ func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes(
 // limitUnsent keeps unread responses within their budget, after an event of the connection current,
 // which may be nil.
 func (r *Reactor) limitUnsent(current *Conn) {
-	if r.unsent > r.settings.Unsent.Own {
+	if r.unsent > r.settings.Unsent.Guaranteed {
 		r.shedUnsent(r.unsentLimit(), 0, current)
 	}
 	r.unsentLoan.Use(r.unsent)
@@ -151,10 +151,10 @@ func (r *Reactor) shedUnsent(limit int, stall int64, current *Conn) {
 		if c.state == connClosed {
 			continue
 		}
-		c.watch()
+		c.trackWriteProgress()
 		r.unsent += c.unsentBytes()
 		byPrincipal[c.Principal] += c.unsentBytes()
-		if c != current && r.awake-c.out.stuckSince >= stall {
+		if c != current && r.uptime-c.out.stuckSince >= stall {
 			stalled = append(stalled, c)
 		}
 	}

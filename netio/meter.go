@@ -20,8 +20,9 @@ type meter struct {
 	produce, fetch bucket
 	connections    int // under meters.mu
 
-	// surplus is how many of the connections have to close to make room for other principals.
-	surplus atomic.Int64
+	// pendingEvictions is how many of the connections have to close to make room for other
+	// principals.
+	pendingEvictions atomic.Int64
 }
 
 // bucket is a token bucket as one number: the monotonic time at which all bytes are paid for.
@@ -52,7 +53,7 @@ type meters struct {
 	swept  int // the size of byName after idle meters were last removed
 }
 
-func (l *meters) enter(name string) (m *meter, connections int) {
+func (l *meters) acquire(name string) (m *meter, connections int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byName == nil {
@@ -66,7 +67,7 @@ func (l *meters) enter(name string) (m *meter, connections int) {
 	return m, m.connections
 }
 
-func (l *meters) leave(name string, now int64) {
+func (l *meters) release(name string, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m := l.byName[name]

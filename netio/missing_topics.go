@@ -12,8 +12,8 @@ const (
 	// A topic is reported once clients have asked for it over a span of missingSpanMin, which
 	// leaves out a client that only checks whether it exists.
 	missingSpanMin = int64(5 * time.Second)
-	// missingKeep is a little longer than the time between a Kafka client's metadata refreshes.
-	missingKeep = int64(6 * time.Minute)
+	// missingTTL is a little longer than the time between a Kafka client's metadata refreshes.
+	missingTTL = int64(6 * time.Minute)
 	// missingTopicsMax bounds the names that a reactor tracks. Further names are ignored.
 	missingTopicsMax = 100
 )
@@ -30,12 +30,12 @@ func (r *Reactor) TopicMissing(name string) {
 	if r.missing == nil {
 		r.missing = missingTopics{}
 	}
-	r.missing.note(name, r.view, r.awake)
+	r.missing.record(name, r.view, r.uptime)
 }
 
-func (m missingTopics) note(name string, view core.View, now int64) {
+func (m missingTopics) record(name string, view core.View, now int64) {
 	span, known := m[name]
-	if !known || now-span.last > missingKeep {
+	if !known || now-span.last > missingTTL {
 		if m.prune(view, now); len(m) >= missingTopicsMax {
 			return
 		}
@@ -46,7 +46,7 @@ func (m missingTopics) note(name string, view core.View, now int64) {
 
 func (m missingTopics) prune(view core.View, now int64) {
 	maps.DeleteFunc(m, func(name string, span requestSpan) bool {
-		return now-span.last > missingKeep || view.TopicByName(name) != nil
+		return now-span.last > missingTTL || view.TopicByName(name) != nil
 	})
 }
 

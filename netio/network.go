@@ -91,11 +91,11 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 		}
 	case *socket:
 		at.events = c
-		at.conn = at.loop.reactor.Open(at.stream, at.loop.kinds[at.listener], at.advertised)
-		at.conn.polled = at
-		at.conn.login.proof = at.proof
-		if at.awaited != nil {
-			at.conn.waitInLobby()
+		at.conn = at.loop.reactor.Open(at.stream, at.loop.factories[at.listener], at.advertised)
+		at.conn.rawSocket = at
+		at.conn.login.transport = at.transport
+		if at.regularLimits != nil {
+			at.conn.addOverflow()
 		}
 	}
 	return nil, gnet.None
@@ -105,16 +105,16 @@ func (n *network) OnOpen(c gnet.Conn) ([]byte, gnet.Action) {
 func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 	switch at := c.Context().(type) {
 	case *loop:
-		at.wake.Taken(c)
+		at.wake.Consume(c)
 		at.turn()
-		at.busySince(at.turned.Load())
+		at.busySince(at.lastTurnAt.Load())
 		at.wake.Wait(at.events, at.spin())
-		at.round = 0
+		at.roundEvents = 0
 	case *socket:
 		began := at.loop.reactor.clock.Monotonic()
 		b, _ := c.Next(-1)  // returns all buffered bytes and cannot fail
 		if at.conn.paused { // gnet re-enables reads whenever a write blocks
-			at.watchReads(false)
+			at.setReadEvents(false)
 		}
 		at.stream.received(b)
 		at.loop.received(c.Fd(), len(b))
@@ -130,10 +130,10 @@ func (n *network) OnTraffic(c gnet.Conn) gnet.Action {
 func (n *network) OnClose(c gnet.Conn, err error) gnet.Action {
 	if at, ok := c.Context().(*socket); ok && !at.closed {
 		at.closed = true
-		at.conn.Lost()
-		at.loop.later(at.loop.reactor.Flush())
+		at.conn.OnClose()
+		at.loop.scheduleTurn(at.loop.reactor.Flush())
 		at.loop.connections.Add(-1)
-		at.limits.leave(at.address)
+		at.limits.release(at.address)
 	}
 	return gnet.None
 }

@@ -23,8 +23,8 @@ type Records struct {
 	Request uint64
 	Push    bool
 
-	head int32 // bytes, in output.heads
-	gone bool  // withdrawn
+	head      int32 // bytes, in output.heads
+	withdrawn bool  // withdrawn
 }
 
 // bytes is the size of the batches.
@@ -54,7 +54,7 @@ type output struct {
 	// written counts the bytes passed to the socket, and taken those that it had accepted at the
 	// last check. stuckSince is when it last made progress.
 	written    int64
-	taken      int64
+	accepted   int64
 	stuckSince int64
 }
 
@@ -67,7 +67,7 @@ func (o *output) empty() bool { return len(o.control) == 0 && o.records.Len() ==
 // Buffer returns the buffer to append a frame without records to. Pass the result to Send.
 func (c *Conn) Buffer() []byte {
 	if c.out.control == nil {
-		c.out.control = c.reactor.buffers.lend()
+		c.out.control = c.reactor.buffers.get()
 	}
 	return c.out.control
 }
@@ -79,7 +79,7 @@ func (c *Conn) Send(b []byte) {
 	}
 	c.out.control = b
 	c.reactor.Stats.FramesSent++
-	c.touch()
+	c.markDirty()
 	if len(b) >= controlBytesMax {
 		c.flushControl()
 	}
@@ -89,7 +89,7 @@ func (c *Conn) Send(b []byte) {
 func (c *Conn) Head() []byte {
 	o := &c.out
 	if o.heads == nil {
-		o.heads = c.reactor.buffers.lend()
+		o.heads = c.reactor.buffers.get()
 	}
 	if o.headsSent > len(o.heads)/2 {
 		o.heads = o.heads[:copy(o.heads, o.heads[o.headsSent:])]
@@ -111,19 +111,19 @@ func (c *Conn) SendRecords(head []byte, records Records) {
 	c.out.records.Push(records)
 	c.out.recordBytes += records.bytes()
 	c.ChargeFetch(records.bytes())
-	c.touch()
+	c.markDirty()
 }
 
 // Withdraw drops the unwritten parts of the response to a request.
 func (c *Conn) Withdraw(request uint64) {
 	for i := range c.out.records.Len() {
 		records := c.out.records.At(i)
-		if records.Push || records.gone || records.Request != request {
+		if records.Push || records.withdrawn || records.Request != request {
 			continue
 		}
 		c.out.recordBytes -= records.bytes()
 		c.reactor.Return(records.Shard, records.Batches)
-		records.Batches, records.gone = nil, true
+		records.Batches, records.withdrawn = nil, true
 	}
 }
 
@@ -141,8 +141,8 @@ func (c *Conn) Congested() bool {
 // reading. The session notifies the client in Tick, and the connection then ends.
 func (c *Conn) Slow() (waiting int, slow bool) {
 	buffered := c.socket.Buffered()
-	stuck := c.blocked && c.out.written-int64(buffered) <= c.out.taken && buffered > 0 &&
-		c.reactor.awake-c.out.stuckSince >= c.reactor.settings.SlowReaderTimeout
+	stuck := c.blocked && c.out.written-int64(buffered) <= c.out.accepted && buffered > 0 &&
+		c.reactor.uptime-c.out.stuckSince >= c.reactor.settings.SlowReaderTimeout
 	return buffered + c.out.recordBytes, stuck || c.flooded()
 }
 
@@ -152,8 +152,8 @@ func (c *Conn) flooded() bool {
 	return c.out.headBytes()+c.socket.Buffered() > 2*c.reactor.settings.SendBufferMax+c.out.chunk
 }
 
-// touch schedules a flush at the end of the event.
-func (c *Conn) touch() {
+// markDirty schedules a flush at the end of the event.
+func (c *Conn) markDirty() {
 	if !c.dirty {
 		c.dirty = true
 		c.reactor.dirty = append(c.reactor.dirty, c)
@@ -191,22 +191,22 @@ func (c *Conn) flush() {
 func (c *Conn) block() {
 	if !c.blocked {
 		c.blocked = true
-		c.out.stuckSince = c.reactor.awake
-		c.out.taken = c.out.written - int64(c.socket.Buffered())
+		c.out.stuckSince = c.reactor.uptime
+		c.out.accepted = c.out.written - int64(c.socket.Buffered())
 		c.reactor.blocked = append(c.reactor.blocked, c)
 		c.reactor.unsent += c.unsentBytes()
 	}
 }
 
-// watch records whether the socket has accepted any bytes since the last check.
-func (c *Conn) watch() {
+// trackWriteProgress records whether the socket has accepted any bytes since the last check.
+func (c *Conn) trackWriteProgress() {
 	if !c.blocked {
 		return
 	}
 	buffered := c.socket.Buffered()
-	if taken := c.out.written - int64(buffered); taken > c.out.taken || buffered == 0 {
-		c.out.taken = taken
-		c.out.stuckSince = c.reactor.awake
+	if accepted := c.out.written - int64(buffered); accepted > c.out.accepted || buffered == 0 {
+		c.out.accepted = accepted
+		c.out.stuckSince = c.reactor.uptime
 	}
 }
 
@@ -218,12 +218,12 @@ func (c *Conn) flushControl() {
 	c.out.control = nil
 	c.reactor.Stats.BytesSent += uint64(len(control))
 	c.out.written += int64(len(control))
-	c.wrote(c.socket.Write(control))
-	c.reactor.buffers.take(control)
+	c.handleWriteResult(c.socket.Write(control))
+	c.reactor.buffers.put(control)
 }
 
-// wrote handles the result of a write.
-func (c *Conn) wrote(err error) {
+// handleWriteResult handles the result of a write.
+func (c *Conn) handleWriteResult(err error) {
 	if err == nil || c.state == connClosed {
 		return
 	}
@@ -232,7 +232,7 @@ func (c *Conn) wrote(err error) {
 	c.dropOutput()
 	if c.state == connOpen {
 		c.state = connEnding
-		c.ended = c.reactor.awake - lingerTime // the next tick closes it
+		c.endedAt = c.reactor.uptime - lingerTime // the next tick closes it
 	}
 }
 
@@ -244,7 +244,7 @@ func (c *Conn) flushRecords() {
 	buf := c.out.control
 	c.out.control = nil
 	if buf == nil {
-		buf = r.buffers.lend()
+		buf = r.buffers.get()
 	}
 	slices, mark, bytes, total := r.slices[:0], 0, 0, 0
 	var err error
@@ -273,10 +273,10 @@ func (c *Conn) flushRecords() {
 		// batches. These batches are returned after the write, which copies any bytes that the
 		// socket does not accept.
 		records, head := c.out.pop()
-		if records.gone {
+		if records.withdrawn {
 			continue
 		}
-		r.returns = append(r.returns, returning{records.Shard, records.Batches})
+		r.returns = append(r.returns, pendingReturn{records.Shard, records.Batches})
 		buf = append(buf, head...)
 		bytes += len(head) + size
 		for i := 0; size > 0 && i < len(records.Batches.Slices); i++ {
@@ -306,14 +306,14 @@ func (c *Conn) flushRecords() {
 	clear(r.returns)
 	r.returns = r.returns[:0]
 	if c.out.records.Len() == 0 {
-		r.buffers.take(c.out.heads)
+		r.buffers.put(c.out.heads)
 		c.out.heads, c.out.headsSent = nil, 0
 	}
 	r.Stats.BytesSent += uint64(total)
 	c.out.written += int64(total)
 	c.out.chunk = total
-	r.buffers.take(buf)
-	c.wrote(err)
+	r.buffers.put(buf)
+	c.handleWriteResult(err)
 }
 
 // pop dequeues the oldest records. Their head is valid until the next call to Head.
@@ -327,7 +327,7 @@ func (o *output) pop() (Records, []byte) {
 
 // dropOutput discards unwritten output and returns its batches to their shards.
 func (c *Conn) dropOutput() {
-	c.reactor.buffers.take(c.out.control)
+	c.reactor.buffers.put(c.out.control)
 	c.out.control = nil
 	c.dropRecords()
 }
@@ -338,7 +338,7 @@ func (c *Conn) dropRecords() {
 		records := c.out.records.Pop()
 		c.reactor.Return(records.Shard, records.Batches)
 	}
-	c.reactor.buffers.take(c.out.heads)
+	c.reactor.buffers.put(c.out.heads)
 	c.out.heads, c.out.headsSent = nil, 0
 	c.out.records = core.Queue[Records]{}
 	c.out.recordBytes = 0
@@ -355,8 +355,8 @@ func (c *Conn) End() {
 	}
 	c.dropRecords()
 	c.state = connEnding
-	c.ended = c.reactor.awake
-	c.touch()
+	c.endedAt = c.reactor.uptime
+	c.markDirty()
 }
 
 // halfCloser is a connection that can shut down its write side.

@@ -38,9 +38,9 @@ func packable(b []byte) bool {
 		proto.Batch(b).Codec() == proto.CodecNone
 }
 
-// room returns a slab and offset for a batch of size bytes, given that left bytes remain in the
+// allocate returns a slab and offset for a batch of size bytes, given that left bytes remain in the
 // event. It returns nil if there is no memory.
-func (l packs) room(arena mail.Arena, shard core.ShardID, size, left int) (*core.Slab, int) {
+func (l packs) allocate(arena mail.Arena, shard core.ShardID, size, left int) (*core.Slab, int) {
 	p := &l[shard]
 	if p.slab != nil && p.used+size <= len(p.slab.Bytes) {
 		p.slab.Retain()

@@ -7,9 +7,9 @@ func (c *Conn) Pause(paused bool) {
 	if c.paused == paused {
 		return
 	}
-	c.paused, c.heard = paused, c.reactor.awake
-	if c.polled != nil {
-		c.polled.watchReads(!paused)
+	c.paused, c.lastReadAt = paused, c.reactor.uptime
+	if c.rawSocket != nil {
+		c.rawSocket.setReadEvents(!paused)
 	}
 }
 

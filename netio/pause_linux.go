@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watchReads enables or disables the socket's read events in the loop's epoll. gnet has no API for
-// this and does not export its epoll descriptor (ADR 5). TestPauseStopsReading fails if a gnet
+// setReadEvents enables or disables the socket's read events in the loop's epoll. gnet has no API
+// for this and does not export its epoll descriptor (ADR 5). TestPauseStopsReading fails if a gnet
 // version moves that descriptor.
-func (s *socket) watchReads(reads bool) {
+func (s *socket) setReadEvents(reads bool) {
 	if s.closed {
 		return
 	}

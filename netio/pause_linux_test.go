@@ -52,8 +52,8 @@ func TestPauseStopsReading(t *testing.T) {
 			SendBufferMax: pausingAnswerBytes, SlowReaderTimeout: time.Hour}},
 		Links: [][]*mail.Link{links}, Views: views, Clock: clock,
 		Log: slog.New(slog.DiscardHandler),
-		Listeners: []Listener{{Host: "127.0.0.1", Kind: func(*Reactor) Kind { return session }},
-			{Host: "127.0.0.1", Kind: func(*Reactor) Kind { return echo("") }}},
+		Listeners: []Listener{{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return session }},
+			{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return echo("") }}},
 	})
 	must(nil, err)
 	must(nil, server.Start())

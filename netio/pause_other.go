@@ -2,5 +2,5 @@
 
 package netio
 
-// watchReads does nothing on this platform, so gnet keeps reading.
-func (s *socket) watchReads(bool) {}
+// setReadEvents does nothing on this platform, so gnet keeps reading.
+func (s *socket) setReadEvents(bool) {}

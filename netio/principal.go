@@ -18,7 +18,7 @@ type Principal struct {
 	identity                *access.Identity // for its name and groups
 	connections             int
 	policy                  *access.Policy // the source of permissions and quota
-	narrowed                uint32         // number of times a read permission was lost
+	readRevocations         uint32         // number of times a read permission was lost
 	quota                   proto.AccessQuota
 	creation                *mail.Quota // nil without a quota on topics, partitions or groups
 	meter                   *meter
@@ -37,13 +37,13 @@ type object struct {
 
 var (
 	// Anonymous is every connection's principal when authentication is not required.
-	Anonymous = &Principal{Name: "anonymous", permissions: access.Unguarded}
-	// stranger is the principal of connections that have yet to authenticate.
-	stranger = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
+	Anonymous = &Principal{Name: "anonymous", permissions: access.Unauthenticated}
+	// unauthenticated is the principal of connections that have yet to authenticate.
+	unauthenticated = &Principal{Name: Anonymous.Name, permissions: new(access.Permissions)}
 )
 
-// follow updates the principal's permissions and quota from a policy.
-func (p *Principal) follow(policy *access.Policy) {
+// applyPolicy updates the principal's permissions and quota from a policy.
+func (p *Principal) applyPolicy(policy *access.Policy) {
 	if p.policy == policy {
 		return
 	}
@@ -52,7 +52,7 @@ func (p *Principal) follow(policy *access.Policy) {
 		next = policy.Permissions(p.identity)
 	}
 	if !next.KeepsReading(p.permissions) {
-		p.narrowed++
+		p.readRevocations++
 	}
 	p.policy, p.permissions, p.quota = policy, next, policy.QuotaOf(p.Name, next)
 	p.creation = p.creationQuota()

@@ -79,10 +79,10 @@ func (c *Conn) unthrottle() {
 	for t.acks.Len() > 0 && c.Open() && (t.acks.Front().due <= r.now || r.phase != Serving) {
 		held := t.acks.Pop()
 		c.session.Answer(held.shard, &held.answer)
-		t.acks.Rest()
+		t.acks.Shrink()
 	}
 	if t.reading && c.Open() && !c.overFetchQuota() {
 		t.reading = false
-		c.session.Room()
+		c.session.Resume()
 	}
 }

@@ -22,12 +22,12 @@ type Reactor struct {
 	views    *mail.Views
 	links    []*mail.Link // by shard
 
-	now    int64     // the monotonic clock at the current event
-	asleep int64     // total time that the process was suspended
-	awake  int64     // now minus asleep
-	view   core.View // the latest metadata at the current event
-	phase  Phase
-	gate   gate
+	now       int64     // the monotonic clock at the current event
+	suspended int64     // total time that the process was suspended
+	uptime    int64     // now minus asleep
+	view      core.View // the latest metadata at the current event
+	phase     Phase
+	auth      authState
 
 	missing missingTopics
 
@@ -53,19 +53,19 @@ type Reactor struct {
 	unsent    int // bytes of the blocked connections, as of the last turn or when they blocked
 	unflushed int // bytes of heads queued since the last Flush
 
-	kickLater bool // Flush publishes requests, but leaves the wake-up to the next Flush
-	flushing  bool // inside Flush
-	looks     int  // checks of blocked connections since one was last unblocked
+	kickLater    bool // Flush publishes requests, but leaves the wake-up to the next Flush
+	flushing     bool // inside Flush
+	blockedPolls int  // checks of blocked connections since one was last unblocked
 
 	slices  [core.AnswerSlicesMax][]byte
-	returns []returning
-	buffers buffers
-	idle    idle
+	returns []pendingReturn
+	buffers bufferPool
+	trimmer idleTrimmer
 
 	// Stats is updated by the reactor and its sessions. Other threads use Server.Stats.
-	Stats Stats
-	page  published
-	tasks chan func() // posted by other goroutines
+	Stats     Stats
+	snapshots statsSnapshots
+	tasks     chan func() // posted by other goroutines
 }
 
 // Phase is a reactor's stage of shutdown.
@@ -88,8 +88,8 @@ type slot struct {
 	serial uint32
 }
 
-// returning holds batches to return to their shard once they are written.
-type returning struct {
+// pendingReturn holds batches to return to their shard once they are written.
+type pendingReturn struct {
 	shard   core.ShardID
 	batches *mail.Batches
 }
@@ -113,10 +113,10 @@ func NewReactor(o ReactorOptions) *Reactor {
 	const unlimited = math.MaxInt / 4
 	o.Settings.Unsent.Max = cmp.Or(o.Settings.Unsent.Max, unlimited)
 	budget := func(b core.MemoryBudget) requestBudget {
-		return requestBudget{max: cmp.Or(b.Max, unlimited), loan: o.Memory.Loan(b.Own)}
+		return requestBudget{max: cmp.Or(b.Max, unlimited), loan: o.Memory.Loan(b.Guaranteed)}
 	}
 	r := &Reactor{
-		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Own),
+		pool: o.Memory, unsentLoan: o.Memory.Loan(o.Settings.Unsent.Guaranteed),
 		large: budget(o.Settings.Requests), small: budget(o.Settings.SmallRequests),
 
 		index:       uint8(o.Index),
@@ -129,27 +129,27 @@ func NewReactor(o ReactorOptions) *Reactor {
 		tasks:       make(chan func(), tasksMax),
 		packs:       make(packs, len(o.Links)),
 	}
-	r.gate = gate{Security: o.Security, policy: access.Empty,
+	r.auth = authState{Security: o.Security, policy: access.Empty,
 		principals: make(map[string]*Principal)}
 	r.Stats.init()
-	r.begin()
+	r.beginEvent()
 	return r
 }
 
-// begin snapshots the clock and metadata for one event.
-func (r *Reactor) begin() {
+// beginEvent snapshots the clock and metadata for one event.
+func (r *Reactor) beginEvent() {
 	r.now = r.clock.Monotonic()
-	r.awake = r.now - r.asleep
+	r.uptime = r.now - r.suspended
 	r.view = r.views.Load()
-	r.gate.follow(r.view)
+	r.auth.update(r.view)
 }
 
 // Now is the monotonic clock at the current event.
 func (r *Reactor) Now() int64 { return r.now }
 
-// Awake returns the clock for connection deadlines. It stops while the process is suspended,
+// Uptime returns the clock for connection deadlines. It stops while the process is suspended,
 // because data that clients send in that time stays unread in their sockets.
-func (r *Reactor) Awake() int64 { return r.awake }
+func (r *Reactor) Uptime() int64 { return r.uptime }
 
 // View returns the metadata as of the current event.
 func (r *Reactor) View() core.View { return r.view }
@@ -168,14 +168,14 @@ func (r *Reactor) Shard(partition core.PartitionID) core.ShardID {
 	return core.ShardOf(partition, len(r.links))
 }
 
-// LendBuffer returns an empty pooled buffer for a session to collect data in.
-func (r *Reactor) LendBuffer() []byte { return r.buffers.lend() }
+// GetBuffer returns an empty pooled buffer for a session to collect data in.
+func (r *Reactor) GetBuffer() []byte { return r.buffers.get() }
 
-// TakeBuffer returns a buffer from LendBuffer to the pool, even if it has grown. It ignores nil.
-func (r *Reactor) TakeBuffer(b []byte) { r.buffers.take(b) }
+// PutBuffer returns a buffer from GetBuffer to the pool, even if it has grown. It ignores nil.
+func (r *Reactor) PutBuffer(b []byte) { r.buffers.put(b) }
 
 // Policy returns the users and grants as of the current event.
-func (r *Reactor) Policy() *access.Policy { return r.gate.policy }
+func (r *Reactor) Policy() *access.Policy { return r.auth.policy }
 
 // Wall returns the wall-clock time, which is used for credential expiry.
 func (r *Reactor) Wall() time.Time { return time.Unix(0, r.clock.Now()) }

@@ -17,8 +17,8 @@ const usedMax = 10_000
 
 // Permissions returns the connection's current permissions, which other threads may also use.
 func (c *Conn) Permissions() *access.Permissions {
-	if c.login.ended != "" {
-		return stranger.permissions
+	if c.login.endReason != "" {
+		return unauthenticated.permissions
 	}
 	return c.Principal.permissions
 }
@@ -34,11 +34,11 @@ func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *p
 	if !c.May(resource, name, right) {
 		return c.deny(resource, name, right)
 	}
-	c.use(right)
+	c.recordUse(right)
 	p, o := c.Principal, object{resource, name}
 	if p.identity != nil && right != proto.RightSee && len(name) <= core.GroupNameBytesMax &&
 		!p.used[o].Has(right) {
-		remember(p.used, object{resource, strings.Clone(name)}, right)
+		cacheUsed(p.used, object{resource, strings.Clone(name)}, right)
 		c.Audit(core.AuditAccess, core.AuditOK, access.Object(resource, name), right.String())
 	}
 	return nil
@@ -49,12 +49,12 @@ func (c *Conn) Allow(resource proto.Resource, name string, right proto.Right) *p
 func (c *Conn) AllowTopic(t *core.Topic, right proto.Right) *proto.Error {
 	p := c.Principal
 	if p == Anonymous || p.usedTopics[t.Partitions[0].ID].Has(right) {
-		c.use(right)
+		c.recordUse(right)
 		return nil
 	}
 	e := c.Allow(proto.ResourceTopic, t.Name, right)
 	if e == nil && p.identity != nil {
-		remember(p.usedTopics, t.Partitions[0].ID, right)
+		cacheUsed(p.usedTopics, t.Partitions[0].ID, right)
 	}
 	return e
 }
@@ -128,13 +128,13 @@ func (c *Conn) AllowSettings(settings []proto.TopicConfig) *proto.Error {
 	return nil
 }
 
-func (c *Conn) use(right proto.Right) {
+func (c *Conn) recordUse(right proto.Right) {
 	if right == proto.RightConsume || right == proto.RightJoin {
-		c.login.reads = true
+		c.login.hasRead = true
 	}
 }
 
-func remember[K comparable](used map[K]access.Rights, key K, right proto.Right) {
+func cacheUsed[K comparable](used map[K]access.Rights, key K, right proto.Right) {
 	if len(used) >= usedMax {
 		clear(used)
 	}

@@ -14,17 +14,19 @@ import (
 )
 
 const (
-	// strangersMax limits a reactor's unauthenticated connections. The oldest is closed first, so
+	// unauthenticatedMax limits a reactor's unauthenticated connections. The oldest is closed first, so
 	// clients that never authenticate cannot lock others out.
-	strangersMax = 2048
-	strangersMin = 16
-	// strangerBytesMax limits the input before authentication, and therefore also the output.
-	strangerBytesMax = (loginFailuresMax + 1) * login.DataBytesMax
+	unauthenticatedMax = 2048
+	unauthenticatedMin = 16
+	// unauthenticatedBytesMax limits the input before authentication, and therefore also the output.
+	unauthenticatedBytesMax = (loginFailuresMax + 1) * login.DataBytesMax
 )
 
-// strangerShare returns how many connections may be in the TLS handshake, and how many more may be
+// unauthenticatedLimit returns how many connections may be in the TLS handshake, and how many more may be
 // waiting to authenticate. Together, they must not exhaust network.max-connections.
-func strangerShare(c *core.Config) int { return max(strangersMin, c.Network.MaxConnections/4) }
+func unauthenticatedLimit(c *core.Config) int {
+	return max(unauthenticatedMin, c.Network.MaxConnections/4)
+}
 
 // Security is the authentication state shared by all reactors. Without it, a reactor allows
 // everything.
@@ -41,28 +43,28 @@ type Security struct {
 	meters meters
 }
 
-// Guarded is a Session that serves nothing before authentication and authorizes every request.
+// AuthSession is a Session that serves nothing before authentication and authorizes every request.
 // Connections with other sessions are closed while authentication is required.
-type Guarded interface {
+type AuthSession interface {
 	// EndLogin tells the client, if its protocol can, why the connection is closed after the call.
 	EndLogin(why *proto.Error)
 }
 
-// gate is a reactor's authentication state.
-type gate struct {
+// authState is a reactor's authentication state.
+type authState struct {
 	*Security
 	view     core.View // the source of policy and required
 	policy   *access.Policy
 	required bool
 	changes  uint64 // number of view changes
 
-	principals map[string]*Principal    // connected principals, by name and groups
-	strangers  core.Queue[mail.ConnRef] // the newest connections, which may lack a login
-	lobby      core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
+	principals      map[string]*Principal    // connected principals, by name and groups
+	unauthenticated core.Queue[mail.ConnRef] // the newest connections, which may lack a login
+	overflow        core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
 }
 
-// follow updates the policy from the current event's view.
-func (g *gate) follow(view core.View) {
+// update updates the policy from the current event's view.
+func (g *authState) update(view core.View) {
 	if g.Security != nil && view != g.view {
 		g.view, g.policy = view, access.Of(view)
 		g.changes++
@@ -70,56 +72,56 @@ func (g *gate) follow(view core.View) {
 	}
 }
 
-// proof holds the credentials that a connection presented before its first frame.
-type proof struct {
+// transportAuth holds the credentials that a connection presented before its first frame.
+type transportAuth struct {
 	identity *access.Identity // from a certificate or the local socket; may be nil
 	chains   secure.Chains
 	trust    *secure.Set   // the set that last verified chains
 	took     time.Duration // time already used of Security.Timeout
 }
 
-// standing is a connection's authentication state.
-type standing struct {
-	proof    proof
-	identity *access.Identity // nil without a login
-	policy   *access.Policy   // of the last review
-	narrowed uint32           // Principal.narrowed at the last review
-	reads    bool             // has used the consume or join permission
+// loginState is a connection's authentication state.
+type loginState struct {
+	transport       transportAuth
+	identity        *access.Identity // nil without a login
+	policy          *access.Policy   // of the last review
+	readRevocations uint32           // Principal.readRevocations at the last review
+	hasRead         bool             // has used the consume or join permission
 
 	exchange *login.Exchange
 	stepping bool
 	optional bool // see Conn.OfferLogin
 	failures uint8
 
-	// sparedUntil is the reactor time before which an ended login stays open; see AltersAccess.
-	sparedUntil int64
-	ended       string // why the login has ended; it never resumes
+	// graceUntil is the reactor time before which an ended login stays open; see BeginAccessChange.
+	graceUntil int64
+	endReason  string // why the login has ended; it never resumes
 }
 
-const rightTaken = "a read permission was revoked"
+const reasonReadRevoked = "a read permission was revoked"
 
-// enter counts a connection for an identity, and returns its principal and its number of
+// acquire counts a connection for an identity, and returns its principal and its number of
 // connections on all reactors.
-func (g *gate) enter(id *access.Identity) (p *Principal, connections int) {
+func (g *authState) acquire(id *access.Identity) (p *Principal, connections int) {
 	key := id.Name + "\n" + strings.Join(id.Groups, "\n")
 	if p = g.principals[key]; p == nil {
-		p = &Principal{Name: id.Name, permissions: stranger.permissions, key: key, identity: id,
+		p = &Principal{Name: id.Name, permissions: unauthenticated.permissions, key: key, identity: id,
 			used:       make(map[object]access.Rights),
 			usedTopics: make(map[core.PartitionID]access.Rights)}
 		g.principals[key] = p
 	}
 	p.connections++
-	p.follow(g.policy)
-	p.meter, connections = g.meters.enter(p.Name)
+	p.applyPolicy(g.policy)
+	p.meter, connections = g.meters.acquire(p.Name)
 	return p, connections
 }
 
-// leave undoes enter.
-func (g *gate) leave(p *Principal, now int64) {
+// release undoes enter.
+func (g *authState) release(p *Principal, now int64) {
 	if p.identity == nil {
 		return
 	}
-	g.meters.leave(p.Name, now)
+	g.meters.release(p.Name, now)
 	if p.connections--; p.connections == 0 {
 		delete(g.principals, p.key)
 	}

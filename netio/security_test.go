@@ -36,13 +36,13 @@ type guardedSession struct {
 
 func (s *guardedSession) Open(c *Conn) Session      { s.conn = c; return s }
 func (s *guardedSession) EndLogin(why *proto.Error) { s.ended = why.Code }
-func (s *guardedSession) Room()                     { s.rooms++ }
+func (s *guardedSession) Resume()                   { s.rooms++ }
 
 func newGuardedRig(quota proto.AccessQuota, rights ...proto.Right) *guardedRig {
 	g := new(guardedRig)
 	g.Reactor, g.clock, _ = testReactor(1)
-	g.settings.StrangersMax, g.settings.SendBufferMax = 4, 1<<20
-	g.gate.Security = &Security{Audit: g, Timeout: 10 * time.Second, Logins: login.New(
+	g.settings.UnauthenticatedMax, g.settings.SendBufferMax = 4, 1<<20
+	g.auth.Security = &Security{Audit: g, Timeout: 10 * time.Second, Logins: login.New(
 		&core.Config{Security: core.SecurityConfig{Login: core.LoginRequired}}, nil, nil)}
 	g.give(quota, rights...)
 	return g
@@ -63,8 +63,8 @@ func (g *guardedRig) give(quota proto.AccessQuota, rights ...proto.Right) {
 func (g *guardedRig) connect(loggedIn bool) (*Conn, *guardedSession, *testSocket) {
 	socket, session := new(testSocket), new(guardedSession)
 	if socket.conn = g.Open(socket, session, Address{}); loggedIn {
-		socket.conn.login.proof.identity = &access.Identity{Name: "token:a"}
-		socket.conn.review()
+		socket.conn.login.transport.identity = &access.Identity{Name: "token:a"}
+		socket.conn.checkAccess()
 	}
 	return socket.conn, session, socket
 }
@@ -110,13 +110,13 @@ func TestOwnAccessChangeDelaysTheEndOfALogin(t *testing.T) {
 	unanswered, _, _ := g.connect(true)
 	for _, c := range []*Conn{answered, unanswered} {
 		c.login.identity.Expires = g.Wall().Add(ownChangeGrace / 4)
-		c.AltersAccess()
+		c.BeginAccessChange()
 	}
 	if g.pass(ownChangeGrace / 2); !answered.Open() || !unanswered.Open() {
 		t.Fatal("a connection was closed while it waited for the response to its change")
 	}
-	answered.AlteredAccess()
-	unanswered.AltersAccess() // its login has ended, so this gains no time
+	answered.EndAccessChange()
+	unanswered.BeginAccessChange() // its login has ended, so this gains no time
 	if g.pass(0); answered.Open() {
 		t.Error("an ended login stayed open after its response")
 	}
@@ -132,7 +132,7 @@ func TestFailedLoginIsRetriableOnAStaleNode(t *testing.T) {
 		c, session, _ := g.connect(false)
 		var got proto.Code
 		for range loginFailuresMax {
-			c.login.exchange = g.gate.Logins.Begin(proto.MechanismSCRAM)
+			c.login.exchange = g.auth.Logins.Begin(proto.MechanismSCRAM)
 			c.finishStep(nil, nil, errors.New("unknown user"), func(s LoginStep) { got = s.Err.Code })
 		}
 		if got.Retriable() != (stale != "") || session.ended != got {
@@ -157,7 +157,7 @@ func TestStrangersAreBounded(t *testing.T) {
 	_, oldest, _ := g.connect(false)
 	_, silent, _ := g.connect(false)
 	c, talker, _ := g.connect(false)
-	c.Receive(make([]byte, strangerBytesMax+1))
+	c.Receive(make([]byte, unauthenticatedBytesMax+1))
 	g.connect(false)
 	g.connect(false)
 	if g.pass(10 * time.Second); !known.Open() || oldest.ended != proto.CodeTooManyConnections ||

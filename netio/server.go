@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	// tickTime is how often deadlines are checked.
-	tickTime = 100 * time.Millisecond
+	// tickInterval is how often deadlines are checked.
+	tickInterval = 100 * time.Millisecond
 
-	// tickIdleTime replaces tickTime while there are no connections. A tick costs the Go runtime
-	// several wake-ups, and an idle broker should use no CPU.
-	tickIdleTime = time.Second
+	// idleTickInterval replaces tickInterval while there are no connections. A tick costs the Go
+	// runtime several wake-ups, and an idle broker should use no CPU.
+	idleTickInterval = time.Second
 
-	// refusalTime limits the time to send an error to a refused connection, and shutdownNoticeTime
-	// the time to send the shutdown notice to all connections.
-	refusalTime        = time.Second
-	shutdownNoticeTime = time.Second
+	// refusalTimeout limits the time to send an error to a refused connection, and
+	// shutdownNoticeTimeout the time to send the shutdown notice to all connections.
+	refusalTimeout        = time.Second
+	shutdownNoticeTimeout = time.Second
 
-	// drainLookTime is how often a shutdown checks whether all responses have been sent.
-	drainLookTime = 5 * time.Millisecond
+	// drainPollInterval is how often a shutdown checks whether all responses have been sent.
+	drainPollInterval = 5 * time.Millisecond
 )
 
 // Server owns the listeners and the reactors.
 type Server struct {
-	log       *slog.Logger
-	loops     []*loop
-	listeners []Listener
-	sockets   []*net.TCPListener
-	owners    []int // by socket: the listener's number
+	log             *slog.Logger
+	loops           []*loop
+	listeners       []Listener
+	sockets         []*net.TCPListener
+	socketListeners []int // by socket: the listener's number
 
-	limits  *connectionLimits
-	lobby   *connectionLimits
-	network network
-	accept  acceptor
+	limits   *connectionLimits
+	overflow *connectionLimits
+	network  network
+	accept   acceptor
 
 	security   *Security   // nil without logins
 	handshakes *handshakes // nil without TLS
@@ -82,20 +82,20 @@ func NewServer(o ServerOptions) (*Server, error) {
 		log:       o.Log,
 		listeners: o.Listeners,
 		limits:    limits,
-		lobby:     newLobby(o.Config),
+		overflow:  newOverflowLimits(o.Config),
 		security:  o.Security,
 		network:   network{log: o.Log},
 		accept:    newAcceptor(o.Log),
 		views:     o.Views,
 	}
 	if o.Security != nil && o.Security.TLS != nil {
-		s.handshakes = newHandshakes(o.Security, min(handshakesMax, strangerShare(o.Config)), o.Log)
+		s.handshakes = newHandshakes(o.Security, min(handshakesMax, unauthenticatedLimit(o.Config)), o.Log)
 	}
 	settings := NewSettings(o.Config)
 	for i, links := range o.Links {
 		w, err := wake.New()
 		if err != nil {
-			s.closeWakes()
+			s.closeWakers()
 			return nil, err
 		}
 		for _, link := range links {
@@ -108,7 +108,7 @@ func NewServer(o ServerOptions) (*Server, error) {
 			cpu:  -1,
 		}
 		for i := range s.listeners {
-			l.kinds = append(l.kinds, s.listeners[i].Kind(l.reactor))
+			l.factories = append(l.factories, s.listeners[i].NewFactory(l.reactor))
 		}
 		if i < len(o.CPUs) {
 			l.cpu = o.CPUs[i]
@@ -129,28 +129,28 @@ func (s *Server) Start() error {
 		sockets, err := s.listeners[i].listen(s.log)
 		if err != nil {
 			closeAll(s.sockets)
-			s.closeWakes()
+			s.closeWakers()
 			return err
 		}
 		s.sockets = append(s.sockets, sockets...)
 		for range sockets {
-			s.owners = append(s.owners, i)
+			s.socketListeners = append(s.socketListeners, i)
 		}
 	}
 	if err := s.network.start(s.loops); err != nil {
 		closeAll(s.sockets)
 		_ = s.network.stop()
-		s.closeWakes()
+		s.closeWakers()
 		return err
 	}
 	for _, l := range s.loops {
-		l.turned.Store(l.reactor.clock.Monotonic())
+		l.lastTurnAt.Store(l.reactor.clock.Monotonic())
 	}
 	s.started.Store(true)
 	for i, socket := range s.sockets {
 		s.accept.running.Add(1)
 		go s.accept.run(socket, func(conn *net.TCPConn, enrolled func()) {
-			s.admit(conn, s.owners[i], enrolled)
+			s.admit(conn, s.socketListeners[i], enrolled)
 		})
 	}
 	s.ticking.Add(1)
@@ -163,22 +163,22 @@ func (s *Server) Start() error {
 func (s *Server) admit(conn *net.TCPConn, listener int, enrolled func()) {
 	remote := conn.RemoteAddr().(*net.TCPAddr)
 	key := limitKeyOf(remote)
-	inLobby := s.entersLobby(key)
-	if !inLobby {
-		if refusal := s.limits.enter(key); refusal != nil {
+	overflow := s.acquireOverflow(key)
+	if !overflow {
+		if refusal := s.limits.acquire(key); refusal != nil {
 			s.refuse(conn, listener, refusal)
 			enrolled()
 			return
 		}
 	}
 	c := s.newSocket(listener, remote.String(), s.limits, key)
-	if inLobby {
-		c.limits, c.awaited = s.lobby, s.limits
+	if overflow {
+		c.limits, c.regularLimits = s.overflow, s.limits
 	}
 	c.advertised = s.listeners[listener].advertised(conn.LocalAddr().(*net.TCPAddr))
 	if s.handshakes != nil {
 		enrolled()
-		s.secure(conn, c)
+		s.startTLS(conn, c)
 		return
 	}
 	go func() { // enroll blocks until the loop has the connection
@@ -214,13 +214,13 @@ func (s *Server) enroll(conn net.Conn, c *socket) {
 // forget stops counting a connection that never reached a loop.
 func (s *Server) forget(c *socket) {
 	c.loop.connections.Add(-1)
-	c.limits.leave(c.address)
+	c.limits.release(c.address)
 }
 
 // refuse tells a refused connection why, unless it expects TLS.
 func (s *Server) refuse(conn *net.TCPConn, listener int, refusal *proto.Error) {
-	if say := s.listeners[listener].Refuse; say != nil && s.handshakes == nil {
-		s.sendLast(conn, say(refusal))
+	if encode := s.listeners[listener].Refuse; encode != nil && s.handshakes == nil {
+		s.sendLast(conn, encode(refusal))
 	} else {
 		conn.Close()
 	}
@@ -235,7 +235,7 @@ func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 	go func() {
 		defer s.limits.endRefusal()
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(refusalTime))
+		_ = conn.SetDeadline(time.Now().Add(refusalTimeout))
 		if _, err := conn.Write(last); err != nil {
 			return
 		}
@@ -249,7 +249,7 @@ func (s *Server) sendLast(conn *net.TCPConn, last []byte) {
 // tick periodically makes every reactor check its deadlines.
 func (s *Server) tick() {
 	defer s.ticking.Done()
-	interval := tickTime
+	interval := tickInterval
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
@@ -257,12 +257,12 @@ func (s *Server) tick() {
 		case <-s.accept.stopping:
 			return
 		case <-ticker.C:
-			next := tickIdleTime
+			next := idleTickInterval
 			for _, l := range s.loops {
 				l.tickDue.Store(int64(interval))
 				l.wake.Kick()
 				if l.connections.Load() > 0 {
-					next = tickTime
+					next = tickInterval
 				}
 			}
 			if next != interval {
@@ -293,22 +293,22 @@ func (s *Server) Shutdown(ctx context.Context) error {
 			late)
 	}
 	// This involves only the reactors, so it is quick enough to run even after the timeout.
-	notice, cancel := context.WithTimeout(context.Background(), shutdownNoticeTime)
+	notice, cancel := context.WithTimeout(context.Background(), shutdownNoticeTimeout)
 	defer cancel()
 	_ = s.await(notice, func(l *loop) { l.shutdownNoticeDue.Store(true) }, func(l *loop) bool {
 		return l.shutdownNoticeSent.Load()
 	})
 	err := s.network.stop()
-	s.closeWakes()
+	s.closeWakers()
 	return errors.Join(late, err)
 }
 
 // await calls ask for every loop, and waits until all are done or the context ends.
-func (s *Server) await(ctx context.Context, ask func(*loop), done func(*loop) bool) error {
+func (s *Server) await(ctx context.Context, start func(*loop), done func(*loop) bool) error {
 	for _, l := range s.loops {
-		ask(l)
+		start(l)
 	}
-	ticker := time.NewTicker(drainLookTime)
+	ticker := time.NewTicker(drainPollInterval)
 	defer ticker.Stop()
 	for {
 		all := true
@@ -329,7 +329,7 @@ func (s *Server) await(ctx context.Context, ask func(*loop), done func(*loop) bo
 	}
 }
 
-func (s *Server) closeWakes() {
+func (s *Server) closeWakers() {
 	for _, l := range s.loops {
 		l.timer.Stop()
 		l.wake.Close()
@@ -343,7 +343,7 @@ func (s *Server) Addresses() []net.Addr { return s.AddressesOf(s.listeners[0].Na
 func (s *Server) AddressesOf(name string) []net.Addr {
 	var list []net.Addr
 	for i, l := range s.sockets {
-		if s.listeners[s.owners[i]].Name == name {
+		if s.listeners[s.socketListeners[i]].Name == name {
 			list = append(list, l.Addr())
 		}
 	}
@@ -358,30 +358,30 @@ const statsWaitMax = 200 * time.Millisecond
 // takes a turn soon. It must not be called by a reactor or a shard.
 func (s *Server) Stats() []*Stats {
 	for _, l := range s.loops {
-		l.reactor.page.ask()
+		l.reactor.snapshots.request()
 		l.wake.Kick()
 	}
 	list := make([]*Stats, 0, len(s.loops))
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		fresh := true
 		for _, l := range s.loops {
-			fresh = fresh && l.reactor.page.fresh()
+			fresh = fresh && l.reactor.snapshots.fresh()
 		}
 		if fresh || time.Since(start) > statsWaitMax {
 			break
 		}
 	}
 	for _, l := range s.loops {
-		if stats := l.reactor.page.newest.Load(); stats != nil {
+		if stats := l.reactor.snapshots.newest.Load(); stats != nil {
 			list = append(list, stats)
 		}
 	}
 	return list
 }
 
-// standstillMax is how long a reactor may go without a turn. It normally takes at least ten per
+// stallTimeout is how long a reactor may go without a turn. It normally takes at least ten per
 // second, or one per second without connections.
-const standstillMax = 15 * time.Second
+const stallTimeout = 15 * time.Second
 
 // Alive returns an error if a reactor has stalled. It is a check for admin.NewHealth.
 func (s *Server) Alive() error {
@@ -390,7 +390,7 @@ func (s *Server) Alive() error {
 	}
 	for _, l := range s.loops {
 		if age := time.Duration(l.reactor.clock.Monotonic() -
-			l.turned.Load()); age > standstillMax {
+			l.lastTurnAt.Load()); age > stallTimeout {
 			return fmt.Errorf("reactor %d has been unresponsive for %v", l.reactor.index,
 				age.Round(time.Second))
 		}

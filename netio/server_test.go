@@ -19,7 +19,7 @@ func TestListenersMakeTheirSessions(t *testing.T) {
 	views.Publish(testView{})
 	listener := func(name string, refuse func(*proto.Error) []byte) Listener {
 		return Listener{Host: "127.0.0.1", Refuse: refuse,
-			Kind: func(*Reactor) Kind { return echo(name) }}
+			NewFactory: func(*Reactor) SessionFactory { return echo(name) }}
 	}
 	server, err := NewServer(ServerOptions{
 		Config: &core.Config{Network: core.NetworkConfig{MaxConnections: 2,
@@ -70,11 +70,11 @@ func TestAlive(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	s := &Server{loops: []*loop{{reactor: r}}}
 	s.started.Store(true)
-	s.loops[0].turned.Store(clock.Monotonic())
+	s.loops[0].lastTurnAt.Store(clock.Monotonic())
 	if err := s.Alive(); err != nil {
 		t.Error(err)
 	}
-	clock.now += int64(standstillMax) + 1
+	clock.now += int64(stallTimeout) + 1
 	if s.Alive() == nil {
 		t.Error("a reactor that takes no turns lives")
 	}

@@ -16,25 +16,25 @@ type Session interface {
 	// or Reactor.Return.
 	Answer(shard core.ShardID, a *mail.Answer)
 
-	// Tick lets the session check the time (Reactor.Awake), the shutdown phase (Reactor.Phase), and
-	// whether its client is reading (Conn.Slow). It is called about ten times a second, and when
-	// either of the last two changes.
+	// Tick lets the session check the time (Reactor.Uptime), the shutdown phase (Reactor.Phase),
+	// and whether its client is reading (Conn.Slow). It is called about ten times a second, and
+	// when either of the last two changes.
 	Tick()
 
-	// Room signals that blocked work can resume: the socket has accepted all output, or the turn
+	// Resume signals that blocked work can resume: the socket has accepted all output, or the turn
 	// requested by Conn.AwaitTurn has come.
-	Room()
+	Resume()
 
 	// Busy reports whether a request is in flight. Shutdown waits for busy sessions.
 	Busy() bool
 
-	// Lost is called once, when the connection is gone. The session must release its resources. It
-	// need not notify the shards, because the Conn does.
-	Lost()
+	// OnClose is called once, when the connection is gone. The session must release its resources.
+	// It need not notify the shards, because the Conn does.
+	OnClose()
 }
 
-// Kind creates one protocol's sessions on one reactor, and holds their shared state.
-type Kind interface {
+// SessionFactory creates one protocol's sessions on one reactor, and holds their shared state.
+type SessionFactory interface {
 	Open(c *Conn) Session
 }
 

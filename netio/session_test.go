@@ -82,7 +82,7 @@ func TestPausesEndNoSlowClient(t *testing.T) {
 	clock.now += 60e9
 	s.conn.Receive([]byte("1"))
 	r.Flush()
-	r.Paused(60e9)
+	r.RecordSuspend(60e9)
 	r.Tick()
 	if !s.conn.Open() {
 		t.Errorf("ended after a pause: %q", s.sent[501:])

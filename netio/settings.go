@@ -13,10 +13,10 @@ type Settings struct {
 	// BatchBytesMax caps the max.message.bytes of every topic. 0 is core.BatchBytesMax.
 	BatchBytesMax int
 
-	// StrangersMax bounds the connections that wait for their login.
-	StrangersMax int
-	// LobbyMax bounds those of them that were accepted above network.max-connections.
-	LobbyMax int
+	// UnauthenticatedMax bounds the connections that wait for their login.
+	UnauthenticatedMax int
+	// OverflowMax bounds those of them that were accepted above network.max-connections.
+	OverflowMax int
 
 	// The reactor's budgets from core.MemoryPlan. A Max of 0 is unlimited.
 	Requests, SmallRequests, Unsent core.MemoryBudget
@@ -31,9 +31,9 @@ func NewSettings(c *core.Config) Settings {
 		SlowReaderTimeout: int64(c.Network.SlowReaderTimeout),
 		BatchRecordsMax:   c.Producer.MaxBatchSize,
 		BatchBytesMax:     int(c.LargestBatch()),
-		StrangersMax: min(strangersMax,
-			max(strangersMin, strangerShare(c)/max(1, c.Broker.Reactors))),
-		LobbyMax: lobbyShare(c),
-		Requests: memory.Requests, SmallRequests: memory.SmallRequests, Unsent: memory.Unsent,
+		UnauthenticatedMax: min(unauthenticatedMax,
+			max(unauthenticatedMin, unauthenticatedLimit(c)/max(1, c.Broker.Reactors))),
+		OverflowMax: overflowPerReactor(c),
+		Requests:    memory.Requests, SmallRequests: memory.SmallRequests, Unsent: memory.Unsent,
 	}
 }

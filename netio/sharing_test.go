@@ -19,13 +19,13 @@ func (g *guardedRig) publish(entries ...access.Entry) {
 // connectAs opens a connection that the limits count, through the lobby if they are full.
 func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSession {
 	c, session, _ := g.connect(false)
-	c.polled = &socket{limits: limits}
+	c.rawSocket = &socket{limits: limits}
 	if limits.fullFor(limitKey{}) {
-		c.polled = &socket{limits: newConnectionLimits(1, 1), awaited: limits}
+		c.rawSocket = &socket{limits: newConnectionLimits(1, 1), regularLimits: limits}
 	}
-	c.polled.limits.enter(limitKey{})
-	c.login.proof.identity = &access.Identity{Name: name}
-	c.review()
+	c.rawSocket.limits.acquire(limitKey{})
+	c.login.transport.identity = &access.Identity{Name: name}
+	c.checkAccess()
 	return session
 }
 
@@ -70,11 +70,11 @@ func TestFullBrokerSharesConnectionsByPrincipal(t *testing.T) {
 
 func TestSilentSocketsGiveWayInTheLobby(t *testing.T) {
 	g := newGuardedRig(proto.AccessQuota{})
-	g.settings.LobbyMax = 2
+	g.settings.OverflowMax = 2
 	var sockets []*testSocket
 	for i := range 4 {
 		c, _, socket := g.connect(i == 0)
-		c.waitInLobby()
+		c.addOverflow()
 		sockets = append(sockets, socket)
 	}
 	if sockets[0].closed || !sockets[1].closed || sockets[2].closed {
@@ -95,7 +95,7 @@ func TestDefaultQuota(t *testing.T) {
 			}
 		}
 		r := mail.Request{Kind: mail.RequestAdmin, Body: &proto.CreateTopicRequest{}}
-		open[0].Ask(0, &r)
+		open[0].TrySubmit(0, &r)
 		if _, limited := r.Body.(*mail.Limited); len(open) != want || limited != (want < 3) {
 			t.Errorf("%s: %d connections, want %d; topics are limited: %v", name, len(open), want, limited)
 		}
@@ -210,7 +210,7 @@ func TestUnreadResponsesShareABudget(t *testing.T) {
 func TestEndedLoginCanOnlyWaitForItsResponse(t *testing.T) {
 	g := newGuardedRig(proto.AccessQuota{}, proto.RightConsume)
 	c, session, socket := g.connect(true)
-	c.AltersAccess()
+	c.BeginAccessChange()
 	g.publish(access.Entry{Name: "token:a", Disabled: true, Roles: []string{access.RoleAdmin}})
 	c.Receive([]byte("enable me again"))
 	g.deliver(0, &mail.Answer{Conn: c.ref, Batches: someBatches(10)})

@@ -1,17 +1,17 @@
 package netio
 
 // Drain starts the shutdown. Sessions reject new requests and finish those in flight.
-func (r *Reactor) Drain() { r.enter(Draining) }
+func (r *Reactor) Drain() { r.setPhase(Draining) }
 
 // SendShutdown notifies every client that the broker is about to stop.
-func (r *Reactor) SendShutdown() { r.enter(Closing) }
+func (r *Reactor) SendShutdown() { r.setPhase(Closing) }
 
-// enter moves to a later phase and notifies the sessions.
-func (r *Reactor) enter(phase Phase) {
+// setPhase moves to a later phase and notifies the sessions.
+func (r *Reactor) setPhase(phase Phase) {
 	if r.phase >= phase {
 		return
 	}
-	r.begin()
+	r.beginEvent()
 	r.phase = phase
 	for i := range r.slots {
 		if c := r.slots[i].conn; c != nil && c.state == connOpen {

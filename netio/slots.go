@@ -11,8 +11,8 @@ import (
 
 // Open registers a new connection and creates its session. The caller must pass input to Receive,
 // and call Lost when the connection is gone.
-func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
-	r.begin()
+func (r *Reactor) Open(socket core.Conn, kind SessionFactory, address Address) *Conn {
+	r.beginEvent()
 	var number uint32
 	if n := len(r.free); n > 0 {
 		number = r.free[n-1]
@@ -21,18 +21,18 @@ func (r *Reactor) Open(socket core.Conn, kind Kind, address Address) *Conn {
 		number = uint32(len(r.slots))
 		r.slots = append(r.slots, slot{})
 	}
-	place := &r.slots[number]
-	place.serial++
+	entry := &r.slots[number]
+	entry.serial++
 	c := &Conn{
-		reactor:   r,
-		socket:    socket,
-		ref:       mail.ConnRef{Slot: number, Serial: place.serial},
-		Address:   address,
-		Principal: Anonymous,
-		heard:     r.awake,
-		opened:    r.now,
+		reactor:    r,
+		socket:     socket,
+		ref:        mail.ConnRef{Slot: number, Serial: entry.serial},
+		Address:    address,
+		Principal:  Anonymous,
+		lastReadAt: r.uptime,
+		openedAt:   r.now,
 	}
-	place.conn = c
+	entry.conn = c
 	r.Stats.ConnectionsOpened++
 	r.Stats.Connections++
 	c.expectLogin()
@@ -56,18 +56,18 @@ func (r *Reactor) conn(ref mail.ConnRef) *Conn {
 	if int(ref.Slot) >= len(r.slots) {
 		return nil
 	}
-	place := &r.slots[ref.Slot]
-	if place.serial != ref.Serial {
+	entry := &r.slots[ref.Slot]
+	if entry.serial != ref.Serial {
 		return nil
 	}
-	return place.conn
+	return entry.conn
 }
 
 // release frees the slot of a connection that is gone.
 func (r *Reactor) release(c *Conn) {
-	place := &r.slots[c.ref.Slot]
-	core.Assert(place.conn == c, "a slot is released by its connection")
-	place.conn = nil
+	entry := &r.slots[c.ref.Slot]
+	core.Assert(entry.conn == c, "a slot is released by its connection")
+	entry.conn = nil
 	r.free = append(r.free, c.ref.Slot)
 	r.Stats.Connections--
 	r.Stats.ConnectionsClosed++

@@ -24,18 +24,18 @@ type stream interface {
 
 // socket is a client's connection in a gnet loop.
 type socket struct {
-	loop       *loop
-	listener   int // listener index, which selects the session kind
-	advertised Address
-	stream     stream
-	events     gnet.Conn
-	conn       *Conn
-	remote     string
-	address    limitKey
-	limits     *connectionLimits // the limits that count this socket
-	awaited    *connectionLimits // the limits that apply after the lobby; nil outside it
-	proof      proof
-	closed     bool
+	loop          *loop
+	listener      int // listener index, which selects the session kind
+	advertised    Address
+	stream        stream
+	events        gnet.Conn
+	conn          *Conn
+	remote        string
+	address       limitKey
+	limits        *connectionLimits // the limits that count this socket
+	regularLimits *connectionLimits // the limits that apply after the lobby; nil outside it
+	transport     transportAuth
+	closed        bool
 }
 
 var _ stream = (*socket)(nil)
@@ -45,19 +45,19 @@ var _ stream = (*socket)(nil)
 func (s *socket) received(b []byte) {
 	s.conn.Receive(b)
 	for total := 0; total < directBytesPerEvent && !s.closed; {
-		room := s.conn.Room()
-		if len(room) == 0 {
+		buf := s.conn.ReadBuffer()
+		if len(buf) == 0 {
 			return
 		}
-		n, err := unix.Read(s.events.Fd(), room)
+		n, err := unix.Read(s.events.Fd(), buf)
 		if err == unix.EINTR {
 			continue
 		}
 		if err != nil || n <= 0 {
 			return // no data yet; gnet's next read detects EOF and errors
 		}
-		s.conn.Receive(room[:n])
-		if total += n; n < len(room) {
+		s.conn.Receive(buf[:n])
+		if total += n; n < len(buf) {
 			return
 		}
 	}

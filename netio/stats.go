@@ -96,16 +96,16 @@ func (s *Stats) Answered(command proto.Command, nanoseconds int64) {
 	_ = h.RecordValue(min(max(nanoseconds, latencyMin), latencyMax))
 }
 
-// published passes copies of Stats to other threads without a lock. A reader requests a copy, and
-// the reactor stores it at the end of its next turn.
-type published struct {
-	wanted atomic.Bool
-	newest atomic.Pointer[Stats]
+// statsSnapshots passes copies of Stats to other threads without a lock. A reader requests a copy,
+// and the reactor stores it at the end of its next turn.
+type statsSnapshots struct {
+	requested atomic.Bool
+	newest    atomic.Pointer[Stats]
 }
 
 // publish stores a copy if one was requested.
-func (p *published) publish(s *Stats) {
-	if !p.wanted.Load() {
+func (p *statsSnapshots) publish(s *Stats) {
+	if !p.requested.Load() {
 		return
 	}
 	copied := *s
@@ -113,9 +113,9 @@ func (p *published) publish(s *Stats) {
 	copied.Fetch = hdrhistogram.Import(s.Fetch.Export())
 	copied.Other = hdrhistogram.Import(s.Other.Export())
 	p.newest.Store(&copied)
-	p.wanted.Store(false)
+	p.requested.Store(false)
 }
 
-// ask requests a copy, and fresh reports whether it is ready. Any thread may call them.
-func (p *published) ask()        { p.wanted.Store(true) }
-func (p *published) fresh() bool { return !p.wanted.Load() }
+// request requests a copy, and fresh reports whether it is ready. Any thread may call them.
+func (p *statsSnapshots) request()    { p.requested.Store(true) }
+func (p *statsSnapshots) fresh() bool { return !p.requested.Load() }

@@ -13,10 +13,10 @@ const (
 	// answersPerBatch is how many responses are read before their ring slots are freed.
 	answersPerBatch = 64
 
-	// roomWait is the interval, in nanoseconds, for polling a full ring or a blocked socket. For
-	// sockets, it backs off to roomWait << roomWaitShiftMax.
-	roomWait         = int64(1e6)
-	roomWaitShiftMax = 5
+	// blockedPollInterval is the interval, in nanoseconds, for polling a full ring or a blocked
+	// socket. For sockets, it backs off to blockedPollInterval << blockedPollShiftMax.
+	blockedPollInterval = int64(1e6)
+	blockedPollShiftMax = 5
 )
 
 // Flush ends an event: it publishes requests to the shards and writes responses to the sockets. If
@@ -52,16 +52,16 @@ func (r *Reactor) Flush() (wait int64) {
 	r.flushing = false
 	switch {
 	case again || len(r.waiting) > 0:
-		return roomWait
+		return blockedPollInterval
 	case len(r.blocked) > 0:
-		return roomWait << min(r.looks, roomWaitShiftMax)
+		return blockedPollInterval << min(r.blockedPolls, blockedPollShiftMax)
 	}
 	return 0
 }
 
 // Turn delivers responses from the rings, retries blocked work, and returns the result of Flush.
 func (r *Reactor) Turn() (wait int64) {
-	r.begin()
+	r.beginEvent()
 	for shard, link := range r.links {
 		taken := 0
 		for ; taken < answersPerTurn; taken++ {
@@ -70,7 +70,7 @@ func (r *Reactor) Turn() (wait int64) {
 				break
 			}
 			r.deliver(core.ShardID(shard), a)
-			link.Answers.Drop()
+			link.Answers.Advance()
 			if taken%answersPerBatch == answersPerBatch-1 {
 				link.Answers.Free()
 			}
@@ -85,39 +85,39 @@ func (r *Reactor) Turn() (wait int64) {
 	r.resume()
 	r.runTasks()
 	wait = r.Flush()
-	if !r.page.fresh() {
-		r.Stats.MissingTopics = r.missing.awaited(r.view, r.awake)
-		r.page.publish(&r.Stats)
+	if !r.snapshots.fresh() {
+		r.Stats.MissingTopics = r.missing.awaited(r.view, r.uptime)
+		r.snapshots.publish(&r.Stats)
 	}
 	return wait
 }
 
 // Tick checks deadlines and then runs a Turn. It is called about ten times a second.
 func (r *Reactor) Tick() (wait int64) {
-	r.begin()
+	r.beginEvent()
 	for i := range r.slots {
 		if c := r.slots[i].conn; c != nil {
 			c.tick()
 		}
 	}
 	r.shedUnsent(r.unsentLimit()/2, unsentStallMax, nil)
-	r.idle.tick(r.now, r.Stats.BatchesReceived, r.links)
+	r.trimmer.tick(r.now, r.Stats.BatchesReceived, r.links)
 	return r.Turn()
 }
 
-// Paused records that the process was suspended for the given nanoseconds, as by SIGSTOP or system
-// sleep. Otherwise, the next tick would close every connection in the middle of a request.
-func (r *Reactor) Paused(time int64) { r.asleep += time }
+// RecordSuspend records that the process was suspended for the given nanoseconds, as by SIGSTOP or
+// system sleep. Otherwise, the next tick would close every connection in the middle of a request.
+func (r *Reactor) RecordSuspend(time int64) { r.suspended += time }
 
 // deliver passes a shard's response to its session.
 func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 	c := r.conn(a.Conn)
 	if c != nil && a.Batches != nil {
 		r.Refresh() // the records may be newer than the turn
-		r.gate.follow(r.view)
-		c.admit()
+		r.auth.update(r.view)
+		c.enforcePolicy()
 	}
-	if c == nil || c.state != connOpen || a.Batches != nil && c.login.ended != "" {
+	if c == nil || c.state != connOpen || a.Batches != nil && c.login.endReason != "" {
 		r.Return(shard, a.Batches)
 		return
 	}
@@ -129,7 +129,7 @@ func (r *Reactor) deliver(shard core.ShardID, a *mail.Answer) {
 
 // unblock resumes the connections whose sockets have accepted all buffered output.
 func (r *Reactor) unblock() {
-	r.looks++
+	r.blockedPolls++
 	r.unsent = 0
 	kept := r.blocked[:0]
 	for _, c := range r.blocked {
@@ -138,10 +138,10 @@ func (r *Reactor) unblock() {
 			c.blocked = false
 		case c.socket.Buffered() == 0:
 			c.blocked = false
-			r.looks = 0
-			c.touch()
+			r.blockedPolls = 0
+			c.markDirty()
 			if c.state == connOpen {
-				c.session.Room()
+				c.session.Resume()
 			}
 		default:
 			kept = append(kept, c)
@@ -159,7 +159,7 @@ func (r *Reactor) resume() {
 	for _, c := range waiting {
 		c.waiting = false
 		if c.state == connOpen {
-			c.session.Room()
+			c.session.Resume()
 		}
 	}
 }

@@ -15,13 +15,13 @@ type Spinner struct {
 // Time is how long the next spin may take.
 func (s *Spinner) Time() time.Duration { return s.current }
 
-// Paid records a spin that found work.
-func (s *Spinner) Paid() { s.current = min(s.Limit, max(spinMin, 2*s.current)) }
+// Succeeded records a spin that found work.
+func (s *Spinner) Succeeded() { s.current = min(s.Limit, max(spinMin, 2*s.current)) }
 
 // Parked records the total wait after a spin that found no work.
 func (s *Spinner) Parked(waited time.Duration) {
 	if waited < s.Limit {
-		s.Paid()
+		s.Succeeded()
 	} else if s.current /= 2; s.current < spinMin {
 		s.current = 0
 	}

@@ -77,7 +77,7 @@ func (r *SPSC[T]) Push(value T) bool {
 // Stage adds a value without publishing it. Publish then makes all staged values visible with one
 // store. Producer only.
 func (r *SPSC[T]) Stage(value T) bool {
-	slot := r.Room()
+	slot := r.NextSlot()
 	if slot == nil {
 		return false
 	}
@@ -86,13 +86,13 @@ func (r *SPSC[T]) Stage(value T) bool {
 	return true
 }
 
-// Room returns the next slot, zeroed, so that it can be filled in place, or nil if the ring is
+// NextSlot returns the next slot, zeroed, so that it can be filled in place, or nil if the ring is
 // full. Fill then stages it. Producer only.
 //
 // Building a large value elsewhere and copying it here defeats store forwarding: the copy uses
 // wider loads than the stores that just wrote the value, so the CPU stalls until those stores
 // complete.
-func (r *SPSC[T]) Room() *T {
+func (r *SPSC[T]) NextSlot() *T {
 	if r.tailNext-r.cachedHead == uint64(len(r.slots)) {
 		r.cachedHead = r.head.Load()
 		if r.tailNext-r.cachedHead == uint64(len(r.slots)) {
@@ -102,8 +102,8 @@ func (r *SPSC[T]) Room() *T {
 	return &r.slots[r.tailNext&r.mask]
 }
 
-// Fill stages the slot that Room returned, after the producer has filled it. Producer only.
-func (r *SPSC[T]) Fill() {
+// StageSlot stages the slot that Room returned, after the producer has filled it. Producer only.
+func (r *SPSC[T]) StageSlot() {
 	core.Assert(r.tailNext-r.cachedHead < uint64(len(r.slots)), "a full ring must not be written to")
 	r.tailNext++
 }
@@ -144,9 +144,9 @@ func (r *SPSC[T]) Peek() *T {
 	return &r.slots[r.headNext&r.mask]
 }
 
-// Drop clears the value that Peek returned and advances to the next. The producer can reuse the
+// Advance clears the value that Peek returned and advances to the next. The producer can reuse the
 // slot only after Free, and Len counts it until then. Consumer only.
-func (r *SPSC[T]) Drop() {
+func (r *SPSC[T]) Advance() {
 	core.Assert(r.headNext != r.cachedTail, "an empty ring must not be consumed from")
 	var zero T
 	r.slots[r.headNext&r.mask] = zero

@@ -37,7 +37,7 @@ func TestSPSCModel(t *testing.T) {
 				}
 			},
 			"fill": func(t *rapid.T) {
-				slot := r.Room()
+				slot := r.NextSlot()
 				if want := dropped+len(published)+len(staged) < r.Cap(); (slot != nil) != want {
 					t.Fatalf("Room with %d of %d = %v", len(published)+len(staged), r.Cap(), slot)
 				}
@@ -48,7 +48,7 @@ func TestSPSCModel(t *testing.T) {
 					t.Fatalf("Room shows what was taken before: %d", *slot)
 				}
 				*slot = next
-				r.Fill()
+				r.StageSlot()
 				staged = append(staged, next)
 				next++
 			},
@@ -91,7 +91,7 @@ func TestSPSCModel(t *testing.T) {
 					t.Fatalf("Peek shows %d, want %d", *got, published[0])
 				}
 				if rapid.Bool().Draw(t, "drop") {
-					r.Drop()
+					r.Advance()
 					published = published[1:]
 					dropped++
 				}
@@ -134,7 +134,7 @@ func TestSPSCReleasesPoppedValues(t *testing.T) {
 	}
 	r.Pop()
 	r.Peek()
-	r.Drop()
+	r.Advance()
 	r.PopBatch(make([]*int, 2))
 	for i, slot := range r.slots {
 		if slot != nil {
@@ -178,7 +178,7 @@ func TestSPSCTwoThreads(t *testing.T) {
 			for v := r.Peek(); v != nil && n < len(out); v = r.Peek() {
 				out[n] = *v
 				n++
-				r.Drop()
+				r.Advance()
 			}
 			r.Free()
 		default:
@@ -214,7 +214,7 @@ func TestSPSCAllocatesNothing(t *testing.T) {
 		r.Stage(v)
 		r.Publish()
 		r.Peek()
-		r.Drop()
+		r.Advance()
 		r.Free()
 		r.PopBatch(out)
 	}); n != 0 {

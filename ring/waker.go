@@ -52,11 +52,12 @@ func (w *Waker) Kick() {
 	}
 }
 
-// Announce marks the thread as about to sleep. The thread must recheck its queues before it does.
-func (w *Waker) Announce() { w.state.Store(stateParked) }
+// PrepareToPark marks the thread as about to sleep. The thread must recheck its queues before it
+// does.
+func (w *Waker) PrepareToPark() { w.state.Store(stateParked) }
 
-// Retract marks the thread as awake and drains pending kicks.
-func (w *Waker) Retract() {
+// Unpark marks the thread as awake and drains pending kicks.
+func (w *Waker) Unpark() {
 	if w.state.Swap(stateAwake) == stateKicked {
 		w.unreadKicks++
 	}

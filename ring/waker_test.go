@@ -44,13 +44,13 @@ func TestWakerKickWritesOnlyForASleeper(t *testing.T) {
 	if poll(t, w, 0) {
 		t.Fatal("a kick of an awake thread reached the descriptor")
 	}
-	w.Announce()
+	w.PrepareToPark()
 	w.Kick()
 	w.Kick() // the second finds it kicked
 	if !poll(t, w, time.Second) {
 		t.Fatal("a kick of a sleeper did not reach the descriptor")
 	}
-	w.Retract()
+	w.Unpark()
 	if poll(t, w, 0) {
 		t.Fatal("Retract left the descriptor readable")
 	}
@@ -64,17 +64,17 @@ func TestWakerKickWritesOnlyForASleeper(t *testing.T) {
 // descriptor readable for ever.
 func TestWakerLateWriteIsReadLater(t *testing.T) {
 	w := newWaker(t)
-	w.Announce()
+	w.PrepareToPark()
 	if !w.state.CompareAndSwap(stateParked, stateKicked) { // the first half of Kick
 		t.Fatal("not parked")
 	}
-	w.Retract() // the sleeper woke by a timeout
-	w.write()   // the second half of Kick
-	w.Announce()
+	w.Unpark() // the sleeper woke by a timeout
+	w.write()  // the second half of Kick
+	w.PrepareToPark()
 	if !poll(t, w, time.Second) {
 		t.Fatal("the late write is lost") // one early wake-up is the price
 	}
-	w.Retract()
+	w.Unpark()
 	if poll(t, w, 0) {
 		t.Fatal("the late write stays readable")
 	}
@@ -98,13 +98,13 @@ func TestWakerLosesNoWakeUp(t *testing.T) {
 				want++
 				continue
 			}
-			w.Announce()
+			w.PrepareToPark()
 			if r.Len() == 0 {
 				if !poll(t, w, 5*time.Second) {
 					t.Errorf("a wake-up was lost after %d values: the ring holds %d", want, r.Len())
 				}
 			}
-			w.Retract()
+			w.Unpark()
 		}
 	}()
 	for i := 0; i < values; {
@@ -126,9 +126,9 @@ func TestWakerAllocatesNothing(t *testing.T) {
 	w := newWaker(t)
 	if n := testing.AllocsPerRun(100, func() {
 		w.Kick()
-		w.Announce()
+		w.PrepareToPark()
 		w.Kick()
-		w.Retract()
+		w.Unpark()
 	}); n != 0 {
 		t.Errorf("%v allocations per round", n)
 	}
@@ -144,9 +144,9 @@ func BenchmarkWakerKickAwake(b *testing.B) {
 func BenchmarkWakerKickParked(b *testing.B) {
 	w := newWaker(b)
 	for b.Loop() {
-		w.Announce()
+		w.PrepareToPark()
 		w.Kick()
-		w.Retract()
+		w.Unpark()
 	}
 }
 
@@ -160,11 +160,11 @@ func BenchmarkHop(b *testing.B) {
 			if v, ok := r.Pop(); ok {
 				return v
 			}
-			w.Announce()
+			w.PrepareToPark()
 			if r.Len() == 0 {
 				poll(b, w, 10*time.Second)
 			}
-			w.Retract()
+			w.Unpark()
 		}
 	}
 	go func() {

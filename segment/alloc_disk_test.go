@@ -18,7 +18,7 @@ type diskBench struct {
 }
 
 func newDiskBench(t *testing.T, o LogOptions, stateBytes int64) *diskBench {
-	folder, err := posix.OpenFolder(t.TempDir(), posix.FolderOptions{})
+	folder, err := posix.OpenDir(t.TempDir(), posix.DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -203,10 +203,10 @@ func (relay) Excerpt(b []byte, _ *format.FrameHeader, payload []byte) []byte {
 	return append(b, payload[:min(len(payload), proto.BatchHeaderBytes)]...)
 }
 
-func (o relay) Closed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
+func (o relay) FrameClosed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
 	h := format.DecodeFrameHeader(frame)
 	h.Partition = o.follower.id.Partition
-	if err := o.bench.r.store.Follow(o.follower, &h, frame[format.FrameHeaderBytes:]); err != nil {
+	if err := o.bench.r.store.AppendReplicated(o.follower, &h, frame[format.FrameHeaderBytes:]); err != nil {
 		o.bench.r.t.Fatal(err)
 	}
 }

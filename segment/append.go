@@ -68,7 +68,7 @@ func (s *Store) checkAppend(l *Log) error {
 	}
 	switch {
 	case l.following:
-		return ErrLogFollows
+		return ErrNotLeader
 	case l.replica != nil && s.logs.overApplyLimit(l):
 		s.stats.Busy++
 		return ErrStoreBusy
@@ -155,9 +155,9 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	}
 }
 
-// Lead sets the term of the log's future frames. The next append is preceded by a no-op, the term's
-// first entry. Nothing in the term is acked or visible until that no-op is durable.
-func (s *Store) Lead(l *Log, term core.Term) {
+// SetTerm sets the term of the log's future frames. The next append is preceded by a no-op, the
+// term's first entry. Nothing in the term is acked or visible until that no-op is durable.
+func (s *Store) SetTerm(l *Log, term core.Term) {
 	core.Assert(term >= max(l.term, 1) && term <= core.TermMax,
 		"a term must never decrease and must fit in a leader epoch")
 	core.Assert(l.replica == nil, "a replicated log must become the leader through OpenEpoch")

@@ -56,8 +56,8 @@ func staysDiscarded(t *testing.T, r *rig, o *rigOwner) {
 	}
 	c := r.branch(r.fs.Kill(1))
 	got := c.reopen(16)[0]
-	if got.log.EndOffset() != 3 || got.sum != o.sum || len(got.log.Damaged()) > 0 {
-		t.Fatalf("the log ends at %d, want 3; damaged %+v", got.log.EndOffset(), got.log.Damaged())
+	if got.log.EndOffset() != 3 || got.sum != o.sum || len(got.log.CorruptRanges()) > 0 {
+		t.Fatalf("the log ends at %d, want 3; damaged %+v", got.log.EndOffset(), got.log.CorruptRanges())
 	}
 	got.history = o.history
 	got.check(0)
@@ -135,9 +135,9 @@ func TestRecyclingWaitsForItsCheckpoint(t *testing.T) {
 		wait--
 		cuts++
 		c := r.branch(r.fs.Crash(1, dropAll))
-		if o := c.open(16); o.log.EndOffset() < durable || len(o.log.Damaged()) > 0 {
+		if o := c.open(16); o.log.EndOffset() < durable || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("turn %d, %d recycles: the log ends at %d, %d was durable; damaged %+v", i,
-				r.store.stats.JournalRecycles, o.log.EndOffset(), durable, o.log.Damaged())
+				r.store.stats.JournalRecycles, o.log.EndOffset(), durable, o.log.CorruptRanges())
 		}
 	}
 	if cuts < 6 {

@@ -202,7 +202,7 @@ func (s *logLists) notifyClosed() {
 	for i := 0; i < len(s.closed); i++ { // the callback may append
 		c := s.closed[i]
 		if l, f := c.log, readFrameFields(c.frame); !l.following && l.term == f.term {
-			l.replica.owner.Closed(f.term, f.index, c.frame, c.slab)
+			l.replica.owner.FrameClosed(f.term, f.index, c.frame, c.slab)
 		}
 		c.slab.Release()
 	}

@@ -124,7 +124,7 @@ func (c *compactor) maybeCompact(l *Log) bool {
 		TombstoneRetention: l.options.TombstoneNanos}
 	if lag := l.options.CompactLagMinNanos; lag > 0 {
 		clock, mono := c.steady.Clone(), c.mono
-		job.Young = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }
+		job.TooRecent = func(appendTime int64) bool { return clock.Age(appendTime, mono) < lag }
 	}
 	c.submitPass(l, job)
 	return true
@@ -158,7 +158,7 @@ func (c *compactor) submitPass(l *Log, job *compact.Pass) {
 	job.Files, job.Clock, job.Dir, job.Salt = c.ports.FS, c.steady.Clock(c.ports.Clock), l.id.dir(),
 		c.folder.Salt()
 	job.LogStart, job.SegmentBytes, job.NumberNext = l.start, l.options.SegmentBytes, l.nextSegment
-	job.Stopped, job.Ended = c.stop.Load, c.passDone
+	job.Stopped, job.OnDone = c.stop.Load, c.passDone
 	l.nextSegment += core.SegmentNumber(len(job.Segments))
 	c.running, c.target, c.job = true, l, job
 	c.waiting = !c.ports.Workers.Submit(job)
@@ -179,12 +179,12 @@ func (c *compactor) passDone(job *compact.Pass) {
 		c.log.Warn("compaction failed; no data was changed", "log", l.id.String(), "error",
 			job.Err)
 	}
-	for _, number := range job.Irregular {
+	for _, number := range job.Skipped {
 		c.log.Warn("compaction skipped a corrupt segment and is keeping tombstones", "log",
 			l.id.String(), "segment", number)
 	}
 	for _, g := range l.segments {
-		if g.appendLast == 0 && job.Young != nil { // unknown since the broker started
+		if g.appendLast == 0 && job.TooRecent != nil { // unknown since the broker started
 			g.appendLast = job.AppendLast[g.header.Segment]
 		}
 	}
@@ -207,7 +207,7 @@ func (c *compactor) swapNext() {
 func (c *compactor) discard(outputs []*compact.Output) {
 	for _, o := range outputs {
 		c.jobs.submit(&removeFilesJob{environment: c.environment,
-			names: []string{o.Path() + format.NewSuffix, indexPath(o)}})
+			names: []string{o.Path() + format.TempSuffix, indexPath(o)}})
 	}
 }
 

@@ -51,7 +51,7 @@ func (r *rig) restart() *rigOwner {
 	r.store.Start()
 	r.settle()
 	var out bytes.Buffer
-	if sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false)); err != nil || !sum.Sound() {
+	if sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false)); err != nil || !sum.Healthy() {
 		r.t.Fatalf("%v\n%s", err, out.String())
 	}
 	return o

@@ -127,7 +127,7 @@ func TestStoreCompacts(t *testing.T) {
 				}
 				var out bytes.Buffer
 				if sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false)); err != nil ||
-					!sum.Sound() {
+					!sum.Healthy() {
 					t.Fatalf("%s: %v\n%s", when, err, out.String())
 				}
 			}
@@ -234,12 +234,12 @@ func TestStoreCompactsAcrossCrashes(t *testing.T) {
 					t.Fatalf("%s is %.10q, want %.10q", k, got[k], v)
 				}
 			}
-			if len(got) != len(want) || len(o.log.Damaged()) > 0 {
-				t.Fatalf("%d keys, want %d; damaged %v", len(got), len(want), o.log.Damaged())
+			if len(got) != len(want) || len(o.log.CorruptRanges()) > 0 {
+				t.Fatalf("%d keys, want %d; damaged %v", len(got), len(want), o.log.CorruptRanges())
 			}
 			var out bytes.Buffer
 			if sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false)); err != nil ||
-				!sum.Sound() {
+				!sum.Healthy() {
 				t.Fatalf("%v\n%s", err, out.String())
 			}
 		}

@@ -19,7 +19,7 @@ type Copy struct {
 
 	store  *Store
 	log    *Log
-	folder transfer.Folder
+	folder transfer.Writer
 
 	// The Write in progress. done is nil if there is none.
 	piece *transfer.Piece
@@ -42,7 +42,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	case s.full:
 		return nil, core.ErrDiskFull
 	}
-	r.copy = &Copy{store: s, log: l, folder: transfer.Folder{Files: s.ports.FS,
+	r.copy = &Copy{store: s, log: l, folder: transfer.Writer{Files: s.ports.FS,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
 		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil

@@ -137,7 +137,7 @@ func (c *Copy) install() {
 	l.sealed, l.term = g.end(), l.lastTerm()
 	for _, gap := range c.folder.Gaps {
 		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
-			s.recordCorruption(l, DamageRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
+			s.recordCorruption(l, CorruptRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
 				Cause: errCopyGap}, msgMissingRecords)
 		}
@@ -161,7 +161,7 @@ func (s *Store) removeCopies() {
 	for _, e := range entries {
 		n, err := strconv.ParseUint(e.Name, 10, 64)
 		id := core.PartitionID(n)
-		if p := s.replay.Partitions[id]; err != nil || p != nil && p.Refused ||
+		if p := s.replay.Partitions[id]; err != nil || p != nil && p.OpenFailed ||
 			core.ShardOf(id, s.folder.Shards()) != s.shard {
 			continue
 		}

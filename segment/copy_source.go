@@ -89,7 +89,7 @@ func (r *pieceRead) fromMemory() {
 func (r *pieceRead) indexLoaded(error) {
 	s, l, g := r.store, r.log, r.segment
 	r.job = transfer.Read{Files: s.ports.FS, Path: g.path, Header: g.header, End: l.writtenEnd(g),
-		From: r.next, Past: min(g.lastIndex, l.sealed.Index, l.replica.applied) + 1,
+		From: r.next, IndexLimit: min(g.lastIndex, l.sealed.Index, l.replica.applied) + 1,
 		BytesMax: r.bytesMax}
 	if g.index != nil {
 		r.job.Entry, _ = g.index.FindIndex(r.next)
@@ -122,10 +122,10 @@ func (r *pieceRead) Done() {
 	case len(j.Frames) > 0:
 		r.piece.Frames, r.piece.Compacted, r.next = j.Frames, g.header.ReplacesNext != 0, j.Last+1
 		r.finish()
-	case j.Past > l.replica.applied: // a state must follow an intact entry
+	case j.IndexLimit > l.replica.applied: // a state must follow an intact entry
 		r.done(&r.piece, nil)
 	default:
-		r.next = j.Past
+		r.next = j.IndexLimit
 		r.step()
 	}
 }

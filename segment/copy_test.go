@@ -64,7 +64,7 @@ func behindTheStart(t *testing.T) (leader, follower *rigReplica) {
 	leader.commitAll()
 	leader.tick(1e9)
 	leader.tick(1e9)
-	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesGone) {
+	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesUnavailable) {
 		t.Fatalf("a read before the first segment: %v", err)
 	}
 	return leader, follower
@@ -76,7 +76,7 @@ func TestCopyTakesThePlaceOfALogAtOnce(t *testing.T) {
 	old, copied, seed, ends := r.records(), leader.records(), uint64(0), map[core.Index]int{}
 	powerCut := func() {
 		seed++
-		if !r.branch(r.fs.Crash(seed, dropAll)).store.Has(rigIdentity(replicaID)) {
+		if !r.branch(r.fs.Crash(seed, dropAll)).store.Exists(rigIdentity(replicaID)) {
 			t.Fatalf("cut %d: a start does not know of the log", seed)
 		}
 		f := r.fork(seed)
@@ -134,7 +134,7 @@ func TestFollowerCompactsAndIsCopied(t *testing.T) {
 		follower.commitAll()
 		follower.tick(20e9)
 	}
-	if _, err := follower.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+	if _, err := follower.readFrames(1, 1); !errors.Is(err, ErrFramesUnavailable) {
 		t.Fatalf("a read of compacted entries: %v", err)
 	}
 	r.mustCopy(follower)
@@ -145,7 +145,7 @@ func TestFollowerCompactsAndIsCopied(t *testing.T) {
 		t.Fatalf("%d of %d keys in %d records, state %d, want %d", len(got), len(want), records,
 			r.sum, leader.sum)
 	}
-	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesUnavailable) {
 		t.Fatalf("a read of what was copied compacted: %v", err)
 	}
 	r.verify()
@@ -204,14 +204,14 @@ func TestCopyRepairsDamage(t *testing.T) {
 	}
 	leader.corrupt(2)
 	r.corrupt(4)
-	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesGone) {
+	if _, err := leader.readFrames(4, 1); !errors.Is(err, ErrFramesUnavailable) {
 		t.Fatalf("a read of a damaged entry: %v", err)
 	}
 	if _, err := r.reader().read(4, 5, 1); err == nil {
 		t.Fatalf("the damage was not found: %v", err)
 	}
-	if r.mustCopy(leader); len(r.log.Damaged()) != 1 {
-		t.Fatalf("behind the copy: %+v", r.log.Damaged())
+	if r.mustCopy(leader); len(r.log.CorruptRanges()) != 1 {
+		t.Fatalf("behind the copy: %+v", r.log.CorruptRanges())
 	}
 	for range 2 {
 		for offset := range core.Offset(12) {

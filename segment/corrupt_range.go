@@ -2,12 +2,12 @@ package segment
 
 import "github.com/pulsemq/pulsemq/core"
 
-// DamageRange is a range of records that the disk lost below the durable point.
-type DamageRange struct {
+// CorruptRange is a range of records that the disk lost below the durable point.
+type CorruptRange struct {
 	Start, Next           core.Offset // [Start, Next)
 	IndexFirst, IndexNext core.Index  // [IndexFirst, IndexNext); both 0 when not known
 	File                  string      // the file that should contain them; empty if unknown
-	Found                 int64       // wall clock when this process first found it
+	FoundAt               int64       // wall clock when this process first found it
 	Cause                 error
 }
 

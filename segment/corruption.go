@@ -24,16 +24,16 @@ const (
 // to report each only once. Beyond that, the oldest are reported again.
 const harmlessCorruptionsMax = 64
 
-// Damaged returns the ranges below the durable point that recovery, a read or the scrubber found
-// missing, in ascending order and without overlap. The caller must not modify the result.
-func (l *Log) Damaged() []DamageRange { return l.corruptRanges }
+// CorruptRanges returns the ranges below the durable point that recovery, a read or the scrubber
+// found missing, in ascending order and without overlap. The caller must not modify the result.
+func (l *Log) CorruptRanges() []CorruptRange { return l.corruptRanges }
 
-// HasSeenDamage reports whether any log has had a corrupt range since startup.
-func (s *Store) HasSeenDamage() bool { return s.logs.sawCorruption }
+// HasSeenCorruption reports whether any log has had a corrupt range since startup.
+func (s *Store) HasSeenCorruption() bool { return s.logs.sawCorruption }
 
 // recordCorruption records a corrupt range and logs it once, with the given message. A known range
 // is ignored, and overlapping ranges are merged. It reports whether the range is entirely new.
-func (s *environment) recordCorruption(l *Log, d DamageRange, message string) (isNew bool) {
+func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (isNew bool) {
 	first := -1
 	for i := 0; i < len(l.corruptRanges); i++ {
 		known := &l.corruptRanges[i]
@@ -56,14 +56,14 @@ func (s *environment) recordCorruption(l *Log, d DamageRange, message string) (i
 			i--
 		}
 	}
-	d.Found, s.sawCorruption = s.wall, true
+	d.FoundAt, s.sawCorruption = s.wall, true
 	at, _ := slices.BinarySearchFunc(l.corruptRanges, d.Start,
-		func(k DamageRange, start core.Offset) int {
+		func(k CorruptRange, start core.Offset) int {
 			return int(min(max(k.Start-start, -1), 1))
 		})
 	l.corruptRanges = slices.Insert(l.corruptRanges, at, d)
 	if first < 0 {
-		s.stats.Damages++
+		s.stats.Corruptions++
 	}
 	s.log.Error(message, append(l.logAttrs(), "offsets", fmt.Sprintf("[%d, %d)", d.Start, d.Next),
 		"file", d.File, "error", d.Cause)...)
@@ -82,7 +82,7 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 			}
 			continue
 		}
-		if s.recordCorruption(l, DamageRange{
+		if s.recordCorruption(l, CorruptRange{
 			Start: h.OffsetFirst, Next: h.OffsetNext, IndexFirst: h.IndexFirst,
 			IndexNext: h.IndexNext, File: file, Cause: h.Cause,
 		}, message) {
@@ -96,7 +96,7 @@ func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, mess
 // clearUnreadable drops the read errors recorded for indexes [first, next) of a file, after that
 // range was read successfully.
 func (l *Log) clearUnreadable(file string, first, next core.Index) {
-	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
 		return d.File == file && d.IndexFirst >= first && d.IndexNext <= next && d.IndexNext > 0 &&
 			errors.Is(d.Cause, format.ErrUnreadable)
 	})
@@ -127,7 +127,7 @@ func (l *Log) clearHarmlessCorruption(file string) {
 
 // pruneCorruptRanges drops the corrupt ranges below the log start, which can no longer be read.
 func (l *Log) pruneCorruptRanges() {
-	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool { return d.Next <= l.start })
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool { return d.Next <= l.start })
 }
 
 // logAttrs returns the slog attributes that identify the log.
@@ -145,6 +145,6 @@ func (l *Log) logAttrs() []any {
 // the gap does not find it again.
 func (s *environment) recordMissing(l *Log, start, next core.Offset, cause error) error {
 	next = max(next, start+1)
-	s.recordCorruption(l, DamageRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
+	s.recordCorruption(l, CorruptRange{Start: start, Next: next, Cause: cause}, msgMissingRecords)
 	return &CorruptError{Start: start, Next: next, Cause: cause}
 }

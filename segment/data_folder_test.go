@@ -79,9 +79,9 @@ func newDataFolder(t testing.TB) *dataFolder {
 	layout := format.Layout{Number: 1,
 		Journals: [][]format.JournalFile{{{Number: 1, Bytes: int64(len(one.Bytes))},
 			{Number: 2, Bytes: int64(len(two.Bytes))}}}}
-	d.files.Put(format.LayoutPath, format.MakeMetaFile(h.Incarnation, 1, layout.Body()))
+	d.files.Put(format.LayoutPath, format.MakeMetaFile(h.DirectoryID, 1, layout.Body()))
 	meta := make([]byte, format.FileHeaderBytes)
-	(&format.FileHeader{Kind: format.FileMeta, Incarnation: h.Incarnation}).Put(meta)
+	(&format.FileHeader{Kind: format.FileMeta, DirectoryID: h.DirectoryID}).Put(meta)
 	meta = append(meta, "a cluster id 016"...)
 	d.files.Put("meta/identity", binary.BigEndian.AppendUint32(meta,
 		proto.CRC(meta[format.FileHeaderBytes:])))

@@ -57,7 +57,7 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 		b.Fatal(err)
 	}
 	defer waker.Close()
-	driver, choice, err := folder.Driver(waker, disk.Bounds{OpsMax: 1024})
+	driver, choice, err := folder.Driver(waker, disk.Limits{OpsMax: 1024})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 	workers := goWorkers{make(chan core.Job, 1024)}
 	store, err := segment.OpenStore(data, 0,
 		segment.Ports{Disk: driver, FS: folder.FS(), Clock: clock, Workers: workers, Slabs: slabs,
-			Replicas: replica.Solo{}},
+			Replicas: replica.Standalone{}},
 		segment.Options{CacheBytes: 192 << 20})
 	if err != nil {
 		b.Fatal(err)
@@ -116,11 +116,11 @@ func benchmarkDisk(b *testing.B, partitions, records, size, inFlight int) {
 			break
 		}
 		if n == 0 && driver.Pending() > 0 {
-			waker.Announce()
+			waker.PrepareToPark()
 			if err := driver.Park(200_000); err != nil {
 				b.Fatal(err)
 			}
-			waker.Retract()
+			waker.Unpark()
 		}
 	}
 	window := core.Offset(inFlight * records)

@@ -73,9 +73,9 @@ func TestSegmentEndsDurable(t *testing.T) {
 				o.log.DurableOffset(), before)
 		}
 		c := r.branch(r.fs.Crash(uint64(n), dropAll))
-		if got := c.open(16); got.log.EndOffset() < before || len(got.log.Damaged()) > 0 {
+		if got := c.open(16); got.log.EndOffset() < before || len(got.log.CorruptRanges()) > 0 {
 			t.Fatalf("after a power cut the log ends at %d, all before the last segment is [0, %d); damaged %+v",
-				got.log.EndOffset(), before, got.log.Damaged())
+				got.log.EndOffset(), before, got.log.CorruptRanges())
 		}
 	}
 }

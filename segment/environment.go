@@ -13,7 +13,7 @@ const writerRetryNanos = 1e9
 // environment is the state shared by all components of a store. Each component is a struct with its
 // own state and methods, and has pointers only to the lower components that it calls.
 type environment struct {
-	folder  *datafolder.Folder
+	folder  *datafolder.Dir
 	shard   core.ShardID
 	ports   Ports
 	options Options

@@ -15,12 +15,12 @@ var (
 	ErrLogFailed = errors.New("storage: a write to this partition failed")
 	// ErrLogDropped reports a partition that was deleted.
 	ErrLogDropped = errors.New("storage: the partition was deleted")
-	// ErrFramesGone reports entries that were lost to retention, compaction or corruption.
-	ErrFramesGone = errors.New("storage: these entries are no longer in the log")
+	// ErrFramesUnavailable reports entries that were lost to retention, compaction or corruption.
+	ErrFramesUnavailable = errors.New("storage: these entries are no longer in the log")
 	// ErrCopyCancelled reports a copy that was canceled before it replaced its log.
 	ErrCopyCancelled = errors.New("storage: the copy was canceled")
-	// ErrLogFollows reports a local append to a replicated log that is not the leader.
-	ErrLogFollows = errors.New("storage: another replica leads this partition")
+	// ErrNotLeader reports a local append to a replicated log that is not the leader.
+	ErrNotLeader = errors.New("storage: another replica leads this partition")
 	// ErrStoreStopping reports an append after Stop.
 	ErrStoreStopping = errors.New("storage: stopping")
 	// ErrEntryTooLarge reports an entry that does not fit its slab with headroom and padding.
@@ -28,11 +28,11 @@ var (
 	// ErrStateMissing reports a partition that has no usable state file and no longer has its first
 	// frame. The partition stays unavailable instead of starting empty.
 	ErrStateMissing = errors.New("storage: no usable .state file, and the start of the log has been deleted")
-	// ErrFrameNonsense reports frames with valid checksums that cannot belong to the same log.
-	ErrFrameNonsense = errors.New("storage: the log entries are inconsistent")
-	// ErrTermsSpent reports a partition whose files contain the highest possible term or
+	// ErrFramesInconsistent reports frames with valid checksums that cannot belong to the same log.
+	ErrFramesInconsistent = errors.New("storage: the log entries are inconsistent")
+	// ErrTermsExhausted reports a partition whose files contain the highest possible term or
 	// generation. No broker can have written them.
-	ErrTermsSpent = errors.New("storage: the log's term or generation number is at its maximum")
+	ErrTermsExhausted = errors.New("storage: the log's term or generation number is at its maximum")
 	// ErrJournalFailed reports a failed journal write or fsync. The process must exit.
 	ErrJournalFailed = errors.New("journal: write or sync failed")
 )

@@ -75,8 +75,8 @@ func testFailedSegment(t *testing.T, kind core.DiskOpKind) {
 	}
 	r.store.Start()
 	o.check(0)
-	if len(o.log.Damaged()) > 0 {
-		t.Fatalf("called damaged: %+v", o.log.Damaged())
+	if len(o.log.CorruptRanges()) > 0 {
+		t.Fatalf("called damaged: %+v", o.log.CorruptRanges())
 	}
 }
 
@@ -324,8 +324,8 @@ func testFailedChain(t *testing.T, kind core.DiskOpKind, level core.Durability, 
 	o = r.open(16)
 	r.open(17)
 	r.store.Start()
-	if len(o.log.Damaged()) > 0 {
-		t.Fatalf("called damaged: %+v", o.log.Damaged())
+	if len(o.log.CorruptRanges()) > 0 {
+		t.Fatalf("called damaged: %+v", o.log.CorruptRanges())
 	}
 	end := o.log.EndOffset()
 	if end < durable {

@@ -88,7 +88,7 @@ func (o *fileOp) Complete(op *core.DiskOp) {
 	g.opening = false
 	if err != nil {
 		err = fmt.Errorf("open %s: %w", g.path, err)
-		if errors.Is(err, core.ErrDiskFiles) {
+		if errors.Is(err, core.ErrTooManyFiles) {
 			k.shrinkLimit()
 			err = fmt.Errorf("%w: %w", ErrStoreBusy, err)
 		}

@@ -28,7 +28,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 			if r.store.files.open != 12 {
 				t.Fatalf("%d files are open", r.store.files.open)
 			}
-			none := fmt.Errorf("%w: %w", core.ErrDiskFiles, syscall.EMFILE)
+			none := fmt.Errorf("%w: %w", core.ErrTooManyFiles, syscall.EMFILE)
 			fault := r.fs.Inject(&mem.Fault{Kind: kind, Path: "topics/*.log", Err: none, Count: -1})
 			if kind == core.DiskOpen {
 				r.store.files.limit = 0

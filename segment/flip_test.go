@@ -130,8 +130,8 @@ func flipOne(t *testing.T, r *rig, base *mem.FS, name string, at int64) {
 			t.Errorf("%s at %d: partition %d ends at %d, want %d", name, at, id, o.log.EndOffset(),
 				was.log.EndOffset())
 		}
-		if !ours && len(o.log.Damaged()) > 0 {
-			t.Errorf("%s at %d: partition %d is damaged too: %+v", name, at, id, o.log.Damaged())
+		if !ours && len(o.log.CorruptRanges()) > 0 {
+			t.Errorf("%s at %d: partition %d is damaged too: %+v", name, at, id, o.log.CorruptRanges())
 		}
 	}
 	c.store.Start()

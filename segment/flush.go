@@ -12,7 +12,7 @@ func (s *Store) Flush(now int64) {
 			s.tails.closeFrame(c)
 		}
 	}
-	if s.Due() {
+	if s.HasPendingCallbacks() {
 		s.logs.notifyClosed()
 		s.reads.notifyFrameReads()
 	}
@@ -38,6 +38,6 @@ func (s *Store) Flush(now int64) {
 	}
 }
 
-// Due reports whether the next Flush has callbacks to run for which no I/O completion will wake the
-// shard.
-func (s *Store) Due() bool { return len(s.logs.closed)+len(s.reads.finished) > 0 }
+// HasPendingCallbacks reports whether the next Flush has callbacks to run for which no I/O
+// completion will wake the shard.
+func (s *Store) HasPendingCallbacks() bool { return len(s.logs.closed)+len(s.reads.finished) > 0 }

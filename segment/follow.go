@@ -16,7 +16,7 @@ func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, e
 	if err := s.checkWritable(l); err != nil {
 		return 0, err
 	}
-	s.Resign(l)
+	s.StepDown(l)
 	s.startChunkForCheckpoint(l)
 	before := l.term
 	l.term, l.following = term, false
@@ -30,17 +30,17 @@ func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, e
 	return l.index, nil
 }
 
-// Resign stops a replicated log from accepting local appends. Existing entries are kept.
-func (s *Store) Resign(l *Log) {
+// StepDown stops a replicated log from accepting local appends. Existing entries are kept.
+func (s *Store) StepDown(l *Log) {
 	l.following = true
 	if c := l.chunks.last(); c != nil && c.frameOpen {
 		s.tails.closeFrame(c)
 	}
 }
 
-// Follow appends a copy of a frame from another replica. The caller must have verified its
-// checksums. On error nothing changes. On a full disk only data frames are refused.
-func (s *Store) Follow(l *Log, h *format.FrameHeader, payload []byte) error {
+// AppendReplicated appends a copy of a frame from another replica. The caller must have verified
+// its checksums. On error nothing changes. On a full disk only data frames are refused.
+func (s *Store) AppendReplicated(l *Log, h *format.FrameHeader, payload []byte) error {
 	if err := s.checkFollow(l, h, payload); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *Store) checkFollow(l *Log, h *format.FrameHeader, payload []byte) error
 		h.Term < max(l.term, 1) || h.Term > core.TermMax || int(h.Bytes) != len(payload) ||
 		!format.FrameIndexed(h.Kind) {
 		return fmt.Errorf("%w: a %s entry (partition %d, index %d, term %d, offset %d) cannot follow the end of the log (index %d, term %d, offset %d)",
-			ErrFrameNonsense, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
+			ErrFramesInconsistent, h.Kind, h.Partition, h.Index, h.Term, h.BaseOffset, l.index, l.term,
 			l.end)
 	}
 	if s.full && h.Kind == format.FrameData {
@@ -138,11 +138,11 @@ func (s *Store) startChunkForCheckpoint(l *Log) {
 	}
 }
 
-// FollowStart moves a follower's log start to one that its leader has committed, without waiting
-// for the frame that says so. A follower with a full disk cannot reach that frame. The start does
-// not move past the applied entries, and it moves only once the journal has it. FollowStart reports
-// whether there is anything to move.
-func (s *Store) FollowStart(l *Log, start core.Offset) bool {
+// AdvanceFollowerStart moves a follower's log start to one that its leader has committed, without
+// waiting for the frame that says so. A follower with a full disk cannot reach that frame. The
+// start does not move past the applied entries, and it moves only once the journal has it.
+// AdvanceFollowerStart reports whether there is anything to move.
+func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 	r := l.replica
 	if start = min(start, r.appliedOffset); start <= l.start || s.checkWritable(l) != nil {
 		return false

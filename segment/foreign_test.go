@@ -95,7 +95,7 @@ func TestForeignFilesAreRefusedByName(t *testing.T) {
 		{"of another data folder", second, "directory ID",
 			func(r *rig) {
 				r.editHeader(second,
-					func(h *format.FileHeader) { h.Incarnation[3]++ })
+					func(h *format.FileHeader) { h.DirectoryID[3]++ })
 			}},
 		{"of another topic", second, "topic",
 			func(r *rig) { r.editHeader(second, func(h *format.FileHeader) { h.Topic[7]++ }) }},
@@ -166,7 +166,7 @@ func TestForeignJournalIsRefusedByName(t *testing.T) {
 		what string
 		edit func(*format.FileHeader)
 	}{
-		{"of another data folder", func(h *format.FileHeader) { h.Incarnation[0]++ }},
+		{"of another data folder", func(h *format.FileHeader) { h.DirectoryID[0]++ }},
 		{"of another layout", func(h *format.FileHeader) { h.Layout++ }},
 		{"of another shard", func(h *format.FileHeader) { h.Shard++ }},
 		{"of another number", func(h *format.FileHeader) { h.FileNumber++ }},

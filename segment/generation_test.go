@@ -39,11 +39,11 @@ func TestFramesBeyondAGapAreCut(t *testing.T) {
 	if o.log.EndOffset() != 1 {
 		t.Fatalf("the log ends at %d, 1 was acked", o.log.EndOffset())
 	}
-	if d := o.log.Damaged(); len(d) > 0 {
+	if d := o.log.CorruptRanges(); len(d) > 0 {
 		t.Fatalf("called damaged: %+v", d)
 	}
-	if r.store.stats.TailsCut != 1 {
-		t.Fatalf("%d cut tails counted", r.store.stats.TailsCut)
+	if r.store.stats.TailsTruncated != 1 {
+		t.Fatalf("%d cut tails counted", r.store.stats.TailsTruncated)
 	}
 	r.store.Start()
 	o.append(1, 10)

@@ -53,7 +53,7 @@ func (s *Store) listHeld() error {
 		return fmt.Errorf("cannot list the journal data that an earlier startup saved: %w", err)
 	}
 	for _, e := range entries {
-		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.NewSuffix))
+		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.TempSuffix))
 		if !ok || core.ShardOf(id, s.folder.Shards()) != s.shard {
 			continue
 		}
@@ -142,7 +142,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 	}
 	if h != s.heldHeader(identity) && h != s.heldHeader(&LogIdentity{Partition: identity.Partition}) {
 		return fmt.Errorf("%w: %s belongs to partition ID %d (topic %s, partition %d, directory ID %x)",
-			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.Incarnation)
+			format.ErrFileForeign, f.path, h.Partition, h.Topic, h.Number, h.DirectoryID)
 	}
 	for at := int64(format.FileHeaderBytes); at < end; {
 		h, err := format.ParseFrameHeader(w.View(at, format.FrameHeaderBytes))
@@ -180,14 +180,14 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 }
 
 func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
-	return format.FileHeader{Kind: format.FileHeld, Incarnation: s.folder.Incarnation,
+	return format.FileHeader{Kind: format.FileHeld, DirectoryID: s.folder.DirectoryID,
 		Topic: id.Topic, Partition: id.Partition, Number: id.Number}
 }
 
-// Hold sets aside the journal data of partitions that could not be opened, and removes the
-// set-aside data of deleted partitions. It blocks and is called after the last OpenLog. If it
+// HoldFailedLogs sets aside the journal data of partitions that could not be opened, and removes
+// the set-aside data of deleted partitions. It blocks and is called after the last OpenLog. If it
 // fails, the store must not start, because the journal would recycle data that was not saved.
-func (s *Store) Hold(known func(core.PartitionID) bool) error {
+func (s *Store) HoldFailedLogs(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "journal data must be saved before the store starts")
 	for _, id := range s.failedToOpen {
 		if err := s.hold(id); err != nil {
@@ -196,7 +196,7 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.replay.held)) {
-		if p := s.replay.Partitions[id]; known(id) && (p == nil || !p.Opened && !p.Refused) {
+		if p := s.replay.Partitions[id]; known(id) && (p == nil || !p.Opened && !p.OpenFailed) {
 			for _, f := range s.replay.held[id] {
 				f.read = true
 			}
@@ -209,12 +209,12 @@ func (s *Store) Hold(known func(core.PartitionID) bool) error {
 	return nil
 }
 
-// RefuseUnopened has Hold set aside the journal data of every partition that is not open. It is for
-// a startup without usable metadata, so the files name their partition only by its ID.
-func (s *Store) RefuseUnopened() {
+// MarkUnopenedFailed has Hold set aside the journal data of every partition that is not open. It is
+// for a startup without usable metadata, so the files name their partition only by its ID.
+func (s *Store) MarkUnopenedFailed() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
-		if p := s.replay.Partitions[id]; id != format.CheckpointJournal && !p.Opened && !p.Refused {
-			p.Refused = true
+		if p := s.replay.Partitions[id]; id != format.CheckpointJournal && !p.Opened && !p.OpenFailed {
+			p.OpenFailed = true
 			s.failedToOpen = append(s.failedToOpen, &LogIdentity{Partition: id})
 		}
 	}
@@ -235,7 +235,7 @@ func (s *Store) hold(id *LogIdentity) error {
 	if err := s.writeHeld(id, p, name); err != nil {
 		return err
 	}
-	if *id != (LogIdentity{Partition: id.Partition}) { // RefuseUnopened's caller logs the reason
+	if *id != (LogIdentity{Partition: id.Partition}) { // MarkUnopenedFailed's caller logs the reason
 		s.log.Error("cannot open a partition, so its journal data was saved to a file; the first startup that can open the partition will restore the data",
 			"partition", id.String(), "file", name, "frames", len(p.Frames))
 	}
@@ -251,8 +251,8 @@ func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) err
 	if err := files.SyncDir("."); err != nil {
 		return err
 	}
-	temp := name + format.NewSuffix
-	if err := format.RemoveIfThere(files, temp); err != nil {
+	temp := name + format.TempSuffix
+	if err := format.RemoveIfExists(files, temp); err != nil {
 		return err
 	}
 	f, err := files.Create(temp)
@@ -261,7 +261,7 @@ func (s *Store) writeHeld(id *LogIdentity, p *replay.Partition, name string) err
 	}
 	w := heldWriter{file: f}
 	if err := errors.Join(s.encodeHeld(&w, id, p), f.Close()); err != nil {
-		return errors.Join(err, format.RemoveIfThere(files, temp))
+		return errors.Join(err, format.RemoveIfExists(files, temp))
 	}
 	if err := files.Rename(temp, name); err != nil {
 		return err
@@ -283,7 +283,7 @@ func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) 
 		h.Put(b)
 		w.add(b)
 	}
-	if s.replay.Damages > 0 {
+	if s.replay.Corruptions > 0 {
 		p.KeepSynced(id.Partition)
 	}
 	if p.HasCheckpoint {
@@ -294,7 +294,7 @@ func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) 
 		h.Put(b)
 		w.add(append(b, payload...))
 	}
-	source := replay.Source{Place: s.folder.Journal(s.shard)}
+	source := replay.Source{Location: s.folder.Journal(s.shard)}
 	defer source.Close()
 	for i := range p.Frames {
 		raw, err := source.Raw(&p.Frames[i])
@@ -344,7 +344,7 @@ func (s *Store) releaseHeld(id core.PartitionID) error {
 	removed := false
 	for _, f := range list {
 		if f.read {
-			if err := format.RemoveIfThere(s.ports.FS, f.path); err != nil {
+			if err := format.RemoveIfExists(s.ports.FS, f.path); err != nil {
 				return err
 			}
 			removed = true

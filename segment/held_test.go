@@ -48,7 +48,7 @@ func (r *rig) verifyHeld(message string) {
 	var out bytes.Buffer
 	sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false))
 	if err != nil || !strings.Contains(out.String(), format.HeldDir) ||
-		!strings.Contains(message, "foreign") && !sum.Sound() {
+		!strings.Contains(message, "foreign") && !sum.Healthy() {
 		r.t.Fatalf("verify: %v, %+v\n%s", err, sum, out.String())
 	}
 	out.Reset()
@@ -61,7 +61,7 @@ func (r *rig) verifyHeld(message string) {
 // hold ends a start, as a shard does.
 func (r *rig) hold() error {
 	known := func(core.PartitionID) bool { return true }
-	return errors.Join(r.store.Hold(known), r.store.Quarantine(known))
+	return errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known))
 }
 
 // held are the files that are set aside.
@@ -80,9 +80,9 @@ func (r *rig) held() (names []string) {
 func (r *rig) checkHeld(want []rigBatch) {
 	r.t.Helper()
 	o := r.open(17)
-	if o.log.DurableOffset() != 5 || o.log.StartOffset() != 2 || len(o.log.Damaged()) > 0 {
+	if o.log.DurableOffset() != 5 || o.log.StartOffset() != 2 || len(o.log.CorruptRanges()) > 0 {
 		r.t.Fatalf("the log came back as [%d, %d) with damage %v", o.log.StartOffset(),
-			o.log.DurableOffset(), o.log.Damaged())
+			o.log.DurableOffset(), o.log.CorruptRanges())
 	}
 	if n := len(o.history); n == 0 || o.history[n-1].base != want[len(want)-1].base {
 		r.t.Fatalf("%d batches came back", n)
@@ -175,9 +175,9 @@ func TestRefusedPartitionLosesNothing(t *testing.T) {
 			r.recycleAll(r.owners[17])
 			r.crash(2, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			if o := r.open(17); len(o.log.Damaged()) > 0 || o.log.DurableOffset() < 5 {
+			if o := r.open(17); len(o.log.CorruptRanges()) > 0 || o.log.DurableOffset() < 5 {
 				t.Fatalf("after a power cut the log ends at %d with damage %v",
-					o.log.DurableOffset(), o.log.Damaged())
+					o.log.DurableOffset(), o.log.CorruptRanges())
 			}
 		})
 	}
@@ -275,7 +275,7 @@ func TestHeldFilesOfDeletedPartitionsGo(t *testing.T) {
 	r.fs.ClearFaults()
 	r.kill(2)
 	r.open(16)
-	if err := r.store.Hold(func(id core.PartitionID) bool { return id != 17 }); err != nil ||
+	if err := r.store.HoldFailedLogs(func(id core.PartitionID) bool { return id != 17 }); err != nil ||
 		len(r.held()) != 1 {
 		t.Fatalf("of a partition that the metadata does not know %v is left, %v", r.held(), err)
 	}
@@ -329,9 +329,9 @@ func TestUnreadableEndIsNotCut(t *testing.T) {
 		}
 		c.fs.ClearFaults()
 		c.kill(1)
-		if o := c.open(16); o.log.DurableOffset() != acked || len(o.log.Damaged()) > 0 {
+		if o := c.open(16); o.log.DurableOffset() != acked || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("behind %d blocks %d could not be read, and the next start ends at %d of %d with damage %v",
-				good, bad, o.log.DurableOffset(), acked, o.log.Damaged())
+				good, bad, o.log.DurableOffset(), acked, o.log.CorruptRanges())
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (j *indexJob) Run() {
 	defer f.Close()
 	j.rebuilt = true
 	if j.err = sc.Open(f, j.upTo, &j.header); j.err == nil {
-		sc.Past = j.sealed.Index + 1
+		sc.IndexLimit = j.sealed.Index + 1
 		j.index = format.NewIndex(j.header.BaseOffset, j.header.BaseIndex)
 		j.err = format.RebuildIndex(&sc, j.index)
 	}

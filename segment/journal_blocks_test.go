@@ -29,7 +29,7 @@ func (m *movingFS) OwnBlocks(path string) error {
 		return err
 	}
 	if !m.stays[path] {
-		return core.ErrDiskMoves
+		return core.ErrDiskCopyOnWrite
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func TestJournalHeaderAndFirstGroupLost(t *testing.T) {
 	if got := o.log.EndOffset(); got < end {
 		t.Fatalf("the log ends at %d, %d was acknowledged", got, end)
 	}
-	if r.store.stats.JournalDamages == 0 {
+	if r.store.stats.JournalCorruptions == 0 {
 		t.Error("the damage is not told")
 	}
 }

@@ -28,9 +28,9 @@ func TestCutGroupIsNoDamageLater(t *testing.T) {
 	for round := range 3 {
 		r.kill(0)
 		o = r.open(16)
-		if got := r.store.stats.JournalDamages; got != 0 || len(o.log.Damaged()) > 0 {
+		if got := r.store.stats.JournalCorruptions; got != 0 || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("start %d: %d damages of the journal, damaged %+v", round, got,
-				o.log.Damaged())
+				o.log.CorruptRanges())
 		}
 		if r.store.Clean() != (round == 2) {
 			t.Fatalf("start %d: clean is %v", round, r.store.Clean())

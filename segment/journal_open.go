@@ -81,13 +81,13 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 	if f.Bad != nil {
 		j.log.Error("a journal file's header was corrupt; rewriting it", "file", f.Path,
 			"error", f.Bad)
-		j.stats.JournalDamages++
+		j.stats.JournalCorruptions++
 		if err := j.writeHeader(open, file); err != nil {
 			return err
 		}
 	}
 	for i := range f.Groups {
-		if g := &f.Groups[i]; g.Whole && g.Sequence > r.Synced && g.Sequence <= r.Last {
+		if g := &f.Groups[i]; g.Intact && g.Sequence > r.Synced && g.Sequence <= r.Last {
 			if err := rewriteRange(open, g.Position, g.End()); err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 
 func (j *journal) header(f *journalFile) format.FileHeader {
 	return format.FileHeader{
-		Kind: format.FileJournal, Incarnation: j.folder.Incarnation, Layout: j.folder.Layout(),
+		Kind: format.FileJournal, DirectoryID: j.folder.DirectoryID, Layout: j.folder.Layout(),
 		Shard:      j.shard,
 		FileNumber: f.number, FileGeneration: f.generation, Salt: f.salt,
 	}

@@ -123,13 +123,13 @@ func TestJournalRollSyncsTheFileBefore(t *testing.T) {
 		c := *r
 		c.ops, c.fs = nil, r.fs.Crash(1, dropAll)
 		c.start()
-		if c.store.stats.JournalDamages > 0 {
+		if c.store.stats.JournalCorruptions > 0 {
 			t.Fatalf("roll %d: the journal is damaged after a power cut", rolls)
 		}
 		for k, o := range c.reopen(16, 17) {
-			if o.log.EndOffset() < want[k] || len(o.log.Damaged()) > 0 {
+			if o.log.EndOffset() < want[k] || len(o.log.CorruptRanges()) > 0 {
 				t.Fatalf("roll %d: partition %d ends at %d, %d was durable; damaged %+v", rolls,
-					o.id, o.log.EndOffset(), want[k], o.log.Damaged())
+					o.id, o.log.EndOffset(), want[k], o.log.CorruptRanges())
 			}
 		}
 	}

@@ -44,9 +44,9 @@ func TestStartRefusesAJournalThatItCannotRead(t *testing.T) {
 		r.store.Start()
 		o.append(1, 300) // which may not write over what was not given
 		r.settle()
-		if got := o.log.EndOffset(); got != end+1 || len(o.log.Damaged()) > 0 {
+		if got := o.log.EndOffset(); got != end+1 || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("read %d: the log ends at %d with damage %v, %d was acknowledged before the last record",
-				skip, got, o.log.Damaged(), end)
+				skip, got, o.log.CorruptRanges(), end)
 		}
 		o.check(0)
 	}

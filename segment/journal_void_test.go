@@ -29,7 +29,7 @@ func TestVoidGroupsAreNoDamage(t *testing.T) {
 		r.crash(seed, mem.CrashOptions{})
 		o = r.open(16)
 		r.store.Start()
-		if r.store.stats.JournalDamages != 0 {
+		if r.store.stats.JournalCorruptions != 0 {
 			t.Fatalf("seed %d: a torn end is called damage", seed)
 		}
 		if err := o.tryAppend(1, 100, core.DurabilitySync); err != nil {
@@ -47,13 +47,13 @@ func TestVoidGroupsAreNoDamage(t *testing.T) {
 		}
 		o = r.open(16)
 		r.store.Start()
-		if r.store.stats.JournalDamages != 0 {
+		if r.store.stats.JournalCorruptions != 0 {
 			t.Fatalf("seed %d: groups that the first recovery cut are called damage by the second",
 				seed)
 		}
-		if got := o.log.EndOffset(); got != end || len(o.log.Damaged()) > 0 {
+		if got := o.log.EndOffset(); got != end || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("seed %d: the log ends at %d with damage %v, want %d and none", seed, got,
-				o.log.Damaged(), end)
+				o.log.CorruptRanges(), end)
 		}
 	}
 	if beyond == 0 {

@@ -26,7 +26,7 @@ func TestLargestBatch(t *testing.T) {
 	o.history = history
 	o.check(0)
 	o.check(3)
-	if damaged := o.log.Damaged(); len(damaged) > 0 {
+	if damaged := o.log.CorruptRanges(); len(damaged) > 0 {
 		t.Fatalf("damaged %+v", damaged)
 	}
 }

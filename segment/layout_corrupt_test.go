@@ -58,7 +58,7 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 			t.Fatalf("start %d with %d shards: the log ends at %d, %d was acknowledged", i, shards,
 				got, end)
 		}
-		damage := o.log.Damaged()
+		damage := o.log.CorruptRanges()
 		if len(damage) != 1 || damage[0].Start != corrupted.Base || damage[0].Next != corrupted.Next() {
 			t.Fatalf("start %d with %d shards: damage %v, hurt is [%d, %d)", i, shards, damage,
 				corrupted.Base, corrupted.Next())

@@ -47,9 +47,9 @@ func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
 		o.history = history
 		r.store.Start()
 		r.settle()
-		if got := o.log.EndOffset(); got != end || len(o.log.Damaged()) > 0 {
+		if got := o.log.EndOffset(); got != end || len(o.log.CorruptRanges()) > 0 {
 			t.Fatalf("read %d: the log ends at %d with damage %v, %d was acknowledged", skip, got,
-				o.log.Damaged(), end)
+				o.log.CorruptRanges(), end)
 		}
 		o.check(0)
 	}

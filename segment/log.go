@@ -86,7 +86,7 @@ type Log struct {
 	generation          core.Generation
 	generationStart     core.Index
 	epochs              format.EpochTable
-	corruptRanges       []DamageRange
+	corruptRanges       []CorruptRange
 	harmlessCorruptions []harmlessCorruption // file corruption that lost no records
 
 	// If openNeeded is set, the next append first opens the term with a generation record and a
@@ -196,11 +196,11 @@ func (l *Log) SizeBytes() int64 {
 // its frames have become durable in the journal.
 func (l *Log) LostFrames() bool { return l.lost }
 
-// RiskBytes returns the number of appended bytes that are not durable yet.
-func (l *Log) RiskBytes() int64 { return l.unsynced }
+// UnsyncedBytes returns the number of appended bytes that are not durable yet.
+func (l *Log) UnsyncedBytes() int64 { return l.unsynced }
 
-// RiskSince returns the monotonic time at which the oldest non-durable byte was appended, or 0.
-func (l *Log) RiskSince() int64 { return l.unsyncedSince }
+// UnsyncedSince returns the monotonic time at which the oldest non-durable byte was appended, or 0.
+func (l *Log) UnsyncedSince() int64 { return l.unsyncedSince }
 
 // lastIssuedIndex returns the index of the last frame handed to the writer, or 0 if none is in
 // memory.

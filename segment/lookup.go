@@ -173,7 +173,7 @@ func (u *timeLookup) stepMax() {
 }
 
 func (l *Log) lookupSource(g *segment, e format.IndexEntry) lookup.Source {
-	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), Past: g.indexLimit()}
+	x := lookup.Source{Path: g.path, Header: g.header, End: l.writtenEnd(g), IndexLimit: g.indexLimit()}
 	if e.Position > 0 {
 		x.From = format.SealedPoint{Segment: g.header.Segment, Position: e.Position,
 			Index: e.Index - 1, NextOffset: e.Offset}
@@ -187,7 +187,7 @@ func (u *timeLookup) run(g *segment, sources []lookup.Source) {
 		u.pin(g)
 	}
 	u.lookups.jobs.submit(&lookup.Job{Files: u.lookups.ports.FS, Query: u.query, Sources: sources,
-		Ended: u.searchDone})
+		OnDone: u.searchDone})
 }
 
 func (u *timeLookup) searchDone(j *lookup.Job) {

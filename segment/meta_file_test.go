@@ -21,7 +21,7 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	r.settle()
 	before := r.readAll(format.LayoutPath)
 	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
-		Path: format.LayoutPath + format.NewSuffix})
+		Path: format.LayoutPath + format.TempSuffix})
 	if _, err := r.folder.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
 		fault.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)
@@ -92,7 +92,7 @@ func TestMetaCopyNeedsNoRoom(t *testing.T) {
 		t.Errorf("the start does not do without the copy: %v", err)
 	}
 	cut := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
-		Path: format.LayoutPath + format.NewSuffix})
+		Path: format.LayoutPath + format.TempSuffix})
 	if _, err := r.folder.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
 		cut.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)

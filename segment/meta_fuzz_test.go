@@ -15,7 +15,7 @@ import (
 // FuzzMetaFile puts any body with a good checksum in the place of the identity, or of
 // the layout, and opens the folder.
 func FuzzMetaFile(f *testing.F) {
-	made := func(t rigT) (*mem.FS, *datafolder.Folder) {
+	made := func(t rigT) (*mem.FS, *datafolder.Dir) {
 		files := mem.New()
 		d, err := datafolder.Open(files, smallFolder(1))
 		if err != nil {
@@ -37,7 +37,7 @@ func FuzzMetaFile(f *testing.F) {
 		if identity {
 			name = format.IdentityPath
 		}
-		if err := format.WriteFile(files, name, format.MakeMetaFile(d.Incarnation, layout, body),
+		if err := format.WriteFile(files, name, format.MakeMetaFile(d.DirectoryID, layout, body),
 			true); err != nil {
 			t.Fatal(err)
 		}

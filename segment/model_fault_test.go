@@ -58,7 +58,7 @@ func runFaultModel(t *rapid.T) {
 					b.base)
 			}
 		}
-		if d := o.log.Damaged(); len(d) > 0 {
+		if d := o.log.CorruptRanges(); len(d) > 0 {
 			t.Fatalf("partition %d is called damaged: %+v", id, d)
 		}
 	}

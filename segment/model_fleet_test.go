@@ -70,7 +70,7 @@ func (f *fleet) serve() {
 	f.t.Helper()
 	for _, r := range f.rigs {
 		known := func(id core.PartitionID) bool { return f.deleted[id] }
-		if err := errors.Join(r.store.Hold(known), r.store.Quarantine(known)); err != nil {
+		if err := errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known)); err != nil {
 			f.t.Fatal(err)
 		}
 		if r.store.stats.Quarantined > 0 {
@@ -255,9 +255,9 @@ func (f *fleet) reopen(p *modelled, kind crashKind) {
 	case kind == endKill && !f.lost && end < p.written:
 		f.t.Fatalf("partition %d ends at %d after a kill, %d was written", p.id, end, p.written)
 	}
-	if o.batches < least || end != l.EndOffset() || len(l.Damaged()) > 0 {
+	if o.batches < least || end != l.EndOffset() || len(l.CorruptRanges()) > 0 {
 		f.t.Fatalf("partition %d ends at %d with %d batches up to %d, %d must be there; damaged %+v",
-			p.id, l.EndOffset(), o.batches, end, least, l.Damaged())
+			p.id, l.EndOffset(), o.batches, end, least, l.CorruptRanges())
 	}
 	if l.StartOffset() < p.start || l.StartOffset() > p.asked && !p.retains {
 		f.t.Fatalf("partition %d begins at %d, acked %d, asked %d", p.id, l.StartOffset(), p.start,

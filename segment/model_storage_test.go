@@ -97,11 +97,11 @@ func (f *fleet) addStats() {
 		a.recycles += b.JournalRecycles
 		a.rolls += b.Rolls
 		a.compactions += b.Compactions
-		a.retained += b.Retained
+		a.retained += b.SegmentsRemoved
 		a.states += b.StatesWritten
 		a.direct += b.DirectFrames
 		a.failures += b.Failures
-		a.tailsCut += b.TailsCut
+		a.tailsCut += b.TailsTruncated
 	}
 }
 

@@ -86,8 +86,8 @@ func runModel(t *rapid.T) {
 				t.Fatalf("partition %d starts at %d, acked %d, asked %d", id, o.log.StartOffset(),
 					m.start, m.asked)
 			}
-			if len(o.log.Damaged()) > 0 {
-				t.Fatalf("partition %d is called damaged: %+v", id, o.log.Damaged())
+			if len(o.log.CorruptRanges()) > 0 {
+				t.Fatalf("partition %d is called damaged: %+v", id, o.log.CorruptRanges())
 			}
 			if power && len(m.batches) > 0 && o.log.Term() <= m.epoch {
 				t.Fatalf("partition %d: term %d after the crash, %d before", id, o.log.Term(),
@@ -189,5 +189,5 @@ func runModel(t *rapid.T) {
 	modelStats.DirectFrames += r.store.stats.DirectFrames
 	modelStats.ReadsDisk += r.store.stats.ReadsDisk
 	modelStats.JournalCopied += r.store.stats.JournalCopied
-	modelStats.TailsCut += r.store.stats.TailsCut
+	modelStats.TailsTruncated += r.store.stats.TailsTruncated
 }

@@ -44,8 +44,8 @@ func TestNameOfARewrittenSegmentIsDurable(t *testing.T) {
 	r.recycleAll(r.owners[17])
 	r.crash(2, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	o = r.open(16)
-	if len(o.log.Damaged()) > 0 || o.log.end < 28 {
+	if len(o.log.CorruptRanges()) > 0 || o.log.end < 28 {
 		t.Fatalf("after a power cut %d of 28 records are there, with damage %v", o.log.end,
-			o.log.Damaged())
+			o.log.CorruptRanges())
 	}
 }

@@ -26,8 +26,9 @@ type LogRequest struct {
 	tries    int
 }
 
-// Has reports whether startup found any data of a log, in the journal or as a directory. It blocks.
-func (s *Store) Has(id LogIdentity) bool {
+// Exists reports whether startup found any data of a log, in the journal or as a directory. It
+// blocks.
+func (s *Store) Exists(id LogIdentity) bool {
 	p := s.replay.Partitions[id.Partition]
 	if p != nil && p.Checkpoint.Flags != format.CheckpointDropped ||
 		len(s.replay.held[id.Partition]) > 0 {
@@ -54,7 +55,7 @@ func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner
 		return nil, fmt.Errorf("%s: cannot quarantine its files: %w", id, err)
 	}
 	s.log.Error("quarantined the files of a log that cannot be opened", "log", id.String(), "to", to)
-	s.replay.Partitions[id.Partition].Refused = false
+	s.replay.Partitions[id.Partition].OpenFailed = false
 	s.failedToOpen = slices.DeleteFunc(s.failedToOpen,
 		func(other *LogIdentity) bool { return *other == id })
 	return s.OpenLog(id, o, owner)
@@ -67,7 +68,7 @@ func (s *Store) OpenLogs(list []LogRequest) {
 	for i := range list {
 		s.beginOpen(&list[i])
 	}
-	s.options.Together.Do(len(list), func(i int) { list[i].recovery.scan() })
+	s.options.Parallel.Do(len(list), func(i int) { list[i].recovery.scan() })
 	for i := range list {
 		s.reconcileOpen(&list[i])
 	}
@@ -147,7 +148,7 @@ func (s *Store) retryOpen(q *LogRequest, err error) bool {
 	found := q.recovery.journal
 	q.recovery = nil
 	if q.tries == openTriesMax || !errors.Is(err, syscall.EIO) {
-		found.Refused = true
+		found.OpenFailed = true
 		s.failedToOpen = append(s.failedToOpen, &q.Identity)
 		q.Err = fmt.Errorf("%s: %w", q.Identity, err)
 		return false
@@ -217,7 +218,7 @@ func (s *Store) syncFiles(list []LogRequest) map[string]error {
 		}
 	}
 	errs := make([]error, len(names))
-	s.options.Together.Do(len(names), func(i int) { errs[i] = s.syncFile(names[i]) })
+	s.options.Parallel.Do(len(names), func(i int) { errs[i] = s.syncFile(names[i]) })
 	byName := make(map[string]error, len(names))
 	for i, name := range names {
 		byName[name] = errs[i]

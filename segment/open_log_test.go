@@ -34,7 +34,7 @@ var orders = map[string]func(n int, do func(i int)){"in order": nil, "backwards"
 // togetherRig has logs with segments that nothing has synced.
 func togetherRig(t *testing.T, order string, ids ...core.PartitionID) *rig {
 	r := newRig(t, func(o *rigOptions) {
-		o.store.Together = orders[order]
+		o.store.Parallel = orders[order]
 		o.log = LogOptions{Durability: core.DurabilityBatch, FlushNanos: 1e18, FlushBytes: 1 << 40}
 	})
 	for i, o := range r.serve(ids...) {
@@ -72,9 +72,9 @@ func TestLogsOpenedTogetherAreSynced(t *testing.T) {
 		r.openTogether(ids...)
 		for _, id := range ids {
 			if o := r.owners[id]; o.log.EndOffset() < before[id].log.EndOffset() ||
-				len(o.log.Damaged()) > 0 {
+				len(o.log.CorruptRanges()) > 0 {
 				t.Errorf("%s: partition %d ends at %d after a power cut, %d was called durable; damaged: %+v",
-					order, id, o.log.EndOffset(), before[id].log.EndOffset(), o.log.Damaged())
+					order, id, o.log.EndOffset(), before[id].log.EndOffset(), o.log.CorruptRanges())
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // OpenStore replays a shard's journal. It blocks; shards may be opened in parallel.
-func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, options Options) (*Store,
+func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options Options) (*Store,
 	error) {
 	core.Assert(ports.Replicas != nil, "the Replicas port must be set")
 	core.Assert(int(shard) < folder.Shards(), "a store's shard must exist in the data directory's layout")
@@ -23,22 +23,22 @@ func OpenStore(folder *datafolder.Folder, shard core.ShardID, ports Ports, optio
 	})
 	s.clock.start()
 	s.saltState = folder.Salt()
-	folder.OwnJournal(shard)
+	folder.UnshareJournal(shard)
 	place := folder.Journal(shard)
-	place.Together = s.options.Together
+	place.Parallel = s.options.Parallel
 	found, err := replay.Read(place, s.options.CacheBytes, s.log)
 	if err != nil {
 		return nil, err
 	}
 	s.replay = &startup{Journal: found,
-		source: replay.Source{Place: folder.Journal(shard)}}
+		source: replay.Source{Location: folder.Journal(shard)}}
 	if err := s.listHeld(); err != nil {
 		return nil, err
 	}
 	if s.journal, err = openJournal(s, found); err != nil {
 		return nil, err
 	}
-	s.stats.JournalDamages += uint64(found.Damages + found.Repaired)
+	s.stats.JournalCorruptions += uint64(found.Corruptions + found.Repaired)
 	if !found.Clean {
 		s.stats.UncleanStarts++
 	}

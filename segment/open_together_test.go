@@ -51,7 +51,7 @@ func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 				before[i] = point{o.sum, o.log.StartOffset(), o.log.EndOffset(), o.log.LastIndex()}
 				history[i] = o.history
 			}
-			r.options.store.Together, r.options.store.CacheBytes = backwards, c.cache
+			r.options.store.Parallel, r.options.store.CacheBytes = backwards, c.cache
 			r.kill(1)
 			var faults []*mem.Fault
 			if c.faults {
@@ -67,9 +67,9 @@ func TestLogsOpenedTogetherAreWhatTheyWere(t *testing.T) {
 					t.Fatal(q.Err)
 				}
 				if got := (point{o.sum, o.log.StartOffset(), o.log.EndOffset(),
-					o.log.LastIndex()}); got != before[i] || len(o.log.Damaged()) > 0 {
+					o.log.LastIndex()}); got != before[i] || len(o.log.CorruptRanges()) > 0 {
 					t.Errorf("partition %d came back as %+v, want %+v; damaged %v", o.id, got,
-						before[i], o.log.Damaged())
+						before[i], o.log.CorruptRanges())
 				}
 				o.history = history[i] // what lies behind a state is not replayed
 			}

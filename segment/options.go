@@ -27,10 +27,10 @@ type Ports struct {
 type Replicas interface {
 	// Reopened is called when a log resumes from its durable point: it is new, the last shutdown
 	// was unclean, or a write failed. Indexes after that point may be reused. The callee sets the
-	// term with Store.Lead. Reopened is not called for replicated logs.
+	// term with Store.SetTerm. Reopened is not called for replicated logs.
 	Reopened(s *Store, l *Log)
 	// Retain proposes a new log start, or repeats the current one. The callee carries it out with
-	// Store.MoveStart.
+	// Store.SetLogStart.
 	Retain(s *Store, l *Log, start core.Offset) error
 }
 
@@ -65,8 +65,8 @@ type Options struct {
 	// ClockJumpNanos is how far the wall and monotonic clocks may diverge before that counts as a
 	// clock jump.
 	ClockJumpNanos int64
-	// Together lets startup read and fsync many files concurrently.
-	Together core.Together
+	// Parallel lets startup read and fsync many files concurrently.
+	Parallel core.ParallelFor
 	// StateBytes is how many bytes of frames are appended before a new .state file is written.
 	StateBytes int64
 	// BootID changes when the machine reboots, which loses writes that were not fsynced. If it is
@@ -163,8 +163,8 @@ type LogOptions struct {
 	// Replay gets every frame once it is durable, and Snapshot returns the state after the replayed
 	// frames. It is read only when the log is opened or created.
 	ReplayDurable bool
-	// Sole tells the recovery of a replicated log that there is no other replica.
-	Sole bool
+	// OnlyReplica tells the recovery of a replicated log that there is no other replica.
+	OnlyReplica bool
 	// AlsoDelete applies retention by age and size to a compacted log too.
 	AlsoDelete bool
 	// CompactLagMinNanos is how long a record is safe from compaction.

@@ -65,9 +65,9 @@ func TestSegmentEndsWhereItsFileMayNotGrow(t *testing.T) {
 			r.fs.SetFileBytes(limit)
 			o = r.open(16)
 			r.store.Start()
-			if o.log.DurableOffset() != core.Offset(c.messages) || len(o.log.Damaged()) > 0 {
+			if o.log.DurableOffset() != core.Offset(c.messages) || len(o.log.CorruptRanges()) > 0 {
 				t.Fatalf("after a power cut the log ends at %d with damage %v",
-					o.log.DurableOffset(), o.log.Damaged())
+					o.log.DurableOffset(), o.log.CorruptRanges())
 			}
 			o.history = want // what lies behind a state is not replayed
 			o.check(0)

@@ -19,7 +19,7 @@ func (l *Log) Promise() Promise { return l.replica.promise }
 func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 	core.Assert(p.Leader != 0 && p.Epoch >= max(l.replica.promise.Epoch, 1) &&
 		p.Epoch <= core.TermMax, "a promised epoch must never decrease")
-	s.Resign(l)
+	s.StepDown(l)
 	l.replica.promise = p
 	s.logs.checkpointFirst(l, func() {
 		if l.state != logDropped {
@@ -33,9 +33,9 @@ func (s *Store) Promise(l *Log, p Promise, done func(Promise)) {
 // The flag survives restarts until Trust is called.
 func (l *Log) Suspect() bool { return l.replica.suspect }
 
-// Trust declares that the log again has every entry that it may have acknowledged. The suspect flag
-// on disk is cleared once those entries are durable.
-func (s *Store) Trust(l *Log) {
+// ClearSuspect declares that the log again has every entry that it may have acknowledged. The
+// suspect flag on disk is cleared once those entries are durable.
+func (s *Store) ClearSuspect(l *Log) {
 	r := l.replica
 	if !r.suspect || l.state == logDropped {
 		return
@@ -63,6 +63,6 @@ func (s *Store) SetAside(l *Log, aside bool) {
 	}
 }
 
-// SuspectAll makes every replicated log that is opened from now on suspect. It must be called
+// MarkAllSuspect makes every replicated log that is opened from now on suspect. It must be called
 // before Start.
-func (s *Store) SuspectAll() { s.replay.suspectAll = true }
+func (s *Store) MarkAllSuspect() { s.replay.suspectAll = true }

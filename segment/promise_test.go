@@ -38,7 +38,7 @@ func TestPromiseOfAnEmptyLogLasts(t *testing.T) {
 func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
 	for name, end := range map[string]func(*rigReplica){
 		"promise":    func(r *rigReplica) { r.promise(8) },
-		"resign":     func(r *rigReplica) { r.store.Resign(r.log) },
+		"resign":     func(r *rigReplica) { r.store.StepDown(r.log) },
 		"power cut":  (*rigReplica).powerCut,
 		"clean stop": (*rigReplica).restart,
 	} {
@@ -47,8 +47,8 @@ func TestReplicaAppendsOnlyWhileItLeads(t *testing.T) {
 		r.write(1, 10)
 		end(r)
 		r.tick(1e9)
-		for _, err := range []error{r.tryAppend(10), r.store.MoveStart(r.log, 1)} {
-			if !errors.Is(err, ErrLogFollows) || r.log.Term() != 7 || r.log.LastIndex() != 2 {
+		for _, err := range []error{r.tryAppend(10), r.store.SetLogStart(r.log, 1)} {
+			if !errors.Is(err, ErrNotLeader) || r.log.Term() != 7 || r.log.LastIndex() != 2 {
 				t.Errorf("%s: %v, term %d, index %d", name, err, r.log.Term(), r.log.LastIndex())
 			}
 		}
@@ -82,7 +82,7 @@ func TestSuspectUntilTrusted(t *testing.T) {
 	expect("a clean stop", true)
 	r.lead(2)
 	r.write(1, 10)
-	r.store.Trust(r.log)
+	r.store.ClearSuspect(r.log)
 	expect("Trust", false)
 	r.powerCut() // under the same boot id, to see what was durable
 	if expect("a start", false); r.log.EndOffset() != 1 {

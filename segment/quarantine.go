@@ -17,12 +17,12 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "data must be quarantined before the store starts")
 	var ids []core.PartitionID
 	for id, p := range s.replay.Partitions {
-		if !p.Opened && !p.Refused && len(p.Frames) > 0 && !known(id) {
+		if !p.Opened && !p.OpenFailed && len(p.Frames) > 0 && !known(id) {
 			ids = append(ids, id)
 		}
 	}
 	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
-	source := replay.Source{Place: s.folder.Journal(s.shard)}
+	source := replay.Source{Location: s.folder.Journal(s.shard)}
 	defer source.Close()
 	for _, id := range ids {
 		var b []byte

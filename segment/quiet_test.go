@@ -7,7 +7,7 @@ func TestStoreIsQuietWhenNothingIsAtRisk(t *testing.T) {
 	r, owners := batchRig(t, 16)
 	owners[0].append(1, 100)
 	r.settle()
-	if owners[0].log.RiskBytes() == 0 {
+	if owners[0].log.UnsyncedBytes() == 0 {
 		t.Fatal("a batch topic is synced at once")
 	}
 	r.tick(0)
@@ -19,7 +19,7 @@ func TestStoreIsQuietWhenNothingIsAtRisk(t *testing.T) {
 	for range 4 {
 		r.tick(1e9)
 	}
-	if owners[0].log.RiskBytes() != 0 || !r.store.Quiet() {
-		t.Errorf("%d bytes are at risk, quiet: %v", owners[0].log.RiskBytes(), r.store.Quiet())
+	if owners[0].log.UnsyncedBytes() != 0 || !r.store.Quiet() {
+		t.Errorf("%d bytes are at risk, quiet: %v", owners[0].log.UnsyncedBytes(), r.store.Quiet())
 	}
 }

@@ -37,7 +37,7 @@ func (s *Store) Read(r *Read) bool {
 		return true
 	}
 	i, cached := l.cached(r.Offset)
-	if !r.Unseen {
+	if !r.Internal {
 		s.tails.cache.recordRead(s.mono)
 		if cached {
 			s.stats.ReadsCached++
@@ -58,9 +58,9 @@ func (l *Log) cached(offset core.Offset) (chunk int, ok bool) {
 	return chunk, chunk < l.chunks.len() && l.chunks.at(chunk).base <= offset
 }
 
-// Cost estimates the bytes read from disk to fetch one batch at an offset, or returns 0 if it is in
-// memory. The active segment may have no index there, and then has to be read to its end.
-func (l *Log) Cost(offset core.Offset) int64 {
+// ReadCost estimates the bytes read from disk to fetch one batch at an offset, or returns 0 if it
+// is in memory. The active segment may have no index there, and then has to be read to its end.
+func (l *Log) ReadCost(offset core.Offset) int64 {
 	if _, ok := l.cached(offset); ok {
 		return 0
 	}
@@ -72,7 +72,7 @@ func (l *Log) Cost(offset core.Offset) int64 {
 
 // readableLimit lowers a read's limit to the first corrupt range in its way. If the read starts in
 // a corrupt range, it returns that range.
-func (l *Log) readableLimit(offset, limit core.Offset) (core.Offset, *DamageRange) {
+func (l *Log) readableLimit(offset, limit core.Offset) (core.Offset, *CorruptRange) {
 	for i := range l.corruptRanges {
 		d := &l.corruptRanges[i]
 		if errors.Is(d.Cause, format.ErrUnreadable) {

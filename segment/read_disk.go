@@ -472,7 +472,7 @@ func (d *diskRead) failCorrupt(position int64, h *format.FrameHeader, cause erro
 		}
 	}
 	next = max(next, start+1)
-	d.reads.recordCorruption(l, DamageRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
+	d.reads.recordCorruption(l, CorruptRange{Start: start, Next: next, File: d.segment.path, Cause: cause},
 		msgCorruptRead)
 	if start > r.Offset {
 		// The earlier records are intact. The next read hits the corrupt range.

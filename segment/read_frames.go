@@ -35,8 +35,8 @@ type frameRead struct {
 
 // ReadFrames reads consecutive entries of a replicated log into one buffer: the entry at from,
 // whatever its size, and then as many as fit in bytesMax. A later Flush calls done, which takes
-// over one reference to the slab. The slab is nil on error. ErrFramesGone is permanent, and all
-// other errors are retriable.
+// over one reference to the slab. The slab is nil on error. ErrFramesUnavailable is permanent, and
+// all other errors are retriable.
 func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	done func(frames []byte, slab *core.Slab, err error)) {
 	r := &frameRead{reads: &s.reads, log: l, generation: l.generation, next: from,
@@ -49,7 +49,7 @@ func (s *Store) ReadFrames(l *Log, from core.Index, bytesMax int,
 	case from > l.index || l.replica.paused || s.reads.count > readsMax:
 		r.finish(ErrStoreBusy)
 	case !l.knowsTermBefore(from):
-		r.finish(ErrFramesGone)
+		r.finish(ErrFramesUnavailable)
 	case i < l.chunks.len() && l.chunks.at(i).firstIndex <= from:
 		r.finish(r.fromMemory())
 	default:
@@ -78,7 +78,7 @@ func (r *frameRead) fromMemory() error {
 		if r.next == r.log.index {
 			return ErrStoreBusy // the frame is still collecting batches
 		}
-		return ErrFramesGone
+		return ErrFramesUnavailable
 	}
 	if r.slab = r.reads.slab(bytes); r.slab == nil {
 		return ErrStoreBusy
@@ -116,7 +116,7 @@ func (r *frameRead) fromDisk() {
 	g := r.log.segmentFrom(r.next)
 	// A compacted frame would give the follower a different state than the original did.
 	if g == nil || g.header.BaseIndex > r.next || g.header.ReplacesNext != 0 {
-		r.finish(ErrFramesGone)
+		r.finish(ErrFramesUnavailable)
 		return
 	}
 	r.segment = g
@@ -128,7 +128,7 @@ func (r *frameRead) fromDisk() {
 func (r *frameRead) indexLoaded(err error) {
 	g := r.segment
 	if errors.Is(err, format.ErrFileHeader) {
-		err = fmt.Errorf("%w: %w", ErrFramesGone, err)
+		err = fmt.Errorf("%w: %w", ErrFramesUnavailable, err)
 	}
 	if err != nil {
 		r.finish(err)
@@ -145,7 +145,7 @@ func (r *frameRead) indexLoaded(err error) {
 			r.fileReady(g, nil)
 		}
 	case g.indexComplete():
-		r.finish(ErrFramesGone)
+		r.finish(ErrFramesUnavailable)
 	default:
 		r.reads.indexes.await(g, r)
 	}
@@ -165,7 +165,7 @@ func (r *frameRead) fetch(n int) {
 	n = int(min(format.AlignUp(int64(n)), r.segment.position-start, core.SlabBytesMax))
 	r.release()
 	if n <= 0 {
-		r.finish(ErrFramesGone)
+		r.finish(ErrFramesUnavailable)
 		return
 	}
 	if r.slab = r.reads.slab(n); r.slab != nil {
@@ -191,9 +191,9 @@ func (r *frameRead) Complete(op *core.DiskOp) {
 	case r.used > 0:
 		r.finish(nil)
 	case err != nil:
-		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, err))
+		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesUnavailable, r.segment.path, err))
 	case op.N < len(op.Buf) || op.Offset+int64(op.N) >= r.segment.position:
-		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesGone, r.segment.path, format.ErrFrameShort))
+		r.finish(fmt.Errorf("%w: %s: %w", ErrFramesUnavailable, r.segment.path, format.ErrFrameShort))
 	default:
 		r.position = op.Offset + int64(w.at)
 		r.fetch(w.wanted)
@@ -250,11 +250,11 @@ func (r *frameRead) finish(err error) {
 			r.reads.files.release(g)
 		}
 		if err != nil && !errors.Is(err, ErrStoreBusy) &&
-			slices.ContainsFunc(r.log.corruptRanges, func(d DamageRange) bool {
+			slices.ContainsFunc(r.log.corruptRanges, func(d CorruptRange) bool {
 				return d.File == g.path
 			}) {
 			// The segment is known to be corrupt. A replica copy can skip the bad range.
-			err = errors.Join(ErrFramesGone, err)
+			err = errors.Join(ErrFramesUnavailable, err)
 		}
 		g.readers--
 		r.reads.removals.removeIfUnused(g)

@@ -34,9 +34,9 @@ type Read struct {
 	BytesMax   int
 	RecordsMax int
 	Owner      ReadOwner
-	// Unseen marks an internal read, which is not counted as a consumer's and does not keep the
+	// Internal marks an internal read, which is not counted as a consumer's and does not keep the
 	// cache warm.
-	Unseen bool
+	Internal bool
 
 	// Slices hold consecutive whole batches, and the first may begin before Offset. They are valid
 	// until Release.
@@ -49,13 +49,14 @@ type Read struct {
 	// Term is the term of the last frame before Next, or 0 if there was none. After a rollback the
 	// log may have a different term there.
 	Term core.Term
-	// Stored is the first batch's append time in Unix nanoseconds, or 0 if there is no batch.
-	Stored int64
+	// FirstAppendTime is the first batch's append time in Unix nanoseconds, or 0 if there is no
+	// batch.
+	FirstAppendTime int64
 	// Expired is the offset before which the batches are older than the log's TTL.
 	Expired core.Offset
-	// Hidden is how many of Records the owner has filtered out.
-	Hidden int
-	Err    error
+	// Filtered is how many of Records the owner has filtered out.
+	Filtered int
+	Err      error
 
 	copySlab   *core.Slab
 	copyAt     int
@@ -65,9 +66,9 @@ type Read struct {
 // Reset clears the result and keeps the capacity of its slices.
 func (r *Read) Reset() {
 	r.Slices, r.Slabs = r.Slices[:0], r.Slabs[:0]
-	r.Bytes, r.Records, r.Next, r.Term, r.Stored, r.Err, r.copySlab, r.copyAt = 0, 0, 0, 0, 0, nil,
+	r.Bytes, r.Records, r.Next, r.Term, r.FirstAppendTime, r.Err, r.copySlab, r.copyAt = 0, 0, 0, 0, 0, nil,
 		nil, 0
-	r.Expired, r.Hidden = 0, 0
+	r.Expired, r.Filtered = 0, 0
 }
 
 // Release frees the memory that backs Slices.
@@ -92,8 +93,8 @@ func (r *Read) releaseSlabs() {
 
 // recordAppendTime records the append time of the frame whose batches a read has just taken.
 func (s *environment) recordAppendTime(r *Read, appended int64) {
-	if r.Stored == 0 {
-		r.Stored = appended
+	if r.FirstAppendTime == 0 {
+		r.FirstAppendTime = appended
 	}
 	if ttl := r.Log.options.TTLNanos; ttl > 0 && s.age(appended) >= ttl {
 		r.Expired = r.Next

@@ -51,20 +51,20 @@ func TestReadSaysWhenItWasStored(t *testing.T) {
 		t.Helper()
 		before := r.store.Stats()
 		for i, want := range stored {
-			if cost := o.log.Cost(core.Offset(i)); (cost == 0) != memory {
+			if cost := o.log.ReadCost(core.Offset(i)); (cost == 0) != memory {
 				t.Fatalf("offset %d costs %d bytes", i, cost)
 			}
 			read := &rigRead{Read: Read{Log: o.log, Offset: core.Offset(i),
-				Limit: o.log.EndOffset(), BytesMax: 1, RecordsMax: 1, Unseen: true}}
+				Limit: o.log.EndOffset(), BytesMax: 1, RecordsMax: 1, Internal: true}}
 			read.Owner = read
 			if !r.store.Read(&read.Read) {
 				r.until("the read", func() bool { return read.done })
 			}
-			if read.Err != nil || read.Stored != want || read.Next != core.Offset(i+1) {
-				t.Errorf("offset %d: stored at %d, up to %d (%v), want %d", i, read.Stored,
+			if read.Err != nil || read.FirstAppendTime != want || read.Next != core.Offset(i+1) {
+				t.Errorf("offset %d: stored at %d, up to %d (%v), want %d", i, read.FirstAppendTime,
 					read.Next, read.Err, want)
 			}
-			if read.Release(); read.Stored != 0 {
+			if read.Release(); read.FirstAppendTime != 0 {
 				t.Error("a read that was released still says when something was stored")
 			}
 		}
@@ -121,15 +121,15 @@ func TestRemovedSegmentsAreToldOnce(t *testing.T) {
 		}
 	}
 	var got [][2]core.Offset
-	for _, d := range o.log.Damaged() {
+	for _, d := range o.log.CorruptRanges() {
 		got = append(got, [2]core.Offset{d.Start, d.Next})
-		if d.Found != r.store.wall {
-			t.Errorf("[%d, %d) was found at %d, and it is %d", d.Start, d.Next, d.Found,
+		if d.FoundAt != r.store.wall {
+			t.Errorf("[%d, %d) was found at %d, and it is %d", d.Start, d.Next, d.FoundAt,
 				r.store.wall)
 		}
 	}
-	if !slices.Equal(got, want) || r.store.Stats().Damages != 2 {
-		t.Errorf("damaged are %v, and %d are counted; want %v", got, r.store.Stats().Damages, want)
+	if !slices.Equal(got, want) || r.store.Stats().Corruptions != 2 {
+		t.Errorf("damaged are %v, and %d are counted; want %v", got, r.store.Stats().Corruptions, want)
 	}
 }
 

@@ -55,9 +55,9 @@ func TestLargeBatchesDoNotWaitForAFile(t *testing.T) {
 	o.check(0)
 	c := r.branch(r.fs.Crash(1, dropAll))
 	got := c.reopen(16)[0]
-	if got.log.EndOffset() != o.log.EndOffset() || len(got.log.Damaged()) > 0 {
+	if got.log.EndOffset() != o.log.EndOffset() || len(got.log.CorruptRanges()) > 0 {
 		t.Fatalf("after a power cut the log ends at %d, want %d; damaged %+v", got.log.EndOffset(),
-			o.log.EndOffset(), got.log.Damaged())
+			o.log.EndOffset(), got.log.CorruptRanges())
 	}
 }
 

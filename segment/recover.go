@@ -320,7 +320,7 @@ func (r *recovery) findState() error {
 
 // restore hands the state to the owner.
 func (r *recovery) restore() error {
-	r.store.stats.Damages += uint64(r.headersWritten)
+	r.store.stats.Corruptions += uint64(r.headersWritten)
 	if r.state == nil {
 		return r.log.owner.Restore(nil)
 	}
@@ -330,7 +330,7 @@ func (r *recovery) restore() error {
 // usable reports whether recovery can start from a state. A state whose segment is missing or too
 // short still proves that everything up to it was durable.
 func (r *recovery) usable(st *format.State) bool {
-	if r.journal.Dead(st.Index, st.Generation) {
+	if r.journal.Discarded(st.Index, st.Generation) {
 		return false
 	}
 	r.recordDurable(st.Index, st.NextOffset, st.Generation)
@@ -346,7 +346,7 @@ func (r *recovery) usable(st *format.State) bool {
 // durable. next is the offset after that index.
 func (r *recovery) recordDurable(index core.Index, next core.Offset, generation core.Generation) {
 	r.generation = max(r.generation, generation)
-	stands := r.journal.Stands(index, generation)
+	stands := r.journal.ValidUpTo(index, generation)
 	r.durable = max(r.durable, stands)
 	if stands == index && index >= r.durableNextIndex {
 		r.durableNextIndex, r.durableNext = index, next
@@ -359,7 +359,7 @@ func (r *recovery) scanSegments() error {
 	p := r.journal
 	r.recordDurable(p.Checkpoint.Sealed.Index, p.Checkpoint.Sealed.NextOffset,
 		p.Checkpoint.Generation)
-	r.durable = max(r.durable, p.Stands(p.Checkpoint.Durable, p.Checkpoint.Generation))
+	r.durable = max(r.durable, p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation))
 	from := 0
 	if r.state != nil {
 		for l.segments[from].header.Segment != r.state.Segment {

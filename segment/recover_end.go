@@ -90,7 +90,7 @@ func (r *recovery) removePastEnd() error {
 		}
 		l.segments = l.segments[:n-1]
 		if g = l.active(); g != nil { // it becomes the active segment again
-			if err := format.RemoveIfThere(r.store.ports.FS,
+			if err := format.RemoveIfExists(r.store.ports.FS,
 				g.stem()+format.IndexExtension); err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func (r *recovery) endActive(e *segmentEnds) error {
 
 // corruptAfter reports whether a corrupt range starts after an index.
 func (r *recovery) corruptAfter(last core.Index) bool {
-	return slices.ContainsFunc(r.log.corruptRanges, func(d DamageRange) bool {
+	return slices.ContainsFunc(r.log.corruptRanges, func(d CorruptRange) bool {
 		return d.IndexFirst > last
 	})
 }

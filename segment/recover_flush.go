@@ -100,7 +100,7 @@ func (s *Store) createSegmentNow(l *Log, first *chunk) (*segment, error) {
 		}
 	}
 	if err := s.createSegmentFileNow(g); err != nil {
-		if e := format.RemoveIfThere(files, g.path); e != nil {
+		if e := format.RemoveIfExists(files, g.path); e != nil {
 			s.log.Warn("cannot remove a partly created segment", "file", g.path,
 				"error", e)
 		}
@@ -172,7 +172,7 @@ func (r *recovery) rewrite(source *replay.Source, hole int) error {
 		"log", l.id.String(), "file", old.path, "index", first.Index)
 	g := s.newSegment(l, l.nextSegment, first.Base, first.Index, s.nextSalt())
 	l.nextSegment++
-	temp := g.path + format.NewSuffix
+	temp := g.path + format.TempSuffix
 	if err := s.ports.FS.RemoveAll(temp); err != nil {
 		return err
 	}

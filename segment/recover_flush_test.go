@@ -59,9 +59,9 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	whole := func(message string) {
 		r.t.Helper()
 		if n := len(o.history); n == 0 || o.history[n-1].next != want[len(want)-1].next ||
-			len(o.log.Damaged()) > 0 {
+			len(o.log.CorruptRanges()) > 0 {
 			r.t.Fatalf("%s: %d batches, the log ends at %d of %d, damage %v", message, n,
-				o.log.EndOffset(), want[len(want)-1].next, o.log.Damaged())
+				o.log.EndOffset(), want[len(want)-1].next, o.log.CorruptRanges())
 		}
 	}
 	lose := mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}
@@ -69,9 +69,9 @@ func checkTail(r *rig, o *rigOwner, want []rigBatch) {
 	again := r.branch(r.fs.Crash(3, lose)) // before the store even ran
 	again.owners = map[core.PartitionID]*rigOwner{}
 	if p := again.open(16); p.log.EndOffset() != want[len(want)-1].next ||
-		len(p.log.Damaged()) > 0 {
+		len(p.log.CorruptRanges()) > 0 {
 		r.t.Fatalf("after a power cut during the start: the log ends at %d, damage %v",
-			p.log.EndOffset(), p.log.Damaged())
+			p.log.EndOffset(), p.log.CorruptRanges())
 	}
 	driver := r.create(17)
 	r.store.Start()

@@ -44,9 +44,9 @@ func TestHeaderOfAnEmptySegmentIsDurable(t *testing.T) {
 		r.crash(seed, mem.CrashOptions{Data: mem.FateRandom, SectorBytes: 4096})
 		if o, err := r.tryOpen(16); err != nil {
 			t.Fatalf("power cut %d: %v", seed, err)
-		} else if len(o.log.Damaged()) > 0 || o.log.EndOffset() < durable {
+		} else if len(o.log.CorruptRanges()) > 0 || o.log.EndOffset() < durable {
 			t.Fatalf("power cut %d: the log ends at %d, %d was durable; damaged: %v", seed,
-				o.log.EndOffset(), durable, o.log.Damaged())
+				o.log.EndOffset(), durable, o.log.CorruptRanges())
 		}
 	}
 }

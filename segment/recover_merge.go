@@ -46,7 +46,7 @@ func (r *recovery) orderFrames() {
 	}
 	live := r.frames[:0]
 	for _, f := range r.frames {
-		if f.Index > base && !r.journal.Dead(f.Index, f.Generation) {
+		if f.Index > base && !r.journal.Discarded(f.Index, f.Generation) {
 			live = append(live, f)
 		} else if f.Index > base && f.segment != nil {
 			r.hasTornTail[f.segment] = true
@@ -82,7 +82,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 				break // the directory is gone, and the journal alone would give a wrong state
 			}
 			// If the journal is corrupt, a gap before an fsynced frame is treated as lost data.
-			if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {
+			if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {
 				break
 			}
 			r.recordLost(expected, f.Index, next, f.Base)
@@ -98,7 +98,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		}
 		if f.Base != next {
 			return 0, 0, fmt.Errorf("%w: log entry %d begins at offset %d, but the previous entry ends at offset %d",
-				ErrFrameNonsense, f.Index, f.Base, next)
+				ErrFramesInconsistent, f.Index, f.Base, next)
 		}
 		f.alsoInJournal = f.segment != nil && r.journaled(i)
 		r.accepted = append(r.accepted, *f)
@@ -145,7 +145,7 @@ func (r *recovery) recordLostEnd(expected core.Index, next core.Offset) (core.In
 func (r *recovery) logTruncation(expected core.Index) {
 	n := len(r.frames)
 	if n > 0 && r.frames[n-1].Index >= expected || len(r.hasTornTail) > 0 && !r.store.replay.Clean {
-		r.store.stats.TailsCut++
+		r.store.stats.TailsTruncated++
 		r.store.log.Info("the torn tail of a log was cut", "log", r.log.id.String(), "index",
 			expected)
 	}
@@ -182,14 +182,14 @@ func firstIf(a bool) int {
 func (r *recovery) checkRanges() error {
 	for i := range r.frames {
 		if f := &r.frames[i]; f.Index > indexMax || f.Base < 0 || f.Base > offsetMax {
-			return fmt.Errorf("%w: log entry %d at offset %d is out of range", ErrFrameNonsense, f.Index, f.Base)
+			return fmt.Errorf("%w: log entry %d at offset %d is out of range", ErrFramesInconsistent, f.Index, f.Base)
 		}
 	}
 	l := r.log
 	if r.durable > indexMax || l.index > indexMax || r.durableNext < 0 ||
 		r.durableNext > offsetMax || l.end < 0 || l.end > offsetMax {
 		return fmt.Errorf("%w: the last durable entry (index %d, offset %d) or the saved state (index %d, offset %d) is out of range",
-			ErrFrameNonsense, r.durable, r.durableNext, l.index, l.end)
+			ErrFramesInconsistent, r.durable, r.durableNext, l.index, l.end)
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (r *recovery) checkRanges() error {
 // recordLost records durable frames that are missing.
 func (r *recovery) recordLost(first, next core.Index, start, end core.Offset) {
 	l := r.log
-	d := DamageRange{Start: start, Next: end, IndexFirst: first, IndexNext: next,
+	d := CorruptRange{Start: start, Next: end, IndexFirst: first, IndexNext: next,
 		Cause: format.ErrFramePayload}
 	for i := range r.holes {
 		if h := &r.holes[i]; h.IndexFirst < next && h.IndexNext >= first {
@@ -254,7 +254,7 @@ func (r *recovery) replayAccepted() error {
 		f.excerpt = nil
 		l.states.bytes += format.FrameHeaderBytes + int64(h.Bytes)
 	}
-	if l.options.Sole {
+	if l.options.OnlyReplica {
 		l.setApplied(l.index, l.end) // a corrupt end has no frame that would advance it
 	}
 	r.excerpts = nil

@@ -27,7 +27,7 @@ func (r *recovery) finishDirChange() error {
 // reused. That applies if no other replica can restore it and an intact entry precedes it to supply
 // the term.
 func (r *recovery) keepsLostEnd() bool {
-	return r.log.options.Sole && (r.log.index > 0 || len(r.accepted) > 0)
+	return r.log.options.OnlyReplica && (r.log.index > 0 || len(r.accepted) > 0)
 }
 
 // truncateLostEnd ends a replicated log after its last intact frame. Lost durable entries are not
@@ -41,10 +41,10 @@ func (r *recovery) truncateLostEnd(expected core.Index) (core.Index, core.Offset
 	}
 	if durable := max(r.durable, expected-1); durable > last {
 		l.replica.suspect = true
-		l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
+		l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
 			return d.IndexFirst > last
 		})
-		r.store.stats.Damages++
+		r.store.stats.Corruptions++
 		r.store.log.Error("a log has lost durable data at its end; it will be restored from another replica if there is one",
 			append(l.logAttrs(), "offset", end, "entries", durable-last)...)
 	}
@@ -60,7 +60,7 @@ func (r *recovery) removeLostStates() error {
 	}
 	for _, st := range r.unusable {
 		if g := l.segmentByNumber(st.Segment); g != nil && st.Index > l.index {
-			if err := format.RemoveIfThere(files, g.statePath()); err != nil {
+			if err := format.RemoveIfExists(files, g.statePath()); err != nil {
 				return err
 			}
 			if err := files.SyncDir(g.dir()); err != nil {
@@ -74,7 +74,7 @@ func (r *recovery) removeLostStates() error {
 // knownCommit returns the highest index known to be committed. The whole log is committed if a
 // standalone broker wrote it or it is the only replica.
 func (r *recovery) knownCommit() core.Index {
-	if r.log.replica == nil || r.log.options.Sole {
+	if r.log.replica == nil || r.log.options.OnlyReplica {
 		return indexMax
 	}
 	c := &r.journal.Checkpoint
@@ -84,7 +84,7 @@ func (r *recovery) knownCommit() core.Index {
 		commit = max(commit, impliedCommit(f.Kind, f.Index))
 		replicated = replicated || f.Kind == format.FrameMembership
 	}
-	if !replicated && r.store.replay.Damages == 0 {
+	if !replicated && r.store.replay.Corruptions == 0 {
 		return indexMax
 	}
 	return commit
@@ -118,7 +118,7 @@ func (r *recovery) finishReplica() error {
 	s, l, c := r.store, r.log, &r.journal.Checkpoint
 	// A write mark may name a generation whose checkpoint never became durable.
 	if l.generation = max(l.generation, r.generation); l.generation == ^core.Generation(0) {
-		return fmt.Errorf("%w: generation %d", ErrTermsSpent, l.generation)
+		return fmt.Errorf("%w: generation %d", ErrTermsExhausted, l.generation)
 	}
 	l.generation, l.generationStart = l.generation+1, l.index+1
 	l.term, l.start = l.lastTerm(), min(l.start, l.replica.appliedOffset)
@@ -128,7 +128,7 @@ func (r *recovery) finishReplica() error {
 	held := s.replay.held[l.id.Partition]
 	boot := bootNumber(s.options.BootID)
 	cacheLost := !s.replay.Clean && (boot == 0 || boot != s.replay.Boot) || len(held) > 0
-	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Damages > 0 || len(l.corruptRanges) > 0 ||
+	if c.Flags&format.CheckpointSuspect != 0 || s.replay.Corruptions > 0 || len(l.corruptRanges) > 0 ||
 		cacheLost && c.Vote != 0 && l.options.Durability != core.DurabilitySync {
 		l.replica.suspect = true
 	}
@@ -153,7 +153,7 @@ func (r *recovery) finishReplica() error {
 func (s *Store) dropUnopened() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
 		p := s.replay.Partitions[id]
-		if !p.Refused && s.logs.byID[id] == nil &&
+		if !p.OpenFailed && s.logs.byID[id] == nil &&
 			p.Checkpoint.Flags&format.CheckpointReplicated != 0 {
 			l := &Log{id: LogIdentity{Partition: id}, state: logDropped, replica: &logReplica{}}
 			s.logs.checkpoint(checkpointWrite{log: l, flags: format.CheckpointDropped})

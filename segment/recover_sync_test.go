@@ -19,9 +19,9 @@ func acceptedIsDurable(t *testing.T, r *rig, end core.Offset) {
 	}
 	c.crash(1, dropAll)
 	o = c.open(16)
-	if o.log.EndOffset() < durable || len(o.log.Damaged()) > 0 {
+	if o.log.EndOffset() < durable || len(o.log.CorruptRanges()) > 0 {
 		t.Fatalf("the log ends at %d after a power cut, %d was called durable; damaged: %+v",
-			o.log.EndOffset(), durable, o.log.Damaged())
+			o.log.EndOffset(), durable, o.log.CorruptRanges())
 	}
 }
 

@@ -86,14 +86,14 @@ func (r *recovery) finish() error {
 		}
 	} else if !s.replay.Clean && (l.index > 0 || len(r.journal.Generations) > 0) {
 		if l.term >= core.TermMax || l.generation == ^core.Generation(0) {
-			return fmt.Errorf("%w: the log is at term %d (the limit is %d) and generation %d", ErrTermsSpent, l.term,
+			return fmt.Errorf("%w: the log is at term %d (the limit is %d) and generation %d", ErrTermsExhausted, l.term,
 				core.TermMax, l.generation)
 		}
 		l.generation++
 		l.generationStart = l.index + 1
 		s.ports.Replicas.Reopened(s, l)
 	} else if l.index == 0 {
-		s.Lead(l, l.term)
+		s.SetTerm(l, l.term)
 	}
 	s.journal.restoreUsage(l, r.journal)
 	if l.chunks.len() > 0 || len(l.segments) > 0 {

@@ -330,7 +330,7 @@ func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[cor
 		err = errors.Join(err, e)
 	}
 	known := func(id core.PartitionID) bool { return h.logs[id] != nil }
-	if err := errors.Join(r.store.Hold(known), r.store.Quarantine(known)); err != nil {
+	if err := errors.Join(r.store.HoldFailedLogs(known), r.store.Quarantine(known)); err != nil {
 		return nil, nil, err
 	}
 	r.store.Start()
@@ -549,7 +549,7 @@ func (want *fixtureLog) check(r *rig, l *Log, w *loss, end core.Offset,
 				b.base >= l.StartOffset() && !served[b.base] {
 				about("partition %d: offsets [%d, %d) stand unhurt in %s at %d and are not served; the log is [%d, %d), %+v",
 					want.id, b.base, b.next, p.file, p.from, l.StartOffset(), l.EndOffset(),
-					l.Damaged())
+					l.CorruptRanges())
 			}
 		}
 	}

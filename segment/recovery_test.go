@@ -68,10 +68,10 @@ func TestDurablePointTornJournalTail(t *testing.T) {
 		if end == acked && len(o.history) != len(want) {
 			t.Fatalf("cut at %d: %d batches", cut, len(o.history))
 		}
-		if len(o.log.Damaged()) > 0 {
-			t.Fatalf("cut at %d: a torn tail is called damage: %+v", cut, o.log.Damaged())
+		if len(o.log.CorruptRanges()) > 0 {
+			t.Fatalf("cut at %d: a torn tail is called damage: %+v", cut, o.log.CorruptRanges())
 		}
-		if n := c.store.stats.JournalDamages; n > 0 {
+		if n := c.store.stats.JournalCorruptions; n > 0 {
 			t.Fatalf("cut at %d: a torn tail is counted as %d damages of the journal", cut, n)
 		}
 		o.append(1, 10)
@@ -114,8 +114,8 @@ func TestDurablePointTornSegmentTail(t *testing.T) {
 		if end := o.log.EndOffset(); end != acked && end != acked+1 {
 			t.Fatalf("cut at %d: the log ends at %d", cut, end)
 		}
-		if len(o.log.Damaged()) > 0 {
-			t.Fatalf("cut at %d: a torn tail is called damage: %+v", cut, o.log.Damaged())
+		if len(o.log.CorruptRanges()) > 0 {
+			t.Fatalf("cut at %d: a torn tail is called damage: %+v", cut, o.log.CorruptRanges())
 		}
 		o.append(1, 10)
 		o.append(1, 65<<10)
@@ -234,7 +234,7 @@ func TestDurablePointJournalDamage(t *testing.T) {
 		// one byte of a header would be repaired
 		c.patch(name, at+in, []byte{raw[at+in] ^ 1, raw[at+in+1] ^ 1})
 		c.start()
-		if c.store.stats.JournalDamages == 0 {
+		if c.store.stats.JournalCorruptions == 0 {
 			t.Fatalf("byte %d: the damage was not noticed", in)
 		}
 		got := c.reopen(16, 17)

@@ -53,15 +53,15 @@ func TestJournalHeaderFlipsLoseNothing(t *testing.T) {
 			place := header.at + bit/8
 			c.patch(name, place, []byte{raw[place] ^ 1<<(bit%8)})
 			c.start()
-			if c.store.stats.JournalDamages != 1 {
+			if c.store.stats.JournalCorruptions != 1 {
 				t.Fatalf("%s, bit %d: %d damages are counted", header.name, bit,
-					c.store.stats.JournalDamages)
+					c.store.stats.JournalCorruptions)
 			}
 			for i, o := range c.reopen(16, 17) {
 				if end := o.log.EndOffset(); end != owners[i].log.EndOffset() ||
-					len(o.log.Damaged()) > 0 {
+					len(o.log.CorruptRanges()) > 0 {
 					t.Fatalf("%s, bit %d: partition %d ends at %d of %d, damaged %+v", header.name,
-						bit, o.id, end, owners[i].log.EndOffset(), o.log.Damaged())
+						bit, o.id, end, owners[i].log.EndOffset(), o.log.CorruptRanges())
 				}
 				if bit%61 == 0 {
 					o.append(1, 10)
@@ -106,7 +106,7 @@ func TestJournalDamageRaisesTheTerm(t *testing.T) {
 	r.patch(name, at, make([]byte, format.GroupHeaderBytes+2*format.FrameHeaderBytes))
 	r.kill(0)
 	o = r.open(16)
-	if r.store.stats.JournalDamages == 0 || o.log.Term() <= term {
-		t.Fatalf("%d damages, term %d after %d", r.store.stats.JournalDamages, o.log.Term(), term)
+	if r.store.stats.JournalCorruptions == 0 || o.log.Term() <= term {
+		t.Fatalf("%d damages, term %d after %d", r.store.stats.JournalCorruptions, o.log.Term(), term)
 	}
 }

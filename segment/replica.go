@@ -9,10 +9,10 @@ import (
 // durable, and Snapshot returns the state that Restore and Replay have built.
 type ReplicaOwner interface {
 	LogOwner
-	// Closed is called from Store.Flush, in order, for each frame appended in the epoch that the
-	// log leads. The frame points into the slab. Retaining the slab keeps a frame of at least
+	// FrameClosed is called from Store.Flush, in order, for each frame appended in the epoch that
+	// the log leads. The frame points into the slab. Retaining the slab keeps a frame of at least
 	// core.DirectWriteBytesMin intact.
-	Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab)
+	FrameClosed(term core.Term, index core.Index, frame []byte, slab *core.Slab)
 }
 
 // logApplier passes a log's frames to its owner once they are committed and durable. In a log that
@@ -39,7 +39,7 @@ type logReplica struct {
 	trustAt core.Index // stays suspect on disk until this index is durable; 0 if none
 
 	setAside     bool
-	pendingStart core.Offset // the log start that FollowStart is making durable; 0 if none
+	pendingStart core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none
 
 	// queuedCheckpoints counts the checkpoints that wait for a group, and unsyncedCheckpoints those
 	// that are not durable yet.
@@ -51,7 +51,7 @@ type logReplica struct {
 	readFailures int   // consecutive piece reads that failed with a disk error
 }
 
-// closedFrame is a frame that has not been passed to ReplicaOwner.Closed yet.
+// closedFrame is a frame that has not been passed to ReplicaOwner.FrameClosed yet.
 type closedFrame struct {
 	log   *Log
 	frame []byte

@@ -143,7 +143,7 @@ func (m *replicaModel) elect(n *rigReplica) {
 		return
 	}
 	if m.leader != nil {
-		m.leader.store.Resign(m.leader.log)
+		m.leader.store.StepDown(m.leader.log)
 	}
 	m.epoch++
 	n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
@@ -182,11 +182,11 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		n.store.Promise(n.log, Promise{Epoch: m.epoch, Leader: 1}, func(Promise) {})
 	}
 	entries, err := m.leader.readFrames(core.Index(same+1), 1<<(10+m.dice.IntN(12)))
-	if errors.Is(err, ErrFramesGone) &&
+	if errors.Is(err, ErrFramesUnavailable) &&
 		m.leader.log.segments[0].header.BaseIndex <= core.Index(same+1) {
 		m.t.Fatal(err)
 	}
-	if errors.Is(err, ErrFramesGone) || m.dice.IntN(10) == 0 {
+	if errors.Is(err, ErrFramesUnavailable) || m.dice.IntN(10) == 0 {
 		m.copyTo(n)
 		return
 	}
@@ -197,8 +197,8 @@ func (m *replicaModel) replicate(n *rigReplica) {
 		if want := m.written[m.epoch][same+i].FrameHeader; e.FrameHeader != want {
 			m.t.Fatalf("read %+v, written was %+v", e.FrameHeader, want)
 		}
-		if err := n.store.Follow(n.log, &e.FrameHeader, e.payload); errors.Is(err,
-			ErrFrameNonsense) {
+		if err := n.store.AppendReplicated(n.log, &e.FrameHeader, e.payload); errors.Is(err,
+			ErrFramesInconsistent) {
 			m.t.Fatal(err)
 		} else if err != nil {
 			return
@@ -276,9 +276,9 @@ func (m *replicaModel) restart(n *rigReplica) {
 	}
 	n.reopen()
 	n.verify()
-	if same := common(m.logOf(n), durable); same < len(durable) || n.store.stats.Damages > 0 {
+	if same := common(m.logOf(n), durable); same < len(durable) || n.store.stats.Corruptions > 0 {
 		m.t.Fatalf("%d of %d durable entries are left, with %d damages", same, len(durable),
-			n.store.stats.Damages)
+			n.store.stats.Corruptions)
 	}
 	if got := n.log.Promise(); kept && got != promise || got.Epoch < n.log.Term() {
 		m.t.Fatalf("promised %+v, found %+v and term %d", promise, got, n.log.Term())
@@ -299,8 +299,8 @@ func (m *replicaModel) check() {
 			m.t.Fatalf("node %d: state %d, start %d behind %+v", i, n.sum, l.StartOffset(), applied)
 		case l.EndOffset() != last.Next() || l.CommitOffset() != commit.Next():
 			m.t.Fatalf("node %d: end %d, commit offset %d", i, l.EndOffset(), l.CommitOffset())
-		case len(l.Damaged()) > 0:
-			m.t.Fatalf("node %d: %+v", i, l.Damaged())
+		case len(l.CorruptRanges()) > 0:
+			m.t.Fatalf("node %d: %+v", i, l.CorruptRanges())
 		}
 	}
 }
@@ -331,7 +331,7 @@ func (m *replicaModel) heal() {
 	var want []byte
 	last := lastOf(m.committed)
 	for i, n := range m.nodes {
-		n.store.Resign(n.log)
+		n.store.StepDown(n.log)
 		n.restart()
 		got, err := (&rigOwner{rig: n.rig, log: n.log}).read(last.start, last.Next(), 1<<20)
 		if err != nil || i > 0 && !slices.Equal(got, want) {

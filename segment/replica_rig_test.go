@@ -89,7 +89,7 @@ func (r *rigReplica) pass(nanos int64) {
 func (r *rigReplica) Advanced(*Log)                       {}
 func (r *rigReplica) RolledBack(*Log, core.Offset, error) { r.rolled++ }
 
-func (r *rigReplica) Closed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
+func (r *rigReplica) FrameClosed(_ core.Term, _ core.Index, frame []byte, _ *core.Slab) {
 	if r.closed != nil {
 		r.closed(frame)
 	}
@@ -203,7 +203,7 @@ func (r *rigReplica) catchUp(leader *rigReplica) {
 	for r.log.LastIndex() < leader.log.LastIndex() {
 		entries, err := leader.readFrames(r.log.LastIndex()+1, 100<<10)
 		for i := 0; i < len(entries) && err == nil; i++ {
-			err = r.store.Follow(r.log, &entries[i].FrameHeader, entries[i].payload)
+			err = r.store.AppendReplicated(r.log, &entries[i].FrameHeader, entries[i].payload)
 		}
 		if err != nil {
 			r.t.Fatal(err)

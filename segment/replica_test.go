@@ -45,10 +45,10 @@ func TestTruncateAcrossSegmentsAndCrashes(t *testing.T) {
 			l := f.log
 			old := l.LastIndex() == 10 && l.Term() == 1 && r.log.DurableIndex() < next
 			cut := l.LastIndex() >= r.log.DurableIndex() && (l.LastIndex() < next || l.Term() == 2)
-			if !old && !cut || l.Suspect() || f.store.stats.Damages > 0 || f.applied != 2 {
+			if !old && !cut || l.Suspect() || f.store.stats.Corruptions > 0 || f.applied != 2 {
 				t.Fatalf("cut at %d, turn %d: index %d, term %d, applied %d, %d damages", next,
 					turn,
-					l.LastIndex(), l.Term(), f.applied, f.store.stats.Damages)
+					l.LastIndex(), l.Term(), f.applied, f.store.stats.Corruptions)
 			}
 		}
 		if r.log.DurableIndex() != next+1 {
@@ -133,11 +133,11 @@ func TestFollowTakesAnySizeAndControlOnAFullDisk(t *testing.T) {
 	r.catchUp(leader)
 	h := format.FrameHeader{Kind: format.FrameData, Partition: replicaID, Index: 4, Term: 2,
 		BaseOffset: 1}
-	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, core.ErrDiskFull) {
+	if err := r.store.AppendReplicated(r.log, &h, nil); !errors.Is(err, core.ErrDiskFull) {
 		t.Fatalf("records on a full disk: %v", err)
 	}
 	h.Kind, h.Index = format.FrameState, 5
-	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, ErrFrameNonsense) {
+	if err := r.store.AppendReplicated(r.log, &h, nil); !errors.Is(err, ErrFramesInconsistent) {
 		t.Fatalf("a gap: %v", err)
 	}
 	r.powerCut()
@@ -151,11 +151,11 @@ func TestFollowTakesControlWhileAFullDiskBlocksTheCache(t *testing.T) {
 	r := newReplica(t, nil)
 	h := format.FrameHeader{Kind: format.FrameState, Partition: replicaID, Index: 1, Term: 1}
 	r.store.tails.cache.bytes += 3 * r.store.options.CacheBytes // chunks that cannot be flushed
-	if err := r.store.Follow(r.log, &h, nil); !errors.Is(err, ErrStoreBusy) {
+	if err := r.store.AppendReplicated(r.log, &h, nil); !errors.Is(err, ErrStoreBusy) {
 		t.Fatalf("with free disk space: got %v, want a busy store", err)
 	}
 	r.store.full = true
-	if err := r.store.Follow(r.log, &h, nil); err != nil {
+	if err := r.store.AppendReplicated(r.log, &h, nil); err != nil {
 		t.Fatalf("on a full disk: %v", err)
 	}
 }
@@ -230,14 +230,14 @@ func TestLostDurableEndIsSuspectAndComesBack(t *testing.T) {
 	}
 	r.catchUp(leader)
 	r.restart()
-	if r.commitAll(); r.sum != leader.sum || len(r.log.Damaged()) > 0 {
-		t.Fatalf("state %d, want %d; damaged %+v", r.sum, leader.sum, r.log.Damaged())
+	if r.commitAll(); r.sum != leader.sum || len(r.log.CorruptRanges()) > 0 {
+		t.Fatalf("state %d, want %d; damaged %+v", r.sum, leader.sum, r.log.CorruptRanges())
 	}
 }
 
 func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
 	r := newReplica(t, smallSegments)
-	r.options.log.Sole = true
+	r.options.log.OnlyReplica = true
 	r.lead(1)
 	r.write(8, 70<<10)
 	r.commitAll()
@@ -257,7 +257,7 @@ func TestSoleReplicaKeepsItsLostEndAsDamage(t *testing.T) {
 		r.settle()
 	}
 	r.powerCut()
-	if d := r.log.Damaged(); len(d) != 1 || d[0].Start != g.header.BaseOffset || d[0].Next != 8 {
+	if d := r.log.CorruptRanges(); len(d) != 1 || d[0].Start != g.header.BaseOffset || d[0].Next != 8 {
 		t.Fatalf("damaged %+v", d)
 	}
 	endsAt(8)
@@ -304,7 +304,7 @@ func TestFramesOfAMissingSegmentAreGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.until("the scrubber's finding", func() bool { r.pass(1e9); return len(r.log.corruptRanges) > 0 })
-	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesGone) {
+	if _, err := r.readFrames(1, 1); !errors.Is(err, ErrFramesUnavailable) {
 		t.Fatal(err)
 	}
 }

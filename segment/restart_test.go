@@ -75,9 +75,9 @@ func TestRestartVoidsWhatWasCut(t *testing.T) {
 				f.Index, f.Generation)
 		}
 	}
-	if len(got) != 3 || replay.Damages != 0 || replay.Last != 21 {
+	if len(got) != 3 || replay.Corruptions != 0 || replay.Last != 21 {
 		t.Errorf("replayed the frames %v up to group %d, %d damages", got, replay.Last,
-			replay.Damages)
+			replay.Corruptions)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestDurablePointMissingEnd(t *testing.T) {
 		if o.log.EndOffset() != end {
 			t.Fatalf("%s: the log ends at %d, %d was durable", what, o.log.EndOffset(), end)
 		}
-		if d := o.log.Damaged(); len(d) != 1 || d[0].Start != end-1 || d[0].Next != end {
+		if d := o.log.CorruptRanges(); len(d) != 1 || d[0].Start != end-1 || d[0].Next != end {
 			t.Fatalf("%s: damaged are %+v, want [%d, %d)", what, d, end-1, end)
 		}
 		o.history = nil

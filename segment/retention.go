@@ -106,7 +106,7 @@ func (s *retention) removeTrimmed(l *Log) {
 		return
 	}
 	for _, g := range l.segments[:n] {
-		s.stats.Retained++
+		s.stats.SegmentsRemoved++
 		s.dropChunksOf(l, g)
 		s.removals.removeSegment(g)
 	}

@@ -170,7 +170,7 @@ func (j *expiryScan) Run() {
 	if j.err = sc.Open(f, j.end.Position, &j.header); j.err != nil {
 		return
 	}
-	sc.Past = j.end.Index + 1
+	sc.IndexLimit = j.end.Index + 1
 	if sc.NextIndexed() {
 		j.first = sc.Frame.AppendTime
 	}

@@ -363,9 +363,9 @@ func TestSegmentsAreRemovedInAnyOrder(t *testing.T) {
 	start, end := o.log.StartOffset(), o.log.EndOffset()
 	r.kill(1)
 	o = r.reopen(16)[0]
-	if o.log.StartOffset() != start || o.log.EndOffset() != end || len(o.log.Damaged()) > 0 {
+	if o.log.StartOffset() != start || o.log.EndOffset() != end || len(o.log.CorruptRanges()) > 0 {
 		t.Fatalf("the log is [%d, %d), want [%d, %d); damaged %+v", o.log.StartOffset(),
-			o.log.EndOffset(), start, end, o.log.Damaged())
+			o.log.EndOffset(), start, end, o.log.CorruptRanges())
 	}
 	r.tick(second)
 	r.tick(second)
@@ -433,9 +433,9 @@ func TestFullDiskGivesSpaceBack(t *testing.T) {
 			r.crash(2, dropAll)
 			o = r.reopen(16)[0]
 			if o.log.StartOffset() != start || o.log.EndOffset() != end ||
-				len(o.log.Damaged()) > 0 {
+				len(o.log.CorruptRanges()) > 0 {
 				t.Fatalf("after a crash the log is [%d, %d), want [%d, %d); damaged %+v",
-					o.log.StartOffset(), o.log.EndOffset(), start, end, o.log.Damaged())
+					o.log.StartOffset(), o.log.EndOffset(), start, end, o.log.CorruptRanges())
 			}
 		})
 	}

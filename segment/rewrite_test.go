@@ -46,9 +46,9 @@ func TestFailedSyncIsNotTrustedByTheNextStart(t *testing.T) {
 			r.crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
 			o = r.open(16)
-			if got := o.log.DurableOffset(); got < shown || len(o.log.Damaged()) > 0 {
+			if got := o.log.DurableOffset(); got < shown || len(o.log.CorruptRanges()) > 0 {
 				t.Errorf("after the power cut %d records with damage %v, %d were shown", got,
-					o.log.Damaged(), shown)
+					o.log.CorruptRanges(), shown)
 			}
 		})
 	}

@@ -24,7 +24,7 @@ type rig struct {
 	driver  *mem.Driver
 	clock   *rigClock
 	workers rigWorkers
-	folder  *datafolder.Folder
+	folder  *datafolder.Dir
 	store   *Store
 	options rigOptions
 	owners  map[core.PartitionID]*rigOwner
@@ -508,7 +508,7 @@ func (r *rig) verify() {
 	if err != nil {
 		r.t.Fatalf("verify: %v", err)
 	}
-	if !sum.Sound() {
+	if !sum.Healthy() {
 		r.t.Fatalf("verify finds damage:\n%s", out.String())
 	}
 }
@@ -534,9 +534,9 @@ func valueBatch(value []byte) proto.Batch {
 type rigReplicas struct{}
 
 func (rigReplicas) Reopened(s *Store, l *Log) {
-	s.Lead(l, l.Term()+1)
+	s.SetTerm(l, l.Term()+1)
 }
 
 func (rigReplicas) Retain(s *Store, l *Log, start core.Offset) error {
-	return s.MoveStart(l, start)
+	return s.SetLogStart(l, start)
 }

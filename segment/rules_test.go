@@ -138,8 +138,8 @@ func TestBatchIsSyncedInTime(t *testing.T) {
 		o.append(1, 4000)
 		r.settle()
 	}
-	if o.log.RiskBytes() > 60<<10 {
-		t.Fatalf("%d bytes at risk, flush.bytes is %d", o.log.RiskBytes(), 50<<10)
+	if o.log.UnsyncedBytes() > 60<<10 {
+		t.Fatalf("%d bytes at risk, flush.bytes is %d", o.log.UnsyncedBytes(), 50<<10)
 	}
 }
 
@@ -388,7 +388,7 @@ func TestRecycling(t *testing.T) {
 			c.ops = nil
 			c.fs = r.fs.Crash(uint64(i), mem.CrashOptions{})
 			c.start()
-			if n := c.store.stats.JournalDamages; n > 0 {
+			if n := c.store.stats.JournalCorruptions; n > 0 {
 				t.Fatalf("turn %d: %d damages of the journal: what recycling freed is missed", i, n)
 			}
 			for k, o := range c.reopen(ids...) {
@@ -397,8 +397,8 @@ func TestRecycling(t *testing.T) {
 					t.Fatalf("turn %d: partition %d ends at %d, %d was acked", i, ids[k],
 						o.log.EndOffset(), was.log.DurableOffset())
 				}
-				if len(o.log.Damaged()) > 0 {
-					t.Fatalf("turn %d: called damaged: %+v", i, o.log.Damaged())
+				if len(o.log.CorruptRanges()) > 0 {
+					t.Fatalf("turn %d: called damaged: %+v", i, o.log.CorruptRanges())
 				}
 				if k == 3 || crashes%10 == 0 {
 					o.history = was.history[:0:0]
@@ -654,7 +654,7 @@ func TestQuarantine(t *testing.T) {
 	if r.store.stats.Quarantined != 1 {
 		t.Fatal("nobody was told")
 	}
-	moved, err := r.folder.QuarantineFolders(backwards, func(_ core.TopicID, _ core.PartitionNumber,
+	moved, err := r.folder.QuarantineDirs(backwards, func(_ core.TopicID, _ core.PartitionNumber,
 		id core.PartitionID) bool {
 		return id == 16
 	})

@@ -22,8 +22,8 @@ const scrubSaveNanos = 60e9
 func (c *scrubber) resume() {
 	slices.Sort(c.ids)
 	c.savedAt = c.mono
-	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPlacePath(c.shard))
-	if err != nil || h.Incarnation != c.folder.Incarnation || h.Layout != c.folder.Layout() ||
+	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPositionPath(c.shard))
+	if err != nil || h.DirectoryID != c.folder.DirectoryID || h.Layout != c.folder.Layout() ||
 		len(b) != scrubPositionBytes {
 		return
 	}
@@ -71,8 +71,8 @@ type saveScrubPositionJob struct {
 
 func (j *saveScrubPositionJob) Run() {
 	d := j.scrubber.folder // the file is only a hint, so it has no backup copy
-	j.err = d.PutFile(format.ScrubPlacePath(j.scrubber.shard),
-		format.MakeMetaFile(d.Incarnation, d.Layout(), j.body))
+	j.err = d.PutFile(format.ScrubPositionPath(j.scrubber.shard),
+		format.MakeMetaFile(d.DirectoryID, d.Layout(), j.body))
 }
 
 func (j *saveScrubPositionJob) Done() {

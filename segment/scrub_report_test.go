@@ -55,7 +55,7 @@ func (o *rigOwner) verify() {
 	o.rig.t.Helper()
 	o.rig.store.Verify(o.log)
 	for range 10_000 {
-		if !o.rig.store.Verification(o.log).Asked {
+		if !o.rig.store.Verification(o.log).Requested {
 			return
 		}
 		o.rig.tick(1e8)
@@ -109,7 +109,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 	}
 	st := r.store.Stats()
 	if st.ScrubRecords != 1 || st.ScrubFiles != 1 || st.ScrubIndexes != 1 || st.ScrubStates != 1 ||
-		st.Damages != 1 {
+		st.Corruptions != 1 {
 		t.Fatalf("%+v\n%s", st, lines)
 	}
 	text := lines.String()
@@ -120,7 +120,7 @@ func TestScrubTellsEachDamageOnce(t *testing.T) {
 				text)
 		}
 	}
-	if d := l.Damaged(); len(d) != 1 || d[0].File != g.path || d[0].Found == 0 ||
+	if d := l.CorruptRanges(); len(d) != 1 || d[0].File != g.path || d[0].FoundAt == 0 ||
 		!strings.Contains(text, fmt.Sprintf("offsets=\"[%d, %d)\"", d[0].Start, d[0].Next)) {
 		t.Errorf("%+v\n%s", d, text)
 	}
@@ -185,7 +185,7 @@ func TestStartMendsAHeaderFromTheIndex(t *testing.T) {
 		t.Fatalf("%+v, was %+v; the log ends at %d, not %d", got, header, o.log.EndOffset(), want)
 	}
 	o.verify()
-	if d := o.log.Damaged(); len(d) != 1 || d[0].Start != header.BaseOffset {
+	if d := o.log.CorruptRanges(); len(d) != 1 || d[0].Start != header.BaseOffset {
 		t.Fatalf("%+v", d)
 	}
 }
@@ -199,7 +199,7 @@ func TestScrubFindsAMissingFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.verify()
-	d := o.log.Damaged()
+	d := o.log.CorruptRanges()
 	if len(d) != 1 || d[0].Start != g.header.BaseOffset || d[0].Next != g.next {
 		t.Fatalf("%+v", d)
 	}
@@ -221,13 +221,13 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 	r.settle()
 	g := o.log.active()
 	o.verify()
-	if r.store.stats.ScrubBytes == 0 || len(o.log.Damaged()) != 0 {
-		t.Fatalf("%+v %+v", r.store.stats, o.log.Damaged())
+	if r.store.stats.ScrubBytes == 0 || len(o.log.CorruptRanges()) != 0 {
+		t.Fatalf("%+v %+v", r.store.stats, o.log.CorruptRanges())
 	}
 	r.flip(g.path, g.position-core.DiskAlignment-2000)
 	o.verify()
-	if len(o.log.Damaged()) != 1 || r.store.stats.ScrubRecords != 1 {
-		t.Fatalf("%+v", o.log.Damaged())
+	if len(o.log.CorruptRanges()) != 1 || r.store.stats.ScrubRecords != 1 {
+		t.Fatalf("%+v", o.log.CorruptRanges())
 	}
 }
 
@@ -239,7 +239,7 @@ func TestScrubRests(t *testing.T) {
 		r.tick(1e8)
 	}
 	st := r.store.Stats()
-	if st.ScrubPasses != 1 || st.ScrubBegan == 0 || st.ScrubLeft != 0 {
+	if st.ScrubPasses != 1 || st.ScrubStart == 0 || st.ScrubLeft != 0 {
 		t.Fatalf("%+v", st)
 	}
 	read := st.ScrubBytes
@@ -311,7 +311,7 @@ func TestScrubGoesOnAfterARestart(t *testing.T) {
 		t.Fatalf("%+v", c)
 	}
 	// A place that is damaged, or lies ahead of the clock, is as good as none.
-	r.flip(format.ScrubPlacePath(0), format.FileHeaderBytes+20)
+	r.flip(format.ScrubPositionPath(0), format.FileHeaderBytes+20)
 	if c = restart(); c.lastPassStart != 0 || c.passStart != 0 {
 		t.Fatalf("%+v", c)
 	}
@@ -394,14 +394,14 @@ func TestScrubLosesNoMoreThanReads(t *testing.T) {
 		lost := s.Frame.BaseOffset
 		r.flip(g.path, s.Position+9)
 		o.verify()
-		last := o.log.Damaged()[len(o.log.Damaged())-1]
+		last := o.log.CorruptRanges()[len(o.log.CorruptRanges())-1]
 		if last.Start != lost || last.Next-last.Start > core.IndexIntervalBytes/1000+1 {
 			t.Errorf("the header of offset %d is hurt, and [%d, %d) are lost", lost, last.Start,
 				last.Next)
 		}
 	}
-	if len(o.log.Damaged()) != 2 || r.store.stats.ScrubRecords != 2 {
-		t.Errorf("%+v", o.log.Damaged())
+	if len(o.log.CorruptRanges()) != 2 || r.store.stats.ScrubRecords != 2 {
+		t.Errorf("%+v", o.log.CorruptRanges())
 	}
 }
 
@@ -414,14 +414,14 @@ func TestScrubReadErrorPasses(t *testing.T) {
 	g := l.segments[1]
 	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: g.path, Count: -1})
 	o.verify()
-	if fault.Hits() == 0 || len(l.Damaged()) == 0 ||
+	if fault.Hits() == 0 || len(l.CorruptRanges()) == 0 ||
 		!strings.Contains(lines.String(), format.ErrUnreadable.Error()) {
-		t.Fatalf("%d reads failed, damage %+v\n%s", fault.Hits(), l.Damaged(), lines)
+		t.Fatalf("%d reads failed, damage %+v\n%s", fault.Hits(), l.CorruptRanges(), lines)
 	}
 	r.fs.ClearFaults()
 	o.check(0)
 	o.verify()
-	if d := l.Damaged(); len(d) > 0 {
+	if d := l.CorruptRanges(); len(d) > 0 {
 		t.Errorf("after a pass that was given everything: %+v", d)
 	}
 	o.check(0)

@@ -101,12 +101,12 @@ func (c *scrubber) tick() {
 		c.release() // its removal waits for this reader
 	}
 	if c.current == nil && len(c.requested) == 0 && c.passStart == 0 && !c.maybeStartPass() {
-		if c.job.Ended != nil {
+		if c.job.OnDone != nil {
 			c.job = scrub.Job{}
 		}
 		return
 	}
-	c.budget.BytesPerSecond, c.budget.StretchBytes = c.options.ScrubBytesPerSecond,
+	c.budget.BytesPerSecond, c.budget.RangeBytes = c.options.ScrubBytesPerSecond,
 		scrubRangeBytes
 	if c.budget.Take(c.mono) == 0 {
 		return
@@ -214,8 +214,8 @@ func (c *scrubber) scrubNextRange() {
 	j.Reset()
 	j.Files, j.Path, j.Header, j.From, j.End = c.ports.FS, g.path, g.header, c.from, c.end
 	j.Indexed, j.BytesMax = g != g.log.active(), scrubRangeBytes
-	if j.Ended == nil {
-		j.Ended = c.rangeDone
+	if j.OnDone == nil {
+		j.OnDone = c.rangeDone
 	}
 	if g == g.log.active() && g.index != nil {
 		j.Anchors = slices.Grow(j.Anchors, len(g.index.Entries))
@@ -284,14 +284,14 @@ func (c *scrubber) reportFindings(g *segment, j *scrub.Job) {
 		if c.recordHarmlessCorruption(l, j.Path, 0, j.HeaderErr, msgCorruptHeader) {
 			c.stats.ScrubFiles++
 		}
-		if j.HeaderMended {
+		if j.HeaderRepaired {
 			l.clearHarmlessCorruption(j.Path)
 		}
 	}
 	switch {
 	case j.Err == nil:
 	case errors.Is(j.Err, fs.ErrNotExist):
-		if c.recordCorruption(l, DamageRange{Start: g.header.BaseOffset, Next: c.end.NextOffset,
+		if c.recordCorruption(l, CorruptRange{Start: g.header.BaseOffset, Next: c.end.NextOffset,
 			IndexFirst: g.header.BaseIndex,
 			IndexNext:  c.end.Index + 1, File: j.Path, Cause: j.Err}, msgCorruptSegment) {
 			c.stats.ScrubRecords++

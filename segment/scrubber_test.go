@@ -51,9 +51,9 @@ func TestStoreScrubs(t *testing.T) {
 		t.Fatal(err)
 	}
 	round()
-	damaged := o.log.Damaged()
+	damaged := o.log.CorruptRanges()
 	if r.store.stats.ScrubRecords == 0 || len(damaged) != 1 ||
-		len(r.owners[16].log.Damaged()) != 0 {
+		len(r.owners[16].log.CorruptRanges()) != 0 {
 		t.Fatalf("%+v %+v", r.store.stats, damaged)
 	}
 	d := damaged[0]
@@ -72,8 +72,8 @@ func TestStoreScrubs(t *testing.T) {
 	}
 	// The same place is reported once, however often it is met.
 	round()
-	if len(o.log.Damaged()) != 1 {
-		t.Fatalf("%+v", o.log.Damaged())
+	if len(o.log.CorruptRanges()) != 1 {
+		t.Fatalf("%+v", o.log.CorruptRanges())
 	}
 	// Within the budget: over ten quiet seconds it reads ten seconds' worth at most.
 	before := r.store.stats.ScrubBytes

@@ -45,7 +45,7 @@ type segment struct {
 	cursorBytes  int64
 	statsKnown   bool
 
-	stateTempName   string     // cached result of format.StateFresh
+	stateTempName   string     // cached result of format.StateTempPath
 	statePoint      core.Index // index of its .state file, or 0
 	stateVerified   bool       // written and read back by this process, or found valid
 	ended           bool       // nothing is written to it any more
@@ -75,7 +75,7 @@ func (g *segment) dir() string { return path.Dir(g.path) }
 // the file is replaced many times.
 func (g *segment) stateTempPath() string {
 	if g.stateTempName == "" {
-		g.stateTempName = format.StateFresh(g.stem())
+		g.stateTempName = format.StateTempPath(g.stem())
 	}
 	return g.stateTempName
 }
@@ -94,14 +94,14 @@ func (g *segment) end() format.SealedPoint {
 }
 
 // statePath returns the path of its state file.
-func (g *segment) statePath() string { return strings.TrimSuffix(g.stateTempPath(), format.NewSuffix) }
+func (g *segment) statePath() string { return strings.TrimSuffix(g.stateTempPath(), format.TempSuffix) }
 
 // newSegment returns a segment whose file does not exist yet.
 func (s *environment) newSegment(l *Log, number core.SegmentNumber, base core.Offset,
 	index core.Index,
 	salt uint64) *segment {
 	g := &segment{log: l, header: format.FileHeader{
-		Kind: format.FileSegment, Incarnation: s.folder.Incarnation, Topic: l.id.Topic,
+		Kind: format.FileSegment, DirectoryID: s.folder.DirectoryID, Topic: l.id.Topic,
 		Partition: l.id.Partition,
 		Number:    l.id.Number, Segment: number, BaseOffset: base, BaseIndex: index, Salt: salt,
 	}}

@@ -52,7 +52,7 @@ func (s *snapshots) write(l *Log, c *chunk) {
 	j, g := c.snapshot, c.segment
 	c.snapshot = nil
 	j.segment = g
-	j.Files, j.Fresh, j.Segment = s.ports.FS, g.stateTempPath(), g.header
+	j.Files, j.TempPath, j.Segment = s.ports.FS, g.stateTempPath(), g.header
 	x := &j.State
 	x.Index, x.Segment, x.Position = c.lastIndex, g.header.Segment, c.position+int64(c.bytes())
 	x.NextOffset, x.LogStart = c.next, min(l.startAt(c.lastIndex), c.next)

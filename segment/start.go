@@ -16,8 +16,8 @@ func (s *Store) Start() {
 		// recovery ran and how much it restored.
 		s.log.Info("recovered after an end that was not clean", "logs", len(s.logs.byID), "frames",
 			s.stats.RecoveredFrames, "bytes", s.stats.RecoveredBytes,
-			"torn_groups", r.TornGroups, "tails_cut", s.stats.TailsCut, "damages",
-			s.stats.Damages+s.stats.JournalDamages,
+			"torn_groups", r.TornGroups, "tails_cut", s.stats.TailsTruncated, "damages",
+			s.stats.Corruptions+s.stats.JournalCorruptions,
 			"took_ms", (s.ports.Clock.Monotonic()-s.mono)/1e6)
 	}
 	s.dropUnopened()

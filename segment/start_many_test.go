@@ -48,9 +48,9 @@ func TestStartOfManyPartitionsIsKilledAgain(t *testing.T) {
 	open := func(n int) {
 		for i, id := range ids[:n] {
 			if o := r.open(id); o.sum != sums[i] || o.log.EndOffset() != ends[i] ||
-				len(o.log.Damaged()) > 0 {
+				len(o.log.CorruptRanges()) > 0 {
 				t.Fatalf("partition %d ends at %d, want %d; damaged %+v", id, o.log.EndOffset(),
-					ends[i], o.log.Damaged())
+					ends[i], o.log.CorruptRanges())
 			}
 		}
 	}

@@ -52,11 +52,11 @@ func (s *stateJobs) newJob(l *Log) *stateJob {
 // free returns an unused job to the pool.
 func (s *stateJobs) free(j *stateJob) {
 	if len(s.pool) >= stateJobsPooledMax ||
-		cap(j.Room)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateJobPooledBytesMax {
+		cap(j.Buf)+cap(j.State.Owner)+cap(j.State.Epochs.Starts)*format.EpochStartBytes > stateJobPooledBytesMax {
 		return
 	}
 	j.log, j.segment = nil, nil
-	j.StateWrite = format.StateWrite{Room: j.Room[:0],
+	j.StateWrite = format.StateWrite{Buf: j.Buf[:0],
 		State: format.State{Owner: j.State.Owner[:0],
 			Epochs: format.EpochTable{Starts: j.State.Epochs.Starts[:0]}}}
 	s.pool = append(s.pool, j)

@@ -20,7 +20,7 @@ type Stats struct {
 	Rolls           uint64
 	Failures        uint64 `metric:"pulsemq_storage_failures_total Failed disk writes and fsyncs."`
 	Busy            uint64 `metric:"pulsemq_store_busy_total Batches rejected because the disk queues were full."`
-	Retained        uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trimming or deletion."`
+	SegmentsRemoved uint64 `metric:"pulsemq_segments_removed_total Segments removed by retention, trimming or deletion."`
 	ScrubBytes      uint64 `metric:"pulsemq_scrub_bytes_total Bytes that the scrubber has read to check for corruption."`
 	ScrubRecords    uint64 `metric:"pulsemq_scrub_damages_total{kind=records} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
 	ScrubFiles      uint64 `metric:"pulsemq_scrub_damages_total{kind=file} Corruption found by the scrubber, by kind: records, file (no messages affected), index or state."`
@@ -38,33 +38,33 @@ type Stats struct {
 	StatesWritten   uint64
 	IndexesRebuilt  uint64 `metric:"pulsemq_indexes_rebuilt_total Indexes rebuilt from their segments."`
 
-	RecoveredFrames uint64 // frames replayed at startup
-	RecoveredBytes  uint64 // size of those frames
-	UncleanStarts   uint64
-	TailsCut        uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
-	Damages         uint64 // corrupt ranges found
-	JournalDamages  uint64
-	Quarantined     uint64 `metric:"pulsemq_quarantined_total Unknown partitions and files that were moved to quarantine/."`
+	RecoveredFrames    uint64 // frames replayed at startup
+	RecoveredBytes     uint64 // size of those frames
+	UncleanStarts      uint64
+	TailsTruncated     uint64 `metric:"pulsemq_tails_cut_total Incomplete writes truncated from the end of a log at startup."`
+	Corruptions        uint64 // corrupt ranges found
+	JournalCorruptions uint64
+	Quarantined        uint64 `metric:"pulsemq_quarantined_total Unknown partitions and files that were moved to quarantine/."`
 
-	Written       uint64  `metric:"pulsemq_disk_written_bytes_total Bytes written to the journal and segments, including padding."`
-	AllDamages    uint64  `metric:"pulsemq_damages_total Corrupt ranges found."`
-	Amplification float64 `metric:"pulsemq_write_amplification Bytes written to disk per byte produced, since startup."`
+	Written        uint64  `metric:"pulsemq_disk_written_bytes_total Bytes written to the journal and segments, including padding."`
+	AllCorruptions uint64  `metric:"pulsemq_damages_total Corrupt ranges found."`
+	Amplification  float64 `metric:"pulsemq_write_amplification Bytes written to disk per byte produced, since startup."`
 
 	// Gauges.
 	Logs       int
 	CacheBytes int64 `metric:"pulsemq_cache_bytes Bytes in the cache of recent messages (storage.tail-cache)."`
 	OpenFiles  int   `metric:"pulsemq_open_files Open segment and index files."`
-	// ReadsUnderWay counts the reads that wait for the disk or for an index.
-	ReadsUnderWay int
+	// ReadsInFlight counts the reads that wait for the disk or for an index.
+	ReadsInFlight int
 	JournalFree   int   `metric:"pulsemq_journal_files_free Journal files that are free for reuse."`
 	JournalLive   int   `metric:"pulsemq_journal_files_live Journal files whose data is still needed."`
 	RiskBytes     int64 `metric:"pulsemq_at_risk_bytes Accepted bytes that a power loss would lose right now."`
 	RiskSince     int64 // monotonic time of the oldest byte at risk, or 0
 	Full          bool  `metric:"pulsemq_storage_full 1 if producers are being rejected because the disk is too full."`
 	ClockJumped   bool  `metric:"pulsemq_clock_jumped 1 if the system clock has jumped by more than storage.clock-jump-max since startup."`
-	// ScrubBegan is the wall clock at the start of the last completed scrubber pass, or 0. All data
+	// ScrubStart is the wall clock at the start of the last completed scrubber pass, or 0. All data
 	// sealed by then has been verified since.
-	ScrubBegan int64
+	ScrubStart int64
 	ScrubLeft  int64 `metric:"pulsemq_scrub_left_bytes Bytes left to read in the current scrubber pass."`
 }
 

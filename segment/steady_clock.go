@@ -64,7 +64,7 @@ func (s *clockMonitor) observe(wall, mono int64) {
 // saveClockJob is the job that writes meta/clock.
 type saveClockJob struct {
 	clock *clockMonitor
-	past  core.ClockPast
+	past  core.ClockState
 	err   error
 }
 
@@ -73,7 +73,7 @@ func (s *clockMonitor) save() {
 	if s.saving {
 		return
 	}
-	j := &saveClockJob{clock: s, past: s.steady.Past(datafolder.ClockSynced(s.ports.Clock))}
+	j := &saveClockJob{clock: s, past: s.steady.State(datafolder.ClockSynced(s.ports.Clock))}
 	if s.ports.Workers.Submit(j) {
 		s.saving, s.saveAt = true, s.mono+clockSaveNanos
 	}

@@ -65,17 +65,17 @@ func (s *Store) Stats() Stats {
 	st.Logs = len(s.logs.byID)
 	st.CacheBytes = s.tails.cache.bytes
 	st.OpenFiles = s.files.open
-	st.ReadsUnderWay = s.reads.count
+	st.ReadsInFlight = s.reads.count
 	st.JournalFree, st.JournalLive = len(s.journal.free), len(s.journal.live)
 	st.Full, st.ClockJumped = s.full, s.clock.jumped
-	st.ScrubBegan, st.ScrubLeft = s.scrubber.lastPassStart, s.scrubber.bytesLeft()
+	st.ScrubStart, st.ScrubLeft = s.scrubber.lastPassStart, s.scrubber.bytesLeft()
 	for _, l := range s.logs.unsynced {
 		st.RiskBytes += l.unsynced
 		if l.unsyncedSince != 0 && (st.RiskSince == 0 || l.unsyncedSince < st.RiskSince) {
 			st.RiskSince = l.unsyncedSince
 		}
 	}
-	st.Written, st.AllDamages = st.JournalBytes+st.SegmentBytes, st.Damages+st.JournalDamages
+	st.Written, st.AllCorruptions = st.JournalBytes+st.SegmentBytes, st.Corruptions+st.JournalCorruptions
 	st.Amplification = st.WriteAmplification()
 	return st
 }
@@ -90,6 +90,7 @@ func (s *Store) Stamp(wall, mono int64) int64 { return s.stamp(wall, mono) }
 // Full reports whether appends are refused because the disk is full.
 func (s *Store) Full() bool { return s.full }
 
-// Relieve evicts cached frames, oldest first, and flushes some others so that they can be evicted
-// next. It is called when memory for batches runs out, which can happen within the cache budget.
-func (s *Store) Relieve() { s.tails.evict(evictBatchBytes) }
+// EvictCache evicts cached frames, oldest first, and flushes some others so that they can be
+// evicted next. It is called when memory for batches runs out, which can happen within the cache
+// budget.
+func (s *Store) EvictCache() { s.tails.evict(evictBatchBytes) }

@@ -138,9 +138,9 @@ func runSurface(t *testing.T, seed uint64) int {
 				o.history = append(o.history, b)
 			}
 		}
-		if o.log.DurableOffset() != o.log.EndOffset() || len(o.log.Damaged()) > 0 {
+		if o.log.DurableOffset() != o.log.EndOffset() || len(o.log.CorruptRanges()) > 0 {
 			t.Errorf("durable %d of %d, damaged %+v", o.log.DurableOffset(), o.log.EndOffset(),
-				o.log.Damaged())
+				o.log.CorruptRanges())
 			return
 		}
 		got, err := o.read(start, o.log.EndOffset(), 256<<10)

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Trim is MoveStart for external requests. It rejects an offset past the log's end, and ignores one
-// that does not advance the current or pending log start.
+// Trim is SetLogStart for external requests. It rejects an offset past the log's end, and ignores
+// one that does not advance the current or pending log start.
 func (s *Store) Trim(l *Log, before core.Offset) error {
 	if before > l.end {
 		return &RangeError{Offset: before, Start: l.start, End: l.end}
@@ -21,14 +21,14 @@ func (s *Store) Trim(l *Log, before core.Offset) error {
 	if len(l.trims) >= trimsMax {
 		return ErrStoreBusy
 	}
-	return s.MoveStart(l, before)
+	return s.SetLogStart(l, before)
 }
 
-// MoveStart appends a control frame that sets the log start. Once the frame is durable, StartOffset
-// moves and the owner's Advanced is called. It works on a full disk, because the frame uses the
-// journal's reserve. In a replicated log the start moves when the frame is applied, and a leader
-// cannot move it until its epoch's first entry is applied.
-func (s *Store) MoveStart(l *Log, start core.Offset) error {
+// SetLogStart appends a control frame that sets the log start. Once the frame is durable,
+// StartOffset moves and the owner's Advanced is called. It works on a full disk, because the frame
+// uses the journal's reserve. In a replicated log the start moves when the frame is applied, and a
+// leader cannot move it until its epoch's first entry is applied.
+func (s *Store) SetLogStart(l *Log, start core.Offset) error {
 	if r := l.replica; r != nil && !l.following && r.applied < r.epochStart {
 		return ErrStoreBusy
 	}

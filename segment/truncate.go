@@ -32,9 +32,9 @@ func (s *Store) Truncate(l *Log, next core.Index) bool {
 	if last+1 < next { // corrupt entries just before next go too, and may have been acked
 		next, l.replica.suspect, l.replica.trustAt = last+1, true, 0
 	}
-	s.Resign(l)
+	s.StepDown(l)
 	l.durableIndex, l.durable = last, end
-	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d DamageRange) bool {
+	l.corruptRanges = slices.DeleteFunc(l.corruptRanges, func(d CorruptRange) bool {
 		return d.IndexFirst >= next || d.IndexNext == 0 && d.Start >= end
 	})
 	for i := range l.corruptRanges {
@@ -136,13 +136,13 @@ func (j *truncateJob) remove(files core.FS, dir string) error {
 			remove = h.BaseIndex >= j.next
 		}
 		if remove {
-			if err := format.RemoveIfThere(files, name); err != nil {
+			if err := format.RemoveIfExists(files, name); err != nil {
 				return err
 			}
 		}
 	}
 	if j.index != "" {
-		if err := format.RemoveIfThere(files, j.index); err != nil {
+		if err := format.RemoveIfExists(files, j.index); err != nil {
 			return err
 		}
 	}

@@ -14,14 +14,14 @@ func (s *Store) Verify(l *Log) {
 type Verification struct {
 	// Since is a wall clock time, or 0 if unknown. All data sealed by then has been verified since.
 	Since int64
-	// Asked is true while a scrub requested with Verify has not finished.
-	Asked bool
+	// Requested is true while a scrub requested with Verify has not finished.
+	Requested bool
 	// SealedBytes is the amount of data to verify.
 	SealedBytes int64
 }
 
 // Verification returns the log's scrubbing progress.
 func (s *Store) Verification(l *Log) Verification {
-	return Verification{Since: max(l.scrub.at, s.scrubber.lastPassStart), Asked: l.scrub.requested,
+	return Verification{Since: max(l.scrub.at, s.scrubber.lastPassStart), Requested: l.scrub.requested,
 		SealedBytes: l.sealedBytes()}
 }

@@ -67,7 +67,7 @@ func TestVerifyWhatCrashesLeave(t *testing.T) {
 			sound := func(when string) {
 				var out bytes.Buffer
 				sum, err := inspect.Verify(r.fs, inspect.NewReport(&out, false))
-				if err != nil || !sum.Sound() {
+				if err != nil || !sum.Healthy() {
 					t.Fatalf("%s: %v\n%s", when, err, out.String())
 				}
 			}
@@ -104,7 +104,7 @@ func TestVerifyTellsWhatTheJournalLost(t *testing.T) {
 	}
 	sum, text := report()
 	if sum.Partitions != 2 || sum.Unwritten != 2 && sum.Segments == 0 || sum.JournalFrames != 6 ||
-		!sum.Sound() {
+		!sum.Healthy() {
 		t.Fatal(text)
 	}
 	name := format.JournalPath(1, 0, 1)
@@ -134,7 +134,7 @@ func TestVerifyTellsWhatTheJournalLost(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", part, text)
 		}
 	}
-	if sum.Sound() || strings.Contains(text, "partition id 16") {
+	if sum.Healthy() || strings.Contains(text, "partition id 16") {
 		t.Error(text)
 	}
 	dumped := &bytes.Buffer{}

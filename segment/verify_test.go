@@ -29,7 +29,7 @@ func TestVerifySoundFolder(t *testing.T) {
 	want := inspect.VerifySummary{Line: "summary", Partitions: 1, Segments: 2, Indexes: 2,
 		States: 2, JournalFiles: 2, Groups: 4, JournalFrames: 2, Frames: 5,
 		Batches: 4, Records: 6, Bytes: sum.Bytes}
-	if sum != want || !sum.Sound() {
+	if sum != want || !sum.Healthy() {
 		t.Fatalf("%+v\n%s", sum, text)
 	}
 	if strings.Count(text, "\n") != 1 || !strings.HasPrefix(text, "sound: ") {
@@ -155,7 +155,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 		}, true, "foreign file", false},
 		"segment of another broker": {func(d *dataFolder) {
 			h := formattest.SegmentHeader(9, 400, 400)
-			h.Incarnation[0]++
+			h.DirectoryID[0]++
 			w := formattest.NewSegmentWriter(t, h)
 			d.files.Put(d.dir+"/"+format.SegmentName(400, 9)+format.LogExtension, w.Bytes)
 		}, true, "foreign file: it has directory ID", false},
@@ -216,7 +216,7 @@ func TestVerifyVoidGenerations(t *testing.T) {
 	})
 	d.files.Put(d.dir+"/"+format.SegmentName(5, 6)+format.LogExtension, w.Bytes)
 	sum, text := verify(t, d.files)
-	if !sum.Sound() || sum.Warnings != 0 || sum.Discarded != 2 {
+	if !sum.Healthy() || sum.Warnings != 0 || sum.Discarded != 2 {
 		t.Fatalf("%+v\n%s", sum, text)
 	}
 }
@@ -258,7 +258,7 @@ func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
 		t.Fatalf("%d files in %s, want the identity, the layout and the clock with their copies: %v",
 			len(entries), format.MetaDir, err)
 	}
-	if sum, text := verify(t, r.fs); !sum.Sound() || sum.Warnings > 0 {
+	if sum, text := verify(t, r.fs); !sum.Healthy() || sum.Warnings > 0 {
 		t.Fatal(text)
 	}
 }
@@ -280,7 +280,7 @@ func TestVerifyNamesForeignFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum, text := verify(t, r.fs)
-	if !sum.Sound() {
+	if !sum.Healthy() {
 		t.Fatal(text)
 	}
 	for _, name := range []string{format.MetaDir + "/@eaDir", format.MetaDir + "/.DS_Store"} {

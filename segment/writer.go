@@ -191,7 +191,7 @@ func (w *writer) release() {
 // postpone postpones a write that has not started. If file descriptors have run out it waits
 // briefly, because retrying every turn would fail the same way.
 func (w *writer) postpone(err error) {
-	if errors.Is(err, core.ErrDiskFiles) {
+	if errors.Is(err, core.ErrTooManyFiles) {
 		w.log.writing.retryAt = w.writers.mono + filesRetryNanos
 	}
 	w.release()
@@ -461,7 +461,7 @@ func (s *writers) chainFailed(w *writer) {
 		w.header.Release()
 		w.header = nil
 	}
-	if w.step == writerCreating && errors.Is(err, core.ErrDiskFiles) {
+	if w.step == writerCreating && errors.Is(err, core.ErrTooManyFiles) {
 		s.files.shrinkLimit()
 		w.postpone(err) // no file was made
 		return

@@ -33,7 +33,7 @@ type ack struct {
 	dropped *proto.DroppedRecords // nil when all records were stored
 }
 
-func (a *ack) drop(duplicates []proto.DuplicateRecord) {
+func (a *ack) setDropped(duplicates []proto.DuplicateRecord) {
 	if len(duplicates) > 0 {
 		a.dropped = &proto.DroppedRecords{Duplicates: duplicates}
 	}
@@ -86,14 +86,14 @@ func (q *ackQueue) remove(a *ack) {
 // Invariant: acks are in ascending order of their next offsets.
 type acker struct {
 	*port.Partition
-	written
+	writeStats
 	counts     *Counts // shared by the shard
 	acks       ackQueue
 	ackTimeout ackTimeout // shared by all acks
 }
 
-// written counts the bytes written to a partition.
-type written struct {
+// writeStats counts the bytes written to a partition.
+type writeStats struct {
 	pendingBytes  int64 // of batches not yet acked
 	appendedBytes int64 // since startup; waiting fetches count from this
 }
@@ -102,7 +102,7 @@ var ackPool = port.NewPool[ack]()
 
 // newAck creates a request's ack, which wait then adds to the partition's queue.
 func (p *acker) newAck(r *mail.Request) *ack {
-	a := ackPool.Take(p.Shard)
+	a := ackPool.Get(p.Shard)
 	a.conn, a.id, a.reactor, a.acks = r.Conn, r.ID, r.Reactor, r.Acks
 	a.received, a.appended, a.appendTime = r.Received, p.Shard.Now, -1
 	return a
@@ -111,15 +111,15 @@ func (p *acker) newAck(r *mail.Request) *ack {
 // wait queues the ack until its batch is durable enough or it times out.
 func (p *acker) wait(a *ack, r *mail.Request) {
 	p.acks.add(a)
-	p.holdBytes(a.bytes)
+	p.addPendingBytes(a.bytes)
 	if a.acks != acksNone {
 		a.deadline = p.Shard.Deadline(r)
 		p.ackTimeout.schedule(a.deadline)
 	}
 }
 
-// holdBytes adds to the bytes of unacknowledged batches. A negative value releases them.
-func (p *acker) holdBytes(bytes int64) {
+// addPendingBytes adds to the bytes of unacknowledged batches. A negative value releases them.
+func (p *acker) addPendingBytes(bytes int64) {
 	p.pendingBytes += bytes
 	p.Shard.Memory.Pending += bytes
 }
@@ -139,7 +139,7 @@ func (p *acker) releaseAcks() {
 
 func (p *acker) releaseAck(a *ack) {
 	p.acks.remove(a)
-	p.holdBytes(-a.bytes)
+	p.addPendingBytes(-a.bytes)
 	if p.acks.count == 0 {
 		p.Shard.Wheel.Disarm(&p.ackTimeout.timer)
 	}
@@ -169,7 +169,7 @@ func (p *acker) answerProduce(a *ack, level core.Durability) {
 func (p *acker) failAcks(err *proto.Error) {
 	for a := p.acks.first; a != nil; a = p.acks.first {
 		if !a.answered {
-			p.Shard.RefuseAt(a.reactor, a.conn, a.id, p.ID, a.received, err)
+			p.Shard.RefuseByID(a.reactor, a.conn, a.id, p.ID, a.received, err)
 		}
 		p.releaseAck(a)
 	}
@@ -202,7 +202,7 @@ func (w *ackTimeout) Expire() {
 		case a.acks == acksNone || a.answered:
 		case m.Wheel.Passed(a.deadline):
 			a.answered = true
-			m.RefuseAt(a.reactor, a.conn, a.id, w.partition.ID, a.received, errTimedOut)
+			m.RefuseByID(a.reactor, a.conn, a.id, w.partition.ID, a.received, errTimedOut)
 		default:
 			w.schedule(a.deadline)
 		}

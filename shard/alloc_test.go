@@ -10,7 +10,7 @@ import (
 
 func TestProduceTurnAllocatesNothing(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
-		n := shardtest.NewQuiet(t, "durability", level)
+		n := shardtest.NewNullDisk(t, "durability", level)
 		for range 3000 { // pools and tails grow to what they need
 			n.Produce()
 			n.Turns(2)
@@ -35,7 +35,7 @@ func TestProduceTurnAllocatesNothing(t *testing.T) {
 // A batch that is large enough goes past the journal, straight to its segment.
 func TestLargeBatchTurnAllocatesNothing(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
-		n := shardtest.NewQuiet(t, "durability", level)
+		n := shardtest.NewNullDisk(t, "durability", level)
 		n.SetBatch(shardtest.BatchSpec{Records: 100, Value: 1000, Producer: -1})
 		if len(n.Batch) < core.DirectWriteBytesMin {
 			t.Fatalf("a batch of %d bytes is none of the large ones", len(n.Batch))
@@ -59,7 +59,7 @@ func TestLargeBatchTurnAllocatesNothing(t *testing.T) {
 }
 
 func TestFetchTurnAllocatesNothing(t *testing.T) {
-	n := shardtest.NewQuiet(t)
+	n := shardtest.NewNullDisk(t)
 	for range 100 {
 		n.Produce()
 		n.Turns(3)
@@ -99,7 +99,7 @@ func TestFetchTurnAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkProduceTurn(b *testing.B) {
-	n := shardtest.NewQuiet(b)
+	n := shardtest.NewNullDisk(b)
 	for b.Loop() {
 		for range 64 {
 			n.Produce()
@@ -110,7 +110,7 @@ func BenchmarkProduceTurn(b *testing.B) {
 }
 
 func BenchmarkFetchTurn(b *testing.B) {
-	n := shardtest.NewQuiet(b)
+	n := shardtest.NewNullDisk(b)
 	for range 100 {
 		n.Produce()
 		n.Turns(3)
@@ -133,7 +133,7 @@ func BenchmarkFetchTurn(b *testing.B) {
 }
 
 func TestDelayedBatchesAllocateNothing(t *testing.T) {
-	n := shardtest.NewQuiet(t, "producer.overload", "delay")
+	n := shardtest.NewNullDisk(t, "producer.overload", "delay")
 	m := n.Machines[0]
 	m.Options.PartitionBytes = 2 // one batch at a time
 	round := func() {

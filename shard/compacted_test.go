@@ -26,7 +26,7 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 				t.Fatal(a.Err)
 			}
 			n.Clock.Advance(2 * time.Second)
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		n.Crash(1, mem.CrashOptions{})
 	}
@@ -47,7 +47,7 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 			t.Fatal(a.Err)
 		}
 		n.Clock.Advance(10 * time.Minute)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	epoch, end, ok := p.Log.Epochs().End(1, p.Replica.LogEndOffset())
 	if !ok || epoch != 1 || end >= first() {
@@ -59,8 +59,8 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 	if a.Err != nil || len(shardtest.RecordsIn(t, a.Batches)) == 0 {
 		t.Errorf("a fetch behind epoch 1: %+v", a.Err)
 	}
-	n.GiveBack(id, a.Batches)
-	n.Settle()
+	n.ReturnBatches(id, a.Batches)
+	n.RunUntilIdle()
 	n.Answers() // further chunks
 	n.Ask(mail.Request{Kind: mail.RequestSubscribe, ID: testSubscription, Partition: id,
 		Offset: end - 1, LeaderEpoch: -1, LastEpoch: 1})
@@ -86,7 +86,7 @@ func TestCompactAndDelete(t *testing.T) {
 			"max.message.bytes", "512KiB", "retention.ms", "12h").Partitions[0].ID
 		pass := func() {
 			n.Clock.Advance(10 * time.Minute)
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		for range 20 { // each time the same keys
 			n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 3, Value: 100 << 10,

@@ -41,7 +41,7 @@ func (h Histogram) record(nanos int64) {
 	_ = h.RecordValue(min(max(nanos, histogramMin), histogramMax))
 }
 
-func (h Histogram) copied() Histogram {
+func (h Histogram) clone() Histogram {
 	c := newHistogram()
 	c.Merge(h.Histogram)
 	return c

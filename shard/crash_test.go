@@ -98,7 +98,7 @@ func TestFailedWriteRollsBack(t *testing.T) {
 	if a := n.One(first); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
+	fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
 		Count: 1})
 	wait := n.FetchRequest(id, 1)
 	wait.BytesMin, wait.Wait = 1, int64(20e9)
@@ -149,12 +149,12 @@ func TestRollbackBetweenChunksIsTold(t *testing.T) {
 		shardtest.ProduceN(n, id, 1, 1, 400<<10)
 		for range 20 {
 			n.Clock.Advance(1e9)
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		if p.Replica.CommittedOffset(core.DurabilitySync) != 1 {
 			t.Fatalf("durable up to %d", p.Replica.CommittedOffset(core.DurabilitySync))
 		}
-		fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
+		fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
 			Count: 1})
 		shardtest.ProduceN(n, id, 4, 1, 400<<10)
 		f := n.FetchRequest(id, 0)
@@ -165,7 +165,7 @@ func TestRollbackBetweenChunksIsTold(t *testing.T) {
 		}
 		for range 20 {
 			n.Clock.Advance(1e9)
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		if fault.Hits() == 0 || n.Machines[0].Counts().RolledBack == 0 ||
 			p.Replica.LogEndOffset() != 1 {
@@ -173,8 +173,8 @@ func TestRollbackBetweenChunksIsTold(t *testing.T) {
 				p.Replica.LogEndOffset())
 		}
 		shardtest.ProduceN(n, id, again, 1, 400<<10)
-		n.GiveBack(id, chunk.Batches)
-		n.Settle()
+		n.ReturnBatches(id, chunk.Batches)
+		n.RunUntilIdle()
 		got := n.Answers()
 		if len(got) != 1 || got[0].Err == nil || got[0].Err.Code != proto.CodeLogTruncated ||
 			got[0].Err.Truncation.EndOffset != 1 {
@@ -188,7 +188,7 @@ func TestFullDisk(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
 	shardtest.ProduceN(n, id, 1, 1, 10)
-	fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskAllocate, Path: "topics/*",
+	fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskAllocate, Path: "topics/*",
 		Count: -1, Err: core.ErrDiskFull})
 	full := false
 	for range 20 {

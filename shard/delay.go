@@ -48,33 +48,33 @@ type delays struct {
 
 var delaysPool = port.NewPool[delays]()
 
-// place appends a batch, or delays it if the topic is configured to. After an error, the caller
-// still owns the slab.
-func (p *delayer) place(r *mail.Request) *proto.Error {
+// appendOrDelay appends a batch, or delays it if the topic is configured to. After an error, the
+// caller still owns the slab.
+func (p *delayer) appendOrDelay(r *mail.Request) *proto.Error {
 	mode := p.Topic.Config.Overload
 	if wait := p.throttle(); mode == core.OverloadThrottle && (wait > 0 || p.delays != nil) {
 		return p.delay(r, p.Shard.Now+wait)
 	}
 	if p.delays == nil {
 		err := p.appender.appendBatch(r)
-		if !passesSoon(err) || mode != core.OverloadDelay {
+		if !isTransientOverload(err) || mode != core.OverloadDelay {
 			return err
 		}
 	}
 	return p.delay(r, p.Shard.Deadline(r))
 }
 
-// passesSoon reports whether err is a memory shortage that disk writes will soon relieve. The
-// deduplication limit can last for days, so a batch delayed for it would be hashed in every turn
-// and block all later batches.
-func passesSoon(err *proto.Error) bool {
+// isTransientOverload reports whether err is a memory shortage that disk writes will soon relieve.
+// The deduplication limit can last for days, so a batch delayed for it would be hashed in every
+// turn and block all later batches.
+func isTransientOverload(err *proto.Error) bool {
 	return err != nil && err.Code == proto.CodeOverloaded && err.Limit == 0
 }
 
 // throttle returns the delay for a batch that arrives now. It is zero until the partition has used
 // half of its memory, and then grows with usage.
 func (p *delayer) throttle() int64 {
-	half := p.Shard.PartitionShare() / 2
+	half := p.Shard.PartitionQuota() / 2
 	return throttleNanosMax * min(max(p.acker.pendingBytes-half, 0), half) / half
 }
 
@@ -86,7 +86,7 @@ func (p *delayer) delay(r *mail.Request, due int64) *proto.Error {
 		return errOverloadedDelay
 	}
 	if p.delays == nil {
-		p.delays = delaysPool.Take(p.Shard)
+		p.delays = delaysPool.Get(p.Shard)
 		p.delays.partition = p
 		p.delaying.Push(p)
 	}
@@ -136,11 +136,11 @@ func (d *delays) run() bool {
 			d.arm()
 			return false
 		}
-		err := p.Servable(b.request.LeaderEpoch)
+		err := p.CheckServable(b.request.LeaderEpoch)
 		if err == nil {
 			err = p.appender.appendBatch(&b.request)
 		}
-		if passesSoon(err) && mode == core.OverloadDelay && waits {
+		if isTransientOverload(err) && mode == core.OverloadDelay && waits {
 			d.arm()
 			return false
 		}
@@ -152,13 +152,13 @@ func (d *delays) run() bool {
 	}
 	m.Wheel.Disarm(&d.timer)
 	p.delays, d.partition = nil, nil
-	d.queue.Rest()
+	d.queue.Shrink()
 	delaysPool.Put(m, d)
 	return true
 }
 
-// endDelays rejects all delayed batches.
-func (p *delayer) endDelays(err *proto.Error) {
+// failDelayed rejects all delayed batches.
+func (p *delayer) failDelayed(err *proto.Error) {
 	d := p.delays
 	if d == nil {
 		return

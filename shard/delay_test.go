@@ -58,7 +58,7 @@ func TestDelayWaitsForRoom(t *testing.T) {
 		t.Errorf("%d bytes are in the log's way, allowed are %d", m.Pending, 2<<20)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	if len(got) != len(ids) {
 		t.Fatalf("%d answers for %d batches", len(got), len(ids))
@@ -111,7 +111,7 @@ func TestThrottleSlowsDown(t *testing.T) {
 		t.Fatalf("answers %+v", got)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 2 || got[0].Err != nil || got[1].Err != nil {
 		t.Fatalf("answers %+v", got)
 	}
@@ -125,7 +125,7 @@ func answersBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r 
 		n.Send(&batch)
 	}
 	n.Send(&r)
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	at := slices.IndexFunc(got, func(a mail.Answer) bool { return a.ID == r.ID && a.Err == nil })
 	if at < 0 {

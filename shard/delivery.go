@@ -20,37 +20,37 @@ var deliveries = port.NewPool[delivery]()
 
 // Serve starts one push, of the partition that has been ready longest.
 func (s *subscription) Serve() push.Next {
-	if s.ready.Len() == 0 || !s.Able() {
+	if s.ready.Len() == 0 || !s.CanDeliver() {
 		return push.Done
 	}
-	want := s.Want()
+	want := s.NextReadSize()
 	h := s.ready.Pop()
 	if !h.Ended {
 		switch p := h.partition; {
-		case p.Exhausted():
+		case p.ReadBudgetExhausted():
 			s.ready.Push(h)
-			return push.InTurn
+			return push.Requeue
 		case !s.Fits(want):
 			s.ready.Push(h)
 			return push.Done
-		case !s.shard.Readable(want):
+		case !s.shard.HasReadMemory(want):
 			s.ready.Push(h)
-			return push.WithoutMemory
+			return push.AwaitMemory
 		}
-		if err := h.partition.ReadableAt(h.offset, h.lastEpoch); err != nil {
+		if err := h.partition.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		} else {
 			h.partition.Read(&h.reserve(want).Read)
 		}
 	}
-	if s.ready.Len() == 0 || !s.Able() {
+	if s.ready.Len() == 0 || !s.CanDeliver() {
 		return push.Done
 	}
-	return push.InTurn
+	return push.Requeue
 }
 
-// Want returns the maximum size of the next push.
-func (s *subscription) Want() int64 {
+// NextReadSize returns the maximum size of the next push.
+func (s *subscription) NextReadSize() int64 {
 	switch {
 	case s.Ended():
 		return 0
@@ -64,9 +64,9 @@ func (s *subscription) Want() int64 {
 func (h *subscribedPartition) reserve(want int64) *delivery {
 	s, p := h.subscription, h.partition
 	h.state = pushReading
-	d := deliveries.Take(p.Shard)
+	d := deliveries.Get(p.Shard)
 	d.source = h
-	s.Reserve(&d.Delivery, p.Partition, push.Wanted{Offset: h.offset, Bytes: want,
+	s.Reserve(&d.Delivery, p.Partition, push.ReadRange{Offset: h.offset, Bytes: want,
 		Records: s.shard.Options.FetchRecordsMax}, want, d)
 	return d
 }
@@ -75,16 +75,16 @@ func (h *subscribedPartition) reserve(want int64) *delivery {
 func (d *delivery) ReadDone(r *segment.Read) {
 	h := d.source
 	s, p := h.subscription, h.partition
-	expiry.Hide(p.Partition, r)
-	if h.Ended || r.Err != nil || p.Gone || r.Bytes == 0 || r.Next > p.HighWatermark() {
-		d.withdraw(r)
+	expiry.Filter(p.Partition, r)
+	if h.Ended || r.Err != nil || p.Retired || r.Bytes == 0 || r.Next > p.HighWatermark() {
+		d.abort(r)
 		return
 	}
 	bytes := int64(r.Bytes)
-	p.Spent(r.Bytes)
+	p.ChargeRead(r.Bytes)
 	p.CountRead(r)
-	s.Credit += d.Held - bytes // the last push may overdraw by a batch
-	s.Found(&d.Delivery, bytes)
+	s.Credit += d.Reserved - bytes // the last push may overdraw by a batch
+	s.AdjustReservation(&d.Delivery, bytes)
 	h.offset, h.lastEpoch, h.state = r.Next, core.LeaderEpoch(r.Term), pushIdle
 	s.AnswerOf(mail.AnswerDeliver, p.Partition, h.offset, s.shard.Pack(r, d))
 	s.Send()
@@ -92,18 +92,18 @@ func (d *delivery) ReadDone(r *segment.Read) {
 	s.Resume()
 }
 
-// withdraw ends a delivery that pushes nothing.
-func (d *delivery) withdraw(r *segment.Read) {
+// abort ends a delivery that pushes nothing.
+func (d *delivery) abort(r *segment.Read) {
 	h := d.source
 	p := h.partition
 	var err *proto.Error
-	if r.Err != nil || p.Gone {
+	if r.Err != nil || p.Retired {
 		err = p.ReadError(r)
 	}
 	empty, next := r.Bytes == 0, r.Next
 	r.Release()
-	h.subscription.Credit += d.Held
-	d.Returned(d.Held)
+	h.subscription.Credit += d.Reserved
+	d.Returned(d.Reserved)
 	switch {
 	case h.Ended:
 		return

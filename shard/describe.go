@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// describedDamagesMax limits the corrupt ranges listed in a partition's description. The total
-// count is reported separately.
-const describedDamagesMax = 100
+// describedCorruptRangesMax limits the corrupt ranges listed in a partition's description. The
+// total count is reported separately.
+const describedCorruptRangesMax = 100
 
 // describe responds with a partition's offsets, size and known corruption. RequestVerify first
 // starts a scrub. A partition that cannot serve responds with the reason.
@@ -21,7 +21,7 @@ func (p *partition) describe(r *mail.Request) {
 		p.local.scrubFollowers()
 	}
 	storage := partitionStorage(m.Store, p.Log)
-	storage.Verifying = p.local.followersScrub() || storage.Verifying
+	storage.Verifying = p.local.followersScrubbing() || storage.Verifying
 	storage.Followers = p.local.followerResults()
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerDescribe, Conn: r.Conn, ID: r.ID, Partition: p.ID,
@@ -38,21 +38,21 @@ func (p *partition) describe(r *mail.Request) {
 // readable records or are below the log start.
 func partitionStorage(store *segment.Store, log *segment.Log) *proto.PartitionStorage {
 	v := store.Verification(log)
-	s := &proto.PartitionStorage{VerifiedMs: -1, Verifying: v.Asked,
+	s := &proto.PartitionStorage{VerifiedMs: -1, Verifying: v.Requested,
 		SealedBytes: uint64(max(v.SealedBytes, 0))}
 	if v.Since > 0 {
 		s.VerifiedMs = v.Since / int64(time.Millisecond)
 	}
 	start := log.StartOffset()
-	for _, d := range log.Damaged() {
+	for _, d := range log.CorruptRanges() {
 		if d.Next <= start || d.Start >= d.Next {
 			continue
 		}
-		if s.DamagesTotal++; len(s.Damages) < describedDamagesMax {
+		if s.DamagesTotal++; len(s.Damages) < describedCorruptRangesMax {
 			s.Damages = append(s.Damages, proto.StoredDamage{
 				Range: proto.DamagedRange{BaseOffset: int64(max(d.Start, start)),
 					NextOffset: int64(d.Next)},
-				FoundMs: d.Found / int64(time.Millisecond), File: d.File, Text: d.Cause.Error(),
+				FoundMs: d.FoundAt / int64(time.Millisecond), File: d.File, Text: d.Cause.Error(),
 			})
 		}
 	}

@@ -13,13 +13,13 @@ import (
 // the caller still owns the request.
 func (m *Machine) dispatch(p *partition, r *mail.Request) *proto.Error {
 	if p == nil {
-		return m.absent(r.Partition)
+		return m.missingPartitionError(r.Partition)
 	}
 	epoch := r.LeaderEpoch
 	if r.Kind == mail.RequestGroup { // group requests carry no leader epoch
 		epoch = -1
 	}
-	if err := p.Servable(epoch); err != nil {
+	if err := p.CheckServable(epoch); err != nil {
 		return err
 	}
 	return p.receive(r)
@@ -33,26 +33,26 @@ func (m *Machine) refuse(r *mail.Request, err *proto.Error) {
 	m.Refuse(r, err)
 }
 
-// serve looks up a partition and checks the client's leader epoch.
-func (m *Machine) serve(id core.PartitionID, epoch core.LeaderEpoch) (*partition, *proto.Error) {
+// servingPartition looks up a partition and checks the client's leader epoch.
+func (m *Machine) servingPartition(id core.PartitionID, epoch core.LeaderEpoch) (*partition, *proto.Error) {
 	p := m.partitions[id]
 	if p == nil {
-		return nil, m.absent(id)
+		return nil, m.missingPartitionError(id)
 	}
-	if err := p.Servable(epoch); err != nil {
+	if err := p.CheckServable(epoch); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
 
-// absent returns the error for a partition that is not here: another node has it or will have it,
-// or it was deleted.
-func (m *Machine) absent(id core.PartitionID) *proto.Error {
+// missingPartitionError returns the error for a partition that is not here: another node has it or
+// will have it, or it was deleted.
+func (m *Machine) missingPartitionError(id core.PartitionID) *proto.Error {
 	switch r := m.replicas.byID[id]; {
 	case r != nil && m.clustered():
 		return r.notLeader()
 	case r != nil: // its log could not be opened
-		return r.applied.Servable(-1)
+		return r.applied.CheckServable(-1)
 	case m.clustered():
 		if leader, known := m.Ports.Members.Load().Leader(id); leader != 0 || !known {
 			return proto.CodeNotLeader.Errorf("partition %d is not available on this node: refresh the metadata",

@@ -43,12 +43,12 @@ func (x *partition) Subscribers() *subscribers                 { return &x.subsc
 func (x *producerTable) Append(b producedBatch, offset core.Offset, now int64) {
 	x.append(b, offset, now)
 }
-func (x *producerTable) ByID() map[core.ProducerID]*producer     { return x.byID }
-func (x *subscribedPartition) Reserve(want int64) *delivery      { return x.reserve(want) }
-func (x *subscribedPartition) Subscription() *subscription       { return x.subscription }
-func (x *subscribers) Shares() []*subscribedPartition            { return x.shares }
-func (x *subscription) Ready() *push.Round[*subscribedPartition] { return &x.ready }
-func (x *partition) PendingBytes() int64                         { return x.acker.pendingBytes }
+func (x *producerTable) ByID() map[core.ProducerID]*producer          { return x.byID }
+func (x *subscribedPartition) Reserve(want int64) *delivery           { return x.reserve(want) }
+func (x *subscribedPartition) Subscription() *subscription            { return x.subscription }
+func (x *subscribers) Shares() []*subscribedPartition                 { return x.list }
+func (x *subscription) Ready() *push.RoundRobin[*subscribedPartition] { return &x.ready }
+func (x *partition) PendingBytes() int64                              { return x.acker.pendingBytes }
 
 // Produced says of a batch what the table of producers remembers.
 func Produced(id core.ProducerID, epoch int16, sequence, span int32) producedBatch {

@@ -19,7 +19,7 @@ type fetch struct {
 	timer     port.Timer
 	partition *fetches
 	client    *port.Connection
-	place     int // index in the connection's fetches
+	connIndex int // index in the connection's fetches
 
 	conn     mail.ConnRef
 	id       uint64
@@ -36,14 +36,14 @@ type fetch struct {
 	deadline    int64
 	wakeBytes   int64 // value of partition.appendedBytes at which there may be enough data
 
-	waiting int // index in partition.waiters, or -1
-	queued  bool
-	reading bool
-	out     bool
-	done    bool
-	late    bool // the wait has expired: respond with whatever is available
-	sent    bool // a chunk has been sent with More set
-	held    int64
+	waiterIndex   int // index in partition.waiters, or -1
+	queued        bool
+	reading       bool
+	atReactor     bool
+	done          bool
+	waitExpired   bool // the wait has expired: respond with whatever is available
+	moreFollows   bool // a chunk has been sent with More set
+	reservedBytes int64
 }
 
 // fetchShard holds the fetch state shared by all of a shard's partitions.
@@ -71,34 +71,34 @@ func (f *fetch) release() {
 
 // fetch accepts a FETCH. All fetches are read together when the turn is flushed.
 func (p *fetches) fetch(r *mail.Request) *proto.Error {
-	if err := p.ReadableAt(r.Offset, r.LastEpoch); err != nil {
+	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
 	m, client := p.Shard, p.Shard.Connection(r)
 	if client.Fetches() >= fetchesPerConnectionMax {
 		return errOverloadedConnection
 	}
-	f := fetchPool.Take(m)
+	f := fetchPool.Get(m)
 	f.partition, f.conn, f.id, f.reactor, f.received = p, r.Conn, r.ID, r.Reactor, r.Received
-	f.offset, f.lastEpoch, f.gaps, f.waiting = r.Offset, r.LastEpoch, r.Gaps, -1
-	f.bytesLeft = limited(r.BytesMax, m.Options.FetchBytesMax)
-	f.recordsLeft = limited(r.RecordsMax, m.Options.FetchRecordsMax)
+	f.offset, f.lastEpoch, f.gaps, f.waiterIndex = r.Offset, r.LastEpoch, r.Gaps, -1
+	f.bytesLeft = clampLimit(r.BytesMax, m.Options.FetchBytesMax)
+	f.recordsLeft = clampLimit(r.RecordsMax, m.Options.FetchRecordsMax)
 	f.bytesMin = min(int(r.BytesMin), f.bytesLeft, core.AnswerChunkBytesMax)
 	f.deadline = max(r.Received, m.Now-int64(m.Options.FetchWaitMax)) +
 		min(max(r.Wait, 0), int64(m.Options.FetchWaitMax))
-	f.late = f.bytesMin == 0 || f.deadline <= m.Now
+	f.waitExpired = f.bytesMin == 0 || f.deadline <= m.Now
 	f.client = client
 	client.AddFetch(f)
 	f.enqueue()
 	return nil
 }
 
-// limited caps asked at limit. 0 selects the limit.
-func limited(asked uint32, limit int) int {
-	if asked == 0 || int64(asked) > int64(limit) {
+// clampLimit caps asked at limit. 0 selects the limit.
+func clampLimit(requested uint32, limit int) int {
+	if requested == 0 || int64(requested) > int64(limit) {
 		return limit
 	}
-	return int(asked)
+	return int(requested)
 }
 
 func (f *fetch) enqueue() {
@@ -114,7 +114,7 @@ func (f *fetch) run() {
 		f.release()
 		return
 	}
-	if err := f.servable(); err != nil {
+	if err := f.checkServable(); err != nil {
 		f.fail(err)
 		return
 	}
@@ -122,16 +122,16 @@ func (f *fetch) run() {
 		f.waitFor(0)
 		return
 	}
-	want := f.Want()
+	want := f.NextReadSize()
 	switch {
-	case p.Exhausted():
+	case p.ReadBudgetExhausted():
 		f.enqueue()
 		return
-	case !m.ReadableFor(f.client, want):
+	case !m.HasReadMemoryFor(f.client, want):
 		f.waitForMemory()
 		m.WaitForConnection(f.client, f)
 		return
-	case !m.Readable(want):
+	case !m.HasReadMemory(want):
 		f.waitForMemory()
 		m.WaitForMemory(f)
 		return
@@ -142,30 +142,30 @@ func (f *fetch) run() {
 
 // begin reserves memory for one chunk and sets up its read.
 func (f *fetch) begin(want int64) {
-	f.held = want
-	f.partition.Shard.Hold(f.client, f.held)
+	f.reservedBytes = want
+	f.partition.Shard.ReserveMemory(f.client, f.reservedBytes)
 	f.reading = true
 	f.read.Offset, f.read.Limit = f.offset, f.partition.HighWatermark()
 	f.read.BytesMax, f.read.RecordsMax, f.read.Owner = int(want), f.recordsLeft, f
 }
 
-// Want returns the maximum size of the next read.
-func (f *fetch) Want() int64 {
+// NextReadSize returns the maximum size of the next read.
+func (f *fetch) NextReadSize() int64 {
 	if f.done {
 		return 0
 	}
 	return int64(min(f.bytesLeft, core.AnswerChunkBytesMax))
 }
 
-func (f *fetch) servable() *proto.Error {
+func (f *fetch) checkServable() *proto.Error {
 	p := f.partition
-	if p.Gone {
-		return p.WhyGone
+	if p.Retired {
+		return p.RetiredErr
 	}
 	if p.Shard.Stopping {
 		return port.ErrShuttingDown
 	}
-	return p.ReadableAt(f.offset, f.lastEpoch)
+	return p.CheckReadOffset(f.offset, f.lastEpoch)
 }
 
 // ReadDone handles the result of the read.
@@ -174,22 +174,22 @@ func (f *fetch) ReadDone(r *segment.Read) {
 	f.reading = false
 	if f.done {
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		f.release()
 		return
 	}
-	expiry.Hide(p.Partition, r)
-	if r.Err != nil || p.Gone {
+	expiry.Filter(p.Partition, r)
+	if r.Err != nil || p.Retired {
 		err := p.ReadError(r)
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		f.fail(err)
 		return
 	}
 	if r.Next > p.HighWatermark() {
 		// The durability was raised during the read: wait for the records to reach it.
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		f.enqueue()
 		return
 	}
@@ -197,21 +197,21 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		expiry.DropEmpty(p.Partition, r)
 	}
 	found := r.Bytes
-	p.Spent(found)
+	p.ChargeRead(found)
 	if f.gaps == mail.GapsSkipped && f.skipGap(r) {
 		return
 	}
-	if !f.sent && !f.late && found < f.bytesMin && r.Next >= p.HighWatermark() &&
+	if !f.moreFollows && !f.waitExpired && found < f.bytesMin && r.Next >= p.HighWatermark() &&
 		found < f.bytesLeft {
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		f.waitFor(found)
 		return
 	}
-	if f.sent && (found > f.bytesLeft || r.Records > f.recordsLeft) {
+	if f.moreFollows && (found > f.bytesLeft || r.Records > f.recordsLeft) {
 		// Only the first batch of a response may exceed the limits.
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		f.answerEmpty()
 		return
 	}
@@ -219,7 +219,7 @@ func (f *fetch) ReadDone(r *segment.Read) {
 		// The skipped frames may be from later epochs, so the last epoch is unknown.
 		f.offset, f.lastEpoch = max(f.offset, r.Next), -1
 		r.Release()
-		f.unhold()
+		f.releaseMemory()
 		if f.offset < p.HighWatermark() {
 			f.enqueue()
 		} else {
@@ -240,10 +240,10 @@ func (f *fetch) skipGap(r *segment.Read) bool {
 		expiry.HasRecords(r) {
 		return false
 	}
-	p.Stats.Expired += int64(r.Hidden)
+	p.Stats.Expired += int64(r.Filtered)
 	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
 	r.Release()
-	f.unhold()
+	f.releaseMemory()
 	f.enqueue()
 	return true
 }
@@ -253,18 +253,18 @@ func (f *fetch) answer(r *segment.Read) {
 	p := f.partition
 	m := p.Shard
 	p.CountRead(r)
-	m.Adjust(f.client, int64(r.Bytes), f.held)
-	f.held = int64(r.Bytes)
+	m.AdjustMemory(f.client, int64(r.Bytes), f.reservedBytes)
+	f.reservedBytes = int64(r.Bytes)
 	// The log may be truncated before the next chunk.
 	f.offset, f.lastEpoch = r.Next, core.LeaderEpoch(r.Term)
 	// Another chunk follows if this read was limited by the chunk size rather than by the client.
 	chunked := r.BytesMax < f.bytesLeft
 	f.bytesLeft -= r.Bytes
 	f.recordsLeft -= r.Records
-	f.sent = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < p.HighWatermark()
-	f.out = true
+	f.moreFollows = chunked && f.bytesLeft > 0 && f.recordsLeft > 0 && f.offset < p.HighWatermark()
+	f.atReactor = true
 	f.send(m.Pack(r, f))
-	if !f.sent {
+	if !f.moreFollows {
 		f.end()
 	}
 }
@@ -273,7 +273,7 @@ func (f *fetch) answer(r *segment.Read) {
 func (f *fetch) send(batches *mail.Batches) {
 	p := f.partition
 	p.Shard.Answer = mail.Answer{
-		Kind: mail.AnswerFetch, More: f.sent && batches != nil, Conn: f.conn, ID: f.id,
+		Kind: mail.AnswerFetch, More: f.moreFollows && batches != nil, Conn: f.conn, ID: f.id,
 		Partition: p.ID, LeaderEpoch: p.LeaderEpoch(), Offset: f.offset, Timestamp: -1,
 		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.HighWatermark(),
 		LogEndOffset: p.Replica.LogEndOffset(),
@@ -290,7 +290,7 @@ func (f *fetch) answerEmpty() {
 // fail responds to the fetch with an error.
 func (f *fetch) fail(err *proto.Error) {
 	p := f.partition
-	p.Shard.RefuseAt(f.reactor, f.conn, f.id, p.ID, f.received, err)
+	p.Shard.RefuseByID(f.reactor, f.conn, f.id, p.ID, f.received, err)
 	f.end()
 }
 
@@ -299,34 +299,34 @@ func (f *fetch) end() {
 	m := f.partition.Shard
 	f.done = true
 	m.Wheel.Disarm(&f.timer)
-	f.client.RemoveFetch(f.place)
-	m.Release(f.client)
-	if !f.queued && !f.reading && !f.out {
+	f.client.RemoveFetch(f.connIndex)
+	m.ReleaseConnection(f.client)
+	if !f.queued && !f.reading && !f.atReactor {
 		f.release()
 	}
 }
 
-// Moved records the fetch's new index in its connection.
-func (f *fetch) Moved(place int) { f.place = place }
+// SetIndex records the fetch's new index in its connection.
+func (f *fetch) SetIndex(index int) { f.connIndex = index }
 
 // Cancel ends the fetch without a response, because its connection has closed.
 func (f *fetch) Cancel() {
-	if f.waiting >= 0 {
-		f.leave()
+	if f.waiterIndex >= 0 {
+		f.stopWaiting()
 	}
 	f.end()
 }
 
-func (f *fetch) unhold() {
-	held := f.held
-	f.held = 0
-	f.partition.Shard.Unhold(f.client, held)
+func (f *fetch) releaseMemory() {
+	held := f.reservedBytes
+	f.reservedBytes = 0
+	f.partition.Shard.ReleaseMemory(f.client, held)
 }
 
 // Returned resumes the fetch once a chunk has been written to its socket.
 func (f *fetch) Returned(int64) {
-	f.out = false
-	f.unhold()
+	f.atReactor = false
+	f.releaseMemory()
 	if f.done {
 		f.release()
 		return

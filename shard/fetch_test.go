@@ -26,11 +26,11 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 			t.Errorf("record %d: %+v", i, r)
 		}
 	}
-	n.GiveBack(id, a.Batches)
-	n.Settle()
+	n.ReturnBatches(id, a.Batches)
+	n.RunUntilIdle()
 	m := n.Machines[0]
-	if m.Memory.Answers != 0 || m.Held() != 0 || n.Timers() != 0 {
-		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.Held(),
+	if m.Memory.Answers != 0 || m.ConnectionCount() != 0 || n.Timers() != 0 {
+		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.ConnectionCount(),
 			n.Timers())
 	}
 	// From the middle of a batch: the whole batch comes.
@@ -90,7 +90,7 @@ func TestFetchComesInChunks(t *testing.T) {
 	f := n.FetchRequest(id, 0)
 	f.BytesMax = 2 << 20
 	n.Send(&f)
-	n.Settle()
+	n.RunUntilIdle()
 	var total, chunks int
 	next := int64(0)
 	for more := true; more; {
@@ -113,18 +113,18 @@ func TestFetchComesInChunks(t *testing.T) {
 		}
 		total += got[0].Batches.Bytes
 		chunks++
-		n.Settle()
+		n.RunUntilIdle()
 		if more && len(n.Answers()) != 0 {
 			t.Fatal("the next chunk came before the last one had left")
 		}
-		n.GiveBack(id, got[0].Batches)
-		n.Settle()
+		n.ReturnBatches(id, got[0].Batches)
+		n.RunUntilIdle()
 	}
 	if chunks < 2 || total > 2<<20 || next < 4 {
 		t.Errorf("%d chunks, %d bytes, %d records", chunks, total, next)
 	}
-	if m := n.Machines[0]; m.Memory.Answers != 0 || m.Held() != 0 {
-		t.Errorf("left behind: %d bytes, %d peers", m.Memory.Answers, m.Held())
+	if m := n.Machines[0]; m.Memory.Answers != 0 || m.ConnectionCount() != 0 {
+		t.Errorf("left behind: %d bytes, %d peers", m.Memory.Answers, m.ConnectionCount())
 	}
 }
 
@@ -145,8 +145,8 @@ func TestFetchLimits(t *testing.T) {
 		if !got[0].More {
 			break
 		}
-		n.GiveBack(id, got[0].Batches)
-		n.Settle()
+		n.ReturnBatches(id, got[0].Batches)
+		n.RunUntilIdle()
 	}
 	if total != 6 {
 		t.Errorf("%d records with a limit of 7", total)
@@ -199,16 +199,16 @@ func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 			got[0].HighWatermark != 1 {
 			t.Fatalf("%s before the sync: %+v", way, got)
 		}
-		n.GiveBack(id, got[0].Batches)
+		n.ReturnBatches(id, got[0].Batches)
 		n.Held = false
-		n.Settle()
+		n.RunUntilIdle()
 		if got = n.Answers(); (len(got) == 1) != (way == "push") {
 			t.Fatalf("%s after the sync: %+v", way, got)
 		}
 		for _, a := range got {
-			n.GiveBack(id, a.Batches)
+			n.ReturnBatches(id, a.Batches)
 		}
-		if n.Settle(); m.Memory.Answers != 0 {
+		if n.RunUntilIdle(); m.Memory.Answers != 0 {
 			t.Errorf("%s: %d bytes are held", way, m.Memory.Answers)
 		}
 	}

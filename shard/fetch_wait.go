@@ -9,18 +9,18 @@ import (
 // fetches holds a partition's fetches that are waiting for more data.
 type fetches struct {
 	*port.Partition
-	shard   *fetchShard
-	written *written
-	waiters []*fetch
-	visible core.Offset // the high watermark at the last wakeup
-	hidden  core.Offset // records below it were acked, then hidden by a raised durability
+	shard      *fetchShard
+	writeStats *writeStats
+	waiters    []*fetch
+	visible    core.Offset // the high watermark at the last wakeup
+	hidden     core.Offset // records below it were acked, then hidden by a raised durability
 }
 
 // waitFor parks the fetch on its partition until more than found bytes are available. If its wait
 // has expired, it sends an empty response.
 func (f *fetch) waitFor(found int) {
 	p := f.partition
-	if f.late || f.sent {
+	if f.waitExpired || f.moreFollows {
 		f.answerEmpty()
 		return
 	}
@@ -28,22 +28,22 @@ func (f *fetch) waitFor(found int) {
 	if p.Topic.Config.Durability != core.DurabilityNone && p.HighWatermark() >= p.hidden {
 		// Bytes that are appended but not yet visible count as new, since found excludes them. The
 		// number of acked bytes hidden by a raised durability is unknown.
-		f.wakeBytes = p.written.appendedBytes - p.written.pendingBytes + int64(f.bytesMin-found)
+		f.wakeBytes = p.writeStats.appendedBytes - p.writeStats.pendingBytes + int64(f.bytesMin-found)
 	}
-	f.waiting = len(p.waiters)
+	f.waiterIndex = len(p.waiters)
 	p.waiters = append(p.waiters, f)
 	p.Shard.Wheel.Arm(&f.timer, f, f.deadline)
 }
 
-// leave removes the fetch from its partition's waiters.
-func (f *fetch) leave() {
+// stopWaiting removes the fetch from its partition's waiters.
+func (f *fetch) stopWaiting() {
 	p := f.partition
 	last := len(p.waiters) - 1
-	p.waiters[f.waiting] = p.waiters[last]
-	p.waiters[f.waiting].waiting = f.waiting
+	p.waiters[f.waiterIndex] = p.waiters[last]
+	p.waiters[f.waiterIndex].waiterIndex = f.waiterIndex
 	p.waiters[last] = nil
 	p.waiters = p.waiters[:last]
-	f.waiting = -1
+	f.waiterIndex = -1
 	p.Shard.Wheel.Disarm(&f.timer)
 }
 
@@ -57,12 +57,12 @@ func (p *fetches) wake() bool {
 	p.visible = visible
 	kept := p.waiters[:0]
 	for _, f := range p.waiters {
-		if p.written.appendedBytes < f.wakeBytes {
-			f.waiting = len(kept)
+		if p.writeStats.appendedBytes < f.wakeBytes {
+			f.waiterIndex = len(kept)
 			kept = append(kept, f)
 			continue
 		}
-		f.waiting = -1
+		f.waiterIndex = -1
 		p.Shard.Wheel.Disarm(&f.timer)
 		f.enqueue()
 	}
@@ -84,7 +84,7 @@ func (p *fetches) truncated(next core.Offset) {
 	p.visible, p.hidden = min(p.visible, next), min(p.hidden, next)
 	for i := len(p.waiters) - 1; i >= 0; i-- {
 		if f := p.waiters[i]; f.offset > next {
-			f.leave()
+			f.stopWaiting()
 			f.enqueue()
 		}
 	}
@@ -93,7 +93,7 @@ func (p *fetches) truncated(next core.Offset) {
 // end fails all waiting fetches.
 func (p *fetches) end(err *proto.Error) {
 	for _, f := range p.waiters {
-		f.waiting = -1
+		f.waiterIndex = -1
 		p.Shard.Wheel.Disarm(&f.timer)
 		f.fail(err)
 	}
@@ -103,9 +103,9 @@ func (p *fetches) end(err *proto.Error) {
 // Expire ends the wait. A fetch waiting for data returns what is available, and a fetch waiting for
 // memory gets OVERLOADED.
 func (f *fetch) Expire() {
-	if f.waiting >= 0 {
-		f.leave()
-		f.late = true
+	if f.waiterIndex >= 0 {
+		f.stopWaiting()
+		f.waitExpired = true
 		f.enqueue()
 		return
 	}
@@ -116,7 +116,7 @@ func (f *fetch) Expire() {
 func (f *fetch) waitForMemory() {
 	m := f.partition.Shard
 	f.queued = true
-	if !f.sent && !f.timer.Armed {
+	if !f.moreFollows && !f.timer.Armed {
 		m.Wheel.Arm(&f.timer, f, max(f.deadline, m.Now+int64(memoryWaitMin)))
 	}
 }

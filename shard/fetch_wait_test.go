@@ -37,7 +37,7 @@ func TestFetchWaitsForEnoughBytes(t *testing.T) {
 		f := n.FetchRequest(id, 0)
 		f.BytesMin, f.Wait = uint32(3*size), int64(time.Second)
 		n.Send(&f)
-		n.Settle()
+		n.RunUntilIdle()
 		store := n.Machines[0].Store
 		before := store.Stats().ReadsCached
 		for i := range 3 {
@@ -66,28 +66,28 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 	subscribe := mail.Request{Kind: mail.RequestSubscribe, Partition: id, LeaderEpoch: -1,
 		LastEpoch: -1, Offset: 4, Conn: conn}
 	n.Send(&subscribe)
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	queued := n.FetchRequest(id, 0) // still in the machine's queue when the connection goes
 	queued.Conn = conn
 	n.Send(&queued)
 	n.Send(&mail.Request{Kind: mail.RequestDisconnect, Conn: conn})
-	n.Settle()
+	n.RunUntilIdle()
 	for _, a := range got {
 		if a.Batches != nil {
-			n.GiveBack(id, a.Batches)
+			n.ReturnBatches(id, a.Batches)
 		}
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 0 {
 		t.Errorf("answers for a closed connection: %+v", got)
 	}
 	m := n.Machines[0]
 	p := m.Partitions()[id]
-	if m.Held() != 0 || len(p.Fetches().Waiters()) != 0 || len(p.Subscribers().Shares()) != 0 ||
+	if m.ConnectionCount() != 0 || len(p.Fetches().Waiters()) != 0 || len(p.Subscribers().Shares()) != 0 ||
 		m.Memory.Answers != 0 ||
 		n.Timers() != 0 {
-		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.Held(),
+		t.Errorf("left behind: %d peers, %d waiters, %d shares, %d bytes, %d timers", m.ConnectionCount(),
 			len(p.Fetches().Waiters()), len(p.Subscribers().Shares()), m.Memory.Answers,
 			n.Timers())
 	}
@@ -120,7 +120,7 @@ func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 		t.Fatalf("answered before the sync: %+v", got)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 1 {
 		t.Fatalf("after the sync: %+v", got)
 	}

@@ -28,36 +28,36 @@ type groupCount struct {
 	request mail.Request
 	group   string
 
-	timer     port.Timer
-	questions []groupCountQuestion
-	open      int // questions without a response
-	failed    bool
+	timer       port.Timer
+	rpcs        []groupCountRPC
+	outstanding int // questions without a response
+	failed      bool
 
 	existing, waiting int
 }
 
-type groupCountQuestion struct {
-	port.Question
+type groupCountRPC struct {
+	port.RPC
 	count *groupCount
 }
 
 // countGroups checks the quota for a request that would create the named group, and then dispatches
 // the request again.
 func (m *Machine) countGroups(r *mail.Request, group string) *proto.Error {
-	if len(m.groupCounts) >= groupCountsMax || !m.MayAsk() {
+	if len(m.groupCounts) >= groupCountsMax || !m.CanSendRPC() {
 		return errGroupsUncounted
 	}
 	command := r.Body.(*mail.GroupCommand)
 	coordinators := command.View.TopicByName(core.GroupsTopic).Partitions
-	c := &groupCount{machine: m, request: *r, group: group, open: len(coordinators),
-		questions: make([]groupCountQuestion, len(coordinators))}
+	c := &groupCount{machine: m, request: *r, group: group, outstanding: len(coordinators),
+		rpcs: make([]groupCountRPC, len(coordinators))}
 	m.groupCounts = append(m.groupCounts, c)
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(groupCountTimeout))
 	body := mail.AppendGroupCount(nil, group, &command.Quota.GroupScope)
 	for i := range coordinators {
-		q := &c.questions[i]
+		q := &c.rpcs[i]
 		q.count = c
-		m.Ask(&q.Question, q,
+		m.SendRPC(&q.RPC, q,
 			&mail.Message{Kind: mail.MessageCountGroups, Partition: coordinators[i].ID, Body: body})
 	}
 	return nil
@@ -83,12 +83,12 @@ func (m *Machine) answerGroupCount(p *partition, r *mail.Message) (answer mail.M
 }
 
 // Answered adds one coordinator's count, and decides after the last one.
-func (q *groupCountQuestion) Answered(answer *mail.Message) {
+func (q *groupCountRPC) Answered(answer *mail.Message) {
 	c, m := q.count, q.count.machine
 	c.existing += int(answer.Records)
 	c.waiting += int(answer.Owner)
 	c.failed = c.failed || answer.Code != proto.CodeNone
-	if c.open--; c.open > 0 {
+	if c.outstanding--; c.outstanding > 0 {
 		return
 	}
 	c.end()
@@ -110,8 +110,8 @@ func (q *groupCountQuestion) Answered(answer *mail.Message) {
 
 // Expire gives up when a coordinator does not respond.
 func (c *groupCount) Expire() {
-	for i := range c.questions {
-		c.questions[i].Withdraw()
+	for i := range c.rpcs {
+		c.rpcs[i].Cancel()
 	}
 	c.end()
 	c.machine.Refuse(&c.request, errGroupsUncounted)

@@ -25,7 +25,7 @@ type inspection struct {
 // touches it until the job is done.
 type inspectJob struct {
 	inspection *inspection
-	expander   *core.Expander
+	decompress *core.DecompressBudget
 	batch      proto.Batch
 	validate   bool // compression.validate: every record is checked
 	compacted  bool // every record needs a key
@@ -42,7 +42,7 @@ type inspector struct {
 	acker   *acker
 	inspect *inspection // nil unless compressed records are being checked
 	// The shard's partitions whose next check did not fit in the worker queue.
-	stalled *core.Queue[*inspector]
+	awaitingWorker *core.Queue[*inspector]
 }
 
 // produce accepts one batch. A connection's requests for a partition take effect in the order they
@@ -59,7 +59,7 @@ func (p *inspector) produce(r *mail.Request) *proto.Error {
 	case needed:
 		return p.startInspection(r)
 	}
-	return p.delayer.place(r)
+	return p.delayer.appendOrDelay(r)
 }
 
 // inspectionNeeded reports whether a worker has to decompress the batch. Uncompressed records are
@@ -74,7 +74,7 @@ func (p *inspector) inspectionNeeded(r *mail.Request) (bool, error) {
 	if !compacted {
 		return false, nil
 	}
-	return false, keysPresent(&p.Shard.Records, batch, core.DecompressedBytesMax)
+	return false, checkKeys(&p.Shard.Records, batch, core.DecompressedBytesMax)
 }
 
 // repairsTime reports whether a compressed batch gets its max timestamp from its records. That
@@ -97,8 +97,8 @@ func (e keylessError) Error() string {
 		e[0])
 }
 
-// keysPresent rejects records without a key, because compaction keeps the newest record per key.
-func keysPresent(it *proto.RecordIterator, batch proto.Batch, bytesMax int) error {
+// checkKeys rejects records without a key, because compaction keeps the newest record per key.
+func checkKeys(it *proto.RecordIterator, batch proto.Batch, bytesMax int) error {
 	if err := it.Reset(batch, bytesMax); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (p *inspector) inspectError(err error) *proto.Error {
 
 // Run checks the batch on a worker.
 func (j *inspectJob) Run() {
-	finished := j.expander.Expand(func(bytesMax int) bool {
+	finished := j.decompress.Run(func(bytesMax int) bool {
 		j.err = j.check(bytesMax)
 		return errors.Is(j.err, proto.CodeBatchTooLarge)
 	})
@@ -164,7 +164,7 @@ func (j *inspectJob) check(bytesMax int) error {
 		return nil
 	}
 	var it proto.RecordIterator // workers share nothing with the shard
-	return keysPresent(&it, j.batch, bytesMax)
+	return checkKeys(&it, j.batch, bytesMax)
 }
 
 // Done processes the checked batch, and any following batches that need no worker.
@@ -173,7 +173,7 @@ func (j *inspectJob) Done() {
 	p := in.partition
 	r := in.held.Pop()
 	in.submitted = false
-	p.acker.holdBytes(-int64(r.Bytes))
+	p.acker.addPendingBytes(-int64(r.Bytes))
 	if j.repair && j.err == nil {
 		j.batch.SetMaxTimestamp(j.maxTimestamp)
 	}
@@ -188,9 +188,9 @@ func (p *inspector) finish(r *mail.Request, found error) {
 		p.reject(r, found)
 		return
 	}
-	err := p.Servable(r.LeaderEpoch)
+	err := p.CheckServable(r.LeaderEpoch)
 	if err == nil {
-		err = p.delayer.place(r)
+		err = p.delayer.appendOrDelay(r)
 	}
 	if err != nil {
 		r.Slab.Release()
@@ -201,7 +201,7 @@ func (p *inspector) finish(r *mail.Request, found error) {
 // startInspection creates the queue and submits its first batch.
 func (p *inspector) startInspection(r *mail.Request) *proto.Error {
 	p.inspect = &inspection{partition: p}
-	p.inspect.job.inspection, p.inspect.job.expander = p.inspect, p.Shard.Options.Expander
+	p.inspect.job.inspection, p.inspect.job.decompress = p.inspect, p.Shard.Options.DecompressBudget
 	if err := p.hold(r); err != nil {
 		p.inspect = nil
 		return err
@@ -220,7 +220,7 @@ func (p *inspector) hold(r *mail.Request) *proto.Error {
 		return err
 	}
 	p.inspect.held.Push(*r)
-	p.acker.holdBytes(int64(r.Bytes))
+	p.acker.addPendingBytes(int64(r.Bytes))
 	return nil
 }
 
@@ -237,12 +237,12 @@ func (p *inspector) runHeld() {
 				config.CompressionValidate, config.Cleanup.Compacts()
 			in.job.repair = p.repairsTime(front)
 			if in.submitted = p.Shard.Ports.Workers.Submit(&in.job); !in.submitted {
-				p.stalled.Push(p)
+				p.awaitingWorker.Push(p)
 			}
 			return
 		}
 		r := in.held.Pop()
-		p.acker.holdBytes(-int64(r.Bytes))
+		p.acker.addPendingBytes(-int64(r.Bytes))
 		p.finish(&r, err)
 	}
 	if in != nil && in.held.Len() == 0 {
@@ -250,9 +250,9 @@ func (p *inspector) runHeld() {
 	}
 }
 
-// endHeld rejects the held produces. The one at the worker is rejected when it comes back.
-func (p *inspector) endHeld(err *proto.Error) {
-	p.delayer.endDelays(err)
+// failHeld rejects the held produces. The one at the worker is rejected when it comes back.
+func (p *inspector) failHeld(err *proto.Error) {
+	p.delayer.failDelayed(err)
 	if p.inspect == nil {
 		return
 	}
@@ -268,7 +268,7 @@ func (p *inspector) endHeld(err *proto.Error) {
 			held.Push(r)
 			continue
 		}
-		p.acker.holdBytes(-int64(r.Bytes))
+		p.acker.addPendingBytes(-int64(r.Bytes))
 		r.Slab.Release()
 		p.Shard.Refuse(&r, err)
 	}

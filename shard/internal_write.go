@@ -23,18 +23,18 @@ type internalWrite struct {
 	bytes     int64 // counted against the shard's memory
 	records   int   // reported in the response
 
-	from     mail.Address // the sender
-	question uint64
+	from      mail.Address // the sender
+	requestID uint64
 }
 
 // appendInternal handles mail.MessageAppendInternal.
 func (m *Machine) appendInternal(r *mail.Message) {
-	p, err := m.serve(r.Partition, -1)
+	p, err := m.servingPartition(r.Partition, -1)
 	if err == nil {
 		err = p.storeInternal(r)
 	}
 	if err != nil {
-		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 	}
 }
 
@@ -47,7 +47,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 			b.id, p.Topic.Name)
 	}
 	for waiter := range p.Commits.All {
-		if w, ok := waiter.(*internalWrite); ok && w.from == r.From && w.question == r.Question {
+		if w, ok := waiter.(*internalWrite); ok && w.from == r.From && w.requestID == r.RequestID {
 			return nil // a retry: the response follows once the batch is durable
 		}
 	}
@@ -59,7 +59,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		err.Limit = uint64(limit)
 		return err
 	}
-	w := &internalWrite{partition: p, from: r.From, question: r.Question}
+	w := &internalWrite{partition: p, from: r.From, requestID: r.RequestID}
 	if w.records = p.producers.stored(b); w.records > 0 {
 		m.counts.Duplicates++
 		// The original is either durable or earlier in the commit queue.
@@ -90,7 +90,7 @@ func (p *partition) storeInternal(r *mail.Message) *proto.Error {
 		p.Stats.DeadLetters += records
 	}
 	p.appender.count(records, w.bytes)
-	p.acker.holdBytes(w.bytes)
+	p.acker.addPendingBytes(w.bytes)
 	p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, w)
 	return nil
 }
@@ -103,8 +103,8 @@ func (w *internalWrite) Failed(err *proto.Error) { w.answer(err.Code) }
 
 func (w *internalWrite) answer(code proto.Code) {
 	p := w.partition
-	p.acker.holdBytes(-w.bytes)
-	p.Shard.AnswerQuestion(w.from, w.question, mail.Message{Records: uint32(w.records), Code: code})
+	p.acker.addPendingBytes(-w.bytes)
+	p.Shard.AnswerRPC(w.from, w.requestID, mail.Message{Records: uint32(w.records), Code: code})
 }
 
 // stored returns how many leading records of an internal batch are already in the partition. An
@@ -116,9 +116,9 @@ func (t *producerTable) stored(b producedBatch) int {
 	}
 	newest := p.batches[p.count-1]
 	// Sequences wrap around at 2^31.
-	behind := uint32(newest.sequenceNext()-b.sequence) & 0x7fffffff
-	if behind == 0 || behind >= 1<<30 {
+	distance := uint32(newest.sequenceNext()-b.sequence) & 0x7fffffff
+	if distance == 0 || distance >= 1<<30 {
 		return 0
 	}
-	return min(int(behind), int(b.span))
+	return min(int(distance), int(b.span))
 }

@@ -23,9 +23,9 @@ func New(store *segment.Store, ports port.Ports, options port.Options) *Machine 
 
 // Open recovers partitions concurrently, and calls failed for each one that cannot serve. Such a
 // partition returns PARTITION_UNAVAILABLE, and the others are unaffected. Open blocks.
-func (m *Machine) Open(places []Place, failed func(error)) {
-	replicas, logs := make([]*localReplica, len(places)), make([]segment.LogRequest, len(places))
-	for i, at := range places {
+func (m *Machine) Open(placements []Placement, failed func(error)) {
+	replicas, logs := make([]*localReplica, len(placements)), make([]segment.LogRequest, len(placements))
+	for i, at := range placements {
 		r := m.replicas.add(at)
 		r.appointment = at.appointment()
 		replicas[i], logs[i] = r, segment.LogRequest{Identity: at.identity(),
@@ -48,7 +48,7 @@ func (m *Machine) Open(places []Place, failed func(error)) {
 // the journal data of partitions that failed to open, and quarantines the frames of partitions for
 // which known returns false. It blocks.
 func (m *Machine) Serve(known func(core.PartitionID) bool) error {
-	if err := m.Store.Hold(known); err != nil {
+	if err := m.Store.HoldFailedLogs(known); err != nil {
 		return err
 	}
 	if err := m.Store.Quarantine(known); err != nil {
@@ -61,9 +61,10 @@ func (m *Machine) Serve(known func(core.PartitionID) bool) error {
 	return nil
 }
 
-// ServeNothing is Serve for a startup without usable metadata. It leaves every partition as it is.
-func (m *Machine) ServeNothing() error {
-	m.Store.RefuseUnopened()
+// ServeWithoutPartitions is Serve for a startup without usable metadata. It leaves every partition
+// as it is.
+func (m *Machine) ServeWithoutPartitions() error {
+	m.Store.MarkUnopenedFailed()
 	return m.Serve(func(core.PartitionID) bool { return false })
 }
 
@@ -94,5 +95,5 @@ func (m *Machine) Stopped() bool {
 	if m.clustered() {
 		m.replicas.failUncommitted()
 	}
-	return !m.AnswersWait()
+	return !m.HasPendingAnswers()
 }

@@ -27,11 +27,11 @@ func listOffset(p *port.Partition, r *mail.Request, waiting *int) *proto.Error {
 		answerEpochEnd(p, r)
 	case mail.LookupTime, mail.LookupMaxTimestamp:
 		if *waiting >= lookupsMax {
-			return errOverloadedLook
+			return errOverloadedLookup
 		}
 		*waiting++
 		l := &lookup{partition: p, waiting: waiting}
-		m.Await(&l.RequestTimeout, r)
+		m.StartTimeout(&l.RequestTimeout, r)
 		if r.Lookup == mail.LookupTime {
 			p.Replica.LookupTime(r.Timestamp, l)
 		} else {
@@ -51,8 +51,8 @@ func (l *lookup) LookupDone(found segment.Lookup, err error) {
 	*l.waiting--
 	switch {
 	case !l.Stop():
-	case p.Gone:
-		m.Refuse(r, p.WhyGone)
+	case p.Retired:
+		m.Refuse(r, p.RetiredErr)
 	case err != nil:
 		m.Refuse(r, port.StorageError(err))
 	case found.Offset < 0 || found.Offset >= p.HighWatermark():

@@ -56,7 +56,7 @@ func TestLookupTimesOut(t *testing.T) {
 		got[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("answers %+v", got)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 0 || n.Machines[0].Lookups() != 0 ||
 		n.Timers() != 0 {
 		t.Errorf("answers %+v, %d look-ups", got, n.Machines[0].Lookups())

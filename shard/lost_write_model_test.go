@@ -60,8 +60,8 @@ func (q *lossyQueue) produce(number, size int) {
 // work subscribes if necessary, and settles the jobs that have arrived. It rejects every third.
 func (q *lossyQueue) work() {
 	w := q.worker
-	if !q.leasing || len(w.Told) > 0 {
-		q.leasing, w.Told = true, nil
+	if !q.leasing || len(w.Errors) > 0 {
+		q.leasing, w.Errors = true, nil
 		r := w.Request(mail.RequestLease)
 		r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1}
 		q.Send(&r)
@@ -69,7 +69,7 @@ func (q *lossyQueue) work() {
 		r.Records = 1000
 		q.Send(&r)
 	}
-	for _, d := range w.Fresh() {
+	for _, d := range w.NewDeliveries() {
 		outcome := proto.SettlementAck
 		if d.Offset%3 == 0 {
 			outcome = proto.SettlementReject
@@ -113,7 +113,7 @@ func (q *lossyQueue) turn(elapsed time.Duration) {
 func (q *lossyQueue) step() {
 	switch q.dice.IntN(12) {
 	case 0:
-		q.Disks[0].Folder.FS.Inject(&mem.Fault{Path: "topics/*", Count: 1,
+		q.Disks[0].Dir.FS.Inject(&mem.Fault{Path: "topics/*", Count: 1,
 			Kind: []core.DiskOpKind{core.DiskWrite, core.DiskSync}[q.dice.IntN(2)]})
 		q.produce(q.messages, 600<<10)
 		q.messages++
@@ -149,7 +149,7 @@ func TestLostWritesUnderLoad(t *testing.T) {
 			for range 150 {
 				q.step()
 			}
-			n.Disks[0].Folder.FS.ClearFaults()
+			n.Disks[0].Dir.FS.ClearFaults()
 			for range 300 {
 				q.work()
 				q.turn(500 * time.Millisecond)
@@ -185,7 +185,7 @@ func (q *lossyQueue) check(dead core.PartitionID, lossless bool) {
 		t.Fatalf("%d of %d messages are stored", len(stored), q.messages)
 	}
 	end := int64(m.Parts(q.id).HighWatermark())
-	q.worker.WantStands(end, end, 0, 0, 0, 0)
+	q.worker.WantState(end, end, 0, 0, 0, 0)
 	for _, r := range q.ReadAll(dead) {
 		if !rejected[string(r.Key)] {
 			t.Fatalf("message %s is dead-lettered twice, or was not rejected", r.Key)
@@ -198,7 +198,7 @@ func (q *lossyQueue) check(dead core.PartitionID, lossless bool) {
 	if q.Stop(); q.slabs != 0 {
 		t.Fatalf("%d slabs were not released", q.slabs)
 	}
-	q.Restart(q.Disks[0].Folder.FS.Kill(1))
+	q.Restart(q.Disks[0].Dir.FS.Kill(1))
 	if got := q.Machines[0].CommittedState(q.id); !bytes.Equal(got, served) {
 		t.Fatalf("after a restart the state is\n%x, want\n%x", got, served)
 	}

@@ -46,7 +46,7 @@ func TestLostWriteForgetsOnlyUncommittedState(t *testing.T) {
 	if len(answers) != 4 {
 		t.Fatalf("%d of 4 lost requests got a response", len(answers))
 	}
-	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorAsk, Group: "g"}); s.Offset != 1 {
+	if s := n.MustCursor(id, mail.Cursor{Op: mail.CursorRead, Group: "g"}); s.Offset != 1 {
 		t.Errorf("the committed offset is %d, want 1", s.Offset)
 	}
 	for i, want := range []bool{true, false} {
@@ -97,8 +97,8 @@ func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 	w.Credit(2)
 	w.Take(n.LoseWriteTo(mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: -1,
 		Err: core.ErrDiskFull}, id))
-	if len(w.Told) != 1 || w.Told[0].Code != proto.CodeStorageError {
-		t.Fatalf("the worker gets %v, want STORAGE_ERROR", w.Told)
+	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeStorageError {
+		t.Fatalf("the worker gets %v, want STORAGE_ERROR", w.Errors)
 	}
 	w.Lease(0)
 	w.Ack(1, 0, 2)
@@ -106,8 +106,8 @@ func TestWorkersContinueAfterAFullDiskLosesAWrite(t *testing.T) {
 	shardtest.WantRecords(t, "on the full disk", w.Credit(2), shardtest.Records(1, 2, 4))
 	w.Ack(1, 2, 4)
 	a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1, Offset: 4})
-	if a.Err != nil || a.LogStartOffset != 4 || len(w.Told) != 1 {
-		t.Errorf("a trim gets %+v, and the worker %v", a, w.Told)
+	if a.Err != nil || a.LogStartOffset != 4 || len(w.Errors) != 1 {
+		t.Errorf("a trim gets %+v, and the worker %v", a, w.Errors)
 	}
 }
 
@@ -117,15 +117,15 @@ func TestFailedWriteWithoutLossDisturbsNoWorker(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
+	n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
 	for range 200 {
 		if n.Machines[0].Counts().RolledBack == 0 {
 			w.Wait(10 * time.Second)
 		}
 	}
-	if n.Machines[0].Counts().RolledBack == 0 || len(w.Told) > 0 {
+	if n.Machines[0].Counts().RolledBack == 0 || len(w.Errors) > 0 {
 		t.Errorf("%d rollbacks, and the worker gets %v; want a rollback and no error",
-			n.Machines[0].Counts().RolledBack, w.Told)
+			n.Machines[0].Counts().RolledBack, w.Errors)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestCommittedStateOmitsUncommittedIDs(t *testing.T) {
 		t.Errorf("the committed state is %x, want %x", got, want)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Machines[0].CommittedState(id); len(got) <= len(want) {
 		t.Errorf("the committed state is %x, want it to have the second ID", got)
 	}
@@ -161,7 +161,7 @@ func leaseThenLoseWrite(t *testing.T, settings ...string) *shardtest.Worker {
 
 func TestDisconnectAfterALostWriteEndsTheLeases(t *testing.T) {
 	w := leaseThenLoseWrite(t)
-	w.WantStands(0, 2, 3, 2, 0, 0)
+	w.WantState(0, 2, 3, 2, 0, 0)
 	w.Disconnect()
 	other := w.N.Worker(w.ID, 2)
 	other.Lease(0)
@@ -181,7 +181,7 @@ func TestWorkerReleasesItsJobsAfterTwoLostWrites(t *testing.T) {
 	r := w.Request(mail.RequestUnlease)
 	r.Partition, r.Body = 0, mail.ReleaseLeases{}
 	w.N.Send(&r)
-	w.Settle()
+	w.RunUntilIdle()
 	other := w.N.Worker(w.ID, 2)
 	other.Lease(0)
 	shardtest.WantRecords(t, "after the release", other.Credit(2), shardtest.Records(1, 0, 2))
@@ -204,8 +204,8 @@ func TestDiskThatStaysFullCausesOneRebuild(t *testing.T) {
 			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "readers", Owner: 1, Offset: offset})
 			w.Wait(time.Second)
 		}
-		if now := n.Machines[0].Counts().RolledBack; now != rollbacks || len(w.Told) != 1 {
-			t.Errorf("%s: %d more rollbacks, and the worker gets %v", durability, now-rollbacks, w.Told)
+		if now := n.Machines[0].Counts().RolledBack; now != rollbacks || len(w.Errors) != 1 {
+			t.Errorf("%s: %d more rollbacks, and the worker gets %v", durability, now-rollbacks, w.Errors)
 		}
 	}
 }

@@ -18,8 +18,8 @@ type Machine struct {
 	port.Shard
 	Store *segment.Store
 
-	ticked   int64 // monotonic, when the store was last ticked
-	requests int   // since the last Tick
+	storeTickedAt int64 // monotonic, when the store was last ticked
+	requests      int   // since the last Tick
 
 	partitions map[core.PartitionID]*partition // the serving copies
 	replicas   *replicas
@@ -27,10 +27,10 @@ type Machine struct {
 	metadataEpoch uint64
 	metadata      *metadata.Service // nil unless this shard owns the metadata partition
 
-	moved core.Queue[*partition] // partitions whose log has moved since the last advance
+	advanced core.Queue[*partition] // partitions whose log has moved since the last advance
 	// Partitions whose next check did not fit in the worker queue.
-	stalled  core.Queue[*inspector]
-	delaying core.Queue[*delayer] // partitions with delayed batches
+	awaitingWorker core.Queue[*inspector]
+	delaying       core.Queue[*delayer] // partitions with delayed batches
 
 	fetches       fetchShard
 	subscriptions subscriptionShard
@@ -47,9 +47,9 @@ type Machine struct {
 
 func (m *Machine) clustered() bool { return m.Options.Cluster != nil }
 
-// Relieve frees memory that is only cached for readers. It is called when a reactor has no memory
-// for a batch.
-func (m *Machine) Relieve() { m.Store.Relieve() }
+// EvictCache frees memory that is only cached for readers. It is called when a reactor has no
+// memory for a batch.
+func (m *Machine) EvictCache() { m.Store.EvictCache() }
 
 // sortedByID returns the map's values in ascending order of partition ID.
 func sortedByID[T any](of map[core.PartitionID]T) []T {

@@ -21,20 +21,20 @@ func TestFetchWaitsForMemory(t *testing.T) {
 		f.Conn.Slot = uint32(i)
 		f.BytesMax = 1 << 20
 		n.Send(&f)
-		n.Settle()
+		n.RunUntilIdle()
 		out = append(out, n.Answers()...)
 	}
 	if len(out) != 2 || n.Machines[0].Stats.MemoryWaits == 0 {
 		t.Fatalf("%d answers with memory for two, %d waits", len(out),
 			n.Machines[0].Stats.MemoryWaits)
 	}
-	n.GiveBack(id, out[0].Batches)
-	n.Settle()
+	n.ReturnBatches(id, out[0].Batches)
+	n.RunUntilIdle()
 	if more := n.Answers(); len(more) != 1 {
 		t.Fatalf("%d answers after one answer came back", len(more))
 	}
 	n.Clock.Advance(2 * time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	if more := n.Answers(); len(more) != 1 || more[0].Err == nil ||
 		more[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("the last one: %+v", more)
@@ -52,7 +52,7 @@ func TestOneConnectionCannotTakeAllMemory(t *testing.T) {
 		f.BytesMax = 1 << 20
 		n.Send(&f)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 4 { // 4 MiB hold four answers of 900 KiB
 		t.Errorf("%d answers for one connection", len(got))
 	}
@@ -75,7 +75,7 @@ func TestStuckConnectionDoesNotStarveOthers(t *testing.T) {
 			f.Conn.Slot, f.BytesMax, f.Wait = slot, 1<<20, int64(time.Minute)
 			n.Send(&f)
 		}
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	send(1, 100)
 	if got := n.Answers(); len(got) != 4 {
@@ -84,8 +84,8 @@ func TestStuckConnectionDoesNotStarveOthers(t *testing.T) {
 	send(2, 6)
 	out := n.Answers()
 	for served := len(out); len(out) > 0; {
-		n.GiveBack(id, out[0].Batches)
-		n.Settle()
+		n.ReturnBatches(id, out[0].Batches)
+		n.RunUntilIdle()
 		more := n.Answers()
 		out = append(out[1:], more...)
 		if served += len(more); len(out) == 0 && served != 6 {
@@ -110,19 +110,19 @@ func TestStuckSubscriptionsDoNotStarveOthers(t *testing.T) {
 	for subscription := range uint64(100) {
 		subscribe(1, subscription)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	n.Answers()
 	subscribe(2, 1)
 	subscribe(2, 2)
-	n.Settle()
+	n.RunUntilIdle()
 	pushed := 0
 	for out := n.Answers(); len(out) > 0; out = out[1:] {
 		if out[0].Batches == nil {
 			continue
 		}
 		pushed++
-		n.GiveBack(id, out[0].Batches)
-		n.Settle()
+		n.ReturnBatches(id, out[0].Batches)
+		n.RunUntilIdle()
 		out = append(out, n.Answers()...)
 	}
 	if pushed != 16 {
@@ -146,7 +146,7 @@ func TestMemoryThatReturnsIsUsedByAll(t *testing.T) {
 			LeaderEpoch: -1, LastEpoch: -1})
 		m.Receive(&mail.Request{Kind: mail.RequestCredit, Conn: conn, ID: 1, Bytes: 1 << 20})
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	fetched, pushed := 0, 0
 	for out := n.Answers(); len(out) > 0; out = out[1:] {
 		switch {
@@ -157,8 +157,8 @@ func TestMemoryThatReturnsIsUsedByAll(t *testing.T) {
 		default:
 			continue
 		}
-		n.GiveBack(id, out[0].Batches)
-		n.Settle()
+		n.ReturnBatches(id, out[0].Batches)
+		n.RunUntilIdle()
 		out = append(out, n.Answers()...)
 	}
 	if fetched != 60 || pushed != 60 || m.Memory.Answers != 0 {

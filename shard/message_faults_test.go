@@ -40,8 +40,8 @@ func TestTopicsWithFaultyMessages(t *testing.T) {
 			})
 			for _, m := range n.Machines {
 				partitions -= len(m.Partitions())
-				if m.Questions() != 0 {
-					t.Errorf("seed %d: %d questions wait", seed, m.Questions())
+				if m.PendingRPCs() != 0 {
+					t.Errorf("seed %d: %d questions wait", seed, m.PendingRPCs())
 				}
 			}
 			if partitions != 0 {

@@ -19,15 +19,15 @@ const (
 	idMemoryBytes = 80
 	// idStateEnd leaves room for the frames that are sent to another replica along with a state.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
-	// idSweepEvery is how often the IDs of idle partitions are checked for expiry.
-	idSweepEvery = int64(time.Second)
+	// idSweepInterval is how often the IDs of idle partitions are checked for expiry.
+	idSweepInterval = int64(time.Second)
 )
 
 // idBudget counts the message IDs that a shard's partitions remember: those found by the last
 // sweep, plus those admitted since.
 type idBudget struct {
 	inUse   atomic.Bool // a partition may have IDs; concurrent recoveries set it
-	held    dedup.Shares
+	usage   dedup.Usage
 	sweepAt int64 // monotonic
 }
 
@@ -43,33 +43,33 @@ type messageIDs struct {
 }
 
 func (d *messageIDs) window() time.Duration {
-	if t := d.partition.Topic; t.HeedsAttributes() {
+	if t := d.partition.Topic; t.HonorsAttributes() {
 		return t.Config.Message.DedupWindow
 	}
 	return 0
 }
 
-// forget drops the IDs that have left the window, and returns how many stay.
-func (d *messageIDs) forget() int {
+// evictExpired drops the IDs that have left the window, and returns how many stay.
+func (d *messageIDs) evictExpired() int {
 	if d.table.Len() > 0 {
 		m, window := d.partition.Shard, int64(d.window())
-		d.table.Forget(func(at int64) bool { return window == 0 || m.Age(at) >= window })
+		d.table.Evict(func(at int64) bool { return window == 0 || m.Age(at) >= window })
 	}
 	return d.table.Len()
 }
 
-// share lets a serving copy use this committed table, after dropping the IDs that an earlier copy
-// added but did not commit. A cluster cannot do that, because a deposed leader's uncommitted batches
-// may still be committed.
-func (d *messageIDs) share(with *messageIDs) {
+// shareTable lets a serving copy use this committed table, after dropping the IDs that an earlier
+// copy added but did not commit. A cluster cannot do that, because a deposed leader's uncommitted
+// batches may still be committed.
+func (d *messageIDs) shareTable(with *messageIDs) {
 	d.table.Truncate(d.partition.AttributesEnd)
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
 }
 
 // sweep calls forget and adds the remaining IDs to the budget. A shared table is counted once.
 func (d *messageIDs) sweep() {
-	if n := d.forget(); n > 0 && !d.shared {
-		d.budget.held.Add(d.partition.Topic.ID, n)
+	if n := d.evictExpired(); n > 0 && !d.shared {
+		d.budget.usage.Add(d.partition.Topic.ID, n)
 	}
 }
 
@@ -91,7 +91,7 @@ func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 		base, err := p.Replica.Append(batch, e)
 		return base, nil, err
 	}
-	base, before := p.Replica.LogEndOffset(), d.forget()
+	base, before := p.Replica.LogEndOffset(), d.evictExpired()
 	found, err := d.admit(batch, base)
 	if err == nil {
 		err = d.appendWithout(batch, e, found)
@@ -102,7 +102,7 @@ func (d *messageIDs) append(batch proto.Batch, e *segment.Entry) (core.Offset,
 	}
 	p.AttributesEnd = p.Replica.LogEndOffset()
 	p.Stats.Deduplicated += int64(len(found))
-	d.budget.held.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
+	d.budget.usage.Add(p.Topic.ID, (d.table.Len()-before)*d.copies())
 	d.budget.inUse.Store(true)
 	return base, found, nil
 }
@@ -112,9 +112,9 @@ func (d *messageIDs) admit(batch proto.Batch, base core.Offset) ([]proto.Duplica
 		return nil, nil
 	}
 	p, m := d.partition, d.partition.Shard
-	room := d.budget.held.Room(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
+	room := d.budget.usage.Available(p.Topic.ID, int(m.Options.MemoryBytes/idMemoryBytes)) / d.copies()
 	found, ok := d.table.Admit(&m.Records, dedup.Admission{Batch: batch, Base: base, Time: m.Stamp,
-		Room: room})
+		Capacity: room})
 	if !ok {
 		err := proto.CodeOverloaded.Errorf(
 			"deduplication memory is full: partition %d of topic %s tracks %d message IDs (the limit is %d), and the topic's share of memory has room for %d more; send more slowly, shorten dedup.window.ms, add partitions or raise memory.limit",
@@ -131,7 +131,7 @@ func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	duplicates []proto.DuplicateRecord) error {
 	var overwritten []byte
 	if len(duplicates) > 0 {
-		cut := dedup.Cut(batch, duplicates)
+		cut := dedup.WithoutDuplicates(batch, duplicates)
 		overwritten = append(overwritten, batch...)
 		e.Bytes, e.RecordsCRC = uint32(copy(batch, cut)), cut.RecordsCRC()
 		if e.MaxTimestamp = cut.MaxTimestamp(); cut.Count() == 0 {
@@ -145,12 +145,13 @@ func (d *messageIDs) appendWithout(batch proto.Batch, e *segment.Entry,
 	return err
 }
 
-// recall returns the duplicates that append reported for the original of a retried batch.
-func (d *messageIDs) recall(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
+// originalDuplicates returns the duplicates that append reported for the original of a retried
+// batch.
+func (d *messageIDs) originalDuplicates(batch proto.Batch, base core.Offset) []proto.DuplicateRecord {
 	if !batch.HasAttributes() {
 		return nil
 	}
-	return d.table.Recall(&d.partition.Shard.Records, batch, base)
+	return d.table.Duplicates(&d.partition.Shard.Records, batch, base)
 }
 
 // appendExcerpt appends a batch's IDs, preceded by their length. See port.NextBatchExcerpt.

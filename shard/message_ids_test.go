@@ -29,7 +29,7 @@ func TestIDsOfAnIdlePartitionMakeRoomForOthers(t *testing.T) {
 		t.Fatalf("beyond the shard's memory: %+v", a)
 	}
 	n.Clock.Advance(61 * time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	if a := n.ProduceAttributes(partitions[1].ID, ids...); a.Err != nil || a.Body != nil {
 		t.Fatalf("after the window: %+v", a)
 	}
@@ -49,11 +49,11 @@ func TestIDsBorrowFromTheMemoryPool(t *testing.T) {
 	}
 	other.Use(0)
 	n.Clock.Advance(2 * time.Second)
-	if n.Settle(); other.Limit() == 8000 {
+	if n.RunUntilIdle(); other.Limit() == 8000 {
 		t.Fatal("the ID doesn't count against the pool")
 	}
 	n.Clock.Advance(61 * time.Second)
-	if n.Settle(); other.Limit() != 8000 {
+	if n.RunUntilIdle(); other.Limit() != 8000 {
 		t.Errorf("the pool has %d bytes after the window, want all 8000", other.Limit())
 	}
 }
@@ -80,14 +80,14 @@ func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 			t.Errorf("they take %v of 100 ids, want %v", got, want)
 		}
 		n.Clock.Advance(3 * time.Minute)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 }
 
 func TestATopicThatDeduplicatesGrowsOnlyWithConsent(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Defaults.Message.DedupWindow = time.Minute
-	shardtest.PowerCut(n) // defaults are read at a start
+	shardtest.PowerLoss(n) // defaults are read at a start
 	const key = "dedup.window.ms"
 	n.Create("own", 1, key, "1h")
 	n.Create("off", 1, key, "0")

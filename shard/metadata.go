@@ -47,7 +47,7 @@ func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, 
 func (s *replicas) reportWrites() {
 	if m := s.machine; s.wrote && m.Now >= s.reportWriteAt {
 		s.wrote, s.reportWriteAt = false, m.Now+int64(metadata.RenewAfterWrites)
-		m.Tell(&mail.Message{Kind: mail.MessageWrote, From: m.Address(),
+		m.SendMessage(&mail.Message{Kind: mail.MessageWrote, From: m.Address(),
 			To: m.LocalAddress(core.MetadataPartition)})
 	}
 }

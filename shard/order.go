@@ -11,7 +11,7 @@ func (m *Machine) applyOrder(r *mail.Message) {
 		return
 	}
 	m.metadataEpoch = r.Epoch
-	at := Place{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target}
+	at := Placement{Topic: r.Topic, Number: r.Number, Base: r.Base, Target: r.Target}
 	switch local := m.replicas.byID[r.Partition]; {
 	case r.Kind == mail.MessageAssignPartition:
 		m.replicas.assign(at)

@@ -11,7 +11,7 @@ var (
 	errOverloadedRead       = port.Overloaded("the broker is out of memory for responses")
 	errOverloadedConnection = port.Overloaded("the connection has too many fetches in flight")
 	errOverloadedTrim       = port.Overloaded("too many trim requests are waiting for this partition")
-	errOverloadedLook       = port.Overloaded("too many offset lookups by time are waiting")
+	errOverloadedLookup     = port.Overloaded("too many offset lookups by time are waiting")
 	errOverloadedDelay      = port.Overloaded("too many batches for this partition are waiting for memory")
 	errOverloadedCheck      = port.Overloaded("too many compressed batches for this partition are waiting to be validated")
 

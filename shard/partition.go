@@ -15,8 +15,8 @@ import (
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
 	partitionState
-	local *localReplica // the replica that it serves an epoch for; nil without a cluster
-	moved bool          // in machine.moved
+	local         *localReplica // the replica that it serves an epoch for; nil without a cluster
+	advanceQueued bool          // in machine.moved
 
 	// The write path, in order. Each stage knows only the stages after it.
 	inspector inspector
@@ -38,7 +38,7 @@ type readPath struct {
 // attach makes p the partition that the readers read.
 func (r *readPath) attach(p *partition) {
 	r.fetches.Partition, r.fetches.shard = &p.Partition, &p.machine.fetches
-	r.fetches.written = &p.acker.written
+	r.fetches.writeStats = &p.acker.writeStats
 	r.subscribers.Partition, r.subscribers.shard = &p.Partition, &p.machine.subscriptions
 	p.readPath = r
 }
@@ -51,7 +51,7 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.acker = acker{Partition: of, counts: &m.counts, ackTimeout: ackTimeout{partition: &p.acker}}
 	p.appender = appender{partitionState: &p.partitionState, acker: &p.acker, owner: p}
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
-	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker, stalled: &m.stalled}
+	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker, awaitingWorker: &m.awaitingWorker}
 	new(readPath).attach(p)
 	return p
 }
@@ -68,7 +68,7 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 		Durability:     c.Durability,
 		FlushNanos:     int64(c.FlushTime),
 		FlushBytes:     int64(c.FlushBytes),
-		RetentionNanos: bound(int64(c.KeptFor())),
+		RetentionNanos: bound(int64(c.EffectiveRetention())),
 		TTLNanos:       int64(c.TTL()),
 		RetentionBytes: bound(int64(c.RetentionBytes)),
 		SegmentBytes:   int64(c.SegmentBytes),
@@ -85,9 +85,9 @@ func logOptions(c core.TopicConfig) segment.LogOptions {
 // Advanced is called when one of the log's offsets has moved. The work is deferred until the turn is
 // flushed, because the log may be in the middle of an operation.
 func (p *partition) Advanced(*segment.Log) {
-	if !p.moved {
-		p.moved = true
-		p.machine.moved.Push(p)
+	if !p.advanceQueued {
+		p.advanceQueued = true
+		p.machine.advanced.Push(p)
 	}
 }
 
@@ -116,13 +116,13 @@ func (p *partition) configured() {
 	p.Advanced(p.Log) // a lower durability may already be reached
 }
 
-func (p *partition) deleted() *proto.Error {
+func (p *partition) deletedError() *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
 
 // retire stops serving for good. Waiting and later requests fail with why.
 func (p *partition) retire(why *proto.Error) {
-	p.Gone, p.WhyGone = true, why
+	p.Retired, p.RetiredErr = true, why
 	p.acker.failAcks(why)
 	p.stop(why)
 	p.Commits.Fail(why)
@@ -132,7 +132,7 @@ func (p *partition) retire(why *proto.Error) {
 // stop fails the requests that are not in the log. At shutdown, the others still get their
 // responses while the store stops.
 func (p *partition) stop(why *proto.Error) {
-	p.inspector.endHeld(why)
+	p.inspector.failHeld(why)
 	p.fetches.end(why)
 	p.subscribers.end(why)
 	for i := len(p.parts) - 1; i >= 0 && p.started; i-- {

@@ -57,7 +57,7 @@ func (p *partition) coordinate(r *mail.Request) *proto.Error {
 
 // coordinator returns the coordinator of a partition of kindGroups.
 func (p *partition) coordinator() *group.Coordinator {
-	return p.partIn(sectionCoordinator).(*group.Coordinator)
+	return p.partBySection(sectionCoordinator).(*group.Coordinator)
 }
 
 // unsupported returns the error for a request that this kind of partition does not handle.

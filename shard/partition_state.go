@@ -51,7 +51,7 @@ func (s *partitionState) reset() {
 func (s *partitionState) copyFrom(from *partitionState) {
 	for _, p := range from.parts {
 		if p.Part == &from.ids && !s.machine.clustered() {
-			from.ids.share(&s.ids)
+			from.ids.shareTable(&s.ids)
 		} else if state := p.AppendState(nil); len(state) > 0 {
 			core.Assert(s.part(p.order).Restore(state) == nil,
 				"a state that was just encoded must be readable")
@@ -166,7 +166,7 @@ func (s *partitionState) Restore(state []byte) error {
 			return fmt.Errorf("partition state of %d bytes: a section is truncated", len(state))
 		}
 		end := sectionHeaderBytes + int(binary.BigEndian.Uint32(rest[1:]))
-		part := s.partIn(section(rest[0]))
+		part := s.partBySection(section(rest[0]))
 		if part == nil {
 			return fmt.Errorf("partition state of %d bytes: this build cannot read a section of kind %d",
 				len(state), rest[0])

@@ -21,7 +21,7 @@ func TestQueueStateFile(t *testing.T) {
 	w.Ack(1, 3, 6)
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 7, 8)
 	reject.Reason = "why"
-	w.Settles(reject)
+	w.MustSettle(reject)
 	state := n.Machines[0].CommittedState(id)
 	if again, err := shard.RestoreState(state); err != nil || !bytes.Equal(again, state) {
 		t.Errorf("%x is restored as %x: %v", state, again, err)
@@ -39,7 +39,7 @@ func TestQueueStateFile(t *testing.T) {
 		t.Error("the committed state has an ack that is not durable")
 	}
 	n.Held = false
-	if w.Settle(); bytes.Equal(n.Machines[0].CommittedState(id), state) {
+	if w.RunUntilIdle(); bytes.Equal(n.Machines[0].CommittedState(id), state) {
 		t.Error("the committed state lacks a durable ack")
 	}
 }
@@ -51,7 +51,7 @@ func TestDeletionDoesNotWaitForAStateFile(t *testing.T) {
 	large := shardtest.BatchSpec{Records: 1, Value: 700 << 10, Producer: -1}
 	n.One(n.ProduceRequest(id, large))
 	n.Clock.Advance(time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Held = true
 	n.Ask(n.ProduceRequest(id, large))
 	n.Drop(id)

@@ -125,13 +125,13 @@ func (s *partitionState) partFor(matches func(*partType) bool) port.Part {
 	return nil
 }
 
-func (s *partitionState) partIn(id section) port.Part {
+func (s *partitionState) partBySection(id section) port.Part {
 	return s.partFor(func(t *partType) bool { return t.section == id })
 }
 
 // cursors returns the cursors of a data partition.
 func (s *partitionState) cursors() *group.Cursors {
-	return s.partIn(sectionCursors).(*group.Cursors)
+	return s.partBySection(sectionCursors).(*group.Cursors)
 }
 
 // existing returns the part of type T if the partition has created one, and nil otherwise.

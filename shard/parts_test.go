@@ -80,19 +80,19 @@ func TestANewPartNeedsOnlyItsRegistration(t *testing.T) {
 	}
 	increment("its creation")
 	increment("an increment")
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	increment("a replay")
 
 	written := n.Owner(id).Snapshot().Store.StatesWritten
 	shardtest.ProduceN(n, id, 3, 1, 700<<10)
 	for range 5 {
 		n.Clock.Advance(time.Second)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	if n.Owner(id).Snapshot().Store.StatesWritten == written {
 		t.Fatal("no state file was written")
 	}
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	increment("loading a state file")
 
 	epoch := n.Owner(id).Parts(id).LeaderEpoch()

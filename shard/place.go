@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/metadata"
 )
 
-// Place is a partition of a topic.
-type Place metadata.Placement
+// Placement is a partition of a topic.
+type Placement metadata.Placement
 
-func (at Place) appointment() replica.Appointment {
+func (at Placement) appointment() replica.Appointment {
 	p := &at.Topic.Partitions[at.Number]
 	a := replica.Appointment{Epoch: core.Term(max(p.LeaderEpoch, 0)), Leader: p.Leader,
 		Voters: replica.Voters{p.Leader}, Active: at.Base == nil}
@@ -22,13 +22,13 @@ func (at Place) appointment() replica.Appointment {
 	return a
 }
 
-func (at Place) identity() segment.LogIdentity {
+func (at Placement) identity() segment.LogIdentity {
 	return segment.LogIdentity{Partition: at.Topic.Partitions[at.Number].ID, Topic: at.Topic.ID,
 		Number: at.Number, Name: at.Topic.Name}
 }
 
-// Places returns the partitions to open on this shard at startup. It blocks.
-func (m *Machine) Places(state *cluster.Metadata) (places []Place) {
+// Placements returns the partitions to open on this shard at startup. It blocks.
+func (m *Machine) Placements(state *cluster.Metadata) (placements []Placement) {
 	if m.clustered() && !metadata.Registered(state, &m.Options) {
 		return nil
 	}
@@ -38,11 +38,11 @@ func (m *Machine) Places(state *cluster.Metadata) (places []Place) {
 		}
 		// Also open a replica that this metadata omits. Newer metadata may include it again, which
 		// its promise reveals.
-		at := Place(metadata.PlacementOf(state, id))
+		at := Placement(metadata.PlacementOf(state, id))
 		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
-			m.Store.Has(at.identity()) {
-			places = append(places, at)
+			m.Store.Exists(at.identity()) {
+			placements = append(placements, at)
 		}
 	}
-	return places
+	return placements
 }

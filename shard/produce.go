@@ -28,7 +28,7 @@ func requestBatch(r *mail.Request) proto.Batch {
 // After an error, the caller still owns the slab.
 func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	m, batch := p.Shard, requestBatch(r)
-	if err := p.allowed(batch); err != nil {
+	if err := p.validate(batch); err != nil {
 		return err
 	}
 	last := producedBatchOf(batch)
@@ -44,10 +44,10 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	if idempotent {
 		verdict, original, err := p.producers.check(last, r.AnySequence)
 		switch verdict {
-		case producerRefuse:
+		case producerReject:
 			return err
 		case producerDuplicate:
-			p.joinOriginal(r, original, core.Offset(last.span))
+			p.ackDuplicate(r, original, core.Offset(last.span))
 			return nil
 		}
 	}
@@ -81,7 +81,7 @@ func (p *appender) appendBatch(r *mail.Request) *proto.Error {
 	a := p.acker.newAck(r)
 	a.base, a.nextOffset, a.appendTime, a.bytes = base, base+core.Offset(last.span), appendTime,
 		bytes
-	a.drop(dropped)
+	a.setDropped(dropped)
 	p.acker.wait(a, r)
 	if config.Durability == core.DurabilityNone {
 		p.owner.Advanced(p.Log)
@@ -98,8 +98,8 @@ func (p *appender) count(records, bytes int64) {
 	p.acker.appendedBytes += bytes
 }
 
-// allowed validates a batch against the topic's configuration.
-func (p *appender) allowed(batch proto.Batch) *proto.Error {
+// validate validates a batch against the topic's configuration.
+func (p *appender) validate(batch proto.Batch) *proto.Error {
 	m, config := p.Shard, &p.Topic.Config
 	if p.kind == kindGroups {
 		return group.ErrGroupsTopic
@@ -158,12 +158,12 @@ func appendError(err error) *proto.Error {
 	return port.StorageError(err)
 }
 
-// joinOriginal responds to a duplicate with its original's base offset, but only once the original
+// ackDuplicate responds to a duplicate with its original's base offset, but only once the original
 // has reached the topic's durability level.
-func (p *appender) joinOriginal(r *mail.Request, original, span core.Offset) {
+func (p *appender) ackDuplicate(r *mail.Request, original, span core.Offset) {
 	p.acker.counts.Duplicates++
 	a := p.acker.newAck(r)
-	a.drop(p.ids.recall(requestBatch(r), original))
+	a.setDropped(p.ids.originalDuplicates(requestBatch(r), original))
 	r.Slab.Release()
 	a.base, a.nextOffset, a.duplicate = original, original+span, true
 	p.acker.wait(a, r)

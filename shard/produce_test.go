@@ -31,7 +31,7 @@ func TestProduceIsAckedWhenDurable(t *testing.T) {
 		t.Fatalf("acked before the disk was done: %+v", got)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	if len(got) == 1 && (got[0].Kind != mail.AnswerProduce ||
 		got[0].Durability != core.DurabilitySync || got[0].Offset != 1 || got[0].Timestamp != -1) {
@@ -235,7 +235,7 @@ func TestDuplicateJoinsTheOriginal(t *testing.T) {
 		t.Errorf("acks in the order %v", order)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 3 || !got[1].Duplicate || got[1].Offset != 0 ||
 		got[2].Offset != 3 {
 		t.Errorf("answers %+v", got)
@@ -269,7 +269,7 @@ func TestOneShareOfMemory(t *testing.T) {
 		t.Errorf("the other partition suffers: %v", got[0].Err)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 5 {
 		t.Errorf("%d acks", len(got))
 	}
@@ -298,7 +298,7 @@ func TestProducesKeepTheirOrderBehindACheck(t *testing.T) {
 		t.Fatalf("answers %+v before the check", got)
 	}
 	n.Workers[0].Full = false
-	n.Settle()
+	n.RunUntilIdle()
 	got := map[uint64]mail.Answer{}
 	for _, a := range n.Answers() {
 		got[a.ID] = a
@@ -401,7 +401,7 @@ func TestAnswersWaitForRoomInTheRing(t *testing.T) {
 		t.Error("the loop may park with answers that nobody got")
 	}
 	n.Outs[0].AnswersFull = false
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	if len(got) != 3 || got[0].Offset != 0 || got[2].Offset != 2 || n.Machines[0].Busy() {
 		t.Errorf("answers %+v", got)
@@ -411,7 +411,7 @@ func TestAnswersWaitForRoomInTheRing(t *testing.T) {
 func TestCheckingABatchNeedsMemory(t *testing.T) {
 	pool := core.NewMemoryPool(4 << 20)
 	n := shardtest.New(t, 1, func(o *port.Options) {
-		o.Expander = core.NewExpander(core.MemoryBudget{Max: 4 << 20}, pool)
+		o.DecompressBudget = core.NewDecompressBudget(core.MemoryBudget{Max: 4 << 20}, pool)
 	})
 	id, other := n.Create("t", 1, "compression.validate", "true").Partitions[0].ID, pool.Loan(0)
 	produce := func(mib int) *proto.Error {
@@ -506,7 +506,7 @@ func TestTheTailFailsBehindARefusedBatch(t *testing.T) {
 		n.Send(&r)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	codes := map[proto.Code]int{}
 	for _, a := range n.Answers() {
 		if a.Err != nil {

@@ -126,7 +126,7 @@ func (m *producerModel) step() {
 	case action == 13:
 		m.n.Clock.Advance(rapid.SampledFrom([]time.Duration{time.Second, producerModelExpiry / 2,
 			2 * producerModelExpiry}).Draw(t, "silence"))
-		m.n.Settle()
+		m.n.RunUntilIdle()
 	default:
 		m.restart(rapid.Bool().Draw(t, "stop"))
 	}
@@ -177,7 +177,7 @@ func (m *producerModel) ask(s shardtest.BatchSpec) mail.Answer {
 			return got[0]
 		}
 		m.n.Clock.Advance(time.Second)
-		m.n.Settle()
+		m.n.RunUntilIdle()
 		got = append(got, m.n.Answers()...)
 	}
 	m.t.Fatalf("%d answers to %+v", len(got), s)
@@ -256,10 +256,10 @@ func (m *producerModel) fail(p *idempotent) {
 	m.prime(p)
 	s := m.draw(p)
 	s.Value = 70 << 10
-	fault := m.n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: rapid.SampledFrom([]core.DiskOpKind{core.DiskSync,
+	fault := m.n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: rapid.SampledFrom([]core.DiskOpKind{core.DiskSync,
 		core.DiskWrite}).Draw(m.t, "kind"), Path: "topics/*", Count: 1})
 	a := m.ask(s)
-	m.n.Disks[0].Folder.FS.ClearFaults()
+	m.n.Disks[0].Dir.FS.ClearFaults()
 	if m.forgotten(p, &a) {
 		return
 	}
@@ -292,7 +292,7 @@ func (m *producerModel) retry(p *idempotent, s shardtest.BatchSpec) {
 			m.t.Fatalf("retry of %+v: %v", s, a.Err)
 		}
 		m.n.Clock.Advance(time.Second)
-		m.n.Settle()
+		m.n.RunUntilIdle()
 	}
 	m.t.Fatalf("%+v is never taken", s)
 }
@@ -319,7 +319,7 @@ func (m *producerModel) restart(stop bool) {
 	if stop {
 		m.stop()
 	}
-	fs := n.Disks[0].Folder.FS.Crash(rapid.Uint64().Draw(m.t, "seed"), mem.CrashOptions{})
+	fs := n.Disks[0].Dir.FS.Crash(rapid.Uint64().Draw(m.t, "seed"), mem.CrashOptions{})
 	states := stateFiles(m.t, fs)
 	m.counts.states += len(states)
 	if len(states) > 1 && rapid.Bool().Draw(m.t, "damage") {

@@ -62,7 +62,7 @@ type producerVerdict uint8
 const (
 	producerAppend producerVerdict = iota
 	producerDuplicate
-	producerRefuse
+	producerReject
 )
 
 // check compares a batch that has a producer ID with what the partition remembers. For a duplicate
@@ -77,20 +77,20 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 	p := t.byID[id]
 	if p == nil {
 		if sequence != 0 && !anySequence {
-			return producerRefuse, 0, proto.CodeUnknownProducer.Errorf(
+			return producerReject, 0, proto.CodeUnknownProducer.Errorf(
 				"producer %d is unknown to this partition and sent sequence %d instead of 0: request a new producer ID",
 				id, sequence)
 		}
 		return producerAppend, 0, nil
 	}
 	if epoch < p.epoch {
-		return producerRefuse, 0, proto.CodeInvalidProducerEpoch.Errorf(
+		return producerReject, 0, proto.CodeInvalidProducerEpoch.Errorf(
 			"producer %d is fenced: it sent epoch %d, but the current epoch is %d", id, epoch,
 			p.epoch)
 	}
 	if epoch > p.epoch {
 		if sequence != 0 {
-			return producerRefuse, 0, proto.CodeOutOfOrderSequence.Errorf(
+			return producerReject, 0, proto.CodeOutOfOrderSequence.Errorf(
 				"producer %d started epoch %d with sequence %d; a new epoch must start at 0", id,
 				epoch,
 				sequence)
@@ -108,11 +108,11 @@ func (t *producerTable) check(b producedBatch, anySequence bool) (producerVerdic
 	case ahead == 0:
 		return producerAppend, 0, nil
 	case !anySequence && ahead >= 1<<30 && ahead+uint32(span) <= 1<<31: // entirely before expected
-		return producerRefuse, 0, proto.CodeDuplicateSequence.Errorf(
+		return producerReject, 0, proto.CodeDuplicateSequence.Errorf(
 			"producer %d resent sequence %d, which is older than the last %d batches that the broker tracks (the next sequence is %d)",
 			id, sequence, core.ProducerBatchesRemembered, expected)
 	}
-	return producerRefuse, 0, proto.CodeOutOfOrderSequence.Errorf(
+	return producerReject, 0, proto.CodeOutOfOrderSequence.Errorf(
 		"producer %d sent sequence %d, but %d was expected: an earlier batch was lost or rejected",
 		id,
 		sequence, expected)

@@ -31,15 +31,15 @@ func TestProducerVerdicts(t *testing.T) {
 		{"next", Produced(1, 2, 60, 3), producerAppend, 0, 0},
 		{"newest again", Produced(1, 2, 50, 10), producerDuplicate, 0, 50},
 		{"oldest remembered", Produced(1, 2, 10, 10), producerDuplicate, 0, 10},
-		{"forgotten", Produced(1, 2, 0, 10), producerRefuse, proto.CodeDuplicateSequence, 0},
-		{"another length", Produced(1, 2, 50, 9), producerRefuse, proto.CodeDuplicateSequence, 0},
-		{"gap", Produced(1, 2, 61, 1), producerRefuse, proto.CodeOutOfOrderSequence, 0},
-		{"old epoch", Produced(1, 1, 60, 1), producerRefuse, proto.CodeInvalidProducerEpoch, 0},
+		{"forgotten", Produced(1, 2, 0, 10), producerReject, proto.CodeDuplicateSequence, 0},
+		{"another length", Produced(1, 2, 50, 9), producerReject, proto.CodeDuplicateSequence, 0},
+		{"gap", Produced(1, 2, 61, 1), producerReject, proto.CodeOutOfOrderSequence, 0},
+		{"old epoch", Produced(1, 1, 60, 1), producerReject, proto.CodeInvalidProducerEpoch, 0},
 		{"new epoch", Produced(1, 3, 0, 1), producerAppend, 0, 0},
-		{"new epoch, not from 0", Produced(1, 3, 60, 1), producerRefuse,
+		{"new epoch, not from 0", Produced(1, 3, 60, 1), producerReject,
 			proto.CodeOutOfOrderSequence, 0},
 		{"new producer", Produced(2, 0, 0, 1), producerAppend, 0, 0},
-		{"unknown producer", Produced(2, 0, 60, 1), producerRefuse, proto.CodeUnknownProducer, 0},
+		{"unknown producer", Produced(2, 0, 60, 1), producerReject, proto.CodeUnknownProducer, 0},
 	} {
 		verdict, at, err := table.check(c.batch, false)
 		if verdict != c.verdict || at != c.offset || (err == nil) != (c.code == 0) ||
@@ -58,8 +58,8 @@ func TestSequenceWraps(t *testing.T) {
 		sequence int32
 		span     int32
 		verdict  producerVerdict
-	}{{4, 1, producerAppend}, {last, 5, producerDuplicate}, {5, 1, producerRefuse},
-		{3, 1, producerRefuse}} {
+	}{{4, 1, producerAppend}, {last, 5, producerDuplicate}, {5, 1, producerReject},
+		{3, 1, producerReject}} {
 		if verdict, _, _ := table.check(Produced(1, 0, c.sequence, c.span),
 			false); verdict != c.verdict {
 			t.Errorf("sequence %d: %d", c.sequence, verdict)
@@ -153,7 +153,7 @@ func TestProducerTableModel(t *testing.T) {
 				if was, ok := stored[k]; !ok || was.offset != at || was.span != b.span {
 					t.Fatalf("called %+v a duplicate at %d, stored %+v", b, at, was)
 				}
-			case producerRefuse:
+			case producerReject:
 				if err == nil {
 					t.Fatal("refused without an error")
 				}
@@ -198,7 +198,7 @@ func FuzzProducerState(f *testing.F) {
 func TestForgottenProducersMayGoOn(t *testing.T) {
 	table := producerTable{expiry: int64(time.Hour)}
 	batch := Produced(7, 0, 41, 1)
-	if verdict, _, _ := table.check(batch, false); verdict != producerRefuse {
+	if verdict, _, _ := table.check(batch, false); verdict != producerReject {
 		t.Error("a native client is not told that it was forgotten")
 	}
 	if verdict, _, err := table.check(batch, true); verdict != producerAppend {
@@ -208,7 +208,7 @@ func TestForgottenProducersMayGoOn(t *testing.T) {
 	if verdict, at, _ := table.check(batch, true); verdict != producerDuplicate || at != 100 {
 		t.Errorf("the same batch again: %v at %d", verdict, at)
 	}
-	if verdict, _, _ := table.check(Produced(7, 0, 50, 1), true); verdict != producerRefuse {
+	if verdict, _, _ := table.check(Produced(7, 0, 50, 1), true); verdict != producerReject {
 		t.Error("a gap in the sequence is accepted")
 	}
 }
@@ -227,7 +227,7 @@ func TestUnstoredBatchIsNoDuplicate(t *testing.T) {
 		{"partly stored", Produced(2, 0, 5, 10), false},
 	} {
 		verdict, _, err := table.check(c.batch, c.anySequence)
-		if verdict != producerRefuse || err.Code != proto.CodeOutOfOrderSequence {
+		if verdict != producerReject || err.Code != proto.CodeOutOfOrderSequence {
 			t.Errorf("%s: verdict %d, %v; want OUT_OF_ORDER_SEQUENCE", c.name, verdict, err)
 		}
 	}

@@ -24,7 +24,7 @@ func TestTopicAndPartitionQuotas(t *testing.T) {
 		n.Send(&mail.Request{Kind: mail.RequestAdmin,
 			Body: limited(&proto.CreateTopicRequest{Name: fmt.Sprint("shop.", i), Partitions: 1})})
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	n.Answers()
 	n.Admin(limited(&proto.MetadataRequest{Names: []string{"shop.auto"}}))
 	if got := n.View.Topics(); got != 4 {
@@ -61,7 +61,7 @@ func TestGroupQuotaCoversAllCoordinators(t *testing.T) {
 	for i := range 20 {
 		n.Send(new(request(i)))
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	created := 0
 	for _, a := range n.Answers() {
 		if a.Err == nil {
@@ -99,7 +99,7 @@ func TestDefaultQuotaIsOnlyAQuota(t *testing.T) {
 	if err := change(proto.AccessChange{Op: proto.AccessOpSetQuota, Quota: &quota}); err != nil {
 		t.Fatal(err)
 	}
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	if got := access.Of(n.View).QuotaOf("cert:a", new(access.Permissions)); got != quota {
 		t.Errorf("after a restart, the quota is %+v, want %+v", got, quota)
 	}

@@ -25,7 +25,7 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestUnsubscribe:
 		if r.Partition == 0 {
 			m.subscriptions.unsubscribe(r, nil)
-		} else if p := m.readable(r.Partition); p != nil {
+		} else if p := m.readablePartition(r.Partition); p != nil {
 			m.subscriptions.unsubscribe(r, &p.subscribers)
 		}
 	case mail.RequestCredit:
@@ -36,9 +36,9 @@ func (m *Machine) Receive(r *mail.Request) {
 	case mail.RequestCursors:
 		m.groups.Committed(r)
 	case mail.RequestShareGroup:
-		m.groups.AskShareGroup(r)
+		m.groups.ForwardShareGroup(r)
 	case mail.RequestLagging:
-		m.askLagging(r)
+		m.handleLaggingRequest(r)
 	case mail.RequestUnlease:
 		m.queues.Unlease(r)
 	case mail.RequestLeaseCredit:
@@ -94,10 +94,10 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageListLagging:
 		m.listLagging(r)
 	case mail.MessageSetOffset, mail.MessageGetOffset:
-		m.groupOffset(r)
+		m.handleOffsetMessage(r)
 	case mail.MessageFindGroup, mail.MessageShareGroup, mail.MessageQueueReport,
 		mail.MessageCountGroups:
-		m.findGroup(r)
+		m.handleGroupMessage(r)
 	case mail.MessageQueuePermits:
 		if p := m.partitions[r.Partition]; p != nil {
 			if queues := existing[*queue.Partition](&p.partitionState); queues != nil {
@@ -107,14 +107,14 @@ func (m *Machine) Message(r *mail.Message) {
 	case mail.MessageAppendInternal:
 		m.appendInternal(r)
 	case mail.MessageReplicaOrder:
-		m.replicas.ordered(r)
+		m.replicas.handleOrders(r)
 	case mail.MessageCreatePartition, mail.MessageConfigurePartition, mail.MessageDeletePartition,
 		mail.MessageAssignPartition:
 		m.applyOrder(r)
-		m.AnswerQuestion(r.From, r.Question, mail.Message{})
-	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageFound,
-		mail.MessageJoin, mail.MessageEnded, mail.MessageReplicaReport,
-		mail.MessageHeard, mail.MessageRefused, mail.MessageExpelled, mail.MessageWrote:
+		m.AnswerRPC(r.From, r.RequestID, mail.Message{})
+	case mail.MessageAwaitMetadata, mail.MessageConsensus, mail.MessageNodeStart, mail.MessageBootstrap,
+		mail.MessageJoin, mail.MessageNodeExited, mail.MessageReplicaReport,
+		mail.MessageAlive, mail.MessageRefused, mail.MessageExpelled, mail.MessageWrote:
 		if m.metadata != nil { // another node may have picked the wrong shard
 			m.metadata.Message(r)
 		}
@@ -123,9 +123,9 @@ func (m *Machine) Message(r *mail.Message) {
 	}
 }
 
-// findGroup handles another shard's request about a group, if its coordinator can serve.
-func (m *Machine) findGroup(r *mail.Message) {
-	p, err := m.serve(r.Partition, -1)
+// handleGroupMessage handles another shard's request about a group, if its coordinator can serve.
+func (m *Machine) handleGroupMessage(r *mail.Message) {
+	p, err := m.servingPartition(r.Partition, -1)
 	if err == nil && p.kind != kindGroups {
 		err = group.ErrGroupsTopic
 	}
@@ -141,26 +141,27 @@ func (m *Machine) findGroup(r *mail.Message) {
 		return
 	case r.Kind == mail.MessageCountGroups:
 		answer = m.answerGroupCount(p, r)
-	case !p.coordinator().Keeps(r.Group):
+	case !p.coordinator().Exists(r.Group):
 		answer.Code = proto.CodeUnknownGroup
 	}
-	m.AnswerQuestion(r.From, r.Question, answer)
+	m.AnswerRPC(r.From, r.RequestID, answer)
 }
 
-// groupOffset reads or writes a group's offset in a partition, on behalf of its coordinator.
-func (m *Machine) groupOffset(r *mail.Message) {
-	p, err := m.serve(r.Partition, -1)
+// handleOffsetMessage reads or writes a group's offset in a partition, on behalf of its
+// coordinator.
+func (m *Machine) handleOffsetMessage(r *mail.Message) {
+	p, err := m.servingPartition(r.Partition, -1)
 	if err == nil && (p.kind != kindData || core.TopicReserved(p.Topic.Name)) {
 		err = group.ErrGroupsTopic
 	}
 	switch {
 	case err != nil:
-		m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+		m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 	case r.Kind == mail.MessageSetOffset:
 		p.cursors().SetOffset(r)
 	case p.local != nil:
-		if err := p.local.holdQuestion(r); err != nil {
-			m.AnswerQuestion(r.From, r.Question, mail.Message{Code: err.Code})
+		if err := p.local.holdOffsetRead(r); err != nil {
+			m.AnswerRPC(r.From, r.RequestID, mail.Message{Code: err.Code})
 		}
 	default:
 		p.cursors().GetOffset(r)

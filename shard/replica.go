@@ -22,28 +22,28 @@ type localReplica struct {
 	serving  *partition
 
 	// The remaining fields are used only in a cluster.
-	log         *replica.Replicated // nil while it recovers, and when it could not be opened
-	readers     *partition          // serves follower reads; nil while the replica leads
-	appointment replica.Appointment
-	resigned    bool // resigned from the current appointment
-	holds       bool // a majority has the first entry of the appointment's epoch
+	log              *replica.Replicated // nil while it recovers, and when it could not be opened
+	followerReads    *partition          // serves follower reads; nil while the replica leads
+	appointment      replica.Appointment
+	resigned         bool // resigned from the current appointment
+	epochEstablished bool // a majority has the first entry of the appointment's epoch
 
-	heir       core.NodeID // the target of a leadership handoff, or 0
-	yielded    bool        // the heir has all entries
-	yieldUntil int64       // monotonic
+	transferee         core.NodeID // the target of a leadership handoff, or 0
+	transfereeCaughtUp bool        // the heir has all entries
+	transferDeadline   int64       // monotonic
 
 	held       core.Queue[heldRequest] // requests that wait for the replica to serve
 	confirming core.Queue[heldRequest] // requests that wait for a quorum to confirm the leader
 	// The confirmation round that all requests wait for, or 0.
-	doubt uint32
+	confirmRound uint32
 
 	scrubs   []*followerScrub // scrubs that this leader has requested
-	scrubbed *ownScrub        // the last scrub requested of this follower
+	ownScrub *ownScrub        // the last scrub requested of this follower
 
-	damageYieldAt int64 // monotonic; earliest next handoff because of corruption
+	corruptTransferAt int64 // monotonic; earliest next handoff because of corruption
 
-	moved, watched bool // in replicas.moved and replicas.watched
-	removed        bool
+	advanceQueued, watched bool // in replicas.moved and replicas.watched
+	removed                bool
 }
 
 func (r *localReplica) machine() *Machine { return r.replicas.machine }
@@ -56,7 +56,7 @@ func (r *localReplica) appointed() bool {
 func (r *localReplica) logOptions() segment.LogOptions {
 	o := logOptions(r.applied.Topic.Config)
 	if m := r.machine(); m.clustered() {
-		o.Replicated, o.Sole = true, r.appointment.Sole(m.Options.Rules.Node)
+		o.Replicated, o.OnlyReplica = true, r.appointment.IsOnlyReplica(m.Options.Rules.Node)
 	}
 	o.ReplayDurable = true
 	return o
@@ -97,7 +97,7 @@ func (r *localReplica) configure(topic *core.Topic) {
 	if changed && r.log != nil {
 		r.log.SetDurability(topic.Config.Durability)
 	}
-	if p := r.readers; p != nil {
+	if p := r.followerReads; p != nil {
 		p.Topic = topic
 		p.Advanced(p.Log) // the high watermark depends on the durability
 	}
@@ -108,11 +108,12 @@ func (r *localReplica) configure(topic *core.Topic) {
 	}
 }
 
-// move schedules advance for later in this turn, when the log is not in the middle of an operation.
-func (r *localReplica) move() {
-	if !r.moved {
-		r.moved = true
-		r.replicas.moved.Push(r)
+// scheduleAdvance schedules advance for later in this turn, when the log is not in the middle of an
+// operation.
+func (r *localReplica) scheduleAdvance() {
+	if !r.advanceQueued {
+		r.advanceQueued = true
+		r.replicas.toAdvance.Push(r)
 	}
 }
 
@@ -123,7 +124,7 @@ var errDeposed = &proto.Error{Code: proto.CodeTimedOut,
 func (r *localReplica) notLeader() *proto.Error {
 	m, p := r.machine(), r.applied
 	if p.Unavailable != nil && r.appointed() {
-		return p.Servable(-1)
+		return p.CheckServable(-1)
 	}
 	leader, epoch := r.appointment.Leader, r.appointment.Epoch
 	if r.log != nil && r.log.State().Promise.Epoch > epoch {
@@ -151,7 +152,7 @@ func (r *localReplica) Advanced(log *segment.Log) {
 	if r.serving != nil {
 		r.serving.Advanced(log)
 	} else if r.log != nil && r.log.MayServe() {
-		r.move()
+		r.scheduleAdvance()
 	}
 }
 
@@ -159,7 +160,7 @@ func (r *localReplica) Advanced(log *segment.Log) {
 func (r *localReplica) RolledBack(log *segment.Log, _ core.Offset, err error) {
 	m := r.machine()
 	m.counts.RolledBack++
-	r.endReaders() // they may have read past the new end, which only the leader can judge
+	r.stopFollowerReads() // they may have read past the new end, which only the leader can judge
 	if !m.clustered() && r.serving != nil && log.LostFrames() {
 		r.rebuild(err)
 	}

@@ -15,8 +15,8 @@ import (
 // until a quorum has confirmed that this node is still the leader.
 
 const (
-	// holdMax is how long a request waits for a leader.
-	holdMax = int64(time.Second)
+	// holdTimeout is how long a request waits for a leader.
+	holdTimeout = int64(time.Second)
 
 	// stallMin is the shortest gap between two ticks that counts as a stall of the shard.
 	stallMin = int64(400 * time.Millisecond)
@@ -33,22 +33,22 @@ var errUnconfirmed = &proto.Error{Code: proto.CodeNotLeader,
 
 type heldRequest struct {
 	mail.Request
-	until int64  // monotonic
-	round uint32 // the confirmation round that it waits for
-	// refusal is the response if this node still leads, and the batch is already freed. It is nil
+	deadline int64  // monotonic
+	round    uint32 // the confirmation round that it waits for
+	// err is the response if this node still leads, and the batch is already freed. It is nil
 	// if the request has not been processed yet.
-	refusal *proto.Error
-	// question replaces the request when a group coordinator asks for a committed offset.
-	question *mail.Message
+	err *proto.Error
+	// offsetRead replaces the request when a group coordinator asks for a committed offset.
+	offsetRead *mail.Message
 }
 
-// pauses reports whether the replica is about to serve, or about to learn the new leader.
-func (r *localReplica) pauses() bool {
+// paused reports whether the replica is about to serve, or about to learn the new leader.
+func (r *localReplica) paused() bool {
 	if r.log == nil || r.machine().Stopping {
 		return false
 	}
 	state := r.log.State()
-	return r.heir != 0 || r.doubt != 0 || r.serving == nil && (state.Opens() || state.Leads())
+	return r.transferee != 0 || r.confirmRound != 0 || r.serving == nil && (state.IsOpening() || state.IsLeader())
 }
 
 // receive handles a request for the partition. After an error, the caller still owns the request.
@@ -60,24 +60,24 @@ func (r *localReplica) receive(q *mail.Request) *proto.Error {
 	switch {
 	case q.Kind == mail.RequestReplicas: // reports the current status, so it is never held
 	case r.readsFromFollower(q):
-		return r.readHere(q)
-	case !streams && (r.held.Len() > 0 || r.pauses()):
+		return r.serveFollowerRead(q)
+	case !streams && (r.held.Len() > 0 || r.paused()):
 		return r.hold(&r.held, q, 0)
-	case r.doubt != 0 && (q.Kind == mail.RequestLease || q.Offset > r.serving.HighWatermark()):
+	case r.confirmRound != 0 && (q.Kind == mail.RequestLease || q.Offset > r.serving.HighWatermark()):
 		return errUnconfirmed
 	case r.needsConfirmation(q):
-		return r.hold(&r.confirming, q, r.replicas.replicator.AskNewest(r.log.Slot))
+		return r.hold(&r.confirming, q, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	}
 	return r.machine().dispatch(r.serving, q)
 }
 
-// doubtLeaders makes every leader get a quorum's confirmation before continuing. The shard has
+// reconfirmLeaders makes every leader get a quorum's confirmation before continuing. The shard has
 // stalled or lost a link, so other nodes may consider this one dead. A deposed leader commits
 // nothing, but would report stale partitions, groups and leases.
-func (s *replicas) doubtLeaders() {
+func (s *replicas) reconfirmLeaders() {
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil && r.appointment.Voters.Count() > 1 {
-			r.doubt = s.replicator.AskNewest(r.log.Slot)
+			r.confirmRound = s.replicator.ConfirmLeadership(r.log.Slot)
 		}
 	}
 }
@@ -89,9 +89,9 @@ func (r *localReplica) needsConfirmation(q *mail.Request) bool {
 		q.Kind == mail.RequestCursor && q.Body.(*mail.Cursor).Op != mail.CursorCommit)
 }
 
-// withhold delays an error until a quorum has confirmed the leader, if stale state may have caused
-// it. Clients act on these errors by resetting offsets or leaving a group.
-func (s *replicas) withhold(q mail.Request, err *proto.Error) bool {
+// deferError delays an error until a quorum has confirmed the leader, if stale state may have
+// caused it. Clients act on these errors by resetting offsets or leaving a group.
+func (s *replicas) deferError(q mail.Request, err *proto.Error) bool {
 	switch err.Code {
 	case proto.CodeOffsetOutOfRange, proto.CodeLogTruncated, proto.CodeOutOfOrderSequence,
 		proto.CodeUnknownProducer, proto.CodeUnknownGroup, proto.CodeUnknownMember,
@@ -103,10 +103,10 @@ func (s *replicas) withhold(q mail.Request, err *proto.Error) bool {
 	if r == nil || r.serving == nil {
 		return false
 	}
-	if s.machine.Stopping || r.hold(&r.confirming, &q, s.replicator.AskNewest(r.log.Slot)) != nil {
+	if s.machine.Stopping || r.hold(&r.confirming, &q, s.replicator.ConfirmLeadership(r.log.Slot)) != nil {
 		s.machine.RefuseNow(&q, errUnconfirmed)
 	} else {
-		r.confirming.At(r.confirming.Len() - 1).refusal = err
+		r.confirming.At(r.confirming.Len() - 1).err = err
 	}
 	return true
 }
@@ -117,17 +117,17 @@ func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 		return errOverloadedHeld
 	}
 	r.replicas.held++
-	in.Push(heldRequest{Request: *q, until: r.machine().Now + holdMax, round: round})
+	in.Push(heldRequest{Request: *q, deadline: r.machine().Now + holdTimeout, round: round})
 	r.watch()
 	return nil
 }
 
-// holdQuestion delays a coordinator's read of a committed offset until a majority has confirmed the
-// leader. A deposed leader would not know the commits that its successor has taken.
-func (r *localReplica) holdQuestion(question *mail.Message) *proto.Error {
-	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.AskNewest(r.log.Slot))
+// holdOffsetRead delays a coordinator's read of a committed offset until a majority has confirmed
+// the leader. A deposed leader would not know the commits that its successor has taken.
+func (r *localReplica) holdOffsetRead(msg *mail.Message) *proto.Error {
+	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	if err == nil {
-		r.confirming.At(r.confirming.Len() - 1).question = new(*question)
+		r.confirming.At(r.confirming.Len() - 1).offsetRead = new(*msg)
 	}
 	return err
 }
@@ -140,14 +140,14 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 		r.replicas.held--
 		var err *proto.Error
 		switch {
-		case h.question != nil && r.serving != nil:
-			r.serving.cursors().GetOffset(h.question)
-		case h.question != nil:
+		case h.offsetRead != nil && r.serving != nil:
+			r.serving.cursors().GetOffset(h.offsetRead)
+		case h.offsetRead != nil:
 			err = r.notLeader()
-		case h.refusal != nil && r.serving != nil:
-			err = h.refusal
+		case h.err != nil && r.serving != nil:
+			err = h.err
 		case h.round == 0 && r.needsConfirmation(&h.Request):
-			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.AskNewest(r.log.Slot))
+			err = r.hold(&r.confirming, &h.Request, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 		default:
 			err = m.dispatch(r.serving, &h.Request)
 		}
@@ -155,21 +155,21 @@ func (r *localReplica) release(from *core.Queue[heldRequest], due func(*heldRequ
 			h.refuse(m, err)
 		}
 	}
-	from.Rest()
+	from.Shrink()
 }
 
-// awaitsRoom reports whether full disks keep this leader from starting to serve.
-func (r *localReplica) awaitsRoom() bool {
-	return r.serving == nil && r.log != nil && r.log.State().Leads() && r.log.LacksRoom()
+// awaitsDiskSpace reports whether full disks keep this leader from starting to serve.
+func (r *localReplica) awaitsDiskSpace() bool {
+	return r.serving == nil && r.log != nil && r.log.State().IsLeader() && r.log.LacksRoom()
 }
 
 // expire fails the requests that have timed out.
 func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 	m := r.machine()
-	for from.Len() > 0 && (from.Front().until <= m.Now || m.Stopping) {
+	for from.Len() > 0 && (from.Front().deadline <= m.Now || m.Stopping) {
 		h := from.Pop()
 		r.replicas.held--
-		if h.Kind == mail.RequestProduce && h.refusal == nil && r.awaitsRoom() {
+		if h.Kind == mail.RequestProduce && h.err == nil && r.awaitsDiskSpace() {
 			h.refuse(m, port.StorageError(replica.ErrFollowersFull))
 		} else {
 			h.refuse(m, r.notLeader())
@@ -179,9 +179,9 @@ func (r *localReplica) expire(from *core.Queue[heldRequest]) {
 
 func (h *heldRequest) refuse(m *Machine, err *proto.Error) {
 	switch {
-	case h.question != nil:
-		m.AnswerQuestion(h.question.From, h.question.Question, mail.Message{Code: err.Code})
-	case h.refusal != nil:
+	case h.offsetRead != nil:
+		m.AnswerRPC(h.offsetRead.From, h.offsetRead.RequestID, mail.Message{Code: err.Code})
+	case h.err != nil:
 		m.RefuseNow(&h.Request, err)
 	default:
 		m.refuse(&h.Request, err)

@@ -14,25 +14,25 @@ import (
 // queries all leaders on demand, so an unmonitored cluster sends nothing.
 
 const (
-	// laggingWait is how long a client waits for the last leader, which may just have died.
-	laggingWait = 100 * time.Millisecond
+	// laggingTimeout is how long a client waits for the last leader, which may just have died.
+	laggingTimeout = 100 * time.Millisecond
 
 	laggingEntryBytes = 8 + 4
 )
 
 // laggingCall gathers the lagging followers from all leaders.
 type laggingCall struct {
-	machine   *Machine
-	done      func(found mail.Lagging, complete bool)
-	timer     port.Timer
-	questions []port.Question
-	open      int
-	found     mail.Lagging
+	machine     *Machine
+	done        func(found mail.Lagging, complete bool)
+	timer       port.Timer
+	rpcs        []port.RPC
+	outstanding int
+	found       mail.Lagging
 }
 
-func (m *Machine) askLagging(r *mail.Request) {
+func (m *Machine) handleLaggingRequest(r *mail.Request) {
 	request := *r
-	m.gatherLagging(laggingWait, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
+	m.gatherLagging(laggingTimeout, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
 }
 
 // gatherLagging asks the shards of every node that is not silent. complete is false if one of them
@@ -40,12 +40,12 @@ func (m *Machine) askLagging(r *mail.Request) {
 func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
 	shards := m.Addresses()
 	c := &laggingCall{machine: m, done: done, found: make(mail.Lagging),
-		questions: make([]port.Question, len(shards))}
+		rpcs: make([]port.RPC, len(shards))}
 	m.Wheel.Arm(&c.timer, c, m.Now+int64(wait))
 	for i, to := range shards {
-		if !m.clustered() || !m.Ports.Members.Silent(to.Node) {
-			c.open++
-			m.Ask(&c.questions[i], c, &mail.Message{Kind: mail.MessageListLagging, To: to})
+		if !m.clustered() || !m.Ports.Members.Unreachable(to.Node) {
+			c.outstanding++
+			m.SendRPC(&c.rpcs[i], c, &mail.Message{Kind: mail.MessageListLagging, To: to})
 		}
 	}
 }
@@ -56,7 +56,7 @@ func (c *laggingCall) Answered(answer *mail.Message) {
 		id := core.PartitionID(binary.BigEndian.Uint64(b))
 		c.found[id] = append(c.found[id], core.NodeID(binary.BigEndian.Uint32(b[8:])))
 	}
-	if c.open--; c.open == 0 {
+	if c.outstanding--; c.outstanding == 0 {
 		c.machine.Wheel.Disarm(&c.timer)
 		c.Expire()
 	}
@@ -64,14 +64,14 @@ func (c *laggingCall) Answered(answer *mail.Message) {
 
 // Expire finishes with the responses received so far.
 func (c *laggingCall) Expire() {
-	for i := range c.questions {
-		c.questions[i].Withdraw()
+	for i := range c.rpcs {
+		c.rpcs[i].Cancel()
 	}
-	c.done(c.found, c.open == 0)
+	c.done(c.found, c.outstanding == 0)
 }
 
 // listLagging answers mail.MessageListLagging.
-func (m *Machine) listLagging(question *mail.Message) {
+func (m *Machine) listLagging(msg *mail.Message) {
 	var body []byte
 	for i := 0; i < len(m.replicas.bySlot); i++ {
 		r := m.replicas.bySlot[i]
@@ -85,7 +85,7 @@ func (m *Machine) listLagging(question *mail.Message) {
 			}
 		}
 	}
-	m.AnswerQuestion(question.From, question.Question, mail.Message{Body: body})
+	m.AnswerRPC(msg.From, msg.RequestID, mail.Message{Body: body})
 }
 
 // describeReplicas responds with the lag of each of a partition's followers.

@@ -16,48 +16,48 @@ import (
 func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 	return q.LeaderEpoch == proto.LeaderEpochAnyReplica &&
 		(q.Kind == mail.RequestFetch || q.Kind == mail.RequestSubscribe ||
-			q.Kind == mail.RequestDescribe) && r.keepsUp()
+			q.Kind == mail.RequestDescribe) && r.caughtUp()
 }
 
-// keepsUp reports whether this follower is current. It must hear from every voter, because a silent
-// one may have become leader while the old leader is still up and has nothing to send.
-func (r *localReplica) keepsUp() bool {
+// caughtUp reports whether this follower is current. It must hear from every voter, because a
+// silent one may have become leader while the old leader is still up and has nothing to send.
+func (r *localReplica) caughtUp() bool {
 	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
 		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {
-			return node != 0 && !r.log.Hears(node)
+			return node != 0 && !r.log.IsReachable(node)
 		})
 }
 
-// readHere handles a read request on a follower.
-func (r *localReplica) readHere(q *mail.Request) *proto.Error {
-	if r.applied.ReadableAt(q.Offset, q.LastEpoch) != nil {
+// serveFollowerRead handles a read request on a follower.
+func (r *localReplica) serveFollowerRead(q *mail.Request) *proto.Error {
+	if r.applied.CheckReadOffset(q.Offset, q.LastEpoch) != nil {
 		return r.notLeader() // only the leader knows whether the reader is wrong or just ahead
 	}
-	if r.readers == nil {
+	if r.followerReads == nil {
 		from := r.applied
 		p := newPartition(r.machine(), from.ID, from.Topic, from.Number)
-		p.Log, p.Replica, r.readers = from.Log, from.Replica, p
+		p.Log, p.Replica, r.followerReads = from.Log, from.Replica, p
 		// bytes are not counted here, so every commit wakes readers
 		p.fetches.hidden = math.MaxInt64
 		p.AttributesEnd = math.MaxInt64 // batches are not inspected, so assume attributes
 		r.watch()
 	}
-	return r.readers.receive(q)
+	return r.followerReads.receive(q)
 }
 
-// endReaders redirects this follower's readers to the leader.
-func (r *localReplica) endReaders() {
-	if p := r.readers; p != nil {
-		r.readers = nil
+// stopFollowerReads redirects this follower's readers to the leader.
+func (r *localReplica) stopFollowerReads() {
+	if p := r.followerReads; p != nil {
+		r.followerReads = nil
 		p.retire(r.notLeader())
 	}
 }
 
-// readable returns the partition that serves reads here, or nil if there is none.
-func (m *Machine) readable(id core.PartitionID) *partition {
+// readablePartition returns the partition that serves reads here, or nil if there is none.
+func (m *Machine) readablePartition(id core.PartitionID) *partition {
 	p := m.partitions[id]
 	if p == nil && m.replicas.byID[id] != nil {
-		return m.replicas.byID[id].readers
+		return m.replicas.byID[id].followerReads
 	}
 	return p
 }

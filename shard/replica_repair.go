@@ -8,38 +8,38 @@ import (
 )
 
 const (
-	// damageLookEvery is how often leaders check their logs for corruption.
-	damageLookEvery = int64(time.Second)
-	// damageYieldEvery is the interval between a leader's handoff attempts, each of which delays
-	// its requests.
-	damageYieldEvery = int64(10 * time.Second)
+	// corruptCheckInterval is how often leaders check their logs for corruption.
+	corruptCheckInterval = int64(time.Second)
+	// corruptTransferInterval is the interval between a leader's handoff attempts, each of which
+	// delays its requests.
+	corruptTransferInterval = int64(10 * time.Second)
 )
 
-// yieldDamaged hands off leadership of the partitions whose logs are corrupt here. Consumers then
-// read from the new leader, and this replica repairs its log with a copy.
-func (s *replicas) yieldDamaged() {
+// transferCorrupt hands off leadership of the partitions whose logs are corrupt here. Consumers
+// then read from the new leader, and this replica repairs its log with a copy.
+func (s *replicas) transferCorrupt() {
 	now := s.machine.Now
-	if now < s.damageLookAt || !s.machine.SawUnreadable && !s.machine.Store.HasSeenDamage() {
+	if now < s.corruptCheckAt || !s.machine.SawUnreadable && !s.machine.Store.HasSeenCorruption() {
 		return
 	}
-	s.damageLookAt = now + damageLookEvery
+	s.corruptCheckAt = now + corruptCheckInterval
 	for _, r := range s.bySlot {
 		if r != nil && r.serving != nil {
-			r.yieldDamaged()
+			r.transferIfCorrupt()
 		}
 	}
 }
 
-func (r *localReplica) damaged() bool { return r.log.DamagedOn(r.machine().Options.Rules.Node) }
+func (r *localReplica) corrupt() bool { return r.log.CorruptOn(r.machine().Options.Rules.Node) }
 
-func (r *localReplica) yieldDamaged() {
+func (r *localReplica) transferIfCorrupt() {
 	now := r.machine().Now
-	if now < r.damageYieldAt || !r.serving.Unreadable && !r.damaged() {
+	if now < r.corruptTransferAt || !r.serving.Unreadable && !r.corrupt() {
 		return
 	}
-	intact := func(node core.NodeID) bool { return r.mayYieldTo(node) && !r.log.DamagedOn(node) }
+	intact := func(node core.NodeID) bool { return r.canTransferTo(node) && !r.log.CorruptOn(node) }
 	if i := slices.IndexFunc(r.appointment.Voters[:], intact); i >= 0 {
-		r.damageYieldAt = now + damageYieldEvery
-		r.yield(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
+		r.corruptTransferAt = now + corruptTransferInterval
+		r.transferLeadership(core.LeaderEpoch(r.appointment.Epoch), r.appointment.Voters[i])
 	}
 }

@@ -9,7 +9,7 @@ import (
 // appoint applies the leader and voters that the metadata names.
 func (r *localReplica) appoint(a replica.Appointment) {
 	if a.Epoch != r.appointment.Epoch {
-		r.resigned, r.holds = false, false
+		r.resigned, r.epochEstablished = false, false
 	}
 	if r.appointed() && a.Leader != r.appointment.Leader {
 		r.replicas.deposedAt = r.machine().metadataEpoch
@@ -20,7 +20,7 @@ func (r *localReplica) appoint(a replica.Appointment) {
 	} else {
 		r.replicas.replicator.Appointed(r.log.Slot, a)
 	}
-	r.move()
+	r.scheduleAdvance()
 	r.watch()
 }
 
@@ -29,31 +29,31 @@ func (r *localReplica) advance() {
 	if r.serving == nil && r.log != nil && r.log.MayServe() && !r.machine().Stopping {
 		r.serve()
 	}
-	if r.heir != 0 && !r.yielded && r.log.HoldsAll(r.heir) {
-		r.yielded = true
+	if r.transferee != 0 && !r.transfereeCaughtUp && r.log.HasWholeLog(r.transferee) {
+		r.transfereeCaughtUp = true
 		r.report()
 	}
-	if !r.pauses() {
+	if !r.paused() {
 		r.release(&r.held, func(*heldRequest) bool { return true })
 	}
 }
 
 // serve starts serving requests as the leader.
 func (r *localReplica) serve() {
-	r.endReaders()
+	r.stopFollowerReads()
 	m := r.machine()
 	r.startServing(r.log.Replica(), nil).local = r
 	m.counts.Elections++
 	// Check before the first request: state that was recovered from a corrupt log is incomplete.
-	r.yieldDamaged()
-	r.damageYieldAt = m.Now + int64(replica.DamageKnownAfter)
+	r.transferIfCorrupt()
+	r.corruptTransferAt = m.Now + int64(replica.CorruptionReportDelay)
 }
 
 // stepDown ends an epoch that this node has led.
 func (r *localReplica) stepDown() {
 	r.log.Resign()
 	r.endScrubs(func(*followerScrub) bool { return true })
-	r.heir, r.yielded, r.doubt = 0, false, 0
+	r.transferee, r.transfereeCaughtUp, r.confirmRound = 0, false, 0
 	if p := r.serving; p != nil {
 		// Other replicas may still commit these batches, and NOT_LEADER would claim that they were
 		// not stored.
@@ -61,14 +61,14 @@ func (r *localReplica) stepDown() {
 		r.stopServing(r.notLeader())
 	}
 	r.release(&r.confirming, func(*heldRequest) bool { return true })
-	r.move()
+	r.scheduleAdvance()
 }
 
 // remove deletes the replica with its files.
 func (r *localReplica) remove() {
 	s := r.replicas
 	r.removed, s.sorted = true, nil
-	r.endReaders()
+	r.stopFollowerReads()
 	r.endScrubs(func(*followerScrub) bool { return true })
 	delete(s.byID, r.applied.ID)
 	if log := r.log; log != nil {
@@ -79,6 +79,6 @@ func (r *localReplica) remove() {
 		s.machine.Store.DropLog(log, func() {})
 	}
 	if s.machine.clustered() {
-		r.move()
+		r.scheduleAdvance()
 	}
 }

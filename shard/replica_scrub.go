@@ -22,7 +22,7 @@ const scrubRangeBytes = 16
 
 // followerScrub is a leader's request to one follower. It is repeated until it is answered.
 type followerScrub struct {
-	port.Question
+	port.RPC
 	node core.NodeID
 	done bool
 	// result is nil until the follower has finished, and if it had no replica.
@@ -45,9 +45,9 @@ func (s *followerScrub) Answered(answer *mail.Message) {
 // ownScrub is a follower's side of a followerScrub. It keeps what the scrub finds, because a repair
 // may remove the corruption before the leader asks again.
 type ownScrub struct {
-	question uint64
-	running  bool
-	answer   []byte
+	requestID uint64
+	running   bool
+	answer    []byte
 }
 
 // scrubFollowers asks the followers that are in sync to scrub their replicas. r is nil on a
@@ -57,7 +57,7 @@ func (r *localReplica) scrubFollowers() {
 		return
 	}
 	m, id := r.machine(), r.applied.ID
-	if !r.followersScrub() {
+	if !r.followersScrubbing() {
 		r.scrubs = nil // the results of the previous scrub
 	}
 	for _, node := range r.appointment.Voters[:r.appointment.Voters.Count()] {
@@ -67,15 +67,15 @@ func (r *localReplica) scrubFollowers() {
 		}
 		s := &followerScrub{node: node}
 		r.scrubs = append(r.scrubs, s)
-		m.Ask(&s.Question, s, &mail.Message{Kind: mail.MessageScrubReplica, To: m.AddressAt(node, id),
+		m.SendRPC(&s.RPC, s, &mail.Message{Kind: mail.MessageScrubReplica, To: m.AddressAt(node, id),
 			Body: binary.BigEndian.AppendUint64(nil, uint64(id))})
 	}
 	r.watch()
 }
 
-// followersScrub reports whether a follower is still scrubbing. It gives up on those that are no
-// longer in sync. r is nil on a standalone broker.
-func (r *localReplica) followersScrub() bool {
+// followersScrubbing reports whether a follower is still scrubbing. It gives up on those that are
+// no longer in sync. r is nil on a standalone broker.
+func (r *localReplica) followersScrubbing() bool {
 	if r == nil {
 		return false
 	}
@@ -97,7 +97,7 @@ func (r *localReplica) followerResults() (results []proto.FollowerScrub) {
 // watchOwnScrub records what a scrub for the leader has found so far, and reports whether it is
 // still running.
 func (r *localReplica) watchOwnScrub() bool {
-	own := r.scrubbed
+	own := r.ownScrub
 	if own == nil || !own.running || r.log == nil {
 		return false
 	}
@@ -118,29 +118,29 @@ func (r *localReplica) endScrubs(over func(*followerScrub) bool) {
 		if !over(s) {
 			return false
 		}
-		s.Withdraw()
+		s.Cancel()
 		return true
 	})
 }
 
 // scrub starts a scrub at a leader's first request, and responds to a retry once the scrub has
 // finished.
-func (s *replicas) scrub(question *mail.Message) {
+func (s *replicas) scrub(msg *mail.Message) {
 	m := s.machine
-	if len(question.Body) != 8 {
+	if len(msg.Body) != 8 {
 		return
 	}
 	var answer mail.Message
-	if r := s.byID[core.PartitionID(binary.BigEndian.Uint64(question.Body))]; r != nil && r.log != nil {
-		if r.scrubbed == nil || r.scrubbed.question != question.Question {
-			r.scrubbed = &ownScrub{question: question.Question, running: true, answer: []byte{1}}
+	if r := s.byID[core.PartitionID(binary.BigEndian.Uint64(msg.Body))]; r != nil && r.log != nil {
+		if r.ownScrub == nil || r.ownScrub.requestID != msg.RequestID {
+			r.ownScrub = &ownScrub{requestID: msg.RequestID, running: true, answer: []byte{1}}
 			m.Store.Verify(r.applied.Log)
 			r.watch()
 		}
 		if r.watchOwnScrub() {
 			return
 		}
-		answer.Body = r.scrubbed.answer
+		answer.Body = r.ownScrub.answer
 	}
-	m.AnswerQuestion(question.From, question.Question, answer)
+	m.AnswerRPC(msg.From, msg.RequestID, answer)
 }

@@ -43,7 +43,7 @@ func (r *localReplica) rebuild(cause error) {
 	old.Commits.Advance(&old.Replica)
 	why := port.StorageError(cause)
 	old.acker.failAcks(why)
-	old.inspector.endHeld(why)
+	old.inspector.failHeld(why)
 	if why.Code != proto.CodeStorageError { // the protocol allows STORAGE_FULL only for produces
 		why = proto.CodeStorageError.Errorf("a write to the partition failed: %v; try again", cause)
 	}

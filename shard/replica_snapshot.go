@@ -56,7 +56,7 @@ func (s *replicas) addReplication(to *Snapshot) {
 		}
 		p := &to.Partitions[i]
 		if p.Follower = r.serving == nil; !p.Follower {
-			p.Fragile = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
+			p.NoFailover = expectsFailover && r.serving.Topic.Factor(nodes) < core.FactorAuto &&
 				!core.TopicReserved(p.Topic)
 			to.Replication.addLeader(r.serving)
 		} else if r.appointed() {

@@ -19,7 +19,7 @@ func newReplicas(m *Machine) *replicas {
 	s.replicator = replica.NewReplicator(m.Options.Rules.Node,
 		replica.Ports{Links: m.Ports.Links, Slabs: m.Ports.Slabs, Owner: s})
 	s.replicator.Limits = m.Options.Cluster.Limits
-	m.Withhold = s.withhold
+	m.DeferError = s.deferError
 	return s
 }
 
@@ -38,7 +38,7 @@ func (s *replicas) readLevel() {
 }
 
 // assign updates this shard's replica of a partition to match the metadata.
-func (s *replicas) assign(at Place) {
+func (s *replicas) assign(at Placement) {
 	m, a := s.machine, at.appointment()
 	r := s.byID[at.Topic.Partitions[at.Number].ID]
 	if m.Stopping || r == nil && !a.Includes(m.Options.Rules.Node) {
@@ -59,8 +59,8 @@ func (s *replicas) delete(id core.PartitionID) {
 		return
 	}
 	if p := r.serving; p != nil {
-		r.doubt = 0
-		r.stopServing(p.deleted())
+		r.confirmRound = 0
+		r.stopServing(p.deletedError())
 	}
 	r.remove()
 }
@@ -69,17 +69,17 @@ func (s *replicas) delete(id core.PartitionID) {
 func (s *replicas) flush() {
 	if lost := s.replicator.LinksLost(); lost != s.linksLost {
 		s.linksLost = lost
-		s.doubtLeaders()
+		s.reconfirmLeaders()
 	}
 	s.replicator.Flush()
-	for s.moved.Len() > 0 {
-		r := s.moved.Pop()
-		r.moved = false
+	for s.toAdvance.Len() > 0 {
+		r := s.toAdvance.Pop()
+		r.advanceQueued = false
 		r.advance()
 	}
-	s.yielding = slices.DeleteFunc(s.yielding, func(r *localReplica) bool {
+	s.transferring = slices.DeleteFunc(s.transferring, func(r *localReplica) bool {
 		r.advance()
-		return r.heir == 0 || r.yielded
+		return r.transferee == 0 || r.transfereeCaughtUp
 	})
 	s.sendReport()
 	s.reportWrites()
@@ -95,7 +95,7 @@ func (s *replicas) failUncommitted() {
 	}
 }
 
-func (s *replicas) busy() bool { return s.replicator.Busy() || s.moved.Len() > 0 }
+func (s *replicas) busy() bool { return s.replicator.Busy() || s.toAdvance.Len() > 0 }
 
 // Expire runs one tick.
 func (s *replicas) Expire() {
@@ -103,17 +103,17 @@ func (s *replicas) Expire() {
 	m.Wheel.Arm(&s.timer, s, m.Now+int64(replica.TickInterval))
 	s.readLevel()
 	s.replicator.Tick(m.Now)
-	s.yieldDamaged()
+	s.transferCorrupt()
 	if m.Now-s.tickedAt >= stallMin {
-		s.doubtLeaders()
+		s.reconfirmLeaders()
 	}
 	s.tickedAt = m.Now
 	s.tickWatched()
-	if s.leaving || m.Store.Full() || s.replicator.Stalled() {
-		s.note(controller.Note{Kind: controller.NoteUnfit})
+	if s.shuttingDown || m.Store.Full() || s.replicator.Stalled() {
+		s.queueReport(controller.Note{Kind: controller.NoteUnfit})
 	}
 	if m.Ports.ClusterClock.Correction() != 0 {
-		s.note(controller.Note{Kind: controller.NoteClockWrong})
+		s.queueReport(controller.Note{Kind: controller.NoteClockSkewed})
 	}
 }
 
@@ -124,8 +124,8 @@ func (s *replicas) tickWatched() {
 	})
 }
 
-// Leads is called when a replica has opened its epoch or stopped leading.
-func (s *replicas) Leads(slot replica.Slot, leads bool) {
+// LeadershipChanged is called when a replica has opened its epoch or stopped leading.
+func (s *replicas) LeadershipChanged(slot replica.Slot, leads bool) {
 	r := s.bySlot[slot]
 	if r.watch(); !leads {
 		r.stepDown()
@@ -137,7 +137,7 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.appointment.Epoch && !r.resigned {
 		r.resigned = true
 		r.report()
-		r.move()
+		r.scheduleAdvance()
 		r.watch()
 	}
 }
@@ -145,26 +145,26 @@ func (s *replicas) Resigned(slot replica.Slot, epoch core.Term) {
 // Committed lets the leader acknowledge the committed entries, and readers see them.
 func (s *replicas) Committed(slot replica.Slot) {
 	r := s.bySlot[slot]
-	if p := cmp.Or(r.serving, r.readers); p != nil {
+	if p := cmp.Or(r.serving, r.followerReads); p != nil {
 		p.Advanced(p.Log)
 	}
 }
 
-// Holds has the controller make an epoch active.
-func (s *replicas) Holds(slot replica.Slot, epoch core.Term) {
+// EpochEstablished has the controller make an epoch active.
+func (s *replicas) EpochEstablished(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.appointment.Epoch {
-		r.holds = true
+		r.epochEstablished = true
 		r.report()
 	}
 }
 
-// Newest releases the requests that waited for this leader confirmation round.
-func (s *replicas) Newest(slot replica.Slot, round uint32) {
+// LeadershipConfirmed releases the requests that waited for this leader confirmation round.
+func (s *replicas) LeadershipConfirmed(slot replica.Slot, round uint32) {
 	r := s.bySlot[slot]
 	s.Committed(slot)
-	if r.doubt != 0 && r.doubt <= round {
-		r.doubt = 0
-		r.move()
+	if r.confirmRound != 0 && r.confirmRound <= round {
+		r.confirmRound = 0
+		r.scheduleAdvance()
 	}
 	r.release(&r.confirming, func(h *heldRequest) bool { return h.round <= round })
 }

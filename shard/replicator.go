@@ -17,30 +17,30 @@ type replicas struct {
 	bySlot     []*localReplica
 	sorted     []*localReplica // by id, for snapshots; nil after a change
 
-	moved     core.Queue[*localReplica] // to be advanced in this turn
-	yielding  []*localReplica           // waiting for their heirs' acks; checked every turn
-	watched   []*localReplica           // checked every tick
-	held      int                       // held requests, across all replicas
-	notes     []byte                    // this turn's report to the controller
-	timer     port.Timer
-	linksLost int   // as last seen
-	tickedAt  int64 // monotonic
+	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
+	transferring []*localReplica           // waiting for their heirs' acks; checked every turn
+	watched      []*localReplica           // checked every tick
+	held         int                       // held requests, across all replicas
+	reports      []byte                    // this turn's report to the controller
+	timer        port.Timer
+	linksLost    int   // as last seen
+	tickedAt     int64 // monotonic
 
-	damageLookAt int64 // monotonic
+	corruptCheckAt int64 // monotonic
 
 	wrote         bool  // a log has advanced since the last MessageWrote
 	reportWriteAt int64 // monotonic, before which no MessageWrote is sent
 
 	// deposedAt is the newest metadata epoch at which this shard lost a leadership to another node.
-	deposedAt uint64
-	leaving   bool // the process is about to stop
+	deposedAt    uint64
+	shuttingDown bool // the process is about to stop
 }
 
 // Replicator returns the receiver of replication traffic, or nil without a cluster.
 func (m *Machine) Replicator() *replica.Replicator { return m.replicas.replicator }
 
 // add makes a replica that has no log yet.
-func (s *replicas) add(at Place) *localReplica {
+func (s *replicas) add(at Placement) *localReplica {
 	id := at.Topic.Partitions[at.Number].ID
 	r := &localReplica{replicas: s, applied: new(partitionState)}
 	r.applied.init(s.machine, id, at.Topic, at.Number)
@@ -58,16 +58,16 @@ func (s *replicas) servesAll(r *mail.Message) bool {
 		})
 }
 
-// Lacks logs that a follower needs entries that this log no longer has.
-func (s *replicas) Lacks(slot replica.Slot, node core.NodeID) {
+// NeedsCopy logs that a follower needs entries that this log no longer has.
+func (s *replicas) NeedsCopy(slot replica.Slot, node core.NodeID) {
 	p := s.bySlot[slot].applied
 	s.machine.Ports.Log.Info("a replica is too far behind to catch up from the log and will get a full copy",
 		"topic",
 		p.Topic.Name, "partition", int(p.Number), "node", int(node))
 }
 
-// Unclean records an unclean election after cluster.suspect-timeout.
-func (s *replicas) Unclean(slot replica.Slot) {
+// UncleanElection records an unclean election after cluster.suspect-timeout.
+func (s *replicas) UncleanElection(slot replica.Slot) {
 	p := s.bySlot[slot].applied
 	s.machine.counts.UncleanElections++
 	s.machine.Ports.Log.Warn("a partition is continuing without some of its replicas; messages may be lost",
@@ -95,11 +95,11 @@ func (s *replicas) Outdated(slot replica.Slot) {
 	s.machine.Ports.Log.Warn("deleting an outdated replica to free disk space; it will be copied from its leader",
 		"topic", p.Topic.Name, "partition", int(p.Number))
 	old.remove()
-	s.create(Place{Topic: p.Topic, Number: p.Number}).appoint(a)
+	s.create(Placement{Topic: p.Topic, Number: p.Number}).appoint(a)
 }
 
 // create makes a replica with an empty log.
-func (s *replicas) create(at Place) *localReplica {
+func (s *replicas) create(at Placement) *localReplica {
 	r := s.add(at)
 	owner := r.newLogOwner()
 	r.begin(s.machine.Store.CreateLog(at.identity(), r.logOptions(), owner), owner)

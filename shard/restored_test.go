@@ -25,8 +25,8 @@ func TestRestoredFrameNeverRepeatsACounter(t *testing.T) {
 			m.groups.Shard = &m.Shard
 			before, after := newPartition(m, 2, &core.Topic{Name: topic}, 0), newPartition(m, 2, &core.Topic{Name: topic}, 0)
 			if topic == "jobs" {
-				before.partIn(sectionQueues)
-				before.cursors().Table.ApplyQueue("workers", window.Head{Owner: 1},
+				before.partBySection(sectionQueues)
+				before.cursors().Table.ApplyQueue("workers", window.Header{Owner: 1},
 					[]window.Op{{Kind: window.Begin, Identity: 7}})
 			}
 			before.Replay(&format.FrameHeader{Kind: format.FrameMembership, Term: epoch},

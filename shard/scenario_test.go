@@ -243,10 +243,10 @@ func (s *scenario) command(d *datadriven.TestData) {
 		return
 	case "release":
 		s.Held = false
-		s.Settle()
+		s.RunUntilIdle()
 		return
 	case "settle":
-		s.Settle()
+		s.RunUntilIdle()
 		return
 	case "advance":
 		by, err := time.ParseDuration(d.CmdArgs[0].Key)
@@ -254,14 +254,14 @@ func (s *scenario) command(d *datadriven.TestData) {
 			d.Fatalf(s.T.(*testing.T), "%v", err)
 		}
 		s.Clock.Advance(by)
-		s.Settle()
+		s.RunUntilIdle()
 		return
 	case "return":
 		for _, answer := range s.unreturned {
-			s.GiveBack(answer.Partition, answer.Batches)
+			s.ReturnBatches(answer.Partition, answer.Batches)
 		}
 		s.unreturned = nil
-		s.Settle()
+		s.RunUntilIdle()
 		return
 	case "crash":
 		s.unreturned = nil
@@ -271,14 +271,14 @@ func (s *scenario) command(d *datadriven.TestData) {
 	case "stop":
 		s.Stop()
 		s.unreturned = nil
-		s.Restart(s.Disks[0].Folder.FS.Crash(1,
+		s.Restart(s.Disks[0].Dir.FS.Crash(1,
 			mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop}))
 		return
 	default:
 		d.Fatalf(s.T.(*testing.T), "unknown command")
 	}
 	s.Send(&r)
-	s.Settle()
+	s.RunUntilIdle()
 }
 
 // The same calls give the same answers, byte for byte: one run against another.
@@ -318,7 +318,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 				n.Clock.Advance(time.Duration(random.IntN(2e8)))
 			case 7:
 				for _, a := range unreturned {
-					n.GiveBack(a.Partition, a.Batches)
+					n.ReturnBatches(a.Partition, a.Batches)
 				}
 				unreturned = nil
 			case 8:

@@ -18,14 +18,14 @@ type PartitionSnapshot struct {
 	HighWatermark  core.Offset `partition:"pulsemq_partition_high_watermark Offset after the last message that consumers can read."`
 	LogEndOffset   core.Offset
 	SizeBytes      int64 `partition:"pulsemq_partition_size_bytes Size on disk, by partition." topic:"pulsemq_topic_size_bytes Size on disk, by topic."`
-	RiskBytes      int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
-	RiskNanos      int64 // age of the oldest data at risk
+	UnsyncedBytes  int64 `topic:"pulsemq_topic_at_risk_bytes Bytes accepted but not yet durable, by topic."`
+	UnsyncedNanos  int64 // age of the oldest data at risk
 	Producers      int   `topic:"pulsemq_topic_producers Idempotent producers tracked, summed over partitions."`
 	IDs            int   `topic:"pulsemq_topic_message_ids Message IDs tracked for deduplication, summed over partitions."`
-	Damages        int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
+	CorruptRanges  int   `topic:"pulsemq_topic_damages Corrupt offset ranges, by topic."`
 	Unavailable    bool  `topic:"pulsemq_topic_partitions_unavailable Partitions that are unavailable, by topic."`
 	Follower       bool  `topic:"pulsemq_topic_followers Partitions for which this node holds a replica but is not the serving leader."`
-	Fragile        bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
+	NoFailover     bool  `topic:"pulsemq_topic_partitions_without_failover Partitions led by this node whose replication factor is below 3, although the cluster has three or more nodes. 0 if replication.factor is set to 1 or 2."`
 }
 
 // Snapshot is an immutable copy of a shard's statistics for other threads.
@@ -39,20 +39,20 @@ type Snapshot struct {
 	Scheduled  []schedule.Stats  // of the schedule topics that it leads
 	Queue      group.QueueCounts // of all queue groups
 	Shard      core.ShardID
-	Taken      int64 // monotonic clock at that moment
+	TakenAt    int64 // monotonic clock at that moment
 	Store      segment.Stats
 	Partitions []PartitionSnapshot // in the order of ids
 
 	Groups             int             `metric:"pulsemq_groups Consumer groups that the shard coordinates."`
 	GroupMembers       int             `metric:"pulsemq_group_members Consumers in the groups that the shard coordinates."`
-	GroupsMoving       int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
+	GroupsRebalancing  int             `metric:"pulsemq_groups_moving Consumer groups that are rebalancing."`
 	GroupTopicsLeftOut int             `metric:"pulsemq_group_topics_left_out Topics or new partitions that could not be added to a group because the group reached its size limit."`
 	Members            []group.Members // of the first groups by name
 	// The first groups, by name, that have committed here.
 	Lags        []group.Lag
 	LagOthers   group.Lag          // the sum of the remaining groups
-	Queues      []group.GroupQueue // the queue groups among those in Lags
-	QueueOthers group.GroupQueue   // the sum of the remaining queue groups
+	Queues      []group.QueueStats // the queue groups among those in Lags
+	QueueOthers group.QueueStats   // the sum of the remaining queue groups
 
 	Readers   map[group.Reader]int64 // lag in records, by reader and topic
 	BusyNanos int64                  `metric:"pulsemq_shard_busy_seconds_total Time that the shard's thread spent working, excluding spinning."`
@@ -60,7 +60,7 @@ type Snapshot struct {
 	MemoryPending int64 `metric:"pulsemq_shard_pending_bytes Memory held by batches that are waiting to be acknowledged."`
 	MemoryAnswers int64 `metric:"pulsemq_shard_parcel_bytes Memory held by responses that have not been sent yet."`
 	MemoryLimit   int64 `metric:"pulsemq_shard_memory_limit_bytes The shard's memory limit for batches and responses combined."`
-	RiskNanos     int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
+	UnsyncedNanos int64 `metric:"pulsemq_at_risk_seconds Age of the oldest data that a power loss would lose right now."`
 	ScrubAgeNanos int64 `metric:"pulsemq_scrub_age_seconds All data older than this has been verified by the scrubber. 0 until the first pass finishes."`
 	Connections   int   // connections with state on this shard
 	Waiters       int   `metric:"pulsemq_waiters Requests waiting for data, for durability or for a timer."`
@@ -73,20 +73,20 @@ func (m *Machine) Snapshot() *Snapshot {
 		Stats: m.Stats.Copy(), Counts: m.counts, Counters: m.groups.Counts,
 		DeadLetters: m.queues.DeadLetters, Queue: m.queues.Counts, Shard: m.Options.Shard,
 		Totals:        m.schedules.Counts,
-		Taken:         m.Now,
+		TakenAt:       m.Now,
 		Store:         m.Store.Stats(),
 		MemoryPending: m.Memory.Pending, MemoryAnswers: m.Memory.Answers,
 		MemoryLimit: m.Options.MemoryBytes,
-		Connections: m.Held(), Waiters: m.Wheel.Armed,
+		Connections: m.ConnectionCount(), Waiters: m.Wheel.Armed,
 	}
-	if began := s.Store.ScrubBegan; began != 0 {
+	if began := s.Store.ScrubStart; began != 0 {
 		s.ScrubAgeNanos = max(m.Wall-began, 0)
 	}
 	if since := s.Store.RiskSince; since != 0 {
-		s.RiskNanos = m.Now - since
+		s.UnsyncedNanos = m.Now - since
 	}
-	s.Ring, s.Write, s.Sync, s.Total = s.Ring.copied(), s.Write.copied(), s.Sync.copied(),
-		s.Total.copied()
+	s.Ring, s.Write, s.Sync, s.Total = s.Ring.clone(), s.Write.clone(), s.Sync.clone(),
+		s.Total.clone()
 	var coordinators []*group.Coordinator
 	m.replicas.snapshot(s)
 	for _, p := range sortedByID(m.partitions) {
@@ -101,7 +101,7 @@ func (m *Machine) Snapshot() *Snapshot {
 			coordinators = append(coordinators, c)
 			s.Groups += len(c.ByName)
 			s.GroupMembers += c.Tally.Members
-			s.GroupsMoving += c.Tally.Moving
+			s.GroupsRebalancing += c.Tally.Rebalancing
 			s.GroupTopicsLeftOut += c.Tally.LeftOut
 		}
 	}
@@ -121,9 +121,9 @@ func (p *partitionState) stats(now int64) PartitionSnapshot {
 	}
 	s.LogStartOffset, s.HighWatermark, s.LogEndOffset = p.Replica.LogStartOffset(),
 		p.HighWatermark(), p.Replica.LogEndOffset()
-	s.SizeBytes, s.RiskBytes, s.Damages = p.Log.SizeBytes(), p.Log.RiskBytes(), len(p.Log.Damaged())
-	if since := p.Log.RiskSince(); since != 0 {
-		s.RiskNanos = now - since
+	s.SizeBytes, s.UnsyncedBytes, s.CorruptRanges = p.Log.SizeBytes(), p.Log.UnsyncedBytes(), len(p.Log.CorruptRanges())
+	if since := p.Log.UnsyncedSince(); since != 0 {
+		s.UnsyncedNanos = now - since
 	}
 	return s
 }

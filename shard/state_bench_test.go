@@ -15,7 +15,7 @@ import (
 func BenchmarkIdempotentProduceTurn(b *testing.B) {
 	for _, level := range []string{"sync", "none"} {
 		b.Run(level, func(b *testing.B) {
-			n := shardtest.NewQuiet(b, "durability", level)
+			n := shardtest.NewNullDisk(b, "durability", level)
 			for sequence := int32(0); b.Loop(); sequence = proto.SequenceAdd(sequence, 4) {
 				for producer := range int64(64) {
 					proto.Batch(n.Batch).SetProducer(producer, 0, sequence)
@@ -34,7 +34,7 @@ func BenchmarkMessageIDs(b *testing.B) {
 	const ids = 200_000
 	for b.Loop() {
 		b.StopTimer()
-		n := shardtest.NewQuiet(b, "dedup.window.ms", "3600000")
+		n := shardtest.NewNullDisk(b, "dedup.window.ms", "3600000")
 		batches := make([]proto.Batch, ids/10)
 		for i := range batches {
 			var builder proto.BatchBuilder
@@ -66,7 +66,7 @@ func BenchmarkMessageIDs(b *testing.B) {
 func BenchmarkManyPartitions(b *testing.B) {
 	const partitions = 10_000
 	for b.Loop() {
-		n := shardtest.NewQuiet(b)
+		n := shardtest.NewNullDisk(b)
 		before := heapBytes()
 		n.Ask(mail.Request{Kind: mail.RequestAdmin,
 			Body: &proto.CreateTopicRequest{Name: "many", Partitions: partitions}})
@@ -92,11 +92,11 @@ func BenchmarkStartup(b *testing.B) {
 			r := n.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Value: 8, Producer: producer})
 			n.Send(&r)
 		}
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	n.Stop()
 	for b.Loop() {
-		n.Restart(n.Disks[0].Folder.FS.Kill(1))
+		n.Restart(n.Disks[0].Dir.FS.Kill(1))
 	}
 }
 

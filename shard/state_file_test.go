@@ -51,12 +51,12 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	w.Ack(1, 3, 6)
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 7, 8)
 	reject.Reason = "why"
-	w.Settles(reject)
+	w.MustSettle(reject)
 
 	schedule := proto.ScheduleTopic("plain")
 	n.Admin(&proto.MetadataRequest{Names: []string{schedule}})
 	n.Clock.Advance(time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	n.ProduceAttributes(n.View.TopicByName(schedule).Partitions[0].ID,
 		proto.Attributes{Delay: 1}, proto.Attributes{Delay: 3_600_000})
 
@@ -64,13 +64,13 @@ func TestStateFilesAreUnchanged(t *testing.T) {
 	n.Join("members", "a", "", "plain")
 	for range 8 {
 		n.Clock.Advance(time.Second)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 
 	var got strings.Builder
 	n.View.TopicsAfter("", func(topic *core.Topic) bool {
 		for number := range topic.Partitions {
-			fs := n.Disks[0].Folder.FS
+			fs := n.Disks[0].Dir.FS
 			dir := format.PartitionDir(topic.ID, core.PartitionNumber(number))
 			entries, _ := fs.List(dir) // a partition without data has no directory
 			for _, entry := range entries {

@@ -15,13 +15,13 @@ import (
 type subscription struct {
 	push.Subscription[*subscribedPartition]
 	shard *subscriptionShard
-	ready push.Round[*subscribedPartition]
+	ready push.RoundRobin[*subscribedPartition]
 }
 
 // subscriptionShard holds the state shared by all of a shard's subscriptions.
 type subscriptionShard struct {
 	*port.Shard
-	pushable push.Turns // subscriptions with credit and unread data
+	pushable push.RunQueue // subscriptions with credit and unread data
 }
 
 type pushState uint8
@@ -34,7 +34,7 @@ const (
 
 // subscribedPartition is one partition of a subscription.
 type subscribedPartition struct {
-	push.Share
+	push.SubscribedPartition
 	subscription *subscription
 	partition    *subscribers
 	offset       core.Offset
@@ -45,8 +45,8 @@ type subscribedPartition struct {
 // subscribers holds the subscriptions to one partition.
 type subscribers struct {
 	*port.Partition
-	shard  *subscriptionShard
-	shares []*subscribedPartition
+	shard *subscriptionShard
+	list  []*subscribedPartition
 }
 
 // PartitionID returns the ID of the partition.
@@ -57,15 +57,15 @@ func (m *subscriptionShard) subscription(r *mail.Request) (*subscription, *proto
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *subscription {
 		s := &subscription{shard: m}
-		s.Begin(m.Shard, client, r, s, deliveriesPerSubscriptionMax)
-		s.ready.Begin(m.Shard, &m.pushable, s)
+		s.Init(m.Shard, client, r, s, deliveriesPerSubscriptionMax)
+		s.ready.Init(m.Shard, &m.pushable, s)
 		return s
 	})
 }
 
 // subscribe adds a partition to a subscription, or restarts it if it is already there.
 func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
-	if err := p.ReadableAt(r.Offset, r.LastEpoch); err != nil {
+	if err := p.CheckReadOffset(r.Offset, r.LastEpoch); err != nil {
 		return err
 	}
 	s, err := p.shard.subscription(r)
@@ -77,27 +77,27 @@ func (p *subscribers) subscribe(r *mail.Request) *proto.Error {
 		LogStartOffset: p.Replica.LogStartOffset(), HighWatermark: p.HighWatermark(),
 		LogEndOffset: p.Replica.LogEndOffset(), Received: r.Received}
 	p.Shard.Send(r.Reactor)
-	if old := s.Find(p.ID, p.shares); old != nil {
+	if old := s.Find(p.ID, p.list); old != nil {
 		old.end()
 	}
 	h := &subscribedPartition{subscription: s, partition: p, offset: r.Offset, lastEpoch: r.LastEpoch}
-	s.Join(h, &p.shares)
+	s.Add(h, &p.list)
 	h.wake()
 	return nil
 }
 
 // unsubscribe removes a partition from a subscription, or ends the subscription if p is nil.
 func (m *subscriptionShard) unsubscribe(r *mail.Request, p *subscribers) {
-	s := push.Known[*subscription](m.Shard, r)
+	s := push.Lookup[*subscription](m.Shard, r)
 	if s == nil {
 		return
 	}
 	if p == nil {
 		s.End()
-	} else if h := s.Find(p.ID, p.shares); h != nil {
+	} else if h := s.Find(p.ID, p.list); h != nil {
 		h.end()
 	}
-	m.Release(s.Client)
+	m.ReleaseConnection(s.Client)
 }
 
 // credit lets a subscription push more. The reactor holds the client's credit and lends it to
@@ -114,7 +114,7 @@ func (m *subscriptionShard) credit(r *mail.Request) {
 
 // Resume schedules the subscription if it can push.
 func (s *subscription) Resume() {
-	if s.ready.Len() > 0 && s.Able() {
+	if s.ready.Len() > 0 && s.CanDeliver() {
 		s.ready.Enqueue()
 	}
 }
@@ -140,23 +140,23 @@ func (h *subscribedPartition) fail(err *proto.Error) {
 // end removes the partition from the subscription. If it is queued or being read, it is
 // skipped when it comes back.
 func (h *subscribedPartition) end() {
-	if s := h.subscription; s.Leave(h, &h.partition.shares) {
-		s.ready.Purge(len(s.Shares))
+	if s := h.subscription; s.Remove(h, &h.partition.list) {
+		s.ready.Purge(len(s.Partitions))
 	}
 }
 
 // wake readies the subscribers that have unread data.
 func (p *subscribers) wake() {
-	for _, h := range p.shares {
+	for _, h := range p.list {
 		h.wake()
 	}
 }
 
 // truncated fails the subscribers that have read past the log's new end.
 func (p *subscribers) truncated() {
-	for i := len(p.shares) - 1; i >= 0; i-- {
-		h := p.shares[i]
-		if err := p.ReadableAt(h.offset, h.lastEpoch); err != nil {
+	for i := len(p.list) - 1; i >= 0; i-- {
+		h := p.list[i]
+		if err := p.CheckReadOffset(h.offset, h.lastEpoch); err != nil {
 			h.fail(err)
 		}
 	}
@@ -164,7 +164,7 @@ func (p *subscribers) truncated() {
 
 // end fails all subscribers.
 func (p *subscribers) end(err *proto.Error) {
-	for len(p.shares) > 0 {
-		p.shares[len(p.shares)-1].fail(err)
+	for len(p.list) > 0 {
+		p.list[len(p.list)-1].fail(err)
 	}
 }

@@ -25,7 +25,7 @@ func subscribe(n *shardtest.Node, id core.PartitionID, offset core.Offset) {
 // lend gives credit on one shard and returns what was pushed.
 func lend(n *shardtest.Node, m *shard.Machine, bytes uint32) []mail.Answer {
 	m.Receive(&mail.Request{Kind: mail.RequestCredit, ID: testSubscription, Bytes: bytes})
-	n.Settle()
+	n.RunUntilIdle()
 	return n.Answers()
 }
 
@@ -43,8 +43,8 @@ func TestPushNeedsCredit(t *testing.T) {
 		got[0].ID != testSubscription {
 		t.Fatalf("pushes %+v", got)
 	}
-	n.GiveBack(id, got[0].Batches)
-	n.Settle()
+	n.ReturnBatches(id, got[0].Batches)
+	n.RunUntilIdle()
 	size := uint32(got[0].Batches.Bytes)
 	if got = lend(n, m, 1000); len(got) != 0 {
 		t.Fatalf("the overdraft was forgotten: %+v", got)
@@ -54,7 +54,7 @@ func TestPushNeedsCredit(t *testing.T) {
 	if len(got) != 1 || len(shardtest.RecordsIn(t, got[0].Batches)) != 3 {
 		t.Fatalf("the rest: %+v", got)
 	}
-	n.GiveBack(id, got[0].Batches)
+	n.ReturnBatches(id, got[0].Batches)
 	// New data is pushed by itself while there is credit.
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Producer: -1})
 	got = n.Ask(r)
@@ -99,9 +99,9 @@ func TestPushIsFairAndIdlePartitionsCostNothing(t *testing.T) {
 			}
 		}
 		for _, a := range got {
-			n.GiveBack(a.Partition, a.Batches)
+			n.ReturnBatches(a.Partition, a.Batches)
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		got = n.Answers()
 	}
 	least, most := 1<<40, 0
@@ -141,7 +141,7 @@ func TestPushTellsOfDeletion(t *testing.T) {
 	f := n.FetchRequest(id, 0)
 	f.Conn.Slot, f.BytesMin, f.Wait = 4, 1, 1e9
 	n.Send(&f)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Held = true
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Producer: -1})
 	n.Send(&r)
@@ -184,8 +184,8 @@ func TestSeeksWithoutCreditAreForgotten(t *testing.T) {
 		subscribe(n, topic.Partitions[0].ID, 0)
 	}
 	s := n.Machines[0].Partitions()[topic.Partitions[0].ID].Subscribers().Shares()[0].Subscription()
-	if push.Crowded(s.Ready().Len(), 2) || len(s.Shares) != 2 {
-		t.Errorf("%d in the queue of %d shares", s.Ready().Len(), len(s.Shares))
+	if push.MostlyEnded(s.Ready().Len(), 2) || len(s.Partitions) != 2 {
+		t.Errorf("%d in the queue of %d shares", s.Ready().Len(), len(s.Partitions))
 	}
 	got := lend(n, n.Machines[0], 1<<20)
 	if len(got) != 2 || len(shardtest.RecordsIn(t,

@@ -33,7 +33,7 @@ func (p *partition) trim(r *mail.Request) *proto.Error {
 		return port.StorageError(err)
 	}
 	t := &trim{partition: p}
-	p.Shard.Await(&t.RequestTimeout, r)
+	p.Shard.StartTimeout(&t.RequestTimeout, r)
 	p.Commits.Wait(index, port.CommitApplied, t)
 	p.trims++
 	return nil

@@ -20,8 +20,8 @@ const storeTickNanos = 1_000_000
 func (m *Machine) Tick() {
 	m.ReadClock()
 	m.Wheel.Advance(m.Now)
-	if m.requests == 0 || m.Now-m.ticked >= storeTickNanos {
-		m.ticked = m.Now
+	if m.requests == 0 || m.Now-m.storeTickedAt >= storeTickNanos {
+		m.storeTickedAt = m.Now
 		m.Store.Tick(m.Now)
 	}
 	m.requests = 0
@@ -32,16 +32,16 @@ func (m *Machine) Tick() {
 
 // sweepIDs expires old message IDs in all partitions and counts the rest.
 func (m *Machine) sweepIDs() {
-	m.ids.sweepAt = m.Now + idSweepEvery
-	m.ids.held.Reset()
+	m.ids.sweepAt = m.Now + idSweepInterval
+	m.ids.usage.Reset()
 	for _, p := range m.partitions {
 		p.ids.sweep()
 	}
 	for _, r := range m.replicas.byID {
 		r.applied.ids.sweep()
 	}
-	m.ids.inUse.Store(m.ids.held.Total() > 0)
-	m.Options.IDLoan.Use(m.ids.held.Total() * idMemoryBytes)
+	m.ids.inUse.Store(m.ids.usage.Total() > 0)
+	m.Options.IDLoan.Use(m.ids.usage.Total() * idMemoryBytes)
 }
 
 // Flush ends a turn: it completes requests whose logs have advanced, runs reads, submits appends to
@@ -56,13 +56,13 @@ func (m *Machine) Flush() {
 		m.metadata.Run()
 	}
 	m.groups.CheckClaims()
-	m.ReceiveOwn(m.Message)
+	m.ReceiveLoopback(m.Message)
 	m.groups.FlushCursors()
 	m.groups.FlushGroups()
 	runDelays(&m.delaying) // after all other appends, because it uses up the free memory
 	m.Store.Flush(m.Now)
 	m.advance()
-	m.SendWaiting()
+	m.SendPending()
 	if m.fatal == nil {
 		m.fatal = m.Store.Err()
 	}
@@ -71,11 +71,11 @@ func (m *Machine) Flush() {
 // runReads serves fetches and pushes within the turn's read budget.
 func (m *Machine) runReads() {
 	m.BeginReads()
-	m.queues.FollowSettings()
-	for n := m.stalled.Len(); n > 0; n-- {
-		m.stalled.Pop().runHeld()
+	m.queues.RefreshSettings()
+	for n := m.awaitingWorker.Len(); n > 0; n-- {
+		m.awaitingWorker.Pop().runHeld()
 	}
-	m.Resume(m.MayReadMore)
+	m.ResumeReaders(m.MayReadMore)
 	m.fetches.run(m.MayReadMore)
 	m.subscriptions.pushable.Serve(m.MayReadMore)
 	m.queues.Leasable.Serve(m.MayReadMore)
@@ -84,22 +84,24 @@ func (m *Machine) runReads() {
 // Busy reports whether the next turn has work that no ring and no completion
 // will announce, so that the loop must not park.
 func (m *Machine) Busy() bool {
-	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.moved.Len() > 0 ||
-		m.stalled.Len() > 0 || m.Store.Due() || m.schedules.Busy() ||
-		m.MessagesWait() || m.MemoryFits() || m.groups.Busy() || m.queues.Busy() {
+	if m.fetches.runnable.Len() > 0 || m.subscriptions.pushable.Len() > 0 || m.advanced.Len() > 0 ||
+		m.awaitingWorker.Len() > 0 || m.Store.HasPendingCallbacks() || m.schedules.Busy() ||
+		m.HasPendingMessages() || m.CanResumeReader() || m.groups.Busy() || m.queues.Busy() {
 		return true
 	}
-	return m.AnswersWait() || m.metadata != nil && m.metadata.Busy() ||
+	return m.HasPendingAnswers() || m.metadata != nil && m.metadata.Busy() ||
 		m.clustered() && m.replicas.busy()
 }
 
-// Wait is how long the loop may park, in nanoseconds, at most limit.
-func (m *Machine) Wait(limit int64) int64 { return m.Wheel.Wait(m.Ports.Clock.Monotonic(), limit) }
+// ParkTimeout is how long the loop may park, in nanoseconds, at most limit.
+func (m *Machine) ParkTimeout(limit int64) int64 {
+	return m.Wheel.Wait(m.Ports.Clock.Monotonic(), limit)
+}
 
-// Quiet reports whether the machine can go without turns for a while: the store is quiet, and no
+// Idle reports whether the machine can go without turns for a while: the store is quiet, and no
 // write that it rejected is waiting to be retried.
-func (m *Machine) Quiet() bool {
-	return m.groups.Quiet() && m.Store.Quiet()
+func (m *Machine) Idle() bool {
+	return m.groups.Idle() && m.Store.Quiet()
 }
 
 // Err returns the fatal error that must end the process, or nil.
@@ -110,10 +112,10 @@ func (m *Machine) advance() {
 	if m.clustered() {
 		m.replicas.flush()
 	}
-	for m.moved.Len() > 0 {
-		p := m.moved.Pop()
-		p.moved = false
-		if !p.Gone && p.Log != nil { // a recovering log calls Advanced before it is attached
+	for m.advanced.Len() > 0 {
+		p := m.advanced.Pop()
+		p.advanceQueued = false
+		if !p.Retired && p.Log != nil { // a recovering log calls Advanced before it is attached
 			p.advance()
 		}
 	}

@@ -193,7 +193,7 @@ func TestTheAPIReachesItsBrokerWithTLSAndBehindAMappedPort(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	files := secure.FilesOf(folder, "broker")
-	must(0, must(secure.OpenAuthority(folder)).Issue(files, []string{"mq.test"}, 10*time.Minute,
+	must(0, must(secure.OpenCA(folder)).Issue(files, []string{"mq.test"}, 10*time.Minute,
 		x509.ExtKeyUsageServerAuth))
 	_, outside, _ := net.SplitHostPort(must(process.FreeAddress()))
 	u := userOf(t, startBroker(t, "tls.cert-file="+files.Cert, "tls.key-file="+files.Key,

@@ -95,7 +95,7 @@ func New(o Options) *API {
 		changes: limit{max: freeChangesMax}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.callers.connect, a.callers.signIns.max = o.Connect, signInsMax
-	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Own),
+	a.memory = memory{max: cmp.Or(o.Memory.Max, math.MaxInt/4), loan: o.Pool.Loan(o.Memory.Guaranteed),
 		byPrincipal: map[string]int{}}
 	return a
 }

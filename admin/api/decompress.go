@@ -45,7 +45,7 @@ type Decompressor struct {
 
 // NewDecompressor returns a Decompressor with a budget that borrows from a pool, which may be nil.
 func NewDecompressor(b core.MemoryBudget, pool *core.MemoryPool) *Decompressor {
-	return &Decompressor{budget: b.Max, batchBytesMax: min(b.Max/2, 128<<20), loan: pool.Loan(b.Own),
+	return &Decompressor{budget: b.Max, batchBytesMax: min(b.Max/2, 128<<20), loan: pool.Loan(b.Guaranteed),
 		wait: decompressWait}
 }
 

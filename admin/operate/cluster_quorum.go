@@ -55,7 +55,7 @@ func (c *ClusterState) Quorum() Quorum {
 			upInRack[n.Rack]++
 		}
 	}
-	q.Wanted = core.VotersWanted(core.Level(c.Level), racks)
+	q.Wanted = core.DesiredVoters(core.Level(c.Level), racks)
 	spare := up - (len(q.Voters)/2 + 1)
 	q.Summary = fmt.Sprintf("%d of %s up", up, words.Counted(len(q.Voters), "voter"))
 	if spare < 0 {

@@ -72,7 +72,7 @@ func measureTLS(ctx context.Context, t *Table, row *report.Row) error {
 // protect writes a certificate and a user to a directory, and returns the matching broker and
 // client settings.
 func protect(dir string) (settings []string, s link.Security, err error) {
-	authority, err := secure.OpenAuthority(dir)
+	authority, err := secure.OpenCA(dir)
 	if err != nil {
 		return nil, s, err
 	}

@@ -72,7 +72,7 @@ func TestWrongScenariosFail(t *testing.T) {
 	}
 	defer k.close()
 	for i, s := range parseScenarios("wrong", wrongScenarios) {
-		err := newRun(k, new(goadapter.Adapter), i).play(s)
+		err := newRun(k, new(goadapter.Adapter), i).run(s)
 		if err == nil || !strings.Contains(err.Error(), s.title) {
 			t.Errorf("%s: %v", s.name, err)
 		}

@@ -92,7 +92,7 @@ func (k *kit) runAll(tested adapter, all []scenario, out io.Writer, verbose bool
 		running.Go(func() {
 			defer func() { <-slots }()
 			began, r := time.Now(), newRun(k, tested, i)
-			err := r.play(s)
+			err := r.run(s)
 			mu.Lock()
 			defer mu.Unlock()
 			outcome := passed

@@ -53,7 +53,7 @@ func (r *run) note(format string, arguments ...any) {
 	fmt.Fprintf(&r.transcript, "    %.400s\n", fmt.Sprintf(format, arguments...))
 }
 
-func (r *run) play(s scenario) (err error) {
+func (r *run) run(s scenario) (err error) {
 	for _, text := range s.steps {
 		r.note("%s", text)
 		if err = r.step(parseStep(os.Expand(text, r.variable))); err != nil {
@@ -62,7 +62,7 @@ func (r *run) play(s scenario) (err error) {
 	}
 	for _, o := range r.objects {
 		if o.proxy != nil {
-			err = errors.Join(err, o.proxy.Mend())
+			err = errors.Join(err, o.proxy.Heal())
 		}
 		if o.connected {
 			_, hangs := o.call("close", line.Fields{"timeout": "100"})

@@ -21,8 +21,8 @@ import (
 // README lists. The user app, the certificate and the token may do everything, guest nothing.
 func (k *kit) startSecure() (line.Fields, error) {
 	folder := filepath.Join(k.folder, "tls")
-	authority, err := secure.OpenAuthority(folder)
-	other, otherErr := secure.OpenAuthority(filepath.Join(folder, "other"))
+	authority, err := secure.OpenCA(folder)
+	other, otherErr := secure.OpenCA(filepath.Join(folder, "other"))
 	if err := errors.Join(err, otherErr); err != nil {
 		return nil, err
 	}

@@ -139,7 +139,7 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 	case "fault":
 		return nil, o.proxy.Fault(f)
 	case "mend":
-		return nil, o.proxy.Mend()
+		return nil, o.proxy.Heal()
 	case "seen":
 		return o.proxy.Seen(f["command"])
 	case "cut":

@@ -66,7 +66,7 @@ func (p *Policy) Apply(a *Alteration) (*Policy, *proto.Error) {
 		}
 	}
 	for e := range d.copied {
-		if saysNothing(e) {
+		if isEmpty(e) {
 			d.remove(e)
 		} else {
 			d.bytes += size(e)
@@ -95,7 +95,7 @@ type draft struct {
 // kind is rejected instead of being granted permissions.
 func MustBeCreated(name string) bool { return Kind(name) == User || Kind(name) == Role }
 
-func saysNothing(e *Entry) bool {
+func isEmpty(e *Entry) bool {
 	return !MustBeCreated(e.Name) && !e.Disabled && len(e.Roles)+len(e.Grants) == 0 &&
 		e.Quota == proto.AccessQuota{}
 }
@@ -143,7 +143,7 @@ func (d *draft) allowed(c *proto.AccessChange) *proto.Error {
 		return invalid("%s already exists; nothing was changed", name)
 	case !create && !exists && (MustBeCreated(name) || c.Op == proto.AccessOpDelete):
 		return invalid("%s does not exist", name)
-	case !logsIn(Kind(name)) && (c.Op == proto.AccessOpDisable || c.Op == proto.AccessOpSetQuota):
+	case !canAuthenticate(Kind(name)) && (c.Op == proto.AccessOpDisable || c.Op == proto.AccessOpSetQuota):
 		return invalid("%v applies to users, certificates and tokens, not to %s", c.Op, name)
 	}
 	return nil

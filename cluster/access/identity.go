@@ -19,8 +19,8 @@ type Identity struct {
 	StoredKey []byte
 }
 
-// Ended returns the reason why a login is no longer valid, or "" if it still is.
-func (p *Policy) Ended(id *Identity, now time.Time) string {
+// InvalidReason returns the reason why a login is no longer valid, or "" if it still is.
+func (p *Policy) InvalidReason(id *Identity, now time.Time) string {
 	e := p.Entry(id.Name)
 	switch {
 	case !id.Expires.IsZero() && !now.Before(id.Expires):

@@ -55,5 +55,5 @@ func notInName(c rune) bool {
 		strings.ContainsRune("._-@", c))
 }
 
-// logsIn reports whether a connection can authenticate as a principal of this kind.
-func logsIn(kind string) bool { return kind == User || kind == Cert || kind == Token }
+// canAuthenticate reports whether a connection can authenticate as a principal of this kind.
+func canAuthenticate(kind string) bool { return kind == User || kind == Cert || kind == Token }

@@ -20,19 +20,19 @@ const (
 func (p *Permissions) OnPattern(pattern string) Rights {
 	topics := &p.on[proto.ResourceTopic]
 	if len(pattern) > core.KafkaPatternBytesMax {
-		return topics.below("")
+		return topics.forPrefix("")
 	}
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
-		return topics.below("")
+		return topics.forPrefix("")
 	}
 	if core.CheckPattern(pattern) == nil {
 		re = re.Simplify() // expands counted repetitions
 	}
 	prefixes, _ := literalPrefixes(re)
-	rights := topics.below(prefixes[0])
+	rights := topics.forPrefix(prefixes[0])
 	for _, prefix := range prefixes[1:] {
-		rights &= topics.below(prefix)
+		rights &= topics.forPrefix(prefix)
 	}
 	return rights
 }

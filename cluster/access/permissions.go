@@ -28,9 +28,9 @@ type prefix struct {
 var (
 	// Everything applies to anyone with direct access to the data directory.
 	Everything = NewPermissions(onAll(^Rights(0))...)
-	// Unguarded applies to everyone when authentication is off. It lacks secure, so that an
+	// Unauthenticated applies to everyone when authentication is off. It lacks secure, so that an
 	// unauthenticated client cannot create the first administrator and lock out the owner.
-	Unguarded = NewPermissions(onAll(^secure)...)
+	Unauthenticated = NewPermissions(onAll(^secure)...)
 )
 
 // NewPermissions returns the permissions given by grants, which must be valid.
@@ -62,8 +62,8 @@ func (n *names) add(name string, isPrefix bool, rights Rights) {
 	n.exact[name] |= rights
 }
 
-// below returns the permissions that apply to every name with the given prefix.
-func (n *names) below(text string) (rights Rights) {
+// forPrefix returns the permissions that apply to every name with the given prefix.
+func (n *names) forPrefix(text string) (rights Rights) {
 	for _, p := range n.prefixes {
 		if strings.HasPrefix(text, p.text) {
 			rights |= p.rights
@@ -78,7 +78,7 @@ func (p *Permissions) On(resource proto.Resource, name string) Rights {
 		name, _ = proto.ScheduledFor(name) // a schedule topic has its topic's permissions
 	}
 	n := &p.on[resource]
-	rights := n.exact[name] | n.below(name)
+	rights := n.exact[name] | n.forPrefix(name)
 	if resource == proto.ResourceTopic && name == core.GroupsTopic {
 		rights |= see // consumers need it to find their coordinator
 	}
@@ -104,7 +104,7 @@ func (p *Permissions) KeepsReading(before *Permissions) bool {
 			}
 		}
 		for _, had := range before.on[i].prefixes {
-			if had.rights&reading&^p.on[i].below(had.text) != 0 {
+			if had.rights&reading&^p.on[i].forPrefix(had.text) != 0 {
 				return false
 			}
 		}

@@ -18,7 +18,7 @@ func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQ
 		q = e.Quota
 	}
 	e := p.Entry(Default)
-	if e == nil || permissions.Administers() {
+	if e == nil || permissions.IsAdmin() {
 		return q
 	}
 	return proto.AccessQuota{
@@ -31,8 +31,8 @@ func (p *Policy) QuotaOf(name string, permissions *Permissions) (q proto.AccessQ
 	}
 }
 
-// Administers reports whether the permissions include secure on the cluster.
-func (p *Permissions) Administers() bool { return p.On(proto.ResourceCluster, "")&secure != 0 }
+// IsAdmin reports whether the permissions include secure on the cluster.
+func (p *Permissions) IsAdmin() bool { return p.On(proto.ResourceCluster, "")&secure != 0 }
 
 // Creatable returns the names and prefixes of the topics or groups that the permissions allow to
 // create. Existing topics and groups with these names count toward a quota.

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// askedMax limits a member's pending requests.
-	askedMax = 1024
+	// pendingMax limits a member's pending requests.
+	pendingMax = 1024
 
-	// askedTicks is the timeout after which a request's outcome is Unknown.
-	askedTicks = 100
+	// requestTimeoutTicks is the timeout after which a request's outcome is Unknown.
+	requestTimeoutTicks = 100
 
 	// resultsKept is how many results of Apply are kept for commands that are applied before the
 	// leader reports their position.
@@ -33,13 +33,13 @@ var (
 	ErrMembersChanging = errors.New("the set of metadata voters is changing; try again")
 )
 
-// asked tracks this member's unfinished requests.
-type asked struct {
-	next    Token
-	pending []pending  // in request order
-	early   []*message // confirmations held until a new leader is ready
-	results [resultsKept]result
-	heard   map[core.NodeID]*heard
+// requests tracks this member's unfinished requests.
+type requests struct {
+	next          Token
+	pending       []pending  // in request order
+	heldReads     []*message // confirmations held until a new leader is ready
+	results       [resultsKept]result
+	seenProposals map[core.NodeID]*seenTokens
 }
 
 // pending is a request that waits for a log entry or for another member's response.
@@ -51,14 +51,14 @@ type pending struct {
 	read     bool      // a confirmation, satisfied by any entry at the index
 }
 
-// heard remembers another member's latest proposals, as many as it may have in flight.
-type heard struct {
-	tokens [askedMax]Token
+// seenTokens remembers another member's latest proposals, as many as it may have in flight.
+type seenTokens struct {
+	tokens [pendingMax]Token
 	next   int
 }
 
-// again records a proposal and reports whether it is a duplicate.
-func (h *heard) again(token Token) bool {
+// isDuplicate records a proposal and reports whether it is a duplicate.
+func (h *seenTokens) isDuplicate(token Token) bool {
 	if slices.Contains(h.tokens[:], token) {
 		return true
 	}
@@ -73,15 +73,15 @@ type result struct {
 	value any
 }
 
-func (a *asked) init(o *Options) {
+func (a *requests) init(o *Options) {
 	h := fnv.New32a()
-	h.Write(binary.BigEndian.AppendUint64(o.Incarnation[:], o.Start))
-	a.next, a.heard = Token(h.Sum32())<<32, map[core.NodeID]*heard{}
+	h.Write(binary.BigEndian.AppendUint64(o.DirectoryID[:], o.Start))
+	a.next, a.seenProposals = Token(h.Sum32())<<32, map[core.NodeID]*seenTokens{}
 }
 
-func (g *Group) ask(p pending) Token {
+func (g *Group) addPending(p pending) Token {
 	g.next++
-	p.token, p.deadline, p.term = g.next, g.ticks+askedTicks, g.current().Term
+	p.token, p.deadline, p.term = g.next, g.ticks+requestTimeoutTicks, g.current().Term
 	g.pending = append(g.pending, p)
 	return p.token
 }
@@ -94,10 +94,10 @@ func (g *Group) Propose(command []byte) (Token, error) {
 	switch {
 	case leader == 0:
 		return 0, ErrNoLeader
-	case len(g.pending) >= askedMax:
+	case len(g.pending) >= pendingMax:
 		return 0, ErrBusy
 	case leader != g.node:
-		token := g.ask(pending{})
+		token := g.addPending(pending{})
 		g.links.Send(leader, append(appendToken(messageProposal, token), command...))
 		return token, nil
 	}
@@ -105,7 +105,7 @@ func (g *Group) Propose(command []byte) (Token, error) {
 	if err != nil {
 		return 0, err
 	}
-	return g.ask(pending{at: at}), nil
+	return g.addPending(pending{at: at}), nil
 }
 
 // append adds a command to the leader's log, after all of raft's earlier writes.
@@ -118,13 +118,13 @@ func (g *Group) append(command []byte) (position, error) {
 	return position{g.last, g.current().Term}, nil
 }
 
-// proposed handles a command forwarded by another member. The message may arrive twice, but the
-// command must be proposed only once.
-func (g *Group) proposed(from core.NodeID, token Token, command []byte) {
-	if g.heard[from] == nil {
-		g.heard[from] = &heard{}
+// handleProposal handles a command forwarded by another member. The message may arrive twice, but
+// the command must be proposed only once.
+func (g *Group) handleProposal(from core.NodeID, token Token, command []byte) {
+	if g.seenProposals[from] == nil {
+		g.seenProposals[from] = &seenTokens{}
 	}
-	if g.heard[from].again(token) {
+	if g.seenProposals[from].isDuplicate(token) {
 		return
 	}
 	at, err := position{}, error(ErrNoLeader)
@@ -132,14 +132,14 @@ func (g *Group) proposed(from core.NodeID, token Token, command []byte) {
 		at, err = g.append(command)
 	}
 	if err != nil {
-		g.links.Send(from, appendToken(messageDeclined, token))
+		g.links.Send(from, appendToken(messageRejected, token))
 		return
 	}
-	g.links.Send(from, appendPosition(appendToken(messagePlaced, token), at))
+	g.links.Send(from, appendPosition(appendToken(messageAccepted, token), at))
 }
 
-// placed handles the leader's report of a proposal's log position.
-func (g *Group) placed(token Token, at position) {
+// handleAccepted handles the leader's report of a proposal's log position.
+func (g *Group) handleAccepted(token Token, at position) {
 	i := g.find(token)
 	if i < 0 || g.pending[i].at.Index != 0 || g.pending[i].read || at.Index == 0 {
 		return
@@ -152,61 +152,61 @@ func (g *Group) placed(token Token, at position) {
 	if r := &g.results[at.Index%resultsKept]; r.at.Index == at.Index {
 		o = r.outcome(at)
 	}
-	g.end(i, o)
+	g.complete(i, o)
 }
 
-// declined handles the leader's rejection of a proposal.
-func (g *Group) declined(token Token) {
+// handleRejected handles the leader's rejection of a proposal.
+func (g *Group) handleRejected(token Token) {
 	if i := g.find(token); i >= 0 && g.pending[i].at.Index == 0 && !g.pending[i].read {
-		g.end(i, Outcome{Verdict: Refused})
+		g.complete(i, Outcome{Verdict: Rejected})
 	}
 }
 
-// Confirm asks a majority whether the leader still leads (Raft's ReadIndex). Once Machine.Done
+// ReadIndex asks a majority whether the leader still leads (Raft's ReadIndex). Once Machine.Done
 // reports Committed, the machine has applied every command that was committed before this call.
-func (g *Group) Confirm() (Token, error) {
+func (g *Group) ReadIndex() (Token, error) {
 	switch {
 	case g.current().Leader == 0:
 		return 0, ErrNoLeader
-	case len(g.pending) >= askedMax:
+	case len(g.pending) >= pendingMax:
 		return 0, ErrBusy
 	}
-	token := g.ask(pending{read: true})
-	g.confirm(&message{
+	token := g.addPending(pending{read: true})
+	g.queueReadIndex(&message{
 		Type: raftpb.MsgReadIndex.Enum(), From: new(uint64(g.node)),
 		Entries: []*raftpb.Entry{{Data: binary.BigEndian.AppendUint64(nil, uint64(token))}},
 	})
 	return token, nil
 }
 
-// confirm passes a confirmation to raft once a new leader knows what earlier leaders committed.
-// raft waits for that by itself, except when the leader is the only voter.
-func (g *Group) confirm(m *message) {
-	if len(g.early) < askedMax {
-		g.early = append(g.early, m)
+// queueReadIndex passes a confirmation to raft once a new leader knows what earlier leaders
+// committed. raft waits for that by itself, except when the leader is the only voter.
+func (g *Group) queueReadIndex(m *message) {
+	if len(g.heldReads) < pendingMax {
+		g.heldReads = append(g.heldReads, m)
 	}
 	g.unflushed = true
-	g.confirmEarly()
+	g.stepHeldReads()
 }
 
-func (g *Group) confirmEarly() {
-	if s := g.current(); len(g.early) == 0 || s.Leader == g.node && !s.Ready {
+func (g *Group) stepHeldReads() {
+	if s := g.current(); len(g.heldReads) == 0 || s.Leader == g.node && !s.Ready {
 		return
 	}
-	for _, m := range g.early {
+	for _, m := range g.heldReads {
 		_ = g.raft.Step(m) // dropped when there is no leader: its outcome stays unknown
 	}
-	g.early = nil
+	g.heldReads = nil
 }
 
-func (g *Group) confirmed(read raft.ReadState) {
+func (g *Group) handleReadState(read raft.ReadState) {
 	i := g.find(Token(binary.BigEndian.Uint64(read.RequestCtx)))
 	if i < 0 || !g.pending[i].read {
 		return
 	}
 	index := core.Index(read.Index)
 	if index <= g.applied.Index {
-		g.end(i, Outcome{Verdict: Committed, Index: index})
+		g.complete(i, Outcome{Verdict: Committed, Index: index})
 		return
 	}
 	g.pending[i].at.Index = index
@@ -227,8 +227,8 @@ func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
 	if len(steps) == 0 {
 		return nil
 	}
-	if heir := g.heir(voters); heir != 0 && !slices.Contains(voters, g.node) {
-		g.Transfer(heir)
+	if transferee := g.pickTransferee(voters); transferee != 0 && !slices.Contains(voters, g.node) {
+		g.TransferLeadership(transferee)
 		return ErrMembersChanging
 	}
 	if g.raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: steps}) != nil {
@@ -238,23 +238,24 @@ func (g *Group) ChangeMembers(voters, learners []core.NodeID) error {
 	return nil
 }
 
-// heir returns the remaining voter with the longest log, or 0 if there is none. A departing leader
-// transfers leadership to it first, or the group would have no leader until an election.
-func (g *Group) heir(voters []core.NodeID) (heir core.NodeID) {
+// pickTransferee returns the remaining voter with the longest log, or 0 if there is none. A
+// departing leader transfers leadership to it first, or the group would have no leader until an
+// election.
+func (g *Group) pickTransferee(voters []core.NodeID) (transferee core.NodeID) {
 	longest := uint64(0)
 	g.raft.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		stays := kind == raft.ProgressTypePeer && id != uint64(g.node) &&
 			slices.Contains(voters, core.NodeID(id))
 		if stays && p.RecentActive && p.Match > longest {
-			heir, longest = core.NodeID(id), p.Match
+			transferee, longest = core.NodeID(id), p.Match
 		}
 	})
-	return heir
+	return transferee
 }
 
-// Transfer hands leadership to another voter if this member is the leader. Proposals are rejected
-// until the transfer completes, or for one second.
-func (g *Group) Transfer(to core.NodeID) {
+// TransferLeadership hands leadership to another voter if this member is the leader. Proposals are
+// rejected until the transfer completes, or for one second.
+func (g *Group) TransferLeadership(to core.NodeID) {
 	if g.current().Leader == g.node {
 		g.raft.TransferLeader(uint64(to))
 		g.flush()
@@ -281,11 +282,11 @@ func (g *Group) LeaderDied(node core.NodeID) {
 	g.flush()
 }
 
-// heardCommitted handles the applied position that a member sends in response to a pre-vote.
+// handleAppliedPosition handles the applied position that a member sends in response to a pre-vote.
 // Without it, a group can deadlock after a membership change. The former voters know that the
 // change is committed and cannot campaign. The new voters do not know, so they need the former
 // voters' votes, which are refused if those have longer logs.
-func (g *Group) heardCommitted(from core.NodeID, at position) {
+func (g *Group) handleAppliedPosition(from core.NodeID, at position) {
 	s := g.current()
 	term, err := (&storage{log: &g.log}).Term(uint64(at.Index))
 	if s.Leader != 0 || at.Index <= g.applied.Index || err != nil || core.Term(term) != at.Term {
@@ -300,22 +301,22 @@ func (g *Group) heardCommitted(from core.NodeID, at position) {
 	g.campaignIn(1)
 }
 
-// reached completes the requests that were waiting for an entry that is now applied.
-func (g *Group) reached(at position, done bool, value any) {
+// completeApplied completes the requests that were waiting for an entry that is now applied.
+func (g *Group) completeApplied(at position, done bool, value any) {
 	r := &g.results[at.Index%resultsKept]
 	*r = result{at, done, value}
 	for i := 0; i < len(g.pending); {
 		switch p := &g.pending[i]; {
 		case !p.read && p.at.Index > at.Index && p.at.Term < at.Term:
-			g.end(i, Outcome{Verdict: Refused}) // terms never decrease along a log
+			g.complete(i, Outcome{Verdict: Rejected}) // terms never decrease along a log
 		case p.at.Index == 0 && p.term < at.Term:
-			g.end(i, Outcome{}) // the old leader is unlikely to respond now
+			g.complete(i, Outcome{}) // the old leader is unlikely to respond now
 		case p.at.Index != at.Index:
 			i++
 		case p.read:
-			g.end(i, Outcome{Verdict: Committed, Index: at.Index})
+			g.complete(i, Outcome{Verdict: Committed, Index: at.Index})
 		default:
-			g.end(i, r.outcome(p.at))
+			g.complete(i, r.outcome(p.at))
 		}
 	}
 }
@@ -324,21 +325,21 @@ func (g *Group) reached(at position, done bool, value any) {
 // the entry was replaced before it committed.
 func (r *result) outcome(at position) Outcome {
 	if r.at != at || !r.done {
-		return Outcome{Verdict: Refused}
+		return Outcome{Verdict: Rejected}
 	}
 	return Outcome{Verdict: Committed, Index: at.Index, Result: r.value}
 }
 
-// passed completes the requests that were waiting for entries covered by a snapshot.
-func (g *Group) passed() {
+// completeRestored completes the requests that were waiting for entries covered by a snapshot.
+func (g *Group) completeRestored() {
 	for i := 0; i < len(g.pending); {
 		switch p := &g.pending[i]; {
 		case p.at.Index == 0 || p.at.Index > g.applied.Index:
 			i++
 		case p.read:
-			g.end(i, Outcome{Verdict: Committed, Index: p.at.Index})
+			g.complete(i, Outcome{Verdict: Committed, Index: p.at.Index})
 		default:
-			g.end(i, Outcome{})
+			g.complete(i, Outcome{})
 		}
 	}
 }
@@ -346,7 +347,7 @@ func (g *Group) passed() {
 // expire ends the requests that have timed out, oldest first.
 func (g *Group) expire() {
 	for len(g.pending) > 0 && g.pending[0].deadline <= g.ticks {
-		g.end(0, Outcome{})
+		g.complete(0, Outcome{})
 	}
 }
 
@@ -354,7 +355,7 @@ func (g *Group) find(token Token) int {
 	return slices.IndexFunc(g.pending, func(p pending) bool { return p.token == token })
 }
 
-func (g *Group) end(i int, o Outcome) {
+func (g *Group) complete(i int, o Outcome) {
 	token := g.pending[i].token
 	g.pending = slices.Delete(g.pending, i, i+1)
 	g.machine.Done(token, o)

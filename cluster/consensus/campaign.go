@@ -18,7 +18,7 @@ func (g *Group) campaignIn(ticks uint64) {
 	g.campaign = campaign{g.ticks + ticks, g.ticks + electionTicks, g.current().Term}
 }
 
-func (g *Group) standForElection() {
+func (g *Group) tickCampaign() {
 	c := &g.campaign
 	if g.ticks != c.at || c.at > c.until {
 		return

@@ -29,7 +29,7 @@ func fromRaft(entries []*raftpb.Entry) []Entry {
 		case e.GetType() != raftpb.EntryNormal:
 			kind = EntryMembers
 		case len(e.Data) == 0:
-			kind = EntryOpen
+			kind = EntryNoop
 		}
 		list[i] = Entry{Index: core.Index(e.GetIndex()), Term: core.Term(e.GetTerm()), Kind: kind,
 			Payload: e.Data}

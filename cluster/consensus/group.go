@@ -36,9 +36,9 @@ const (
 // Options configure a Group.
 type Options struct {
 	Node core.NodeID
-	// Incarnation and Start are the data directory's ID and startup count. Together they identify
+	// DirectoryID and Start are the data directory's ID and startup count. Together they identify
 	// this run of the node, so that no token is reused.
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Start       uint64
 
 	Storage Storage
@@ -60,7 +60,7 @@ type Group struct {
 
 	leaderMessages uint64
 
-	promise   Promise
+	hardState HardState
 	last      core.Index // the last index, including pending writes and proposals
 	change    position   // the latest membership change in that log
 	applied   position
@@ -75,32 +75,32 @@ type Group struct {
 	snapshotsAt map[core.NodeID]uint64 // the tick since which a member has awaited its snapshot
 	recoveries  map[core.NodeID]recovery
 
-	asked
+	requests
 }
 
 // New creates a member from its stored state. The machine is restored from the snapshot, and then
 // applies the committed commands after it.
-func New(o Options, kept Kept) *Group {
+func New(o Options, stored Stored) *Group {
 	g := &Group{
 		node: o.Node, storage: o.Storage, links: o.Links, machine: o.Machine,
 		snapshotsAt: map[core.NodeID]uint64{}, recoveries: map[core.NodeID]recovery{},
 	}
-	g.asked.init(&o)
+	g.requests.init(&o)
 	g.log.group = g
-	s := &kept.Snapshot
+	s := &stored.Snapshot
 	g.log.reset(position{s.Index, s.Term})
-	g.log.store(toRaft(kept.Entries))
+	g.log.store(toRaft(stored.Entries))
 	g.applied, g.members, g.last = position{s.Index, s.Term}, s.Members, g.log.last()
 	if s.Index > 0 {
 		g.machine.Restore(s.State)
 	}
-	g.promise = recovered(kept)
+	g.hardState = recoverHardState(stored)
 	var err error
 	g.raft, err = raft.NewRawNode(&raft.Config{
-		ID: uint64(o.Node), Applied: uint64(s.Index), Logger: quiet{},
+		ID: uint64(o.Node), Applied: uint64(s.Index), Logger: discardLogger{},
 		Storage: &storage{log: &g.log, conf: g.members.state(), hard: &raftpb.HardState{
-			Term: new(uint64(g.promise.Term)), Vote: new(uint64(g.promise.Vote)),
-			Commit: new(uint64(g.promise.Commit)),
+			Term: new(uint64(g.hardState.Term)), Vote: new(uint64(g.hardState.Vote)),
+			Commit: new(uint64(g.hardState.Commit)),
 		}},
 		ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, PreVote: true,
 		CheckQuorum:        true,
@@ -110,29 +110,29 @@ func New(o Options, kept Kept) *Group {
 	})
 	core.Assert(err == nil, "the settings of the metadata group are valid")
 	g.flush() // committed entries may change the membership
-	if g.alone() {
+	if g.isOnlyVoter() {
 		_ = g.raft.Campaign()
 		g.flush()
 	}
 	return g
 }
 
-// recovered returns the stored promise, made consistent with the log for raft. A crash may leave it
-// ahead of the log, and a data directory without a group has none.
-func recovered(kept Kept) Promise {
-	last := position{kept.Snapshot.Index, kept.Snapshot.Term}
-	if n := len(kept.Entries); n > 0 {
-		last = position{kept.Entries[n-1].Index, kept.Entries[n-1].Term}
+// recoverHardState returns the stored promise, made consistent with the log for raft. A crash may
+// leave it ahead of the log, and a data directory without a group has none.
+func recoverHardState(stored Stored) HardState {
+	last := position{stored.Snapshot.Index, stored.Snapshot.Term}
+	if n := len(stored.Entries); n > 0 {
+		last = position{stored.Entries[n-1].Index, stored.Entries[n-1].Term}
 	}
-	p := kept.Promise
+	p := stored.HardState
 	if last.Term > p.Term {
 		p.Term, p.Vote = last.Term, 0
 	}
-	p.Commit = min(max(p.Commit, kept.Snapshot.Index), last.Index)
+	p.Commit = min(max(p.Commit, stored.Snapshot.Index), last.Index)
 	return p
 }
 
-func (g *Group) alone() bool {
+func (g *Group) isOnlyVoter() bool {
 	return len(g.members.Voters) == 1 && g.members.Voters[0] == g.node && !g.members.Changing()
 }
 
@@ -140,9 +140,9 @@ func (g *Group) alone() bool {
 func (g *Group) Tick() {
 	g.ticks++
 	g.raft.Tick()
-	g.standForElection()
-	g.endChange()
-	g.giveWay()
+	g.tickCampaign()
+	g.leaveJoint()
+	g.transferIfLagging()
 	g.resendSnapshots()
 	g.expire()
 	g.flush()
@@ -155,12 +155,12 @@ func (g *Group) Written(w *Write) {
 	for _, w := range g.writes[:i+1] {
 		w.done = true
 	}
-	g.settleWrites()
+	g.completeWrites()
 	g.flush()
 }
 
-// settleWrites delivers the responses of completed writes, in the order that raft issued them.
-func (g *Group) settleWrites() {
+// completeWrites delivers the responses of completed writes, in the order that raft issued them.
+func (g *Group) completeWrites() {
 	for len(g.writes) > 0 && g.writes[0].done {
 		w := g.writes[0]
 		g.writes = g.writes[1:]
@@ -169,7 +169,7 @@ func (g *Group) settleWrites() {
 			g.restore(s)
 		}
 		g.log.store(toRaft(w.Entries))
-		for _, m := range w.then {
+		for _, m := range w.responses {
 			g.deliver(m)
 		}
 	}
@@ -206,15 +206,15 @@ func (g *Group) flush() {
 				for _, answer := range m.Responses {
 					g.deliver(answer)
 				}
-				g.log.shorten(g.applied.Index)
+				g.log.compact(g.applied.Index)
 			default:
 				g.send(m)
 			}
 		}
 		for _, read := range ready.ReadStates {
-			g.confirmed(read)
+			g.handleReadState(read)
 		}
-		g.confirmEarly()
+		g.stepHeldReads()
 	}
 	g.status = g.current()
 }
@@ -222,12 +222,12 @@ func (g *Group) flush() {
 // write turns raft's storage request into a Write. A new commit index alone is not worth an fsync,
 // because a member that restarts without it learns it again.
 func (g *Group) write(m *message) {
-	before := g.promise
+	before := g.hardState
 	if m.Vote != nil {
-		g.promise = Promise{Term: core.Term(m.GetTerm()), Vote: core.NodeID(m.GetVote()),
+		g.hardState = HardState{Term: core.Term(m.GetTerm()), Vote: core.NodeID(m.GetVote()),
 			Commit: core.Index(m.GetCommit())}
 	}
-	w := &Write{Promise: g.promise, Entries: fromRaft(m.Entries), then: m.Responses}
+	w := &Write{HardState: g.hardState, Entries: fromRaft(m.Entries), responses: m.Responses}
 	if s := m.GetSnapshot(); s != nil {
 		meta := s.GetMetadata()
 		w.Snapshot = &Snapshot{Index: core.Index(meta.GetIndex()), Term: core.Term(meta.GetTerm()),
@@ -243,19 +243,19 @@ func (g *Group) write(m *message) {
 		}
 	}
 	g.writes = append(g.writes, w)
-	if w.Snapshot != nil || len(w.Entries) > 0 || before.Term != g.promise.Term ||
-		before.Vote != g.promise.Vote {
+	if w.Snapshot != nil || len(w.Entries) > 0 || before.Term != g.hardState.Term ||
+		before.Vote != g.hardState.Vote {
 		g.storage.Write(w)
 		return
 	}
 	w.done = true
-	g.settleWrites()
+	g.completeWrites()
 }
 
 func (g *Group) restore(s *Snapshot) {
 	g.applied, g.members = position{s.Index, s.Term}, s.Members
 	g.machine.Restore(s.State)
-	g.passed()
+	g.completeRestored()
 }
 
 func (g *Group) apply(e *raftpb.Entry) {
@@ -274,7 +274,7 @@ func (g *Group) apply(e *raftpb.Entry) {
 		}
 	}
 	g.applied = at
-	g.reached(at, done, result)
+	g.completeApplied(at, done, result)
 }
 
 // Status is a member's view of its group.
@@ -306,9 +306,9 @@ func (g *Group) Members() Members { return g.members }
 // Position returns the index and term of the last applied entry, which a snapshot must include.
 func (g *Group) Position() (core.Index, core.Term) { return g.applied.Index, g.applied.Term }
 
-// endChange leaves joint consensus. raft does that by itself when entries are applied, but not
+// leaveJoint leaves joint consensus. raft does that by itself when entries are applied, but not
 // during a leadership transfer, and without another command no further entry would trigger it.
-func (g *Group) endChange() {
+func (g *Group) leaveJoint() {
 	if g.members.Changing() && g.ticks%electionTicks == 0 && g.current().Ready &&
 		!g.changeProposed() {
 		_ = g.raft.ProposeConfChange(&raftpb.ConfChangeV2{}) // retried later if rejected
@@ -325,15 +325,15 @@ func (g *Group) changeProposed() bool {
 
 // lag records a commit index that the leader's disk has to reach, and since when.
 type lag struct {
-	committed core.Index
-	since     uint64
-	heir      core.NodeID // the last target of a leadership transfer
+	committed  core.Index
+	since      uint64
+	transferee core.NodeID // the last target of a leadership transfer
 }
 
-// giveWay transfers leadership when the leader's disk is slow or stuck. The others commit without
-// it, but it applies only locally durable entries, so its state and its decisions would fall
-// further and further behind.
-func (g *Group) giveWay() {
+// transferIfLagging transfers leadership when the leader's disk is slow or stuck. The others commit
+// without it, but it applies only locally durable entries, so its state and its decisions would
+// fall further and further behind.
+func (g *Group) transferIfLagging() {
 	s := g.raft.BasicStatus()
 	if s.RaftState != raft.StateLeader || g.lag.committed <= g.log.last() {
 		g.lag = lag{committed: core.Index(s.GetCommit()), since: g.ticks}
@@ -343,15 +343,15 @@ func (g *Group) giveWay() {
 		return
 	}
 	// Prefer a new target: the last one may have lost its vote in a change not yet applied here.
-	heir := g.heir(slices.DeleteFunc(slices.Clone(g.members.Voters), func(voter core.NodeID) bool {
-		return voter == g.lag.heir
+	transferee := g.pickTransferee(slices.DeleteFunc(slices.Clone(g.members.Voters), func(voter core.NodeID) bool {
+		return voter == g.lag.transferee
 	}))
-	if heir == 0 {
-		heir = g.heir(g.members.Voters)
+	if transferee == 0 {
+		transferee = g.pickTransferee(g.members.Voters)
 	}
-	if heir != 0 {
-		g.lag.heir, g.lag.since = heir, g.ticks
-		g.Transfer(heir)
+	if transferee != 0 {
+		g.lag.transferee, g.lag.since = transferee, g.ticks
+		g.TransferLeadership(transferee)
 	}
 }
 

@@ -44,7 +44,7 @@ func history(t *testing.T, seed uint64) *world {
 				_ = l.ChangeMembers(voters, w.others(voters))
 			}
 		case 20:
-			n.Transfer(w.anybody())
+			n.TransferLeadership(w.anybody())
 		case 21, 22:
 			n.keepState()
 		case 23:
@@ -94,7 +94,7 @@ func TestGroupHistories(t *testing.T) {
 		})
 	}
 	t.Logf("%d commands committed; outcomes: %v", commands, done)
-	if *mostRuns >= 60 && (done[Committed] == 0 || done[Unknown] == 0 || done[Refused] == 0) {
+	if *mostRuns >= 60 && (done[Committed] == 0 || done[Unknown] == 0 || done[Rejected] == 0) {
 		t.Errorf("the histories lack an outcome: %v", done)
 	}
 }
@@ -111,7 +111,7 @@ func (w *world) lead(id core.NodeID) *node {
 	w.until(2000, fmt.Sprint("node ", id, " leads"), func() bool {
 		l := w.leader()
 		if l != nil && l.id != id && w.now%100 == 0 {
-			l.Transfer(id)
+			l.TransferLeadership(id)
 		}
 		return l != nil && l.id == id
 	})
@@ -133,7 +133,7 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 	w.until(electionTicks*tickSteps/2, "a leader before anybody's patience ends", func() bool {
 		return w.leader() != nil
 	})
-	w.until(askedTicks*tickSteps/2, "nobody waits for the dead leader's answer", func() bool {
+	w.until(requestTimeoutTicks*tickSteps/2, "nobody waits for the dead leader's answer", func() bool {
 		return len(w.nodes[1].asked)+len(w.nodes[2].asked) == 0
 	})
 }
@@ -175,7 +175,7 @@ func TestFormerVoterTellsOfTheChange(t *testing.T) {
 	})
 	l.writes = nil
 	l.crash(1)
-	l.kept.Promise.Commit = 1
+	l.kept.HardState.Commit = 1
 	w.until(1000, "a leader", func() bool { return w.leader() != nil })
 }
 
@@ -185,7 +185,7 @@ func TestOnlyVoterConfirmsWhatItHadCommitted(t *testing.T) {
 	n.propose()
 	w.until(100, "a command", func() bool { return w.acked > 0 })
 	n.crash(1)
-	n.kept.Promise.Commit = 1
+	n.kept.HardState.Commit = 1
 	w.until(2, "a start", func() bool { return n.Group != nil })
 	w.until(100, "a leader", func() bool { return n.Status().Leader == 1 })
 	n.verdict = Unknown
@@ -258,14 +258,14 @@ func TestWithoutAMajority(t *testing.T) {
 	w.nodes[1].crash(1 << 30)
 	w.nodes[2].crash(1 << 30)
 	l.propose()
-	w.until(2*askedTicks*tickSteps, "an outcome", func() bool { return len(l.asked) == 0 })
+	w.until(2*requestTimeoutTicks*tickSteps, "an outcome", func() bool { return len(l.asked) == 0 })
 	if l.verdict != Unknown {
 		t.Errorf("the outcome is %v: the command is in the log and may yet be committed", l.verdict)
 	}
 	if _, err := l.Propose([]byte("x")); err != ErrNoLeader {
 		t.Errorf("a command without a majority: %v", err)
 	}
-	if _, err := l.Confirm(); err != ErrNoLeader {
+	if _, err := l.ReadIndex(); err != ErrNoLeader {
 		t.Errorf("a confirmation without a majority: %v", err)
 	}
 	if err := l.ChangeMembers([]core.NodeID{1}, nil); err != ErrNoLeader {
@@ -281,7 +281,7 @@ func TestLostTail(t *testing.T) {
 	l.propose()
 	w.until(1000, "the same state everywhere", func() bool { return len(w.truth) == 1 && w.same() })
 	n.kept.Entries = nil
-	n.kept.Promise.Commit = 1
+	n.kept.HardState.Commit = 1
 	start := n.start
 	n.begin()
 	n.start = start
@@ -334,7 +334,7 @@ func TestWipedNodeLearnsAnew(t *testing.T) {
 		}
 		return l != nil && slices.Equal(l.Members().Voters, two) && len(l.Members().Learners) == 0
 	})
-	n.kept, n.folder, n.down = Kept{}, [16]byte{3}, 1
+	n.kept, n.folder, n.down = Stored{}, [16]byte{3}, 1
 	w.members(1, 2, 3)
 	w.until(1000, "the same state everywhere", w.same)
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// ErrKeptMalformed reports bytes that are not a valid Write, or a Write that does not follow from
+// ErrStoredMalformed reports bytes that are not a valid Write, or a Write that does not follow from
 // the earlier ones.
-var ErrKeptMalformed = errors.New("this node's stored metadata log is malformed")
+var ErrStoredMalformed = errors.New("this node's stored metadata log is malformed")
 
 // Write and Kept share one encoding. Integers are big-endian.
 //
@@ -22,9 +22,9 @@ var ErrKeptMalformed = errors.New("this node's stored metadata log is malformed"
 
 // Append appends the encoding of a write.
 func (w *Write) Append(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(w.Promise.Term))
-	b = binary.BigEndian.AppendUint32(b, uint32(w.Promise.Vote))
-	b = binary.BigEndian.AppendUint64(b, uint64(w.Promise.Commit))
+	b = binary.BigEndian.AppendUint32(b, uint32(w.HardState.Term))
+	b = binary.BigEndian.AppendUint32(b, uint32(w.HardState.Vote))
+	b = binary.BigEndian.AppendUint64(b, uint64(w.HardState.Commit))
 	if s := w.Snapshot; s == nil {
 		b = append(b, 0)
 	} else {
@@ -48,8 +48,8 @@ func appendBytes(b, bytes []byte) []byte {
 
 // ParseWrite decodes the output of Append. The result does not alias b.
 func ParseWrite(b []byte) (*Write, error) {
-	r := keptReader{rest: slices.Clone(b)}
-	w := &Write{Promise: Promise{Term: core.Term(r.u32()), Vote: core.NodeID(r.u32()),
+	r := storedReader{rest: slices.Clone(b)}
+	w := &Write{HardState: HardState{Term: core.Term(r.u32()), Vote: core.NodeID(r.u32()),
 		Commit: core.Index(r.u64())}}
 	has := r.take(1)
 	r.short = r.short || has[0] > 1
@@ -57,7 +57,7 @@ func ParseWrite(b []byte) (*Write, error) {
 		s := &Snapshot{Index: core.Index(r.u64()), Term: core.Term(r.u32())}
 		var err error
 		if s.Members, r.rest, err = ParseMembers(r.rest); err != nil {
-			return nil, ErrKeptMalformed
+			return nil, ErrStoredMalformed
 		}
 		s.State = r.bytes()
 		w.Snapshot = s
@@ -71,17 +71,17 @@ func ParseWrite(b []byte) (*Write, error) {
 		w.Entries = append(w.Entries, e)
 	}
 	if r.short || len(r.rest) > 0 {
-		return nil, ErrKeptMalformed
+		return nil, ErrStoredMalformed
 	}
 	return w, nil
 }
 
-type keptReader struct {
+type storedReader struct {
 	rest  []byte
 	short bool
 }
 
-func (r *keptReader) take(n int) []byte {
+func (r *storedReader) take(n int) []byte {
 	if r.short || n > len(r.rest) {
 		r.short, r.rest = true, nil
 		return nil
@@ -91,25 +91,25 @@ func (r *keptReader) take(n int) []byte {
 	return b
 }
 
-func (r *keptReader) u32() uint32 {
+func (r *storedReader) u32() uint32 {
 	if b := r.take(4); b != nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (r *keptReader) u64() uint64 {
+func (r *storedReader) u64() uint64 {
 	if b := r.take(8); b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0
 }
 
-func (r *keptReader) bytes() []byte { return r.take(int(r.u32())) }
+func (r *storedReader) bytes() []byte { return r.take(int(r.u32())) }
 
-// Take applies a write. Its snapshot replaces everything, and its entries replace those from their
+// Apply applies a write. Its snapshot replaces everything, and its entries replace those from their
 // first index on. On error nothing changes.
-func (k *Kept) Take(w *Write) error {
+func (k *Stored) Apply(w *Write) error {
 	snapshot, entries := k.Snapshot, k.Entries
 	if w.Snapshot != nil {
 		snapshot, entries = *w.Snapshot, nil
@@ -121,24 +121,24 @@ func (k *Kept) Take(w *Write) error {
 	if len(added) > 0 {
 		before := int64(added[0].Index) - int64(snapshot.Index) - 1
 		if before > int64(len(entries)) {
-			return ErrKeptMalformed
+			return ErrStoredMalformed
 		}
 		for i := range added {
 			if added[i].Index != added[0].Index+core.Index(i) {
-				return ErrKeptMalformed
+				return ErrStoredMalformed
 			}
 		}
 		entries = append(entries[:before:before], added...)
 	}
-	commit := max(k.Promise.Commit, w.Promise.Commit)
-	k.Snapshot, k.Entries, k.Promise = snapshot, entries, w.Promise
-	k.Promise.Commit = commit
+	commit := max(k.HardState.Commit, w.HardState.Commit)
+	k.Snapshot, k.Entries, k.HardState = snapshot, entries, w.HardState
+	k.HardState.Commit = commit
 	return nil
 }
 
-// Forget replaces the entries up to a snapshot's index with that snapshot. It ignores a snapshot
+// Compact replaces the entries up to a snapshot's index with that snapshot. It ignores a snapshot
 // older than the current one.
-func (k *Kept) Forget(s Snapshot) {
+func (k *Stored) Compact(s Snapshot) {
 	if s.Index < k.Snapshot.Index {
 		return
 	}
@@ -147,8 +147,8 @@ func (k *Kept) Forget(s Snapshot) {
 }
 
 // Append appends the encoding of k, as a single write.
-func (k *Kept) Append(b []byte) []byte {
-	w := Write{Promise: k.Promise, Entries: k.Entries}
+func (k *Stored) Append(b []byte) []byte {
+	w := Write{HardState: k.HardState, Entries: k.Entries}
 	if k.Snapshot.Index > 0 {
 		w.Snapshot = &k.Snapshot
 	}

@@ -37,19 +37,19 @@ func (l *log) store(entries []*raftpb.Entry) {
 	}
 	first := core.Index(entries[0].GetIndex())
 	core.Assert(first > l.before.Index && first <= l.last()+1, "the metadata log has no gaps")
-	kept := l.entries[:first-l.before.Index-1]
-	for _, e := range l.entries[len(kept):] {
+	stored := l.entries[:first-l.before.Index-1]
+	for _, e := range l.entries[len(stored):] {
 		l.bytes -= len(e.Data)
 	}
 	for _, e := range entries {
 		l.bytes += len(e.Data)
 	}
 	// raft may hold slices of the former entries.
-	l.entries = append(kept[:len(kept):len(kept)], entries...)
+	l.entries = append(stored[:len(stored):len(stored)], entries...)
 }
 
-// shorten drops applied entries that only lagging members would need.
-func (l *log) shorten(applied core.Index) {
+// compact drops applied entries that only lagging members would need.
+func (l *log) compact(applied core.Index) {
 	if l.bytes <= 2*logBytesMin {
 		return
 	}

@@ -66,19 +66,19 @@ func (m *Members) Changing() bool { return len(m.Outgoing) > 0 }
 
 func (m *Members) state() *raftpb.ConfState {
 	return &raftpb.ConfState{
-		Voters: wide(m.Voters), Learners: wide(m.Learners), VotersOutgoing: wide(m.Outgoing),
-		LearnersNext: wide(m.LearnersNext), AutoLeave: new(m.Changing()),
+		Voters: toRaftIDs(m.Voters), Learners: toRaftIDs(m.Learners), VotersOutgoing: toRaftIDs(m.Outgoing),
+		LearnersNext: toRaftIDs(m.LearnersNext), AutoLeave: new(m.Changing()),
 	}
 }
 
 func membersOf(s *raftpb.ConfState) Members {
 	return Members{
-		Voters: narrow(s.GetVoters()), Learners: narrow(s.GetLearners()),
-		Outgoing: narrow(s.GetVotersOutgoing()), LearnersNext: narrow(s.GetLearnersNext()),
+		Voters: fromRaftIDs(s.GetVoters()), Learners: fromRaftIDs(s.GetLearners()),
+		Outgoing: fromRaftIDs(s.GetVotersOutgoing()), LearnersNext: fromRaftIDs(s.GetLearnersNext()),
 	}
 }
 
-func wide(nodes []core.NodeID) []uint64 {
+func toRaftIDs(nodes []core.NodeID) []uint64 {
 	ids := make([]uint64, len(nodes))
 	for i, node := range nodes {
 		ids[i] = uint64(node)
@@ -86,7 +86,7 @@ func wide(nodes []core.NodeID) []uint64 {
 	return ids
 }
 
-func narrow(ids []uint64) []core.NodeID {
+func fromRaftIDs(ids []uint64) []core.NodeID {
 	if len(ids) == 0 {
 		return nil
 	}

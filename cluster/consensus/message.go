@@ -17,17 +17,17 @@ type message = raftpb.Message
 //
 //	kind u8 | messageRaft:     raftpb.Message
 //	        | messageProposal: token u64 | command
-//	        | messagePlaced:   token u64 | index u64 | term u32
-//	        | messageDeclined: token u64
-//	        | messageReached:  index u64 | term u32
+//	        | messageAccepted:   token u64 | index u64 | term u32
+//	        | messageRejected: token u64
+//	        | messageApplied:  index u64 | term u32
 //	        | messageRecover:  token u64
 //	        | messageState:    token u64 | Write
 const (
 	messageRaft     = 1
 	messageProposal = 2
-	messagePlaced   = 3
-	messageDeclined = 4
-	messageReached  = 5
+	messageAccepted = 3
+	messageRejected = 4
+	messageApplied  = 5
 	messageRecover  = 6
 	messageState    = 7
 )
@@ -70,15 +70,15 @@ func (g *Group) Step(from core.NodeID, b []byte) error {
 	}
 	switch {
 	case kind == messageProposal && len(body) > 8:
-		g.proposed(from, Token(binary.BigEndian.Uint64(body)), body[8:])
-	case kind == messagePlaced && len(body) == 8+12:
-		g.placed(Token(binary.BigEndian.Uint64(body)), parsePosition(body[8:]))
-	case kind == messageDeclined && len(body) == 8:
-		g.declined(Token(binary.BigEndian.Uint64(body)))
-	case kind == messageReached && len(body) == 12:
-		g.heardCommitted(from, parsePosition(body))
+		g.handleProposal(from, Token(binary.BigEndian.Uint64(body)), body[8:])
+	case kind == messageAccepted && len(body) == 8+12:
+		g.handleAccepted(Token(binary.BigEndian.Uint64(body)), parsePosition(body[8:]))
+	case kind == messageRejected && len(body) == 8:
+		g.handleRejected(Token(binary.BigEndian.Uint64(body)))
+	case kind == messageApplied && len(body) == 12:
+		g.handleAppliedPosition(from, parsePosition(body))
 	case kind == messageRecover && len(body) == 8:
-		g.recoveryAsked(from, Token(binary.BigEndian.Uint64(body)))
+		g.handleRecoveryRequest(from, Token(binary.BigEndian.Uint64(body)))
 	case kind == messageState: // a duplicate, meant for this node's previous process
 	default:
 		return fmt.Errorf("%w: kind %d with %d bytes", ErrMessage, kind, len(body))
@@ -104,13 +104,13 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	switch m.GetType() {
 	case raftpb.MsgReadIndex:
 		if g.members.has(m.GetFrom()) { // raft cannot respond to a node that is not a member yet
-			g.confirm(m)
+			g.queueReadIndex(m)
 		}
 	case raftpb.MsgHeartbeat, raftpb.MsgApp, raftpb.MsgSnap:
 		g.leaderMessages++
 		_ = g.raft.Step(m)
 	case raftpb.MsgPreVote:
-		g.links.Send(from, appendPosition([]byte{messageReached}, g.applied))
+		g.links.Send(from, appendPosition([]byte{messageApplied}, g.applied))
 		fallthrough
 	default:
 		_ = g.raft.Step(m) // fails for a response from a former member
@@ -145,7 +145,7 @@ func (g *Group) check(m *message) error {
 			return malformed
 		}
 	case raftpb.MsgHeartbeat:
-		if m.GetTerm() >= uint64(g.promise.Term) && m.GetCommit() > uint64(g.last) {
+		if m.GetTerm() >= uint64(g.hardState.Term) && m.GetCommit() > uint64(g.last) {
 			return ErrTailLost
 		}
 	case raftpb.MsgAppResp:

@@ -40,8 +40,8 @@ const (
 	Unknown Verdict = iota
 	// Committed means that the command, or the confirmed index, has been applied here.
 	Committed
-	// Refused means that the request did not take effect and never will. It is safe to retry.
-	Refused
+	// Rejected means that the request did not take effect and never will. It is safe to retry.
+	Rejected
 )
 
 // Outcome is a verdict with its details.
@@ -57,8 +57,8 @@ type Outcome struct {
 type EntryKind uint8
 
 const (
-	// EntryOpen is empty: a leader begins its term with it.
-	EntryOpen EntryKind = iota
+	// EntryNoop is empty: a leader begins its term with it.
+	EntryNoop EntryKind = iota
 	// EntryCommand holds a proposed command.
 	EntryCommand
 	// EntryMembers changes the members of the group.
@@ -73,8 +73,8 @@ type Entry struct {
 	Payload []byte // read-only
 }
 
-// Promise is the state that a member persists in addition to its log (Raft's HardState).
-type Promise struct {
+// HardState is the state that a member persists in addition to its log (Raft's HardState).
+type HardState struct {
 	Term core.Term
 	Vote core.NodeID // the node it voted for in Term, or 0
 	// Commit is the newest index that was known to be committed.
@@ -94,20 +94,20 @@ type Snapshot struct {
 // could have a membership change in its log, forget that the previous one was committed, and get
 // elected by an outdated set of voters.
 type Write struct {
-	Promise Promise
+	HardState HardState
 	// Snapshot replaces the whole log, unless it is nil.
 	Snapshot *Snapshot
 	// Entries are consecutive. The log is first truncated to just before them.
 	Entries []Entry
 
-	done bool
-	then []*message
+	done      bool
+	responses []*message
 }
 
-// Kept is the state found on disk at startup. It is empty on a node that is about to join.
-type Kept struct {
+// Stored is the state found on disk at startup. It is empty on a node that is about to join.
+type Stored struct {
 	// Snapshot precedes Entries. Its index is 0 if there is no snapshot.
-	Snapshot Snapshot
-	Entries  []Entry
-	Promise  Promise
+	Snapshot  Snapshot
+	Entries   []Entry
+	HardState HardState
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// quiet is a raft logger that discards messages, because Status has the useful information. A raft
-// panic is a broken invariant and exits the process.
-type quiet struct{}
+// discardLogger is a raft logger that discards messages, because Status has the useful information.
+// A raft panic is a broken invariant and exits the process.
+type discardLogger struct{}
 
-func (quiet) Debug(...any)            {}
-func (quiet) Debugf(string, ...any)   {}
-func (quiet) Info(...any)             {}
-func (quiet) Infof(string, ...any)    {}
-func (quiet) Warning(...any)          {}
-func (quiet) Warningf(string, ...any) {}
-func (quiet) Error(...any)            {}
-func (quiet) Errorf(string, ...any)   {}
+func (discardLogger) Debug(...any)            {}
+func (discardLogger) Debugf(string, ...any)   {}
+func (discardLogger) Info(...any)             {}
+func (discardLogger) Infof(string, ...any)    {}
+func (discardLogger) Warning(...any)          {}
+func (discardLogger) Warningf(string, ...any) {}
+func (discardLogger) Error(...any)            {}
+func (discardLogger) Errorf(string, ...any)   {}
 
-func (quiet) Fatal(v ...any)                 { core.Assert(false, fmt.Sprint(v...)) }
-func (quiet) Fatalf(format string, v ...any) { core.Assert(false, fmt.Sprintf(format, v...)) }
-func (quiet) Panic(v ...any)                 { core.Assert(false, fmt.Sprint(v...)) }
-func (quiet) Panicf(format string, v ...any) { core.Assert(false, fmt.Sprintf(format, v...)) }
+func (discardLogger) Fatal(v ...any)                 { core.Assert(false, fmt.Sprint(v...)) }
+func (discardLogger) Fatalf(format string, v ...any) { core.Assert(false, fmt.Sprintf(format, v...)) }
+func (discardLogger) Panic(v ...any)                 { core.Assert(false, fmt.Sprint(v...)) }
+func (discardLogger) Panicf(format string, v ...any) { core.Assert(false, fmt.Sprintf(format, v...)) }

@@ -29,22 +29,22 @@ type recovery struct {
 func RecoveryRequest(token Token) []byte { return appendToken(messageRecover, token) }
 
 // ParseRecovery returns what a member may continue with, if message answers its request.
-func ParseRecovery(message []byte, token Token) (kept Kept, ok bool) {
+func ParseRecovery(message []byte, token Token) (stored Stored, ok bool) {
 	if len(message) < 9 || message[0] != messageState ||
 		Token(binary.BigEndian.Uint64(message[1:])) != token {
-		return kept, false
+		return stored, false
 	}
 	w, err := ParseWrite(message[9:])
 	if err != nil || w.Snapshot == nil {
-		return kept, false
+		return stored, false
 	}
-	return Kept{Snapshot: *w.Snapshot,
-		Promise: Promise{Term: w.Promise.Term + recoveryTermGap, Commit: w.Snapshot.Index}}, true
+	return Stored{Snapshot: *w.Snapshot,
+		HardState: HardState{Term: w.HardState.Term + recoveryTermGap, Commit: w.Snapshot.Index}}, true
 }
 
-// recoveryAsked appends an entry for a new request, and answers a repetition once that entry is
-// applied.
-func (g *Group) recoveryAsked(from core.NodeID, token Token) {
+// handleRecoveryRequest appends an entry for a new request, and answers a repetition once that
+// entry is applied.
+func (g *Group) handleRecoveryRequest(from core.NodeID, token Token) {
 	s, r := g.current(), g.recoveries[from]
 	switch {
 	case s.Leader != g.node || !g.members.has(uint64(from)):
@@ -53,7 +53,7 @@ func (g *Group) recoveryAsked(from core.NodeID, token Token) {
 			g.recoveries[from] = recovery{token, at}
 		}
 	case g.applied.Index >= r.at.Index:
-		w := Write{Promise: Promise{Term: s.Term}, Snapshot: &Snapshot{Index: g.applied.Index,
+		w := Write{HardState: HardState{Term: s.Term}, Snapshot: &Snapshot{Index: g.applied.Index,
 			Term: g.applied.Term, Members: g.members, State: g.machine.Snapshot()}}
 		g.links.Send(from, w.Append(appendToken(messageState, token)))
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // askForState repeats a node's recovery request to the leader for up to five seconds.
-func (w *world) askForState(leader *node, from core.NodeID) (kept Kept, ok bool) {
+func (w *world) askForState(leader *node, from core.NodeID) (stored Stored, ok bool) {
 	const token = 7
 	for range 500 {
 		if err := leader.Step(from, RecoveryRequest(token)); err != nil {
@@ -18,13 +18,13 @@ func (w *world) askForState(leader *node, from core.NodeID) (kept Kept, ok bool)
 			if _, other := ParseRecovery(p.bytes, token+1); other {
 				w.t.Fatal("the response to another request was accepted")
 			}
-			if kept, ok = ParseRecovery(p.bytes, token); ok {
-				return kept, true
+			if stored, ok = ParseRecovery(p.bytes, token); ok {
+				return stored, true
 			}
 		}
 		w.step()
 	}
-	return kept, false
+	return stored, false
 }
 
 // The leader may still count the lost acknowledgement of an entry that is not committed yet.
@@ -38,15 +38,15 @@ func TestRecoveredStateHasAllThatTheMemberAcknowledged(t *testing.T) {
 	acknowledged := leader.last
 	w.until(40, "the acknowledgement", func() bool { return lost.log.last() == acknowledged })
 	lost.crash(1 << 30)
-	kept, ok := w.askForState(leader, lost.id)
-	if !ok || kept.Snapshot.Index < acknowledged {
-		t.Fatalf("the state ends at entry %d (received: %v), want %d or later", kept.Snapshot.Index, ok,
+	stored, ok := w.askForState(leader, lost.id)
+	if !ok || stored.Snapshot.Index < acknowledged {
+		t.Fatalf("the state ends at entry %d (received: %v), want %d or later", stored.Snapshot.Index, ok,
 			acknowledged)
 	}
-	lost.kept, lost.down = kept, 0
+	lost.kept, lost.down = stored, 0
 	lost.begin()
 	w.until(1000, "a newer entry on the recovered member", func() bool {
-		return lost.Status().Applied > kept.Snapshot.Index
+		return lost.Status().Applied > stored.Snapshot.Index
 	})
 }
 
@@ -61,8 +61,8 @@ func TestRecoveredMemberDoesNotVoteTwice(t *testing.T) {
 	term := uint64(leader.Status().Term) + 1
 	_ = lost.raft.Step(&message{Type: raftpb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(2)),
 		Term: new(term), LogTerm: new(term), Index: new(uint64(1 << 20))})
-	if lost.flush(); lost.kept.Snapshot.Index == 0 || lost.promise.Vote != 0 {
+	if lost.flush(); lost.kept.Snapshot.Index == 0 || lost.hardState.Vote != 0 {
 		t.Errorf("the member has the state of entry %d, and voted for node %d in term %d",
-			lost.kept.Snapshot.Index, lost.promise.Vote, lost.promise.Term)
+			lost.kept.Snapshot.Index, lost.hardState.Vote, lost.hardState.Term)
 	}
 }

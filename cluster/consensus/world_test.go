@@ -70,7 +70,7 @@ type node struct {
 	folder  [16]byte
 	start   uint64
 	down    int // steps until it starts again
-	kept    Kept
+	kept    Stored
 	writes  []*Write
 	written int // when the next write is durable
 	stuck   int // until when the disk does nothing
@@ -128,10 +128,10 @@ func newWorld(t *testing.T, seed uint64, n, voters int) *world {
 func (n *node) begin() {
 	n.start++
 	n.writes, n.state, n.asked = nil, nil, map[Token]asking{}
-	kept := n.kept
-	kept.Entries = slices.Clone(kept.Entries)
-	n.Group = New(Options{Node: n.id, Incarnation: n.folder, Start: n.start, Storage: n, Links: n,
-		Machine: n}, kept)
+	stored := n.kept
+	stored.Entries = slices.Clone(stored.Entries)
+	n.Group = New(Options{Node: n.id, DirectoryID: n.folder, Start: n.start, Storage: n, Links: n,
+		Machine: n}, stored)
 }
 
 // crash keeps what was synced, and any part of what was being written.
@@ -146,12 +146,12 @@ func (n *node) crash(steps int) {
 }
 
 // store takes at most so many parts of a write and returns how many are left.
-func (k *Kept) store(w *Write, parts int) int {
+func (k *Stored) store(w *Write, parts int) int {
 	take := func() bool { parts--; return parts >= 0 }
 	if !take() {
 		return 0
 	}
-	k.Promise = w.Promise
+	k.HardState = w.HardState
 	if w.Snapshot != nil {
 		if !take() {
 			return 0
@@ -258,7 +258,7 @@ func (w *world) command() []byte {
 	var c cluster.Command
 	switch n % 6 {
 	case 0:
-		c = &cluster.NodeStart{Node: w.anybody(), Incarnation: [16]byte{byte(n % 7)},
+		c = &cluster.NodeStart{Node: w.anybody(), DirectoryID: [16]byte{byte(n % 7)},
 			Start: uint64(n), Level: core.Level(n)}
 	case 1:
 		c = &cluster.TopicCreate{Topic: topic(n), Name: fmt.Sprint("t", n), Partitions: 2}
@@ -291,7 +291,7 @@ func (n *node) Done(token Token, o Outcome) {
 	w := n.world
 	w.done[o.Verdict]++
 	switch {
-	case o.Verdict == Refused:
+	case o.Verdict == Rejected:
 		if _, there := w.places[a.command]; there {
 			w.t.Fatalf("%s is committed and was refused", a.command)
 		}
@@ -327,7 +327,7 @@ func (n *node) propose() bool {
 }
 
 func (n *node) confirm() {
-	if token, err := n.Confirm(); err == nil {
+	if token, err := n.ReadIndex(); err == nil {
 		n.asked[token] = asking{acked: n.world.acked}
 	}
 }

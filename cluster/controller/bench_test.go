@@ -26,15 +26,15 @@ func BenchmarkDeadNode(b *testing.B) {
 	for b.Loop() {
 		m := w.m.Clone()
 		c := New(1, 0)
-		c.Heard(Report{Node: 1, Heard: []core.NodeID{2}}, 0)
-		c.Heard(Report{Node: 2, Heard: []core.NodeID{1}}, 0)
-		c.Ended(3)
-		for _, q := range c.Step(1, m).Questions {
+		c.Heartbeat(NodeStatus{Node: 1, Heard: []core.NodeID{2}}, 0)
+		c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, 0)
+		c.NodeExited(3)
+		for _, q := range c.Step(1, m).PositionRequests {
 			list := make([]Note, len(q.Partitions))
 			for i, id := range q.Partitions {
 				list[i] = Note{Kind: NotePosition, Partition: id}
 			}
-			c.Take(q.Node, list, 1)
+			c.HandleNotes(q.Node, list, 1)
 		}
 		commands := c.Step(2, m).Commands
 		if change, err := m.Apply(commands[0]); err != nil || len(change.Partitions) < 3000 {

@@ -13,77 +13,78 @@ const (
 	// links limit the bytes. Even a tiny copy takes a second or two.
 	copiesMax = 32
 
-	// yieldsMax limits how many leaders are moved at a time for balancing or draining.
-	yieldsMax = 256
+	// transfersMax limits how many leaders are moved at a time for balancing or draining.
+	transfersMax = 256
 
-	// yieldWait is the timeout after which a request to hand off leadership is repeated.
-	yieldWait = int64(2e9)
+	// transferTimeout is the timeout after which a request to hand off leadership is repeated.
+	transferTimeout = int64(2e9)
 )
 
-// yield appoints the successors that leaders have handed off to.
-func (c *Controller) yield(now int64, m *cluster.Metadata, appoint *appointments) {
-	for _, y := range c.yielded {
-		delete(c.yielding, y.Partition)
-		a, there := m.Appointment(y.Partition)
-		if there && follows(&a, y.Epoch.Epoch) && y.To != a.Leader &&
-			slices.Contains(a.Voters, y.To) && c.may(y.To, &a, now) {
+// appointTransferees appoints the successors that leaders have handed off to.
+func (c *Controller) appointTransferees(now int64, m *cluster.Metadata, appoint *appointments) {
+	for _, y := range c.transfersReady {
+		delete(c.transferring, y.Partition)
+		a, exists := m.Appointment(y.Partition)
+		if exists && isCurrentEpoch(&a, y.Epoch.Epoch) && y.To != a.Leader &&
+			slices.Contains(a.Voters, y.To) && c.canLead(y.To, &a, now) {
 			appoint.add(cluster.Appoint{Partition: y.Partition, Epoch: y.Epoch.Epoch + 1,
 				Leader: y.To})
 		}
 	}
-	c.yielded = nil
+	c.transfersReady = nil
 }
 
-// fill promotes planned replicas to voters once they have caught up.
-func (c *Controller) fill(now int64, m *cluster.Metadata, appoint *appointments) {
-	for _, f := range c.filled {
-		a, there := m.Appointment(f.Partition)
-		if !there || !follows(&a, f.Epoch) || a.Target == nil {
+// promoteLearners promotes planned replicas to voters once they have caught up.
+func (c *Controller) promoteLearners(now int64, m *cluster.Metadata, appoint *appointments) {
+	for _, f := range c.caughtUp {
+		a, exists := m.Appointment(f.Partition)
+		if !exists || !isCurrentEpoch(&a, f.Epoch) || a.Target == nil {
 			continue
 		}
 		next := a
 		next.Voters = a.Target
 		leader := a.Leader
 		if !slices.Contains(a.Target, leader) {
-			leader = c.heir(now, m, &next)
+			leader = c.pickTransferee(now, m, &next)
 		}
-		if leader != 0 && c.may(leader, &next, now) {
+		if leader != 0 && c.canLead(leader, &next, now) {
 			appoint.add(cluster.Appoint{Partition: f.Partition, Epoch: f.Epoch + 1, Leader: leader,
 				Voters: a.Target})
 			if len(a.Target) > len(a.Voters) {
-				c.evenAt = c.began // rebalance, since more replicas can now lead
+				c.balancedAt = c.startedAt // rebalance, since more replicas can now lead
 			}
 		}
 	}
-	c.filled = nil
+	c.caughtUp = nil
 }
 
-// follows reports whether a leader's report is about the partition's current epoch. A sole voter
-// starts new epochs by itself.
-func follows(a *cluster.Appointment, epoch core.LeaderEpoch) bool {
+// isCurrentEpoch reports whether a leader's report is about the partition's current epoch. A sole
+// voter starts new epochs by itself.
+func isCurrentEpoch(a *cluster.Appointment, epoch core.LeaderEpoch) bool {
 	return epoch == a.Epoch || len(a.Voters) == 1 && epoch > a.Epoch
 }
 
-// heir returns the eligible, fit voter that leads the fewest partitions, or 0 if there is none.
-func (c *Controller) heir(now int64, m *cluster.Metadata,
-	a *cluster.Appointment) (heir core.NodeID) {
+// pickTransferee returns the eligible, fit voter that leads the fewest partitions, or 0 if there is
+// none.
+func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
+	a *cluster.Appointment) (transferee core.NodeID) {
 	least := 0
 	for _, id := range a.Voters {
 		n := m.Node(id)
-		if n == nil || id == a.Leader || n.Draining || !c.may(id, a, now) || c.shunned(id, now) {
+		if n == nil || id == a.Leader || n.Draining || !c.canLead(id, a, now) || c.avoidsLeadership(id, now) {
 			continue
 		}
-		if heir == 0 || n.Leaders < least {
-			heir, least = id, n.Leaders
+		if transferee == 0 || n.Leaders < least {
+			transferee, least = id, n.Leaders
 		}
 	}
-	return heir
+	return transferee
 }
 
 // replace removes nodes that lost their data directory from all voter sets, and binds the new
 // directory once nothing depends on the old one.
 func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointments,
-	o *Orders) {
+	o *Actions) {
 	for _, n := range m.Nodes() {
 		if n.Replacement == [16]byte{} || n.Vacant() {
 			continue
@@ -100,9 +101,9 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 				func(id core.NodeID) bool { return id == n.ID })
 			leader := a.Leader
 			if leader == n.ID {
-				leader = c.heir(now, m, &next)
+				leader = c.pickTransferee(now, m, &next)
 			}
-			if leader != 0 && c.may(leader, &next, now) {
+			if leader != 0 && c.canLead(leader, &next, now) {
 				appoint.add(cluster.Appoint{Partition: id, Epoch: a.Epoch + 1, Leader: leader,
 					Voters: next.Voters})
 			}
@@ -110,15 +111,15 @@ func (c *Controller) replace(now int64, m *cluster.Metadata, appoint *appointmen
 		})
 		if !votes && c.members != nil && !slices.Contains(c.members, n.ID) {
 			o.Commands = append(o.Commands,
-				&cluster.NodeReplace{Node: n.ID, Incarnation: n.Replacement, Bind: true})
+				&cluster.NodeReplace{Node: n.ID, DirectoryID: n.Replacement, Bind: true})
 		}
 	}
 }
 
 // remove removes decommissioned nodes once nothing depends on them.
-func (c *Controller) remove(m *cluster.Metadata, o *Orders) {
+func (c *Controller) remove(m *cluster.Metadata, o *Actions) {
 	for _, n := range m.Nodes() {
-		if n.Decommissioning && n.Replicas == 0 && n.ID != c.own && c.voting != nil &&
+		if n.Decommissioning && n.Replicas == 0 && n.ID != c.self && c.voting != nil &&
 			!slices.Contains(c.voting, n.ID) {
 			o.Commands = append(o.Commands, &cluster.NodeRemove{Node: n.ID})
 		}
@@ -132,7 +133,7 @@ func (c *Controller) fit(id core.NodeID, now int64) bool {
 
 // plan starts the replica moves that the metadata calls for, a limited number at a time. It reports
 // whether any moves remain.
-func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
+func (c *Controller) plan(now int64, m *cluster.Metadata, o *Actions) bool {
 	moves := c.moves(now, m)
 	in, out := map[core.NodeID]int{}, map[core.NodeID]int{}
 	count := func(move *cluster.Move, target []core.NodeID) {
@@ -173,16 +174,16 @@ func (c *Controller) plan(now int64, m *cluster.Metadata, o *Orders) bool {
 // balance moves leaders off draining nodes, while the cluster is balancing, and once some time
 // after an election or a node's return. Otherwise leaders stay where an operator put them. moving
 // means that replica moves are in progress.
-func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Orders) {
-	maps.DeleteFunc(c.yielding, func(_ core.PartitionID, since int64) bool {
-		return now-since >= yieldWait
+func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Actions) {
+	maps.DeleteFunc(c.transferring, func(_ core.PartitionID, since int64) bool {
+		return now-since >= transferTimeout
 	})
-	drains, returned, awaited := false, c.evenAt < c.evenDue && c.evenDue <= now, false
+	drains, returned, awaited := false, c.balancedAt < c.balanceDue && c.balanceDue <= now, false
 	for _, n := range m.Nodes() {
 		drains = drains || n.Draining && n.Leaders > 0
 		returned = returned ||
-			c.healthy(n.ID, now) && c.nodes[n.ID].since+int64(healthyAfter) > c.evenAt
-		awaited = awaited || !n.Leaves() && !c.alive(n.ID, now) && !c.deadForLong(n.ID, now)
+			c.healthy(n.ID, now) && c.nodes[n.ID].fitSince+int64(healthyAfter) > c.balancedAt
+		awaited = awaited || !n.IsLeaving() && !c.alive(n.ID, now) && !c.deadForLong(n.ID, now)
 	}
 	var moves []cluster.Move
 	if drains || m.Balancing() {
@@ -193,18 +194,18 @@ func (c *Controller) balance(now int64, m *cluster.Metadata, moving bool, o *Ord
 		moves = m.Transfers(func(id core.NodeID) bool { return c.healthy(id, now) }, true)
 	}
 	if len(moves) == 0 && !moving {
-		c.evenAt = now
+		c.balancedAt = now
 		if m.Balancing() && !awaited {
 			o.Commands = append(o.Commands, &cluster.BalanceSet{})
 		}
 	}
 	for _, move := range moves {
 		id := move.Partition()
-		if move.Active && c.yielding[id] == 0 && len(o.Yields) < yieldsMax &&
-			c.may(move.Successor, &move.Appointment, now) {
-			c.yielding[id] = now
-			o.Yields = append(o.Yields, Yield{Epoch{Partition: id, Epoch: move.Epoch},
-				move.Successor})
+		if move.Active && c.transferring[id] == 0 && len(o.Transfers) < transfersMax &&
+			c.canLead(move.Transferee, &move.Appointment, now) {
+			c.transferring[id] = now
+			o.Transfers = append(o.Transfers, Transfer{Epoch{Partition: id, Epoch: move.Epoch},
+				move.Transferee})
 		}
 	}
 }

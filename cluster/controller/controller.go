@@ -8,19 +8,19 @@ import (
 )
 
 const (
-	// silenceMax is how long a node may be silent before it counts as dead.
-	silenceMax = 1500 * time.Millisecond
+	// nodeTimeout is how long a node may be silent before it counts as dead.
+	nodeTimeout = 1500 * time.Millisecond
 
-	// positionsWait is how long the voters of a leaderless partition have to report their
+	// positionsTimeout is how long the voters of a leaderless partition have to report their
 	// positions. A voter with a longer log can still be appointed later, but that costs a copy.
-	positionsWait = 300 * time.Millisecond
+	positionsTimeout = 300 * time.Millisecond
 
-	// openWait is how long an epoch may take to become active before its leader is checked. A node
+	// activationTimeout is how long an epoch may take to become active before its leader is checked. A node
 	// with a stuck disk is alive but never learns of its appointment.
-	openWait = 2 * time.Second
+	activationTimeout = 2 * time.Second
 
-	// chorePause is the interval between runs of the non-urgent tasks.
-	chorePause = time.Second
+	// maintenanceInterval is the interval between runs of the non-urgent tasks.
+	maintenanceInterval = time.Second
 
 	// healthyAfter is how long a node must be up before it gets leaders again.
 	healthyAfter = time.Minute
@@ -40,31 +40,31 @@ type Position struct {
 	Index     core.Index
 	// Suspect is set if the replica may lack entries that it acknowledged.
 	Suspect bool
-	// InOffice is set if it leads the promised epoch, or only awaits other replicas to do so.
-	InOffice bool
+	// LeadsOrOpens is set if it leads the promised epoch, or only awaits other replicas to do so.
+	LeadsOrOpens bool
 }
 
-// Yield is a leadership handoff to another voter, either requested or reported as ready.
-type Yield struct {
+// Transfer is a leadership handoff to another voter, either requested or reported as ready.
+type Transfer struct {
 	Epoch
 	To core.NodeID
 }
 
-// Question asks a node for its Positions.
-type Question struct {
+// PositionRequest asks a node for its Positions.
+type PositionRequest struct {
 	Node       core.NodeID
 	Partitions []core.PartitionID
 }
 
-// Orders are the actions that a Step decided on.
-type Orders struct {
+// Actions are the actions that a Step decided on.
+type Actions struct {
 	// Commands must be proposed in order.
 	Commands []cluster.Command
-	// Questions are sent to nodes, which respond with Positions.
-	Questions []Question
-	// Yields are sent to leaders. Each stops accepting writes, waits for the other voter to catch
+	// PositionRequests are sent to nodes, which respond with Positions.
+	PositionRequests []PositionRequest
+	// Transfers are sent to leaders. Each stops accepting writes, waits for the other voter to catch
 	// up, and reports Yielded. A leader that is shutting down does the same unasked.
-	Yields []Yield
+	Transfers []Transfer
 	// Lost are the nodes that have just been down for RebuildAfter.
 	Lost []core.NodeID
 }
@@ -75,24 +75,24 @@ type Controller struct {
 	RebuildAfter time.Duration
 	lost         []core.NodeID // down for that long
 
-	own   core.NodeID
-	began int64
-	nodes map[core.NodeID]*node
+	self      core.NodeID
+	startedAt int64
+	nodes     map[core.NodeID]*node
 	// members lists the metadata group's voters and learners. It is nil until they are known.
 	members []core.NodeID
 	voting  []core.NodeID // the voters among members
 
 	// Reports from leaders since the last Step.
-	active   []Epoch
-	filled   []Epoch
-	yielded  []Yield
-	resigned map[core.PartitionID]core.LeaderEpoch // until there is a later epoch
+	active         []Epoch
+	caughtUp       []Epoch
+	transfersReady []Transfer
+	resigned       map[core.PartitionID]core.LeaderEpoch // until there is a later epoch
 
-	election *election
-	chores   int64 // when the non-urgent tasks last ran
-	evenAt   int64 // when leaders were last found to be balanced
-	evenDue  int64 // when to check their balance again after an election
-	yielding map[core.PartitionID]int64
+	election      *election
+	maintenanceAt int64 // when the non-urgent tasks last ran
+	balancedAt    int64 // when leaders were last found to be balanced
+	balanceDue    int64 // when to check their balance again after an election
+	transferring  map[core.PartitionID]int64
 
 	// inactive holds the epochs that were not active at the last check, made at inactiveAt.
 	inactive   map[Epoch]bool
@@ -106,19 +106,21 @@ type Controller struct {
 // nanoseconds.
 func New(own core.NodeID, now int64) *Controller {
 	return &Controller{
-		own: own, began: now, nodes: map[core.NodeID]*node{},
-		resigned: map[core.PartitionID]core.LeaderEpoch{}, yielding: map[core.PartitionID]int64{},
+		self: own, startedAt: now, nodes: map[core.NodeID]*node{},
+		resigned: map[core.PartitionID]core.LeaderEpoch{}, transferring: map[core.PartitionID]int64{},
 	}
 }
 
 // Active records a leader's report that a majority of the voters has each epoch's first entry.
 func (c *Controller) Active(epochs []Epoch) { c.active = append(c.active, epochs...) }
 
-// Filled records a leader's report that its partitions' planned voters have nearly caught up.
-func (c *Controller) Filled(epochs []Epoch) { c.filled = append(c.filled, epochs...) }
+// CaughtUp records a leader's report that its partitions' planned voters have nearly caught up.
+func (c *Controller) CaughtUp(epochs []Epoch) { c.caughtUp = append(c.caughtUp, epochs...) }
 
-// Yielded records a leader's report that it is ready to hand off leadership.
-func (c *Controller) Yielded(list []Yield) { c.yielded = append(c.yielded, list...) }
+// TransfersReady records a leader's report that it is ready to hand off leadership.
+func (c *Controller) TransfersReady(list []Transfer) {
+	c.transfersReady = append(c.transfersReady, list...)
+}
 
 // Resigned records a node's report that it does not lead epochs it was appointed to, because it
 // restarted, lost the tail of its log or cannot reach a majority.
@@ -129,17 +131,17 @@ func (c *Controller) Resigned(epochs []Epoch) {
 }
 
 // Step returns the actions to take now.
-func (c *Controller) Step(now int64, m *cluster.Metadata) (o Orders) {
+func (c *Controller) Step(now int64, m *cluster.Metadata) (o Actions) {
 	appoint := &appointments{decided: map[core.PartitionID]bool{}}
-	c.settle(&o, m)
+	c.activateEpochs(&o, m)
 	if c.elect(now, m, appoint, &o); len(appoint.items) > 0 {
-		c.evenDue = now + int64(healthyAfter)
+		c.balanceDue = now + int64(healthyAfter)
 	}
-	c.yield(now, m, appoint)
-	c.fill(now, m, appoint)
+	c.appointTransferees(now, m, appoint)
+	c.promoteLearners(now, m, appoint)
 	c.evacuate(now, m, &o)
-	if len(appoint.items) == 0 && now-c.chores >= int64(chorePause) {
-		c.chores = now
+	if len(appoint.items) == 0 && now-c.maintenanceAt >= int64(maintenanceInterval) {
+		c.maintenanceAt = now
 		c.replace(now, m, appoint, &o)
 		c.remove(m, &o)
 		c.findLost(now, m, &o)
@@ -166,8 +168,8 @@ func (a *appointments) add(item cluster.Appoint) {
 	}
 }
 
-// settle adds the commands that mark reported epochs as active.
-func (c *Controller) settle(o *Orders, m *cluster.Metadata) {
+// activateEpochs adds the commands that mark reported epochs as active.
+func (c *Controller) activateEpochs(o *Actions, m *cluster.Metadata) {
 	var items []Epoch
 	for _, e := range c.active {
 		if a, ok := m.Appointment(e.Partition); ok && a.Epoch == e.Epoch && !a.Active {

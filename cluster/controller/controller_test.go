@@ -36,7 +36,7 @@ func TestControllerHistories(t *testing.T) {
 			w.until(2000, "every partition has its replicas",
 				func(topic *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 					return w.served(topic, id, a) && a.Target == nil &&
-						len(a.Voters) >= w.m.ReplicasWished(topic)
+						len(a.Voters) >= w.m.DesiredReplicas(topic)
 				})
 			w.until(2000, "leaders are spread",
 				func(topic *core.Topic, _ core.PartitionID, a *cluster.Appointment) bool {
@@ -60,10 +60,10 @@ func (w *world) fault() {
 	other := w.nodes[1+w.IntN(len(w.nodes)-1)]
 	switch w.IntN(150) {
 	case 0:
-		if n.end(); n.id == w.c.own {
+		if n.end(); n.id == w.c.self {
 			w.replaceController(other.id)
 		} else if w.IntN(2) == 0 {
-			w.c.Ended(n.id)
+			w.c.NodeExited(n.id)
 		}
 	case 1, 2:
 		n.up = true
@@ -95,7 +95,7 @@ func steady(t *testing.T, nodes int) *world {
 func TestLeadersOfAnEndedNodeMoveAtOnce(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
-	w.c.Ended(3)
+	w.c.NodeExited(3)
 	more := map[core.PartitionID]core.NodeID{}
 	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 		if a.Leader == 3 {
@@ -140,7 +140,7 @@ func TestSilentNodeIsWaitedFor(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
 	led := w.m.Node(3).Leaders
-	for range int64(silenceMax)/stepTime - 2 {
+	for range int64(nodeTimeout)/stepTime - 2 {
 		w.step()
 	}
 	if w.m.Node(3).Leaders != led {
@@ -153,10 +153,10 @@ func TestSilentNodeIsWaitedFor(t *testing.T) {
 func TestNewControllerWaits(t *testing.T) {
 	w := steady(t, 3)
 	c := New(2, w.now)
-	for now := w.now; now < w.now+int64(silenceMax); now += stepTime {
-		c.Heard(Report{Node: 1, Heard: []core.NodeID{2}}, now)
-		c.Heard(Report{Node: 2, Heard: []core.NodeID{1}}, now)
-		if o := c.Step(now, w.m); len(o.Commands)+len(o.Questions)+len(o.Yields) > 0 {
+	for now := w.now; now < w.now+int64(nodeTimeout); now += stepTime {
+		c.Heartbeat(NodeStatus{Node: 1, Heard: []core.NodeID{2}}, now)
+		c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, now)
+		if o := c.Step(now, w.m); len(o.Commands)+len(o.PositionRequests)+len(o.Transfers) > 0 {
 			t.Fatalf("before node 3 could speak it wants %+v", o)
 		}
 	}
@@ -194,7 +194,7 @@ func TestLeaderWithoutFollowersIsReplaced(t *testing.T) {
 func TestLeadersComeBackSlowly(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
-	w.c.Ended(3)
+	w.c.NodeExited(3)
 	w.until(10, "every partition is led", w.served)
 	w.nodes[3].up = true
 	for range int64(healthyAfter)/stepTime - 5 {
@@ -217,7 +217,7 @@ func TestLeadersComeToThoseWhoLive(t *testing.T) {
 	w := steady(t, 4)
 	restart := func(id core.NodeID) {
 		w.nodes[id].end()
-		w.c.Ended(id)
+		w.c.NodeExited(id)
 		w.until(10, "every partition is led", w.served)
 		w.nodes[id].up = true
 	}
@@ -264,9 +264,9 @@ func TestLateWordsAreNotTaken(t *testing.T) {
 		{Partition: id, Target: []core.NodeID{1, 2, 4}}}})
 	for epoch, takes := range map[core.LeaderEpoch]bool{6: false, 7: true, 8: false} {
 		at := Epoch{Partition: id, Epoch: epoch}
-		w.c.Filled([]Epoch{at})
+		w.c.CaughtUp([]Epoch{at})
 		filled := w.c.Step(w.now, w.m).Commands
-		w.c.Yielded([]Yield{{at, 2}})
+		w.c.TransfersReady([]Transfer{{at, 2}})
 		yielded := w.c.Step(w.now, w.m).Commands
 		if len(filled) > 0 != takes || len(yielded) > 0 != takes {
 			t.Errorf("words of epoch %d, while 7 holds: %v, %v", epoch, filled, yielded)
@@ -320,14 +320,14 @@ func TestReplacedNodeIsFilledAnew(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[2].end()
 	fresh := [16]byte{77}
-	w.apply(&cluster.NodeReplace{Node: 2, Incarnation: fresh})
+	w.apply(&cluster.NodeReplace{Node: 2, DirectoryID: fresh})
 	for range 200 {
-		if w.m.Node(2).Incarnation == fresh {
+		if w.m.Node(2).DirectoryID == fresh {
 			break
 		}
 		w.step()
 	}
-	if votes := w.m.Node(2); votes.Incarnation != fresh || votes.Replicas > copiesMax {
+	if votes := w.m.Node(2); votes.DirectoryID != fresh || votes.Replicas > copiesMax {
 		t.Fatalf("the new folder is not bound, or counts already: %+v", votes)
 	}
 	if w.replaces != 1 {
@@ -361,17 +361,17 @@ func TestMembersOfTheMetadataGroup(t *testing.T) {
 		expect(fmt.Sprint(nodes+1, " nodes"), want)
 	}
 	w.nodes[2].end()
-	pass(2 * int64(silenceMax))
+	pass(2 * int64(nodeTimeout))
 	expect("while node 2 restarts", "[1 2 3 4 5] [6 7]")
 	pass(int64(healthyAfter))
 	expect("long after node 2 has ended", "[1 3 4 5 6] [2 7]")
 	w.apply(&cluster.NodeDrain{Node: 1, Drain: true})
 	pass(stepTime)
 	expect("while node 1 is drained", "[3 4 5 6 7] [1 2]")
-	w.apply(&cluster.NodeReplace{Node: 3, Incarnation: [16]byte{77}})
+	w.apply(&cluster.NodeReplace{Node: 3, DirectoryID: [16]byte{77}})
 	w.stuck = true
-	pass(int64(5 * chorePause))
-	if w.m.Node(3).Incarnation == [16]byte{77} {
+	pass(int64(5 * maintenanceInterval))
+	if w.m.Node(3).DirectoryID == [16]byte{77} {
 		t.Error("the folder is bound while the group knows the former one")
 	}
 	w.stuck = false
@@ -384,7 +384,7 @@ func TestVotersSpreadOverRacks(t *testing.T) {
 	w.join()
 	for i, rack := range []string{"a", "a", "b", "c"} {
 		n := w.m.Node(core.NodeID(i + 1))
-		w.apply(&cluster.NodeStart{Node: n.ID, Incarnation: n.Incarnation, Start: n.Start + 1,
+		w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: n.Start + 1,
 			Level: n.Level, ReplicasMax: n.ReplicasMax, Rack: rack})
 	}
 	for range 3 {
@@ -399,7 +399,7 @@ func TestVotersSpreadOverRacks(t *testing.T) {
 func TestReplacedVoterLearnsFirst(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()
-	w.apply(&cluster.NodeReplace{Node: 3, Incarnation: [16]byte{77}})
+	w.apply(&cluster.NodeReplace{Node: 3, DirectoryID: [16]byte{77}})
 	w.step()
 	if fmt.Sprint(w.voters, w.learners) != "[1 2] []" {
 		t.Fatalf("voters %v, learners %v", w.voters, w.learners)
@@ -407,8 +407,8 @@ func TestReplacedVoterLearnsFirst(t *testing.T) {
 	for range 100 {
 		w.step()
 	}
-	if w.m.Node(3).Incarnation != [16]byte{77} || fmt.Sprint(w.learners) != "[3]" {
-		t.Errorf("learners %v with the folder %x", w.learners, w.m.Node(3).Incarnation)
+	if w.m.Node(3).DirectoryID != [16]byte{77} || fmt.Sprint(w.learners) != "[3]" {
+		t.Errorf("learners %v with the folder %x", w.learners, w.m.Node(3).DirectoryID)
 	}
 	w.nodes[3].up = true
 	w.step()

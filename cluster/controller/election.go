@@ -13,83 +13,83 @@ import (
 // and appoints the one with the newest log, which then need not copy entries before it leads. One
 // election runs at a time, for all partitions that lack a leader when it starts.
 type election struct {
-	began      int64
+	startedAt  int64
 	partitions []core.PartitionID
 	overdue    map[Epoch]bool // epochs with a live leader that have not become active
-	// asked holds, by node, the partitions that it has not yet responded for.
-	asked     map[core.NodeID]map[core.PartitionID]bool
-	positions map[core.PartitionID][]claim
+	// awaiting holds, by node, the partitions that it has not yet responded for.
+	awaiting   map[core.NodeID]map[core.PartitionID]bool
+	candidates map[core.PartitionID][]candidate
 }
 
-type claim struct {
+type candidate struct {
 	node core.NodeID
 	Position
 }
 
 // answer records a node's position in a partition. p is nil if it has no replica that could lead.
 func (e *election) answer(from core.NodeID, id core.PartitionID, p *Position) {
-	if e == nil || !e.asked[from][id] {
+	if e == nil || !e.awaiting[from][id] {
 		return
 	}
-	delete(e.asked[from], id)
+	delete(e.awaiting[from], id)
 	if p != nil {
-		e.positions[id] = append(e.positions[id], claim{from, *p})
+		e.candidates[id] = append(e.candidates[id], candidate{from, *p})
 	}
 }
 
 // elect finishes an election that has its responses, or starts one if partitions lack leaders.
 func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments,
-	o *Orders) {
+	o *Actions) {
 	if e := c.election; e != nil {
-		maps.DeleteFunc(e.asked, func(id core.NodeID, left map[core.PartitionID]bool) bool {
+		maps.DeleteFunc(e.awaiting, func(id core.NodeID, left map[core.PartitionID]bool) bool {
 			return len(left) == 0 || !c.alive(id, now)
 		})
-		if len(e.asked) > 0 && now-e.began < int64(positionsWait) {
+		if len(e.awaiting) > 0 && now-e.startedAt < int64(positionsTimeout) {
 			return
 		}
 		c.election = nil
-		c.close(now, m, e, appoint)
+		c.finishElection(now, m, e, appoint)
 		return
 	}
 	overdue := c.overdue(now, m)
-	partitions := c.vacant(now, m, overdue)
+	partitions := c.leaderless(now, m, overdue)
 	if len(partitions) == 0 {
 		return
 	}
-	e := &election{began: now, partitions: partitions, overdue: overdue,
-		asked:     map[core.NodeID]map[core.PartitionID]bool{},
-		positions: map[core.PartitionID][]claim{}}
-	questions := map[core.NodeID]int{} // indexes into o.Questions
+	e := &election{startedAt: now, partitions: partitions, overdue: overdue,
+		awaiting:   map[core.NodeID]map[core.PartitionID]bool{},
+		candidates: map[core.PartitionID][]candidate{}}
+	requests := map[core.NodeID]int{} // indexes into o.Questions
 	for _, id := range partitions {
 		a, _ := m.Appointment(id)
 		for _, node := range a.Voters {
 			if !c.alive(node, now) {
 				continue
 			}
-			at, known := questions[node]
+			at, known := requests[node]
 			if !known {
-				at = len(o.Questions)
-				questions[node] = at
-				e.asked[node] = map[core.PartitionID]bool{}
-				o.Questions = append(o.Questions, Question{Node: node})
+				at = len(o.PositionRequests)
+				requests[node] = at
+				e.awaiting[node] = map[core.PartitionID]bool{}
+				o.PositionRequests = append(o.PositionRequests, PositionRequest{Node: node})
 			}
-			e.asked[node][id] = true
-			o.Questions[at].Partitions = append(o.Questions[at].Partitions, id)
+			e.awaiting[node][id] = true
+			o.PositionRequests[at].Partitions = append(o.PositionRequests[at].Partitions, id)
 		}
 	}
-	if len(e.asked) > 0 {
+	if len(e.awaiting) > 0 {
 		c.election = e
 	}
 }
 
 // overdue returns the epochs that were inactive at both this check and the previous one.
 func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
-	if now-c.inactiveAt < int64(openWait) {
+	if now-c.inactiveAt < int64(activationTimeout) {
 		return nil
 	}
 	before, overdue := c.inactive, map[Epoch]bool{}
 	c.inactive, c.inactiveAt = map[Epoch]bool{}, now
-	if m.Settled() {
+	if m.Stable() {
 		return nil
 	}
 	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
@@ -103,12 +103,12 @@ func (c *Controller) overdue(now int64, m *cluster.Metadata) map[Epoch]bool {
 	return overdue
 }
 
-// vacant lists the leaderless partitions that have an eligible voter. It scans the partitions only
-// if a leader is dead, has resigned or is overdue.
-func (c *Controller) vacant(now int64, m *cluster.Metadata,
+// leaderless lists the leaderless partitions that have an eligible voter. It scans the partitions
+// only if a leader is dead, has resigned or is overdue.
+func (c *Controller) leaderless(now int64, m *cluster.Metadata,
 	overdue map[Epoch]bool) (list []core.PartitionID) {
 	for id, epoch := range c.resigned {
-		if a, there := m.Appointment(id); !there || a.Epoch > epoch {
+		if a, exists := m.Appointment(id); !exists || a.Epoch > epoch {
 			delete(c.resigned, id)
 		}
 	}
@@ -122,7 +122,7 @@ func (c *Controller) vacant(now int64, m *cluster.Metadata,
 	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 		lacks := c.lacksLeader(now, id, a) || overdue[Epoch{Partition: id, Epoch: a.Epoch}]
 		if lacks && slices.ContainsFunc(a.Voters, func(node core.NodeID) bool {
-			return c.may(node, a, now)
+			return c.canLead(node, a, now)
 		}) {
 			list = append(list, id)
 		}
@@ -136,34 +136,34 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appo
 	return resigned && epoch >= a.Epoch || c.dead(a.Leader, now)
 }
 
-// may reports whether a voter could lead. It must reach a majority of the base for their promises,
-// and a majority of the new voters to store its entries.
-func (c *Controller) may(node core.NodeID, a *cluster.Appointment, now int64) bool {
-	return c.alive(node, now) && c.reaches(node, a.Voters, now) && c.reaches(node, a.Base, now)
+// canLead reports whether a voter could lead. It must reach a majority of the base for their
+// promises, and a majority of the new voters to store its entries.
+func (c *Controller) canLead(node core.NodeID, a *cluster.Appointment, now int64) bool {
+	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) && c.reachesMajority(node, a.Base, now)
 }
 
-// close appoints the best of the voters that responded.
-func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
+// finishElection appoints the best of the voters that responded.
+func (c *Controller) finishElection(now int64, m *cluster.Metadata, e *election,
 	appoint *appointments) {
 	leads := map[core.NodeID]int{}
 	for _, n := range m.Nodes() {
 		leads[n.ID] = n.Leaders
 	}
 	for _, id := range e.partitions {
-		a, there := m.Appointment(id)
-		stuck := there && e.stuck(id, &a)
-		if !there || !stuck && !c.lacksLeader(now, id, &a) {
+		a, exists := m.Appointment(id)
+		stuck := exists && e.stuck(id, &a)
+		if !exists || !stuck && !c.lacksLeader(now, id, &a) {
 			continue
 		}
-		epoch, best := a.Epoch, (*claim)(nil)
+		epoch, best := a.Epoch, (*candidate)(nil)
 		newest := !a.Active && e.behind(id, a.Leader)
-		for i := range e.positions[id] {
-			p := &e.positions[id][i]
+		for i := range e.candidates[id] {
+			p := &e.candidates[id][i]
 			epoch = max(epoch, p.Promised)
 			if stuck && p.node == a.Leader && !c.lacksLeader(now, id, &a) {
 				continue
 			}
-			if slices.Contains(a.Voters, p.node) && c.may(p.node, &a, now) &&
+			if slices.Contains(a.Voters, p.node) && c.canLead(p.node, &a, now) &&
 				(best == nil || c.compare(now, p, best, newest, leads) > 0) {
 				best = p
 			}
@@ -178,43 +178,43 @@ func (c *Controller) close(now int64, m *cluster.Metadata, e *election,
 // stuck reports whether an epoch is overdue because of its leader.
 func (e *election) stuck(id core.PartitionID, a *cluster.Appointment) bool {
 	return !a.Active && e.overdue[Epoch{Partition: id, Epoch: a.Epoch}] &&
-		!slices.ContainsFunc(e.positions[id], func(p claim) bool {
-			return p.node == a.Leader && p.Promised == a.Epoch && p.InOffice
+		!slices.ContainsFunc(e.candidates[id], func(p candidate) bool {
+			return p.node == a.Leader && p.Promised == a.Epoch && p.LeadsOrOpens
 		})
 }
 
 // behind reports whether a node has responded and another responder has a newer log.
 func (e *election) behind(id core.PartitionID, node core.NodeID) bool {
-	all := e.positions[id]
-	i := slices.IndexFunc(all, func(p claim) bool { return p.node == node })
-	return i >= 0 && slices.ContainsFunc(all, func(p claim) bool {
+	all := e.candidates[id]
+	i := slices.IndexFunc(all, func(p candidate) bool { return p.node == node })
+	return i >= 0 && slices.ContainsFunc(all, func(p candidate) bool {
 		return compareLogs(&p, &all[i]) > 0
 	})
 }
 
-func compareLogs(a, b *claim) int {
+func compareLogs(a, b *candidate) int {
 	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
 }
 
 // compare returns a positive number if a is a better leader than b. If newest is set, the newer log
 // wins even if unfit or suspect: an older log has failed to open the epoch, and never will if the
 // entries it lacks are trimmed, compacted or corrupt.
-func (c *Controller) compare(now int64, a, b *claim, newest bool,
+func (c *Controller) compare(now int64, a, b *candidate, newest bool,
 	leads map[core.NodeID]int) int {
 	logs := compareLogs(a, b)
 	if newest && logs != 0 {
 		return logs
 	}
 	return cmp.Or(
-		-order(c.shunned(a.node, now), c.shunned(b.node, now)),
-		-order(a.Suspect, b.Suspect),
+		-compareBools(c.avoidsLeadership(a.node, now), c.avoidsLeadership(b.node, now)),
+		-compareBools(a.Suspect, b.Suspect),
 		logs,
 		cmp.Compare(leads[b.node], leads[a.node]),
 		cmp.Compare(b.node, a.node),
 	)
 }
 
-func order(a, b bool) int {
+func compareBools(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

@@ -9,54 +9,55 @@ import (
 )
 
 const (
-	// unfitFor is how long a node counts as unfit after one of its shards reports it.
-	unfitFor = int64(time.Second)
+	// unfitTTL is how long a node counts as unfit after one of its shards reports it.
+	unfitTTL = int64(time.Second)
 
-	// evacuatePause is the time between two requests to the leaders on unfit nodes.
-	evacuatePause = int64(300 * time.Millisecond)
+	// evacuateInterval is the time between two requests to the leaders on unfit nodes.
+	evacuateInterval = int64(300 * time.Millisecond)
 )
 
-func (c *Controller) unfit(id core.NodeID, now int64) {
+func (c *Controller) markUnfit(id core.NodeID, now int64) {
 	if n := c.nodes[id]; n != nil {
-		n.Unfit, n.unfitUntil = true, now+unfitFor
+		n.Unfit, n.unfitUntil = true, now+unfitTTL
 	}
 }
 
-// clockWrong keeps a node from leading. It still gets replicas, which do not depend on its clock.
-func (c *Controller) clockWrong(id core.NodeID, now int64) {
+// markClockSkewed keeps a node from leading. It still gets replicas, which do not depend on its
+// clock.
+func (c *Controller) markClockSkewed(id core.NodeID, now int64) {
 	if n := c.nodes[id]; n != nil {
-		n.clockWrongUntil = now + unfitFor
+		n.clockSkewedUntil = now + unfitTTL
 	}
 }
 
-// shunned reports whether a node should lead only the partitions that no other node can.
-func (c *Controller) shunned(id core.NodeID, now int64) bool {
-	return c.nodes[id].Unfit || now < c.nodes[id].clockWrongUntil
+// avoidsLeadership reports whether a node should lead only the partitions that no other node can.
+func (c *Controller) avoidsLeadership(id core.NodeID, now int64) bool {
+	return c.nodes[id].Unfit || now < c.nodes[id].clockSkewedUntil
 }
 
 // evacuate asks all leaders on unfit nodes to hand off at once. Only a leader knows which followers
 // are in sync, and it ignores any other successor, so each round proposes the next candidate.
-func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Orders) {
-	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.shunned(id, now) }
+func (c *Controller) evacuate(now int64, m *cluster.Metadata, o *Actions) {
+	unfit := func(id core.NodeID) bool { return c.alive(id, now) && c.avoidsLeadership(id, now) }
 	if now < c.evacuateAt || !slices.ContainsFunc(m.Nodes(), func(n cluster.Node) bool {
 		return n.Leaders > 0 && unfit(n.ID)
 	}) {
 		return
 	}
-	c.evacuateAt = now + evacuatePause
+	c.evacuateAt = now + evacuateInterval
 	c.evacuations++
 	turn := c.evacuations
 	m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
 		if !unfit(a.Leader) {
 			return true
 		}
-		heirs := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
-			return !c.may(node, a, now) || unfit(node)
+		candidates := slices.DeleteFunc(slices.Clone(a.Voters), func(node core.NodeID) bool {
+			return !c.canLead(node, a, now) || unfit(node)
 		})
-		if len(heirs) > 0 {
+		if len(candidates) > 0 {
 			turn++
-			o.Yields = append(o.Yields,
-				Yield{Epoch{Partition: id, Epoch: a.Epoch}, heirs[turn%len(heirs)]})
+			o.Transfers = append(o.Transfers,
+				Transfer{Epoch{Partition: id, Epoch: a.Epoch}, candidates[turn%len(candidates)]})
 		}
 		return true
 	})

@@ -6,8 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Report is a node's report of its own health.
-type Report struct {
+// NodeStatus is a node's report of its own health.
+type NodeStatus struct {
 	Node core.NodeID
 	// Heard lists the nodes that it hears from.
 	Heard []core.NodeID
@@ -17,67 +17,67 @@ type Report struct {
 }
 
 type node struct {
-	Report
-	at    int64 // time of the last report
-	both  int64 // when it and this node last heard each other
-	since int64 // since when it has been continuously up and fit
-	ended bool
+	NodeStatus
+	lastReport  int64 // time of the last report
+	lastContact int64 // when it and this node last heard each other
+	fitSince    int64 // since when it has been continuously up and fit
+	exited      bool
 	// unfitUntil is when the last NoteUnfit expires.
 	unfitUntil int64
-	// clockWrongUntil is the same for the last NoteClockWrong.
-	clockWrongUntil int64
+	// clockSkewedUntil is the same for the last NoteClockSkewed.
+	clockSkewedUntil int64
 }
 
-// Heard records a report from any node, including this one.
-func (c *Controller) Heard(r Report, now int64) {
+// Heartbeat records a report from any node, including this one.
+func (c *Controller) Heartbeat(r NodeStatus, now int64) {
 	n := c.nodes[r.Node]
 	if n == nil {
-		n = &node{both: c.began - int64(silenceMax)}
+		n = &node{lastContact: c.startedAt - int64(nodeTimeout)}
 		c.nodes[r.Node] = n
 	}
 	if !c.alive(r.Node, now) {
-		n.since = now
+		n.fitSince = now
 	}
-	n.Report, n.at = r, now
-	if n.Unfit = n.Unfit || now < n.unfitUntil; c.shunned(r.Node, now) {
-		n.since = now
+	n.NodeStatus, n.lastReport = r, now
+	if n.Unfit = n.Unfit || now < n.unfitUntil; c.avoidsLeadership(r.Node, now) {
+		n.fitSince = now
 	}
-	if r.Node == c.own || slices.Contains(r.Heard, c.own) {
-		n.both, n.ended = now, false
+	if r.Node == c.self || slices.Contains(r.Heard, c.self) {
+		n.lastContact, n.exited = now, false
 	}
 }
 
-// Ended reports that a node's process has exited: its connections are closed and nothing listens at
-// its address. The node counts as dead without a timeout.
-func (c *Controller) Ended(id core.NodeID) {
+// NodeExited reports that a node's process has exited: its connections are closed and nothing
+// listens at its address. The node counts as dead without a timeout.
+func (c *Controller) NodeExited(id core.NodeID) {
 	if c.nodes[id] == nil {
 		c.nodes[id] = &node{}
 	}
-	c.nodes[id].ended = true
+	c.nodes[id].exited = true
 }
 
 // alive reports whether a node is known to be up and in contact with this one.
 func (c *Controller) alive(id core.NodeID, now int64) bool {
 	n := c.nodes[id]
-	return n != nil && !n.ended && now-n.both < int64(silenceMax)
+	return n != nil && !n.exited && now-n.lastContact < int64(nodeTimeout)
 }
 
 // dead reports whether a node counts as down. A new controller first gives nodes time to report.
 func (c *Controller) dead(id core.NodeID, now int64) bool {
 	n := c.nodes[id]
-	if n != nil && n.ended {
+	if n != nil && n.exited {
 		return true
 	}
-	return !c.alive(id, now) && now-c.began >= int64(silenceMax)
+	return !c.alive(id, now) && now-c.startedAt >= int64(nodeTimeout)
 }
 
 // healthy reports whether a node has been up and fit long enough to take over others' work.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
-	return c.alive(id, now) && !c.shunned(id, now) && now-c.nodes[id].since >= int64(healthyAfter)
+	return c.alive(id, now) && !c.avoidsLeadership(id, now) && now-c.nodes[id].fitSince >= int64(healthyAfter)
 }
 
-// reaches reports whether a node has two-way contact with a majority of others.
-func (c *Controller) reaches(id core.NodeID, others []core.NodeID, now int64) bool {
+// reachesMajority reports whether a node has two-way contact with a majority of others.
+func (c *Controller) reachesMajority(id core.NodeID, others []core.NodeID, now int64) bool {
 	count := 0
 	for _, other := range others {
 		if other == id || c.hears(id, other, now) && c.hears(other, id, now) {
@@ -89,5 +89,5 @@ func (c *Controller) reaches(id core.NodeID, others []core.NodeID, now int64) bo
 
 func (c *Controller) hears(id, other core.NodeID, now int64) bool {
 	n := c.nodes[id]
-	return n != nil && !n.ended && now-n.at < int64(silenceMax) && slices.Contains(n.Heard, other)
+	return n != nil && !n.exited && now-n.lastReport < int64(nodeTimeout) && slices.Contains(n.Heard, other)
 }

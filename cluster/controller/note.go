@@ -17,26 +17,26 @@ const (
 	NoteResigned NoteKind = 1 + iota
 	// NoteActive: a majority of the voters holds the first entry of Epoch.
 	NoteActive
-	// NoteFilled: the planned voters are in sync.
-	NoteFilled
-	// NoteYielded: the leader of Epoch accepts no more writes, and Node has its whole log.
-	NoteYielded
+	// NoteCaughtUp: the planned voters are in sync.
+	NoteCaughtUp
+	// NoteTransferReady: the leader of Epoch accepts no more writes, and Node has its whole log.
+	NoteTransferReady
 	// NoteUnfit: this node is shutting down, or its disk is full or stalled. It has no partition.
 	NoteUnfit
-	// NotePosition answers NoteAsk: Epoch is the newest that the replica knows.
+	// NotePosition answers NotePositionRequest: Epoch is the newest that the replica knows.
 	NotePosition
-	// NoteAbsent answers NoteAsk where there is no replica that could lead.
+	// NoteAbsent answers NotePositionRequest where there is no replica that could lead.
 	NoteAbsent
-	// NoteClockWrong: this node's clock is far from the others'. It names no partition.
-	NoteClockWrong
+	// NoteClockSkewed: this node's clock is far from the others'. It names no partition.
+	NoteClockSkewed
 )
 
 // Notes from the controller to shards.
 const (
-	// NoteAsk asks where a replica's log ends.
-	NoteAsk NoteKind = 64 + iota
-	// NoteYield asks the leader of Epoch to let Node lead.
-	NoteYield
+	// NotePositionRequest asks where a replica's log ends.
+	NotePositionRequest NoteKind = 64 + iota
+	// NoteTransfer asks the leader of Epoch to let Node lead.
+	NoteTransfer
 )
 
 // Note is an item about one partition, sent between the controller and a shard. A message is a list
@@ -51,16 +51,16 @@ type Note struct {
 	Node      core.NodeID
 
 	// Set for NotePosition, with the same meaning as in Position.
-	Term              core.Term
-	Index             core.Index
-	Suspect, InOffice bool
+	Term                  core.Term
+	Index                 core.Index
+	Suspect, LeadsOrOpens bool
 }
 
 const (
 	noteBytes = 30
 
-	noteSuspect  = 1
-	noteInOffice = 2
+	noteSuspect      = 1
+	noteLeadsOrOpens = 2
 )
 
 // Append appends the note to a message.
@@ -69,8 +69,8 @@ func (n Note) Append(b []byte) []byte {
 	if n.Suspect {
 		flags |= noteSuspect
 	}
-	if n.InOffice {
-		flags |= noteInOffice
+	if n.LeadsOrOpens {
+		flags |= noteLeadsOrOpens
 	}
 	b = binary.BigEndian.AppendUint64(append(b, byte(n.Kind), flags), uint64(n.Partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(n.Epoch))
@@ -87,7 +87,7 @@ func ParseNotes(b []byte) ([]Note, error) {
 	notes := make([]Note, 0, len(b)/noteBytes)
 	for ; len(b) > 0; b = b[noteBytes:] {
 		notes = append(notes, Note{
-			Kind: NoteKind(b[0]), Suspect: b[1]&noteSuspect != 0, InOffice: b[1]&noteInOffice != 0,
+			Kind: NoteKind(b[0]), Suspect: b[1]&noteSuspect != 0, LeadsOrOpens: b[1]&noteLeadsOrOpens != 0,
 			Partition: core.PartitionID(binary.BigEndian.Uint64(b[2:])),
 			Epoch:     core.LeaderEpoch(binary.BigEndian.Uint32(b[10:])),
 			Node:      core.NodeID(binary.BigEndian.Uint32(b[14:])),
@@ -98,8 +98,8 @@ func ParseNotes(b []byte) ([]Note, error) {
 	return notes, nil
 }
 
-// Take handles the notes from a node's shard.
-func (c *Controller) Take(from core.NodeID, notes []Note, now int64) {
+// HandleNotes handles the notes from a node's shard.
+func (c *Controller) HandleNotes(from core.NodeID, notes []Note, now int64) {
 	for _, n := range notes {
 		epoch := Epoch{Partition: n.Partition, Epoch: n.Epoch}
 		switch n.Kind {
@@ -107,18 +107,18 @@ func (c *Controller) Take(from core.NodeID, notes []Note, now int64) {
 			c.Resigned([]Epoch{epoch})
 		case NoteActive:
 			c.Active([]Epoch{epoch})
-		case NoteFilled:
-			c.Filled([]Epoch{epoch})
-		case NoteYielded:
-			c.Yielded([]Yield{{epoch, n.Node}})
+		case NoteCaughtUp:
+			c.CaughtUp([]Epoch{epoch})
+		case NoteTransferReady:
+			c.TransfersReady([]Transfer{{epoch, n.Node}})
 		case NoteUnfit:
-			c.unfit(from, now)
-		case NoteClockWrong:
-			c.clockWrong(from, now)
+			c.markUnfit(from, now)
+		case NoteClockSkewed:
+			c.markClockSkewed(from, now)
 		case NotePosition:
 			c.election.answer(from, n.Partition, &Position{Partition: n.Partition,
 				Promised: n.Epoch, Term: n.Term, Index: n.Index, Suspect: n.Suspect,
-				InOffice: n.InOffice})
+				LeadsOrOpens: n.LeadsOrOpens})
 		case NoteAbsent:
 			c.election.answer(from, n.Partition, nil)
 		}

@@ -10,7 +10,7 @@ import (
 
 func FuzzNotes(f *testing.F) {
 	whole := Note{Kind: NotePosition, Partition: 17, Epoch: 3, Node: 2, Term: 1, Index: 1 << 40,
-		Suspect: true, InOffice: true}
+		Suspect: true, LeadsOrOpens: true}
 	if got, err := ParseNotes(whole.Append(nil)); err != nil || !slices.Equal(got, []Note{whole}) {
 		f.Fatalf("%+v is read as %+v, %v", whole, got, err)
 	}
@@ -23,7 +23,7 @@ func FuzzNotes(f *testing.F) {
 		}
 		w := newWorld(t, 1, 3)
 		w.topic("orders", 3, 3)
-		w.c.Take(2, notes, w.now)
+		w.c.HandleNotes(2, notes, w.now)
 		w.step()
 	})
 }
@@ -34,7 +34,7 @@ func TestUnfitNodeIsEvacuated(t *testing.T) {
 	w.topic("orders", 300, 3)
 	w.until(10, "every partition is led", w.served)
 	for range 5 {
-		w.c.Take(2, []Note{{Kind: NoteUnfit}}, w.now)
+		w.c.HandleNotes(2, []Note{{Kind: NoteUnfit}}, w.now)
 		w.step()
 	}
 	for id, want := range map[core.NodeID]int{1: 150, 2: 0, 3: 150} {
@@ -49,7 +49,7 @@ func TestNodeWithAWrongClockKeepsReplicasButDoesNotLead(t *testing.T) {
 	w.topic("orders", 30, 3)
 	w.until(10, "every partition is led", w.served)
 	for range 5 {
-		w.c.Take(2, []Note{{Kind: NoteClockWrong}}, w.now)
+		w.c.HandleNotes(2, []Note{{Kind: NoteClockSkewed}}, w.now)
 		w.step()
 	}
 	if leaders := w.m.Node(2).Leaders; leaders != 0 || !w.c.fit(2, w.now) {
@@ -65,15 +65,15 @@ func TestOverdueEpoch(t *testing.T) {
 		w := newWorld(t, 1, 3)
 		p := w.topic("orders", 1, 3).Partitions[0]
 		var commands []cluster.Command
-		for now := int64(0); now < 3*int64(openWait) && commands == nil; now += stepTime {
+		for now := int64(0); now < 3*int64(activationTimeout) && commands == nil; now += stepTime {
 			for _, node := range p.Voters {
-				w.c.Heard(Report{Node: node, Heard: p.Voters}, now)
+				w.c.Heartbeat(NodeStatus{Node: node, Heard: p.Voters}, now)
 			}
 			orders := w.c.Step(now, w.m)
 			commands = orders.Commands
-			for _, q := range orders.Questions {
-				w.c.Take(q.Node, []Note{{Kind: NotePosition, Partition: p.ID, Epoch: p.LeaderEpoch,
-					InOffice: inOffice && q.Node == p.Leader}}, now)
+			for _, q := range orders.PositionRequests {
+				w.c.HandleNotes(q.Node, []Note{{Kind: NotePosition, Partition: p.ID, Epoch: p.LeaderEpoch,
+					LeadsOrOpens: inOffice && q.Node == p.Leader}}, now)
 			}
 		}
 		for _, c := range commands {

@@ -9,7 +9,7 @@ import (
 
 // findLost notes the nodes that have been down for RebuildAfter. When one of them returns, the
 // cluster is balanced, so that it gets its share of replicas again.
-func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Orders) {
+func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 	var lost []core.NodeID
 	for _, n := range m.Nodes() {
 		before := slices.Contains(c.lost, n.ID)
@@ -32,6 +32,6 @@ func (c *Controller) moves(now int64, m *cluster.Metadata) []cluster.Move {
 	moves := m.MovesWithout(c.lost, func(id core.NodeID) bool { return c.fit(id, now) })
 	return slices.DeleteFunc(moves, func(move cluster.Move) bool {
 		return move.Target == nil && slices.ContainsFunc(move.Voters, lost) &&
-			(!c.alive(move.Leader, now) || !c.reaches(move.Leader, move.Voters, now))
+			(!c.alive(move.Leader, now) || !c.reachesMajority(move.Leader, move.Voters, now))
 	})
 }

@@ -15,7 +15,7 @@ import (
 func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []core.NodeID) (
 	vote, learn []core.NodeID) {
 	c.members, c.voting = slices.Concat(voters, learners), slices.Clone(voters)
-	if m.Node(c.own) == nil {
+	if m.Node(c.self) == nil {
 		// Another node registered before the node that bootstraps the cluster. The latter must stay
 		// the controller, because only it knows which nodes are still expected.
 		return voters, learners
@@ -32,7 +32,7 @@ func (c *Controller) Members(now int64, m *cluster.Metadata, voters, learners []
 // voters chooses as many voters as the cluster should have. A voter keeps its vote unless it
 // leaves, stays down or shares a rack needlessly.
 func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeID) []core.NodeID {
-	nodes, wished := m.Nodes(), m.VotersWanted()
+	nodes, desired := m.Nodes(), m.DesiredVoters()
 	voters := slices.Clone(present)
 	if rest := slices.DeleteFunc(slices.Clone(present), func(id core.NodeID) bool {
 		n := m.Node(id)
@@ -53,28 +53,28 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 		var next *cluster.Node
 		for i := range nodes {
 			n := &nodes[i]
-			if !slices.Contains(voters, n.ID) && !n.Leaves() && c.alive(n.ID, now) &&
+			if !slices.Contains(voters, n.ID) && !n.IsLeaving() && c.alive(n.ID, now) &&
 				(next == nil || racks(n.Rack) < racks(next.Rack)) {
 				next = n
 			}
 		}
 		gone := slices.IndexFunc(voters, func(id core.NodeID) bool {
 			n := m.Node(id)
-			return n == nil || n.Leaves() || c.deadForLong(id, now)
+			return n == nil || n.IsLeaving() || c.deadForLong(id, now)
 		})
 		// A rack with several voters gives one to a rack that has at least two fewer. It can always
 		// spare one that is not the controller.
 		crowded := slices.IndexFunc(voters, func(id core.NodeID) bool {
 			n := m.Node(id)
-			return next != nil && n != nil && id != c.own && racks(n.Rack) >= racks(next.Rack)+2
+			return next != nil && n != nil && id != c.self && racks(n.Rack) >= racks(next.Rack)+2
 		})
 		switch {
-		case len(voters) > wished && gone < 0:
-			gone = c.spare(voters)
+		case len(voters) > desired && gone < 0:
+			gone = c.surplusVoter(voters)
 			fallthrough
-		case len(voters) > wished, gone >= 0 && next != nil:
+		case len(voters) > desired, gone >= 0 && next != nil:
 			voters = slices.Delete(voters, gone, gone+1)
-		case len(voters) < wished && next != nil:
+		case len(voters) < desired && next != nil:
 			voters = append(voters, next.ID)
 		case crowded >= 0:
 			voters[crowded] = next.ID
@@ -85,9 +85,10 @@ func (c *Controller) voters(now int64, m *cluster.Metadata, present []core.NodeI
 	}
 }
 
-// spare returns the index of a surplus voter: the last one other than this node, which leads.
-func (c *Controller) spare(voters []core.NodeID) int {
-	if last := len(voters) - 1; voters[last] != c.own {
+// surplusVoter returns the index of a surplus voter: the last one other than this node, which
+// leads.
+func (c *Controller) surplusVoter(voters []core.NodeID) int {
+	if last := len(voters) - 1; voters[last] != c.self {
 		return last
 	}
 	return len(voters) - 2
@@ -101,9 +102,9 @@ func (c *Controller) deadForLong(id core.NodeID, now int64) bool {
 // deadFor reports whether a node has been down for at least the given time. A new controller starts
 // counting at 0.
 func (c *Controller) deadFor(id core.NodeID, now int64, least time.Duration) bool {
-	n, last := c.nodes[id], c.began
+	n, last := c.nodes[id], c.startedAt
 	if n != nil {
-		last = max(last, n.both)
+		last = max(last, n.lastContact)
 	}
 	return c.dead(id, now) && now-last >= int64(least)
 }

@@ -13,7 +13,7 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 	start := func(racks ...string) {
 		for i, rack := range racks {
 			n := w.m.Node(core.NodeID(i + 1))
-			w.apply(&cluster.NodeStart{Node: n.ID, Incarnation: n.Incarnation, Start: n.Start + 1,
+			w.apply(&cluster.NodeStart{Node: n.ID, DirectoryID: n.DirectoryID, Start: n.Start + 1,
 				Level: core.LevelSafeguards, Rack: rack})
 		}
 	}
@@ -30,8 +30,8 @@ func TestFiveNodesGetFiveVoters(t *testing.T) {
 
 func TestFounderKeepsItsVoteUntilItHasRegistered(t *testing.T) {
 	w := newWorld(t, 1, 0)
-	w.apply(&cluster.NodeStart{Node: 2, Incarnation: [16]byte{2}, Start: 1, Level: core.LevelCluster})
-	w.c.Heard(Report{Node: 2, Heard: []core.NodeID{1}}, w.now)
+	w.apply(&cluster.NodeStart{Node: 2, DirectoryID: [16]byte{2}, Start: 1, Level: core.LevelCluster})
+	w.c.Heartbeat(NodeStatus{Node: 2, Heard: []core.NodeID{1}}, w.now)
 	if vote, _ := w.c.Members(w.now, w.m, w.voters, nil); !slices.Equal(vote, []core.NodeID{1}) {
 		t.Errorf("the voters are %v, want node 1", vote)
 	}

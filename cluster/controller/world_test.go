@@ -62,7 +62,7 @@ func (w *world) join() *member {
 		leads: map[core.PartitionID]core.LeaderEpoch{}, last: map[core.PartitionID]core.Index{},
 		asked: map[core.PartitionID]bool{}}
 	w.nodes = append(w.nodes, n)
-	w.apply(&cluster.NodeStart{Node: n.id, Incarnation: [16]byte{byte(n.id)}, Start: 1,
+	w.apply(&cluster.NodeStart{Node: n.id, DirectoryID: [16]byte{byte(n.id)}, Start: 1,
 		Level: core.LevelCluster})
 	return n
 }
@@ -127,14 +127,14 @@ func (w *world) step() {
 	}
 	w.commands = nil
 	for _, n := range w.nodes[1:] {
-		if n.up && w.hears(w.c.own, n.id) {
-			r := Report{Node: n.id, Unfit: n.unfit}
+		if n.up && w.hears(w.c.self, n.id) {
+			r := NodeStatus{Node: n.id, Unfit: n.unfit}
 			for _, o := range w.nodes[1:] {
 				if o != n && w.hears(n.id, o.id) {
 					r.Heard = append(r.Heard, o.id)
 				}
 			}
-			w.c.Heard(r, w.now)
+			w.c.Heartbeat(r, w.now)
 		}
 	}
 	copies := map[core.NodeID]int{}
@@ -157,7 +157,7 @@ func (w *world) step() {
 // live is what the replicas of a partition do in a step.
 func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 	n := w.nodes[a.Leader]
-	heard := n.up && w.hears(w.c.own, n.id)
+	heard := n.up && w.hears(w.c.self, n.id)
 	epoch := Epoch{Partition: id, Epoch: a.Epoch}
 	reaches := n.up && w.majority(n.id, a.Voters) && w.majority(n.id, a.Base)
 	switch leads := n.leads[id]; {
@@ -187,7 +187,7 @@ func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 				}
 				w.nodes[t].last[id] = n.last[id]
 			}
-			w.late = append(w.late, func() { w.c.Filled([]Epoch{epoch}) })
+			w.late = append(w.late, func() { w.c.CaughtUp([]Epoch{epoch}) })
 		}
 	}
 }
@@ -202,10 +202,10 @@ func (w *world) judge(c *cluster.PartitionsAppoint) {
 	}
 }
 
-func (w *world) obey(o Orders) {
+func (w *world) obey(o Actions) {
 	w.commands = o.Commands
 	c := w.c
-	for _, q := range o.Questions {
+	for _, q := range o.PositionRequests {
 		n := w.nodes[q.Node]
 		var list []Note
 		for _, id := range q.Partitions {
@@ -213,17 +213,17 @@ func (w *world) obey(o Orders) {
 		}
 		w.late = append(w.late, func() {
 			if n.up {
-				c.Take(n.id, list, w.now)
+				c.HandleNotes(n.id, list, w.now)
 			}
 		})
 	}
-	for _, y := range o.Yields {
+	for _, y := range o.Transfers {
 		a, _ := w.m.Appointment(y.Partition)
 		if w.serves(y.Partition, &a) && w.hears(y.To, a.Leader) {
 			n := w.nodes[a.Leader]
 			w.nodes[y.To].last[y.Partition] = n.last[y.Partition]
 			n.asked[y.Partition] = true
-			w.late = append(w.late, func() { c.Yielded([]Yield{y}) })
+			w.late = append(w.late, func() { c.TransfersReady([]Transfer{y}) })
 		}
 	}
 }

@@ -46,7 +46,7 @@ func AppendRelease(b []byte, from core.ShardID, released uint64) []byte {
 func decodeAck(head []byte, from core.ShardID) (Ack, error) {
 	a := Ack{from, binary.BigEndian.Uint64(head), Sequences(head[ackBytesMin:])}
 	if len(a.Sequences)%8 != 0 {
-		return a, errLists(KindAck)
+		return a, errTruncatedList(KindAck)
 	}
 	return a, nil
 }

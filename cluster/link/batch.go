@@ -98,7 +98,7 @@ func decodeBatch(h Header, payload []byte) (Batch, error) {
 		Cost: h.FrameBytes(),
 	}
 	if len(b.Entries)%EntryBytes != 0 {
-		return b, errLists(KindBatch)
+		return b, errTruncatedList(KindBatch)
 	}
 	sum := uint64(0)
 	for i := range b.Entries.Len() {
@@ -111,7 +111,7 @@ func decodeBatch(h Header, payload []byte) (Batch, error) {
 	return b, nil
 }
 
-// errLists returns the error for a list that ends in the middle of an item.
-func errLists(kind Kind) error {
+// errTruncatedList returns the error for a list that ends in the middle of an item.
+func errTruncatedList(kind Kind) error {
 	return fmt.Errorf("%w: a %s has a list that ends inside an item", ErrProtocol, kinds[kind].name)
 }

@@ -27,8 +27,8 @@ func MessageCost(bodyBytes int) int { return HeaderBytes + messageHeadBytes + bo
 // NewCredit returns a Credit with the full amount granted in HELLO available.
 func NewCredit(granted uint32) Credit { return Credit{granted: uint64(granted)} }
 
-// UnderWay returns the bytes in flight: taken and not yet returned.
-func (c *Credit) UnderWay() uint64 { return c.taken - c.returned }
+// InFlight returns the bytes in flight: taken and not yet returned.
+func (c *Credit) InFlight() uint64 { return c.taken - c.returned }
 
 // Take takes the credit for a frame, and reports whether there was enough.
 func (c *Credit) Take(frameBytes int) bool { return c.take(frameBytes, 0) }
@@ -39,8 +39,8 @@ func (c *Credit) TakeBatch(frameBytes int) bool {
 }
 
 func (c *Credit) take(frameBytes int, reserve uint64) bool {
-	under := c.UnderWay()
-	if under > c.granted/smallShare && under+uint64(frameBytes)+reserve > c.granted {
+	inFlight := c.InFlight()
+	if inFlight > c.granted/smallShare && inFlight+uint64(frameBytes)+reserve > c.granted {
 		return false
 	}
 	c.taken += uint64(frameBytes)

@@ -52,14 +52,14 @@ const (
 // ErrProtocol reports data that violates the protocol.
 var ErrProtocol = errors.New("invalid data on a connection between nodes")
 
-// bounds are the size limits for one kind of frame.
-type bounds struct {
+// frameLimits are the size limits for one kind of frame.
+type frameLimits struct {
 	name             string
 	headMin, headMax int
 	bodyMax          int
 }
 
-var kinds = [...]bounds{
+var kinds = [...]frameLimits{
 	KindHello:  {"HELLO", helloBytes, HelloBytesMax, 0},
 	KindRefuse: {"REFUSE", refuseBytesMin, refuseBytesMin + RefuseTextBytesMax, 0},
 	KindPing:   {"PING", pingBytesMin, pingBytesMin + 4*NodesMax, 0},

@@ -30,9 +30,9 @@ func FuzzReceive(f *testing.F) {
 		if conn.closed != (len(owner.closed) == 1) || conn.closed == (s.state != stateClosed) {
 			t.Errorf("closed %v, told %v, state %d", conn.closed, owner.closed, s.state)
 		}
-		if len(s.intake) > 0 && s.intake[0].UnderWay() > uint64(self.Hello.Credit) &&
+		if len(s.inbound) > 0 && s.inbound[0].InFlight() > uint64(self.Hello.Credit) &&
 			len(owner.batches)+len(owner.messages) > 1 {
-			t.Errorf("%d bytes were taken", s.intake[0].UnderWay())
+			t.Errorf("%d bytes were taken", s.inbound[0].InFlight())
 		}
 	})
 }

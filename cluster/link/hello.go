@@ -22,11 +22,11 @@ const (
 // ClusterID identifies a cluster. Zero means that the node has not joined one yet.
 type ClusterID [16]byte
 
-// Incarnation identifies a data directory.
-type Incarnation [16]byte
+// DirectoryID identifies a data directory.
+type DirectoryID [16]byte
 
 func (c ClusterID) String() string   { return hex.EncodeToString(c[:]) }
-func (i Incarnation) String() string { return hex.EncodeToString(i[:]) }
+func (i DirectoryID) String() string { return hex.EncodeToString(i[:]) }
 
 // Levels are the feature levels that a build can read.
 type Levels struct{ Oldest, Newest core.Level }
@@ -35,7 +35,7 @@ type Levels struct{ Oldest, Newest core.Level }
 type Hello struct {
 	Cluster     ClusterID
 	Node        core.NodeID
-	Incarnation Incarnation
+	DirectoryID DirectoryID
 	Start       uint64 // number of startups on this data directory
 	Levels      Levels
 	Shards      int // the node's shard count
@@ -98,7 +98,7 @@ func AppendHello(b []byte, h *Hello) []byte {
 	b = binary.BigEndian.AppendUint32(b, helloMagic)
 	b = append(b, h.Cluster[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(h.Node))
-	b = append(b, h.Incarnation[:]...)
+	b = append(b, h.DirectoryID[:]...)
 	b = binary.BigEndian.AppendUint64(b, h.Start)
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Levels.Oldest))
 	b = binary.BigEndian.AppendUint16(b, uint16(h.Levels.Newest))
@@ -157,7 +157,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 	}
 	copy(h.Cluster[:], head[4:])
 	h.Node = core.NodeID(binary.BigEndian.Uint32(head[20:]))
-	copy(h.Incarnation[:], head[24:])
+	copy(h.DirectoryID[:], head[24:])
 	h.Start = binary.BigEndian.Uint64(head[40:])
 	h.Levels = Levels{core.Level(binary.BigEndian.Uint16(head[48:])),
 		core.Level(binary.BigEndian.Uint16(head[50:]))}
@@ -178,7 +178,7 @@ func decodeHello(head []byte) (h Hello, err error) {
 
 // Registration is a node's record in the cluster metadata.
 type Registration struct {
-	Incarnation Incarnation
+	DirectoryID DirectoryID
 	Start       uint64
 	Token       core.StartToken
 	Epoch       uint64 // epoch of the metadata that has this record
@@ -202,12 +202,12 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 		return no(ReasonCluster,
 			"node %d has cluster.name %s, but node %d has %s: check cluster.name and cluster.seeds on the new node",
 			peer.Node, core.Quote(peer.Name), own.Node, core.Quote(own.Name))
-	case peer.Node == own.Node && peer.Incarnation == own.Incarnation:
+	case peer.Node == own.Node && peer.DirectoryID == own.DirectoryID:
 		return no(ReasonSelf,
 			"node %d connected to itself or to a copy of its data directory: use the addresses of other nodes",
 			own.Node)
 	case peer.Node == own.Node:
-		return no(ReasonNumber,
+		return no(ReasonDuplicateID,
 			"two nodes have the ID %d: give the new node a different broker.node-id, or correct its cluster.seeds",
 			own.Node)
 	case peer.Levels.Oldest > own.Levels.Newest || own.Levels.Oldest > peer.Levels.Newest:
@@ -220,20 +220,20 @@ func (own *Hello) refuse(peer *Hello, registered func(core.NodeID) (Registration
 	switch {
 	case !ok:
 		return nil
-	case peer.Incarnation != known.Incarnation && peer.Epoch > known.Epoch:
+	case peer.DirectoryID != known.DirectoryID && peer.Epoch > known.Epoch:
 		return nil // replaced while this node was away; the peer may bring that update
-	case peer.Incarnation != known.Incarnation:
-		return no(ReasonIncarnation,
+	case peer.DirectoryID != known.DirectoryID:
+		return no(ReasonDirectoryID,
 			"node %d comes with the data folder %v, but is registered with %v: start the node with its original data directory. If that directory is lost, run pulsectl cluster replace %d and restart the node",
-			peer.Node, peer.Incarnation, known.Incarnation, peer.Node)
+			peer.Node, peer.DirectoryID, known.DirectoryID, peer.Node)
 	case peer.Recovering:
 		return nil
 	case peer.Start < known.Start:
-		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))
+		return no(ReasonOldCopy, "%s", core.OldCopyText(peer.Node))
 	case peer.History.Newest().Value == known.Token.Value:
 		return nil // this process registered the token, and may have renewed it since its HELLO
 	case !peer.History.Includes(known.Token):
-		return no(ReasonStart, "%s", core.OldCopyText(peer.Node))
+		return no(ReasonOldCopy, "%s", core.OldCopyText(peer.Node))
 	}
 	return nil
 }

@@ -25,10 +25,10 @@ func (s *Session) Receive(b []byte) {
 	for len(b) > 0 && s.state != stateClosed {
 		s.heard = true
 		n, err := 0, error(nil)
-		if len(s.Room()) > 0 {
-			n, err = s.takeBody(b)
+		if len(s.ReadBuffer()) > 0 {
+			n, err = s.consumeBody(b)
 		} else {
-			n, err = s.takeHead(b)
+			n, err = s.consumeHead(b)
 		}
 		if b = b[n:]; err != nil {
 			s.fail(err)
@@ -36,13 +36,13 @@ func (s *Session) Receive(b []byte) {
 	}
 }
 
-// Room returns the buffer for the rest of the current body, and is empty between bodies. Reading
-// into it avoids a copy.
-func (s *Session) Room() []byte { return s.in.body[s.in.filled:] }
+// ReadBuffer returns the buffer for the rest of the current body, and is empty between bodies.
+// Reading into it avoids a copy.
+func (s *Session) ReadBuffer() []byte { return s.in.body[s.in.filled:] }
 
-// takeBody consumes bytes of the body and returns how many.
-func (s *Session) takeBody(b []byte) (n int, err error) {
-	room := s.Room()
+// consumeBody consumes bytes of the body and returns how many.
+func (s *Session) consumeBody(b []byte) (n int, err error) {
+	room := s.ReadBuffer()
 	n = min(len(room), len(b))
 	if &room[0] != &b[0] {
 		copy(room, b)
@@ -53,8 +53,8 @@ func (s *Session) takeBody(b []byte) (n int, err error) {
 	return n, err
 }
 
-// takeHead consumes bytes of the header and then of the head.
-func (s *Session) takeHead(b []byte) (n int, err error) {
+// consumeHead consumes bytes of the header and then of the head.
+func (s *Session) consumeHead(b []byte) (n int, err error) {
 	in := &s.in
 	want := HeaderBytes
 	if len(in.head) >= HeaderBytes {
@@ -87,11 +87,11 @@ func (s *Session) headReceived() error {
 	case KindBatch:
 		in.to = batchTo(head)
 	case KindMessage:
-		from, in.to = messageEnds(head)
+		from, in.to = messageShards(head)
 	default:
 		return s.received(in.header.Kind, head)
 	}
-	if !s.sends(!s.dialed, from, s.peer.Shards) {
+	if !s.maySend(!s.dialed, from, s.peer.Shards) {
 		return fmt.Errorf("%w: a MESSAGE from shard %d arrived on the link of shard %d", ErrProtocol, from,
 			s.shard)
 	}
@@ -99,11 +99,11 @@ func (s *Session) headReceived() error {
 		return fmt.Errorf("%w: a %s is for shard %d, but this node has %d shards", ErrProtocol, kinds[in.header.Kind].name,
 			in.to, s.self.Hello.Shards)
 	}
-	if !s.intake[s.sender(!s.dialed, from)].Take(in.header.FrameBytes()) {
+	if !s.inbound[s.sender(!s.dialed, from)].Take(in.header.FrameBytes()) {
 		return fmt.Errorf("%w: the other node sent a %s of %d bytes without credit", ErrProtocol,
 			kinds[in.header.Kind].name, in.header.FrameBytes())
 	}
-	body := s.owner.Memory(s, in.to, len(head), in.header.BodyBytes)
+	body := s.owner.Allocate(s, in.to, len(head), in.header.BodyBytes)
 	if body == nil {
 		return &Refusal{Reason: ReasonMemory,
 			Text: fmt.Sprintf("node %d does not have enough memory to receive %d bytes", s.self.Hello.Node,

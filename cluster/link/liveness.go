@@ -9,18 +9,18 @@ import (
 )
 
 // Liveness tracks which nodes this node hears directly. A node is heard while the pair's pulse is
-// open (Session.Pulse), which times out after SilenceMax. After a broken connection, it counts as
-// heard for another SilenceMax, unless its address refuses connections.
+// open (Session.IsHeartbeat), which times out after HeartbeatTimeout. After a broken connection, it
+// counts as heard for another HeartbeatTimeout, unless its address refuses connections.
 type Liveness struct {
 	own   core.NodeID
-	nodes []neighbour
+	nodes []neighbor
 }
 
-type neighbour struct {
-	node    core.NodeID
-	open    *Session // the pulse, nil without one
-	until   int64    // monotonic; without a pulse, the node counts as heard until then
-	hearsUs bool     // according to its last ping
+type neighbor struct {
+	node      core.NodeID
+	heartbeat *Session // the pulse, nil without one
+	until     int64    // monotonic; without a pulse, the node counts as heard until then
+	hearsUs   bool     // according to its last ping
 }
 
 // NewLiveness returns a Liveness that has not heard any node.
@@ -28,14 +28,14 @@ func NewLiveness(own core.NodeID) *Liveness { return &Liveness{own: own} }
 
 // find returns a node's index in the list, or its insertion point.
 func (l *Liveness) find(node core.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(l.nodes, node, func(n neighbour, id core.NodeID) int {
+	return slices.BinarySearchFunc(l.nodes, node, func(n neighbor, id core.NodeID) int {
 		return cmp.Compare(n.node, id)
 	})
 }
 
-// pulse returns the neighbor whose pulse is s, or nil.
-func (l *Liveness) pulse(s *Session) *neighbour {
-	if i, ok := l.find(s.peer.Node); ok && l.nodes[i].open == s {
+// byHeartbeat returns the neighbor whose pulse is s, or nil.
+func (l *Liveness) byHeartbeat(s *Session) *neighbor {
+	if i, ok := l.find(s.peer.Node); ok && l.nodes[i].heartbeat == s {
 		return &l.nodes[i]
 	}
 	return nil
@@ -44,41 +44,41 @@ func (l *Liveness) pulse(s *Session) *neighbour {
 // Opened records a newly opened session. Like Pinged and Closed, it ignores sessions that are not a
 // pulse.
 func (l *Liveness) Opened(s *Session, now int64) {
-	if !s.Pulse() {
+	if !s.IsHeartbeat() {
 		return
 	}
 	i, ok := l.find(s.peer.Node)
 	if !ok {
 		if len(l.nodes) == NodesMax {
-			l.nodes = slices.DeleteFunc(l.nodes, func(n neighbour) bool { return !n.heard(now) })
+			l.nodes = slices.DeleteFunc(l.nodes, func(n neighbor) bool { return !n.heard(now) })
 			i, _ = l.find(s.peer.Node)
 		}
 		if len(l.nodes) == NodesMax {
 			return // more than a cluster can have, so these are foreign nodes
 		}
-		l.nodes = slices.Insert(l.nodes, i, neighbour{node: s.peer.Node})
+		l.nodes = slices.Insert(l.nodes, i, neighbor{node: s.peer.Node})
 	}
-	l.nodes[i].open = s
+	l.nodes[i].heartbeat = s
 }
 
 // Pinged records whether the peer hears this node.
 func (l *Liveness) Pinged(s *Session, p *Ping) {
-	if n := l.pulse(s); n != nil {
+	if n := l.byHeartbeat(s); n != nil {
 		n.hearsUs = slices.Contains(p.Heard, l.own)
 	}
 }
 
 // Closed notes the end of a session.
 func (l *Liveness) Closed(s *Session, err error, now int64) {
-	n := l.pulse(s)
+	n := l.byHeartbeat(s)
 	if n == nil {
 		return
 	}
-	n.open, n.until = nil, now+int64(SilenceMax)
+	n.heartbeat, n.until = nil, now+int64(HeartbeatTimeout)
 	var why *Refusal
-	if errors.As(err, &why) && why.Reason == ReasonSilence {
-		if n.hearsUs = false; !why.Theirs {
-			n.until = now // it has already been silent for SilenceMax
+	if errors.As(err, &why) && why.Reason == ReasonTimeout {
+		if n.hearsUs = false; !why.Remote {
+			n.until = now // it has already been silent for HeartbeatTimeout
 		}
 	}
 }
@@ -87,14 +87,14 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 // has exited. Refused reports whether the node counted as heard until now.
 func (l *Liveness) Refused(node core.NodeID, now int64) bool {
 	i, ok := l.find(node)
-	if !ok || l.nodes[i].open != nil || l.nodes[i].until <= now {
+	if !ok || l.nodes[i].heartbeat != nil || l.nodes[i].until <= now {
 		return false
 	}
 	l.nodes[i].until = now
 	return true
 }
 
-func (n *neighbour) heard(now int64) bool { return n.open != nil || now < n.until }
+func (n *neighbor) heard(now int64) bool { return n.heartbeat != nil || now < n.until }
 
 // Alive reports whether this node and the given node hear each other.
 func (l *Liveness) Alive(node core.NodeID, now int64) bool {

@@ -40,15 +40,15 @@ func AppendMessage(b []byte, m *Message) []byte {
 	return finish(b, start, KindMessage, len(m.Body))
 }
 
-// messageEnds are the shards that a MESSAGE comes from and goes to.
-func messageEnds(head []byte) (from, to core.ShardID) {
+// messageShards are the shards that a MESSAGE comes from and goes to.
+func messageShards(head []byte) (from, to core.ShardID) {
 	return core.ShardID(binary.BigEndian.Uint16(head)),
 		core.ShardID(binary.BigEndian.Uint16(head[2:]))
 }
 
 // decodeMessage decodes a MESSAGE whose head and body are contiguous in payload.
 func decodeMessage(h Header, payload []byte, from, to core.NodeID) (Message, error) {
-	fromShard, toShard := messageEnds(payload)
+	fromShard, toShard := messageShards(payload)
 	m := Message{
 		From: Address{from, fromShard}, To: Address{to, toShard},
 		Kind: MessageKind(binary.BigEndian.Uint16(payload[4:])),

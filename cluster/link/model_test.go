@@ -172,10 +172,10 @@ type stream struct {
 
 func (n *modelNode) start() {
 	n.up = true
-	hello := Hello{Cluster: ClusterID{1}, Node: n.id, Incarnation: Incarnation{byte(n.id)},
+	hello := Hello{Cluster: ClusterID{1}, Node: n.id, DirectoryID: DirectoryID{byte(n.id)},
 		Start: uint64(n.life), Shards: modelShards, Credit: 64 << 10}
 	registered := func(id core.NodeID) (Registration, bool) {
-		return Registration{Incarnation: Incarnation{byte(id)}}, true
+		return Registration{DirectoryID: DirectoryID{byte(id)}}, true
 	}
 	n.peers = NewPeers(Self{Hello: hello, Registered: registered}, n)
 	n.wires, n.order, n.unacked = nil, make(map[*Session]*order), nil
@@ -293,7 +293,7 @@ func (n *modelNode) Opened(s *Session) {
 	}
 }
 func (n *modelNode) Pinged(*Session, *Ping) {}
-func (n *modelNode) Memory(_ *Session, _ core.ShardID, head, body int) []byte {
+func (n *modelNode) Allocate(_ *Session, _ core.ShardID, head, body int) []byte {
 	return make([]byte, head+body)
 }
 
@@ -334,7 +334,7 @@ func (n *modelNode) Acked(s *Session, a *Ack) {
 
 func (n *modelNode) Closed(s *Session, err error) {
 	var why *Refusal
-	if errors.As(err, &why) && why.Reason != ReasonSilence && why.Reason != ReasonReplaced {
+	if errors.As(err, &why) && why.Reason != ReasonTimeout && why.Reason != ReasonReplaced {
 		n.world.t.Fatalf("node %d, peer %d: %v", n.id, s.Peer().Node, err)
 	}
 }
@@ -369,7 +369,7 @@ func (w *world) hurt() {
 
 // deafMax is after how long a cut way is noticed at both ends: a silence, a connection that this
 // broke, and what wires and ticks add.
-const deafMax = 2*int64(SilenceMax) + 500e6
+const deafMax = 2*int64(HeartbeatTimeout) + 500e6
 
 func (w *world) checkLives() {
 	for way, since := range w.cut {

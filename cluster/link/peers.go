@@ -18,8 +18,8 @@ type Peers struct {
 	Owner
 	Self     Self
 	Liveness *Liveness
-	// Ended is called once when the process of a node that was heard has exited. May be nil.
-	Ended func(core.NodeID)
+	// OnExit is called once when the process of a node that was heard has exited. May be nil.
+	OnExit func(core.NodeID)
 
 	links    []*Link
 	accepted []*Session
@@ -62,8 +62,8 @@ func (p *Peers) Dialed(l *Link, conn core.Conn) *Session {
 func (p *Peers) Failed(l *Link, err error) {
 	l.Failed(p.now, err)
 	if errors.Is(err, syscall.ECONNREFUSED) && // the host is up, but nothing is listening
-		p.Liveness.Refused(l.Node, p.now) && p.Ended != nil {
-		p.Ended(l.Node)
+		p.Liveness.Refused(l.Node, p.now) && p.OnExit != nil {
+		p.OnExit(l.Node)
 	}
 }
 
@@ -82,8 +82,8 @@ func (p *Peers) Redial(dial func(*Link)) {
 	}
 }
 
-// Hurry makes the next Redial consider the links to a node.
-func (p *Peers) Hurry(node core.NodeID) {
+// RequestRedial makes the next Redial consider the links to a node.
+func (p *Peers) RequestRedial(node core.NodeID) {
 	for _, l := range p.links {
 		if l.Node == node {
 			l.urgent, p.urgent = true, true
@@ -125,7 +125,7 @@ func (p *Peers) Tick(now int64, dial func(*Link)) {
 // old one is dead, and must not get the credit twice.
 func (p *Peers) Opened(s *Session) {
 	if !s.dialed {
-		p.Hurry(s.peer.Node)
+		p.RequestRedial(s.peer.Node)
 		for _, older := range p.accepted {
 			if older != s && older.Open() && older.peer.Node == s.peer.Node &&
 				older.shard == s.shard {
@@ -148,11 +148,11 @@ func (p *Peers) Pinged(s *Session, ping *Ping) {
 // closed, because TCP's retransmission backoff would make them recover later than new ones.
 func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
-		p.Hurry(s.peer.Node)
+		p.RequestRedial(s.peer.Node)
 	}
 	silent := false
 	if why := (*Refusal)(nil); errors.As(err, &why) {
-		silent = why.Reason == ReasonSilence && p.Liveness.pulse(s) != nil
+		silent = why.Reason == ReasonTimeout && p.Liveness.byHeartbeat(s) != nil
 	}
 	p.Liveness.Closed(s, err, p.now)
 	p.Owner.Closed(s, err)
@@ -174,6 +174,6 @@ func (p *Peers) Closed(s *Session, err error) {
 // closeWith closes an open connection with a node that is silent.
 func (s *Session) closeWith(node core.NodeID, text string) {
 	if s.Open() && s.peer.Node == node {
-		s.Close(&Refusal{Reason: ReasonSilence, Text: text})
+		s.Close(&Refusal{Reason: ReasonTimeout, Text: text})
 	}
 }

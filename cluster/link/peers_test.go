@@ -174,7 +174,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 
 	s.Lost()
 	alive("after its connection broke", true, true)
-	tick(SilenceMax - 1)
+	tick(HeartbeatTimeout - 1)
 	alive("a moment before the silence is over", true, true)
 	tick(1)
 	alive("after it", false, false)
@@ -193,12 +193,12 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	s.Receive(hears)
 	p.Failed(l, syscall.ECONNREFUSED)
 	alive("when nobody listens and a connection stands", true, true)
-	s.Receive(AppendRefuse(nil, &Refusal{Reason: ReasonSilence}))
+	s.Receive(AppendRefuse(nil, &Refusal{Reason: ReasonTimeout}))
 	alive("when it closes because it hears nothing", true, false)
 
 	_, s = call(p, 1, Control)
 	s.Receive(hears)
-	for range SilenceMax/PingInterval + 1 {
+	for range HeartbeatTimeout/PingInterval + 1 {
 		tick(PingInterval)
 	}
 	if s.Open() {
@@ -227,7 +227,7 @@ func TestHeardNodesAreBounded(t *testing.T) {
 func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	ends, dials := 0, 0
-	p.Ended = func(core.NodeID) { ends++ }
+	p.OnExit = func(core.NodeID) { ends++ }
 	refuse := func(l *Link) { dials++; p.Failed(l, syscall.ECONNREFUSED) }
 	want := func(when string, wantDials, wantEnds int) {
 		t.Helper()
@@ -256,7 +256,7 @@ func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 func TestLaterMetadataDecideAboutAReplacedNode(t *testing.T) {
 	self := testSelf(2)
 	self.Registered = func(core.NodeID) (Registration, bool) {
-		return Registration{Incarnation: Incarnation{99}, Epoch: 10}, true
+		return Registration{DirectoryID: DirectoryID{99}, Epoch: 10}, true
 	}
 	for epoch, refused := range map[uint64]bool{0: true, 10: true, 11: false} {
 		peer := testSelf(1).Hello

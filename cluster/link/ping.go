@@ -42,7 +42,7 @@ func (p *Ping) decode(head []byte) error {
 	p.Heard = p.Heard[:0]
 	for list := head[pingBytesMin:]; len(list) > 0; list = list[4:] {
 		if len(list) < 4 {
-			return errLists(KindPing)
+			return errTruncatedList(KindPing)
 		}
 		p.Heard = append(p.Heard, core.NodeID(binary.BigEndian.Uint32(list)))
 	}

@@ -10,15 +10,15 @@ const (
 	ReasonSelf                          // the node itself, or a copy of its directory
 	ReasonCluster                       // another cluster
 	ReasonLevels                        // no common feature level
-	ReasonIncarnation                   // not the registered data directory
-	ReasonStart                         // an old copy of the data directory
+	ReasonDirectoryID                   // not the registered data directory
+	ReasonOldCopy                       // an old copy of the data directory
 	ReasonNode                          // not the node that was dialed
 	ReasonMemory                        // no memory for what was sent
-	ReasonSilence                       // nothing was heard for too long
+	ReasonTimeout                       // nothing was heard for too long
 	ReasonReplaced                      // a newer connection for the same link
 	ReasonRemoved                       // the link was removed
-	ReasonNumber                        // another node has the same ID
-	ReasonRetired                       // decommissioned or replaced; 0.2 gets ReasonIncarnation
+	ReasonDuplicateID                   // another node has the same ID
+	ReasonRetired                       // decommissioned or replaced; 0.2 gets ReasonDirectoryID
 )
 
 const (
@@ -32,8 +32,8 @@ const (
 type Refusal struct {
 	Reason Reason
 	Text   string
-	// Theirs means that the refusal came from the other node.
-	Theirs bool
+	// Remote means that the refusal came from the other node.
+	Remote bool
 }
 
 func (r *Refusal) Error() string { return r.Text }
@@ -49,5 +49,5 @@ func AppendRefuse(b []byte, r *Refusal) []byte {
 // decodeRefuse reads the head of a REFUSE.
 func decodeRefuse(head []byte) *Refusal {
 	return &Refusal{Reason: Reason(head[0]), Text: strings.ToValidUTF8(string(head[1:]), ""),
-		Theirs: true}
+		Remote: true}
 }

@@ -12,19 +12,19 @@ const (
 	// PingInterval is how often Session.Tick must be called.
 	PingInterval = 100 * time.Millisecond
 
-	// SilenceMax is how long a node may be silent before it counts as not heard.
-	SilenceMax = 1500 * time.Millisecond
+	// HeartbeatTimeout is how long a node may be silent before it counts as not heard.
+	HeartbeatTimeout = 1500 * time.Millisecond
 
-	// pulsePace is the number of ticks between pings on a pulse.
-	pulsePace = 2
+	// heartbeatPingTicks is the number of ticks between pings on a pulse.
+	heartbeatPingTicks = 2
 
-	// idlePace is the number of ticks between pings on other connections. Their timeout is longer
-	// by the same factor.
-	idlePace = 10
+	// idlePingTicks is the number of ticks between pings on other connections. Their timeout is
+	// longer by the same factor.
+	idlePingTicks = 10
 
 	// tickLateMax caps the silence that one tick can add. After this process pauses, there is time
 	// to read from peers before they time out.
-	tickLateMax = SilenceMax / 5
+	tickLateMax = HeartbeatTimeout / 5
 )
 
 // Self describes this node to its peers. A thread's connections share one Self, which the thread
@@ -58,10 +58,10 @@ type Owner interface {
 	Opened(s *Session)
 	// Pinged delivers the other node's status.
 	Pinged(s *Session, p *Ping)
-	// Memory returns one contiguous buffer for the head and body of a batch or message to a shard.
-	// Returning nil closes the connection, because the credit promised that memory. At Closed, a
-	// buffer whose frame was not delivered reverts to the owner.
-	Memory(s *Session, to core.ShardID, headBytes, bodyBytes int) []byte
+	// Allocate returns one contiguous buffer for the head and body of a batch or message to a
+	// shard. Returning nil closes the connection, because the credit promised that memory. At
+	// Closed, a buffer whose frame was not delivered reverts to the owner.
+	Allocate(s *Session, to core.ShardID, headBytes, bodyBytes int) []byte
 	// Batch and Message deliver the frame in that buffer. Pass its cost to Ack or Release.
 	Batch(s *Session, b *Batch)
 	Message(s *Session, m *Message)
@@ -75,7 +75,7 @@ type Owner interface {
 type state uint8
 
 const (
-	stateGreeting state = iota // waiting for HELLO
+	stateHandshake state = iota // waiting for HELLO
 	stateOpen
 	stateClosed
 )
@@ -84,16 +84,16 @@ const (
 // writes to the connection. It has no socket, goroutine, lock or clock of its own. All calls must
 // come from one thread.
 type Session struct {
-	self   *Self
-	conn   core.Conn
-	owner  Owner
-	dialed bool
-	shard  core.ShardID // the dialing node's shard that owns the link
-	want   core.NodeID  // the node that was dialed; 0 for any
-	state  state
-	peer   Hello
-	proved core.NodeID // from its certificate; 0 without TLS, or if all nodes share one
-	err    error       // why it was closed
+	self     *Self
+	conn     core.Conn
+	owner    Owner
+	dialed   bool
+	shard    core.ShardID // the dialing node's shard that owns the link
+	want     core.NodeID  // the node that was dialed; 0 for any
+	state    state
+	peer     Hello
+	certNode core.NodeID // from its certificate; 0 without TLS, or if all nodes share one
+	err      error       // why it was closed
 
 	in  input
 	out []byte // frames to write with the next Flush or batch
@@ -105,22 +105,22 @@ type Session struct {
 
 	// Credit is kept per sending shard, so that each can count its own. On the dialing side, only
 	// one shard sends.
-	credit []Credit // outbound
-	intake []intake // inbound
-	acks   []uint64 // for the next ACK
-	ack    Ack      // the last one received
+	credit  []Credit        // outbound
+	inbound []inboundCredit // inbound
+	acks    []uint64        // for the next ACK
+	ack     Ack             // the last one received
 
-	ping    Ping // the last one received; its list is reused
-	heard   bool // since the last tick
-	silence time.Duration
-	ticked  int64 // monotonic
-	unsaid  time.Duration
+	ping      Ping // the last one received; its list is reused
+	heard     bool // since the last tick
+	silence   time.Duration
+	ticked    int64 // monotonic
+	sincePing time.Duration
 }
 
-// intake tracks the credit used by one shard of the other node.
-type intake struct {
+// inboundCredit tracks the credit used by one shard of the other node.
+type inboundCredit struct {
 	Credit
-	told uint64 // total returned as of the last ACK
+	reported uint64 // total returned as of the last ACK
 }
 
 // Dial starts the session of an outbound connection from a shard to a node. Node 0 accepts any
@@ -153,15 +153,15 @@ func (s *Session) Granted() uint64 { return s.credit[0].granted }
 // Open reports whether the session can send.
 func (s *Session) Open() bool { return s.state == stateOpen }
 
-// Pulse reports whether this connection determines the pair's liveness. That is the control link of
-// the node with the lower ID.
-func (s *Session) Pulse() bool {
+// IsHeartbeat reports whether this connection determines the pair's liveness. That is the control
+// link of the node with the lower ID.
+func (s *Session) IsHeartbeat() bool {
 	return s.state == stateOpen && s.shard == Control &&
 		s.dialed == (s.self.Hello.Node < s.peer.Node)
 }
 
-// Certify sets the node ID from the peer's certificate. Call it before anything is received.
-func (s *Session) Certify(node core.NodeID) { s.proved = node }
+// SetCertNode sets the node ID from the peer's certificate. Call it before anything is received.
+func (s *Session) SetCertNode(node core.NodeID) { s.certNode = node }
 
 func (s *Session) hello() {
 	hello := s.self.Hello
@@ -270,14 +270,14 @@ func (s *Session) sender(dialed bool, from core.ShardID) int {
 // Release returns to the sending shard the credit of a consumed message, or of a batch that will
 // not be acked.
 func (s *Session) Release(from core.ShardID, cost int) {
-	in := &s.intake[s.sender(!s.dialed, from)]
+	in := &s.inbound[s.sender(!s.dialed, from)]
 	core.Assert(in.Return(in.returned+uint64(cost)), "the credit returned must not exceed the bytes received")
 }
 
 // appendAck appends the pending acks and credit for one sender.
 func (s *Session) appendAck(sender int) {
-	in := &s.intake[sender]
-	if in.told = in.returned; s.dialed {
+	in := &s.inbound[sender]
+	if in.reported = in.returned; s.dialed {
 		s.out = AppendRelease(s.out, core.ShardID(sender), in.returned)
 		return
 	}
@@ -290,8 +290,8 @@ func (s *Session) Flush() {
 	if s.state == stateClosed {
 		return
 	}
-	for sender := range s.intake {
-		if in := &s.intake[sender]; in.returned > in.told {
+	for sender := range s.inbound {
+		if in := &s.inbound[sender]; in.returned > in.reported {
 			s.appendAck(sender)
 		}
 	}
@@ -332,20 +332,20 @@ func (s *Session) Tick(now int64) {
 		s.heard, s.silence = false, 0
 	}
 	pace := time.Duration(1)
-	if s.state == stateOpen && !s.Pulse() {
-		pace = idlePace
+	if s.state == stateOpen && !s.IsHeartbeat() {
+		pace = idlePingTicks
 	}
-	if s.silence >= pace*SilenceMax {
-		s.Close(&Refusal{Reason: ReasonSilence,
+	if s.silence >= pace*HeartbeatTimeout {
+		s.Close(&Refusal{Reason: ReasonTimeout,
 			Text: fmt.Sprintf("nothing was received for %v", s.silence)})
 		return
 	}
-	pace = max(pace, pulsePace)
+	pace = max(pace, heartbeatPingTicks)
 	// Allow for tick jitter. Queue at most one ping for a peer that is not reading.
-	if s.unsaid += passed; s.state == stateOpen && s.unsaid >= pace*PingInterval-PingInterval/2 &&
+	if s.sincePing += passed; s.state == stateOpen && s.sincePing >= pace*PingInterval-PingInterval/2 &&
 		s.written-uint64(s.conn.Buffered()) >= s.pinged {
-		s.unsaid = 0
-		if s.Pulse() {
+		s.sincePing = 0
+		if s.IsHeartbeat() {
 			s.appendTime()
 		}
 		s.out = AppendPing(s.out, &s.self.Ping)
@@ -380,7 +380,7 @@ func (s *Session) expects(kind Kind) error {
 func (s *Session) received(kind Kind, head []byte) (err error) {
 	switch kind {
 	case KindHello:
-		return s.greeted(head)
+		return s.handleHello(head)
 	case KindRefuse:
 		s.end(decodeRefuse(head))
 	case KindPing:
@@ -402,8 +402,8 @@ func (s *Session) received(kind Kind, head []byte) (err error) {
 	return err
 }
 
-// greeted handles the peer's HELLO.
-func (s *Session) greeted(head []byte) (err error) {
+// handleHello handles the peer's HELLO.
+func (s *Session) handleHello(head []byte) (err error) {
 	if s.peer, err = decodeHello(head); err != nil {
 		return err
 	}
@@ -412,10 +412,10 @@ func (s *Session) greeted(head []byte) (err error) {
 	} else if s.shard = s.peer.Link; s.shard != Control && int(s.shard) >= s.peer.Shards {
 		return fmt.Errorf("%w: the other node opened the link of shard %d, but its shard count is %d", ErrProtocol, s.shard, s.peer.Shards)
 	}
-	if s.proved != 0 && s.peer.Node != s.proved {
+	if s.certNode != 0 && s.peer.Node != s.certNode {
 		return &Refusal{Reason: ReasonNode,
 			Text: fmt.Sprintf("node %d presented the certificate of node %d", s.peer.Node,
-				s.proved)}
+				s.certNode)}
 	}
 	if refusal := s.self.Check(&s.peer); refusal != nil {
 		return refusal
@@ -434,16 +434,16 @@ func (s *Session) greeted(head []byte) (err error) {
 	if s.dialed {
 		mine, theirs = 1, s.peer.Shards
 	}
-	s.credit, s.intake = make([]Credit, mine), make([]intake, theirs)
+	s.credit, s.inbound = make([]Credit, mine), make([]inboundCredit, theirs)
 	for i := range s.credit {
 		s.credit[i] = NewCredit(s.peer.Credit / uint32(mine))
 	}
-	for i := range s.intake {
-		s.intake[i].Credit = NewCredit(s.self.Hello.Credit / uint32(theirs))
+	for i := range s.inbound {
+		s.inbound[i].Credit = NewCredit(s.self.Hello.Credit / uint32(theirs))
 	}
 	s.state = stateOpen
 	s.appendTime()
-	s.unsaid = idlePace * PingInterval // the first ping is due
+	s.sincePing = idlePingTicks * PingInterval // the first ping is due
 	s.owner.Opened(s)
 	return nil
 }
@@ -454,7 +454,7 @@ func wrongNode(found, wanted core.NodeID) *Refusal {
 }
 
 func (s *Session) acked(a *Ack) error {
-	if !s.sends(s.dialed, a.From, s.self.Hello.Shards) {
+	if !s.maySend(s.dialed, a.From, s.self.Hello.Shards) {
 		return fmt.Errorf("%w: unexpected RELEASE for shard %d (this node has %d shards)", ErrProtocol, a.From,
 			s.self.Hello.Shards)
 	}
@@ -472,8 +472,8 @@ func (s *Session) acked(a *Ack) error {
 	return nil
 }
 
-// sends reports whether a shard may send from one end of the connection. shards is the shard count
-// at that end.
-func (s *Session) sends(dialed bool, from core.ShardID, shards int) bool {
+// maySend reports whether a shard may send from one end of the connection. shards is the shard
+// count at that end.
+func (s *Session) maySend(dialed bool, from core.ShardID, shards int) bool {
 	return dialed && from == s.shard || (!dialed || s.shard == Control) && int(from) < shards
 }

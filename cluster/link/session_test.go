@@ -58,7 +58,7 @@ type testOwner struct {
 
 func (o *testOwner) Opened(*Session)        { o.opened++ }
 func (o *testOwner) Pinged(*Session, *Ping) { o.pings++ }
-func (o *testOwner) Memory(_ *Session, _ core.ShardID, head, body int) []byte {
+func (o *testOwner) Allocate(_ *Session, _ core.ShardID, head, body int) []byte {
 	if o.noMemory {
 		return nil
 	}
@@ -85,7 +85,7 @@ func stranger(core.NodeID) (Registration, bool) { return Registration{}, false }
 
 func testSelf(node core.NodeID) *Self {
 	return &Self{Hello: Hello{Cluster: ClusterID{7}, Node: node,
-		Incarnation: Incarnation{byte(node)}, Start: 1, Shards: 2,
+		DirectoryID: DirectoryID{byte(node)}, Start: 1, Shards: 2,
 		Credit: 64 << 10}, Registered: stranger}
 }
 
@@ -108,7 +108,7 @@ func newPair(change func(p *pair)) *pair {
 	}
 	p.session[0] = p.self[0].Dial(p.conn[0], p.owner[0], p.link, 2)
 	p.session[1] = p.self[1].Accept(p.conn[1], p.owner[1])
-	p.session[1].Certify(p.proved)
+	p.session[1].SetCertNode(p.proved)
 	p.move()
 	return p
 }
@@ -135,7 +135,7 @@ func (p *pair) tick(now int64) {
 func TestHelloBothWays(t *testing.T) {
 	p := newPair(control)
 	for i, s := range p.session {
-		if !s.Open() || p.owner[i].opened != 1 || s.Peer().Node != core.NodeID(2-i) || !s.Pulse() {
+		if !s.Open() || p.owner[i].opened != 1 || s.Peer().Node != core.NodeID(2-i) || !s.IsHeartbeat() {
 			t.Errorf("end %d: open %v, told %d times, peer %+v", i, s.Open(), p.owner[i].opened,
 				s.Peer())
 		}
@@ -147,14 +147,14 @@ func TestRefusals(t *testing.T) {
 		return func(p *pair) {
 			p.self[0].Hello.History = &core.History{Tokens: history}
 			p.self[1].Registered = func(core.NodeID) (Registration, bool) {
-				return Registration{Incarnation: Incarnation{1}, Start: 1, Token: known}, true
+				return Registration{DirectoryID: DirectoryID{1}, Start: 1, Token: known}, true
 			}
 		}
 	}
-	registered := func(incarnation Incarnation, start uint64) func(core.NodeID) (Registration,
+	registered := func(incarnation DirectoryID, start uint64) func(core.NodeID) (Registration,
 		bool) {
 		return func(core.NodeID) (Registration, bool) {
-			return Registration{Incarnation: incarnation, Start: start}, true
+			return Registration{DirectoryID: incarnation, Start: start}, true
 		}
 	}
 	for _, c := range []struct {
@@ -171,23 +171,23 @@ func TestRefusals(t *testing.T) {
 		}, 0, ""},
 		{"other cluster", func(p *pair) { p.self[0].Hello.Cluster = ClusterID{8} }, ReasonCluster,
 			"belongs to cluster 08000"},
-		{"registered", func(p *pair) { p.self[1].Registered = registered(Incarnation{1}, 1) }, 0,
+		{"registered", func(p *pair) { p.self[1].Registered = registered(DirectoryID{1}, 1) }, 0,
 			""},
 		{"other incarnation", func(p *pair) {
-			p.self[1].Registered = registered(Incarnation{9},
+			p.self[1].Registered = registered(DirectoryID{9},
 				1)
-		}, ReasonIncarnation, "is registered with 09"},
-		{"older start", func(p *pair) { p.self[1].Registered = registered(Incarnation{1}, 2) },
-			ReasonStart, "node 1 is an old copy"},
+		}, ReasonDirectoryID, "is registered with 09"},
+		{"older start", func(p *pair) { p.self[1].Registered = registered(DirectoryID{1}, 2) },
+			ReasonOldCopy, "node 1 is an old copy"},
 		{"older start of the one that is dialed",
-			func(p *pair) { p.self[0].Registered = registered(Incarnation{2}, 2) }, ReasonStart,
+			func(p *pair) { p.self[0].Registered = registered(DirectoryID{2}, 2) }, ReasonOldCopy,
 			"an old copy"},
 		{"newer start", func(p *pair) {
 			p.self[1].Registered,
-				p.self[0].Hello.Start = registered(Incarnation{1}, 2), 3
+				p.self[0].Hello.Start = registered(DirectoryID{1}, 2), 3
 		}, 0, ""},
 		{"a copy that lacks the registered token", withTokens(core.StartToken{Start: 1, Value: 7},
-			core.StartToken{Start: 1, Value: 8}), ReasonStart, "node 1 is an old copy"},
+			core.StartToken{Start: 1, Value: 8}), ReasonOldCopy, "node 1 is an old copy"},
 		{"a restart", withTokens(core.StartToken{Start: 1, Value: 7},
 			core.StartToken{Start: 1, Value: 7}, core.StartToken{Start: 2, Value: 8}), 0, ""},
 		{"a token that was renewed since the HELLO",
@@ -216,7 +216,7 @@ func TestRefusals(t *testing.T) {
 				p.self[1].Hello.Levels = Levels{1, 2}, Levels{3, 4}
 		}, ReasonLevels, "levels 1 to 2"},
 		{"itself", func(p *pair) { p.self[1] = p.self[0] }, ReasonSelf, "connected to itself"},
-		{"two of one number", func(p *pair) { p.self[0].Hello.Node = 2 }, ReasonNumber,
+		{"two of one number", func(p *pair) { p.self[0].Hello.Node = 2 }, ReasonDuplicateID,
 			"two nodes have the ID 2"},
 		{"its own certificate", func(p *pair) { p.proved = 1 }, 0, ""},
 		{"another's certificate", func(p *pair) { p.proved = 3 }, ReasonNode,
@@ -257,7 +257,7 @@ func TestBatchInPieces(t *testing.T) {
 			t.Fatal("an empty message is not sent")
 		}
 		for b := range slices.Chunk(p.conn[0].written, piece) {
-			if room := p.session[1].Room(); len(room) >= len(b) {
+			if room := p.session[1].ReadBuffer(); len(room) >= len(b) {
 				p.session[1].Receive(room[:copy(room, b)]) // as read from the socket
 			} else {
 				p.session[1].Receive(b)
@@ -338,9 +338,9 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 	}
 	p.session[1].Flush()
 	p.move()
-	if len(p.owner[0].acked) != batches || p.session[0].credit[0].UnderWay() != 0 {
+	if len(p.owner[0].acked) != batches || p.session[0].credit[0].InFlight() != 0 {
 		t.Errorf("%d of %d acked, %d bytes under way", len(p.owner[0].acked), batches,
-			p.session[0].credit[0].UnderWay())
+			p.session[0].credit[0].InFlight())
 	}
 	// A frame larger than the credit goes beside small ones, and alone.
 	p.session[0].SendMessage(0, 0, 1, frame)
@@ -387,10 +387,10 @@ func TestShardsAnswerWithCreditsOfTheirOwn(t *testing.T) {
 
 func TestCreditComesBackAsASum(t *testing.T) {
 	c := NewCredit(100)
-	if !c.Take(60) || c.Take(60) || !c.Return(10) || !c.Take(50) || c.UnderWay() != 100 {
+	if !c.Take(60) || c.Take(60) || !c.Return(10) || !c.Take(50) || c.InFlight() != 100 {
 		t.Fatalf("%+v", c)
 	}
-	if c.Return(9) || c.Return(111) || !c.Return(10) || !c.Return(110) || c.UnderWay() != 0 {
+	if c.Return(9) || c.Return(111) || !c.Return(10) || !c.Return(110) || c.InFlight() != 0 {
 		t.Errorf("%+v", c)
 	}
 }
@@ -436,7 +436,7 @@ func TestBadPeers(t *testing.T) {
 			}
 			p.move()
 			if len(p.owner[0].closed) != 1 || !errors.As(p.owner[0].closed[0], &why) ||
-				!why.Theirs || !strings.Contains(why.Text, c.words) {
+				!why.Remote || !strings.Contains(why.Text, c.words) {
 				t.Errorf("the other side was told %v", p.owner[0].closed)
 			}
 			p.session[1].Receive(batch(1, 1))
@@ -534,7 +534,8 @@ func TestNoMemoryEndsTheConnection(t *testing.T) {
 	}
 }
 
-// The pulse is pinged at every second tick and given up after SilenceMax; other links are slower.
+// The pulse is pinged at every second tick and given up after HeartbeatTimeout; other links are
+// slower.
 func TestPingsAndSilence(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -542,10 +543,10 @@ func TestPingsAndSilence(t *testing.T) {
 		pings     int // in ten seconds
 		silentFor time.Duration
 	}{
-		{"pulse", control, 50, SilenceMax},
-		{"a shard's", nil, 10, idlePace * SilenceMax},
+		{"pulse", control, 50, HeartbeatTimeout},
+		{"a shard's", nil, 10, idlePingTicks * HeartbeatTimeout},
 		{"the higher node's", func(p *pair) { p.link, p.self[0].Hello.Node = Control, 3 }, 10,
-			idlePace * SilenceMax},
+			idlePingTicks * HeartbeatTimeout},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPair(c.change)
@@ -591,7 +592,7 @@ func TestOnePingWaits(t *testing.T) {
 	now := int64(1e9)
 	pings := func(buffered int) int {
 		p.conn[0].buffered, p.conn[0].written = buffered, nil
-		for range 3 * pulsePace {
+		for range 3 * heartbeatPingTicks {
 			now += int64(PingInterval)
 			p.session[0].Tick(now)
 		}

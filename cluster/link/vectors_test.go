@@ -18,7 +18,7 @@ var frames = []struct {
 }{
 	{"hello", func(b []byte) []byte { return AppendHello(b, &testHello) }},
 	{"hello-first-start", func(b []byte) []byte {
-		return AppendHello(b, &Hello{Node: 1, Incarnation: Incarnation{1}, Start: 1, Shards: 1,
+		return AppendHello(b, &Hello{Node: 1, DirectoryID: DirectoryID{1}, Start: 1, Shards: 1,
 			Credit: 1 << 20})
 	}},
 	{"refuse", func(b []byte) []byte {
@@ -43,7 +43,7 @@ var frames = []struct {
 }
 
 var testHello = Hello{
-	Cluster: ClusterID{0xc1, 15: 0xc2}, Node: 3, Incarnation: Incarnation{0x1a, 15: 0x1b},
+	Cluster: ClusterID{0xc1, 15: 0xc2}, Node: 3, DirectoryID: DirectoryID{0x1a, 15: 0x1b},
 	Start:  12,
 	Levels: Levels{1, 2}, Shards: 4, Link: 2, Credit: 32 << 20,
 }

@@ -27,10 +27,10 @@ func (a *Appointment) Includes(node core.NodeID) bool {
 	return a.Voters.Has(node) || a.Target.Has(node) || !a.Active && a.Base.Has(node)
 }
 
-// Sole reports whether a node has the only replica: no other votes, must promise or is planned. The
-// node's own durable metadata is recent enough to decide this, because the node fills no other
-// replica before that metadata plans it.
-func (a *Appointment) Sole(node core.NodeID) bool {
+// IsOnlyReplica reports whether a node has the only replica: no other votes, must promise or is
+// planned. The node's own durable metadata is recent enough to decide this, because the node fills
+// no other replica before that metadata plans it.
+func (a *Appointment) IsOnlyReplica(node core.NodeID) bool {
 	only := Voters{node}
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
 }
@@ -39,57 +39,57 @@ func (a *Appointment) Sole(node core.NodeID) bool {
 // stale, or if this node has promised that epoch or a later one, or has entries from one (a crash
 // may have lost the promise that came with them). Otherwise the new promise must be durable before
 // other replicas are asked for theirs.
-func (s *State) Appoint(a Appointment, log Marks) bool {
+func (s *State) Appoint(a Appointment, log LogView) bool {
 	if a.Leader != s.Node || a.Epoch <= s.Promise.Epoch || a.Epoch <= log.Last().Term ||
-		a.Epoch < s.known {
+		a.Epoch < s.latestEpoch {
 		return false
 	}
 	s.promise(a.Epoch, s.Node)
-	s.role = opens
-	s.count(&a.Voters, isVoter)
-	s.count(&a.Base, isBase)
-	if self := s.peer(s.Node); self != nil {
-		if self.is |= hasAnswered; !s.Suspect {
-			self.is |= hasPromised
+	s.role = roleOpening
+	s.addMembers(&a.Voters, isVoter)
+	s.addMembers(&a.Base, isBase)
+	if self := s.member(s.Node); self != nil {
+		if self.flags |= hasAnswered; !s.Suspect {
+			self.flags |= hasPromised
 		}
 	}
 	return true
 }
 
-// count adds the nodes of a set to peers, after those of earlier sets.
-func (s *State) count(set *Voters, is standing) {
+// addMembers adds the nodes of a set to peers, after those of earlier sets.
+func (s *State) addMembers(set *Voters, is memberFlags) {
 	for _, node := range set {
 		if node == 0 {
 			break
 		}
-		p := s.peer(node)
+		p := s.member(node)
 		if p == nil {
-			p = s.peer(0) // the first unused slot
+			p = s.member(0) // the first unused slot
 			p.node = node
 		}
-		p.is |= is
+		p.flags |= is
 	}
 }
 
 // Activate records that the metadata has marked an epoch active.
 func (s *State) Activate(a Appointment) {
-	s.known = max(s.known, a.Epoch)
-	if s.role == leads && s.Promise.Epoch == a.Epoch {
+	s.latestEpoch = max(s.latestEpoch, a.Epoch)
+	if s.role == roleLeader && s.Promise.Epoch == a.Epoch {
 		s.active = true
 	}
 }
 
 // HasResigned reports whether this replica was appointed to an epoch that it will never lead again.
 func (s *State) HasResigned(a Appointment) bool {
-	return a.Leader == s.Node && (s.role == follows || s.Promise.Epoch != a.Epoch)
+	return a.Leader == s.Node && (s.role == roleFollower || s.Promise.Epoch != a.Epoch)
 }
 
 // Leave reports whether the replica's directory may be deleted: an epoch without the replica is
 // active, and it has promised no later one. That epoch and all earlier ones are still rejected, so
 // the promise is honored.
 func (s *State) Leave(a Appointment) bool {
-	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.known || a.Epoch < s.Promise.Epoch ||
-		s.role != follows || a.Target.Has(s.Node) {
+	if !a.Active || a.Voters.Has(s.Node) || a.Epoch < s.latestEpoch || a.Epoch < s.Promise.Epoch ||
+		s.role != roleFollower || a.Target.Has(s.Node) {
 		return false
 	}
 	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more

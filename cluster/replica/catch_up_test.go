@@ -18,10 +18,10 @@ func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	leader.ports.Slabs = noSlabs{}
 	log.append(5)
 	frame := testFrame(17, log.last, "record")
-	leader.Closed(0, log.last, frame, nil)
+	leader.FrameClosed(0, log.last, frame, nil)
 	leader.Flush()
 	for _, id := range log.reads {
-		leader.Found(id, frame, core.HeapSlabs{}.Get(len(frame)))
+		leader.ReadDone(id, frame, core.HeapSlabs{}.Get(len(frame)))
 	}
 	log.reads = nil
 	d.settle()
@@ -35,10 +35,10 @@ func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
 	r := newDirect(2, 1).replicators[1]
 	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),
 		Active: true})
-	leader := r.contact(link.Address{Node: 1})
-	r.offered(leader, stretch{partition: 17, epoch: 5})
-	f := &fill{log: &Replicated{replicator: r}, source: leader}
-	if r.partitions[0].fill = f; !f.wanted() {
+	leader := r.peer(link.Address{Node: 1})
+	r.handleCopyOffer(leader, logRange{partition: 17, epoch: 5})
+	f := &logCopy{log: &Replicated{replicator: r}, source: leader}
+	if r.partitions[0].logCopy = f; !f.wanted() {
 		t.Error("the copy is given up before it begins")
 	}
 }

@@ -4,50 +4,50 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Acked records that a follower has durably stored the log up to an index.
 func (s *State) Acked(from core.NodeID, epoch core.Term, index core.Index) {
-	if p := s.peer(from); s.role == leads && epoch == s.Promise.Epoch && p != nil {
-		p.held = max(p.held, index)
+	if p := s.member(from); s.role == roleLeader && epoch == s.Promise.Epoch && p != nil {
+		p.acked = max(p.acked, index)
 	}
 }
 
-// Advance recomputes the commit index and reports whether it moved. Entries of earlier epochs are
-// committed only together with this epoch's first entry.
-func (s *State) Advance(log Marks) bool {
-	if s.role != leads {
+// AdvanceCommit recomputes the commit index and reports whether it moved. Entries of earlier epochs
+// are committed only together with this epoch's first entry.
+func (s *State) AdvanceCommit(log LogView) bool {
+	if s.role != roleLeader {
 		return false
 	}
-	if s.Suspect && s.first > 0 && log.DurableIndex() >= s.first {
+	if s.Suspect && s.epochStart > 0 && log.DurableIndex() >= s.epochStart {
 		s.Suspect = false // it has copied and stored the other replicas' entries
 	}
-	reached := s.reached(isVoter, log)
+	reached := s.quorumIndex(isVoter, log)
 	if !s.active {
-		reached = min(reached, s.reached(isBase, log))
+		reached = min(reached, s.quorumIndex(isBase, log))
 	}
-	if reached < s.first || reached <= s.commit {
+	if reached < s.epochStart || reached <= s.commit {
 		return false
 	}
 	s.commit = reached
 	return true
 }
 
-// reached returns the highest index stored by a majority of the voters, or of the base.
-func (s *State) reached(set standing, log Marks) core.Index {
-	if self := s.peer(s.Node); self != nil {
-		self.held = log.DurableIndex()
+// quorumIndex returns the highest index stored by a majority of the voters, or of the base.
+func (s *State) quorumIndex(set memberFlags, log LogView) core.Index {
+	if self := s.member(s.Node); self != nil {
+		self.acked = log.DurableIndex()
 	}
 	best := core.Index(0)
-	peers := s.peers[:]
+	peers := s.members[:]
 	for len(peers) > 0 && peers[len(peers)-1].node == 0 {
 		peers = peers[:len(peers)-1]
 	}
 	for i := range peers {
-		index, all, have := peers[i].held, 0, 0
-		if index <= best || peers[i].is&set == 0 {
+		index, all, have := peers[i].acked, 0, 0
+		if index <= best || peers[i].flags&set == 0 {
 			continue
 		}
 		for j := range peers {
-			if peers[j].is&set != 0 {
+			if peers[j].flags&set != 0 {
 				all++
-				if peers[j].held >= index {
+				if peers[j].acked >= index {
 					have++
 				}
 			}
@@ -59,10 +59,10 @@ func (s *State) reached(set standing, log Marks) core.Index {
 	return best
 }
 
-// Report returns the epoch, and whether to tell the metadata that a majority of the voters has its
-// first entry. That report makes the epoch active.
-func (s *State) Report(log Marks) (core.Term, bool) {
-	due := s.role == leads && !s.active && s.first > 0 &&
-		s.reached(isVoter, log) >= s.first
+// ShouldActivate returns the epoch, and whether to tell the metadata that a majority of the voters
+// has its first entry. That report makes the epoch active.
+func (s *State) ShouldActivate(log LogView) (core.Term, bool) {
+	due := s.role == roleLeader && !s.active && s.epochStart > 0 &&
+		s.quorumIndex(isVoter, log) >= s.epochStart
 	return s.Promise.Epoch, due
 }

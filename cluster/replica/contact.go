@@ -7,50 +7,52 @@ import (
 
 // peerNode is the state of this shard's link to another node.
 type peerNode struct {
-	id       core.NodeID
-	shards   int    // 0 while there is no link
-	session  uint32 // distinguishes successive links
-	heard    int64  // monotonic
-	silent   bool   // not heard from for silenceMax
-	flight   flight
-	behind   ring[followerID] // followers waiting for a catch-up read
-	copied   int              // catch-up bytes being read or not yet acked
-	paused   bool             // no credit for catch-up right now
-	contacts []*contact       // by shard
+	id           core.NodeID
+	shards       int    // 0 while there is no link
+	session      uint32 // distinguishes successive links
+	lastHeard    int64  // monotonic
+	unreachable  bool   // not heard from for quorumTimeout
+	inflight     inflights
+	catchUpQueue ring[followerID] // followers waiting for a catch-up read
+	catchUpBytes int              // catch-up bytes being read or not yet acked
+	paused       bool             // no credit for catch-up right now
+	peers        []*peer          // by shard
 }
 
 // followerID identifies a follower during one stream.
 type followerID struct {
-	slot   Slot
-	other  uint32
-	stream uint32
+	slot          Slot
+	followerIndex uint32
+	stream        uint32
 }
 
-// contact is a shard of another node, with the output buffered for it in this turn.
-type contact struct {
+// peer is a shard of another node, with the output buffered for it in this turn.
+type peer struct {
 	link.Address
-	node   *peerNode
-	due    bool    // in Replicator.due
-	packs  [2]pack // one for sync topics, one for all others
-	mail   mail    // on this shard's own link
-	pieces int     // pieces of log copies being read for it
+	node        *peerNode
+	flushQueued bool            // in Replicator.flushQueue
+	batches     [2]pendingBatch // one for sync topics, one for all others
+	outbox      outbox          // on this shard's own link
+	pieceReads  int             // pieces of log copies being read for it
 
 	fullUntil int64 // monotonic; it has reported a full disk
 
 	// These go on the link that the other shard dialed. A rejection arrives before its batch's ack.
-	answers mail
+	answers outbox
 	acks    []Delivery
 }
 
-// pack is a batch under construction.
-type pack struct {
-	slab    *core.Slab
-	used    int
-	entries []link.Entry
-	notes   []note
+// pendingBatch is a batch under construction.
+type pendingBatch struct {
+	slab        *core.Slab
+	used        int
+	entries     []link.Entry
+	sentEntries []sentEntry
 }
 
-func (k *pack) reset() { k.slab, k.used, k.entries, k.notes = nil, 0, k.entries[:0], k.notes[:0] }
+func (k *pendingBatch) reset() {
+	k.slab, k.used, k.entries, k.sentEntries = nil, 0, k.entries[:0], k.sentEntries[:0]
+}
 
 // node returns the state for another node, creating it if needed.
 func (r *Replicator) node(id core.NodeID) *peerNode {
@@ -59,34 +61,34 @@ func (r *Replicator) node(id core.NodeID) *peerNode {
 			return n
 		}
 	}
-	n := &peerNode{id: id, heard: r.now}
+	n := &peerNode{id: id, lastHeard: r.now}
 	r.nodes = append(r.nodes, n)
 	return n
 }
 
-func (r *Replicator) contact(a link.Address) *contact {
+func (r *Replicator) peer(a link.Address) *peer {
 	n := r.node(a.Node)
-	for int(a.Shard) >= len(n.contacts) {
-		n.contacts = append(n.contacts, &contact{Address: link.Address{Node: a.Node,
-			Shard: core.ShardID(len(n.contacts))}, node: n})
+	for int(a.Shard) >= len(n.peers) {
+		n.peers = append(n.peers, &peer{Address: link.Address{Node: a.Node,
+			Shard: core.ShardID(len(n.peers))}, node: n})
 	}
-	return n.contacts[a.Shard]
+	return n.peers[a.Shard]
 }
 
-// gather schedules a contact for the next Flush.
-func (r *Replicator) gather(c *contact) {
-	if !c.due {
-		c.due = true
-		r.due = append(r.due, c)
+// queueFlush schedules a contact for the next Flush.
+func (r *Replicator) queueFlush(c *peer) {
+	if !c.flushQueued {
+		c.flushQueued = true
+		r.flushQueue = append(r.flushQueue, c)
 	}
 }
 
-// flush sends a contact's buffered output and reports whether all of it was sent.
-func (r *Replicator) flush(c *contact) bool {
-	for i := range c.packs {
-		r.sendPack(c, &c.packs[i])
+// flushPeer sends a contact's buffered output and reports whether all of it was sent.
+func (r *Replicator) flushPeer(c *peer) bool {
+	for i := range c.batches {
+		r.flushBatch(c, &c.batches[i])
 	}
-	all := c.node.shards == 0 || c.mail.send(c.Address, r.ports.Links.Send)
+	all := c.node.shards == 0 || c.outbox.send(c.Address, r.ports.Links.Send)
 	if !c.answers.send(c.Address, r.ports.Links.Answer) {
 		return false
 	}
@@ -102,13 +104,13 @@ func (r *Replicator) Connected(node core.NodeID, shards int) {
 	core.Assert(shards > 0, "a node must have at least one shard")
 	r.Disconnected(node)
 	n := r.node(node)
-	n.shards, n.heard = shards, r.now
-	n.flight.reset()
+	n.shards, n.lastHeard = shards, r.now
+	n.inflight.reset()
 	for i := range r.partitions {
 		if p := &r.partitions[i]; p.id != 0 {
-			if at := p.other(node); at >= 0 {
-				r.ask(p, &p.others[at])
-				r.confirm(p, &p.others[at])
+			if at := p.followerIndex(node); at >= 0 {
+				r.requestPromise(p, &p.followers[at])
+				r.requestConfirmation(p, &p.followers[at])
 			}
 		}
 	}
@@ -120,25 +122,25 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 	if n.shards == 0 {
 		return
 	}
-	n.shards, n.copied = 0, 0
+	n.shards, n.catchUpBytes = 0, 0
 	n.session++
 	r.linksLost++
 	r.wakeAll()
-	n.behind.drop(n.behind.count)
-	for _, c := range n.contacts {
-		for i := range c.packs {
-			if k := &c.packs[i]; k.slab != nil {
+	n.catchUpQueue.drop(n.catchUpQueue.count)
+	for _, c := range n.peers {
+		for i := range c.batches {
+			if k := &c.batches[i]; k.slab != nil {
 				k.slab.Release()
 			}
-			c.packs[i].reset()
+			c.batches[i].reset()
 		}
-		c.mail.clear()
+		c.outbox.clear()
 	}
 	for i := range r.partitions {
-		if p := &r.partitions[i]; p.other(node) >= 0 {
-			f := &p.others[p.other(node)]
-			r.quiet(f)
-			f.to = nil
+		if p := &r.partitions[i]; p.followerIndex(node) >= 0 {
+			f := &p.followers[p.followerIndex(node)]
+			r.becomeProbe(f)
+			f.peer = nil
 		}
 	}
 }
@@ -146,12 +148,12 @@ func (r *Replicator) Disconnected(node core.NodeID) {
 // LinksLost returns how many times a link of this shard has closed.
 func (r *Replicator) LinksLost() int { return r.linksLost }
 
-// Heard records that a node is alive and can hear this one. Call it on every ping: a leader that
+// MarkAlive records that a node is alive and can hear this one. Call it on every ping: a leader that
 // has not heard from a majority for a second resigns, even when idle.
-func (r *Replicator) Heard(node core.NodeID) { r.node(node).heard = r.now }
+func (r *Replicator) MarkAlive(node core.NodeID) { r.node(node).lastHeard = r.now }
 
-// quiet stops sending to a follower until it reports where its log ends.
-func (r *Replicator) quiet(f *follower) {
-	r.streams++
-	f.mode, f.stream, f.uninformed, f.wants = silent, r.streams, false, want{}
+// becomeProbe stops sending to a follower until it reports where its log ends.
+func (r *Replicator) becomeProbe(f *follower) {
+	r.lastStream++
+	f.state, f.stream, f.needsCommitNotice, f.throttledRequest = stateProbe, r.lastStream, false, pieceRequest{}
 }

@@ -47,9 +47,9 @@ func (l *flatLog) TermAt(index core.Index) core.Term {
 	return 0
 }
 
-func (l *flatLog) DurableIndex() core.Index    { return l.last.Index - l.lost }
-func (l *flatLog) Starts() []format.EpochStart { return l.starts }
-func (l *flatLog) Keep(p Promise)              { l.kept = append(l.kept, p) }
+func (l *flatLog) DurableIndex() core.Index        { return l.last.Index - l.lost }
+func (l *flatLog) TermStarts() []format.EpochStart { return l.starts }
+func (l *flatLog) SavePromise(p Promise)           { l.kept = append(l.kept, p) }
 
 func (l *flatLog) Read(_ core.Index, _ int, id ReadID) { l.reads = append(l.reads, id) }
 
@@ -60,13 +60,13 @@ func (l *flatLog) append(term core.Term) {
 	}
 }
 
-func (l *flatLog) Open(epoch core.Term, _ *Voters) (core.Index, bool) {
+func (l *flatLog) OpenEpoch(epoch core.Term, _ *Voters) (core.Index, bool) {
 	l.append(epoch)
 	l.opened = l.last.Index
 	return l.last.Index, true
 }
 
-func (l *flatLog) Follow(h *format.FrameHeader, payload []byte) bool {
+func (l *flatLog) AppendReplicated(h *format.FrameHeader, payload []byte) bool {
 	if l.at+len(payload) > len(l.group) {
 		l.at = 0
 	}
@@ -75,7 +75,7 @@ func (l *flatLog) Follow(h *format.FrameHeader, payload []byte) bool {
 	return true
 }
 
-func (l *flatLog) Trust() {}
+func (l *flatLog) ClearSuspect() {}
 
 func (l *flatLog) Truncate(next core.Index) bool {
 	l.last = Position{l.TermAt(next - 1), next - 1}
@@ -146,21 +146,21 @@ func (o directOwner) tell(text string, args ...any) {
 	}
 }
 
-func (o directOwner) Leads(_ Slot, leads bool)         { o.tell("leads %v", leads) }
-func (o directOwner) Resigned(_ Slot, epoch core.Term) { o.tell("resigned from %d", epoch) }
+func (o directOwner) LeadershipChanged(_ Slot, leads bool) { o.tell("leads %v", leads) }
+func (o directOwner) Resigned(_ Slot, epoch core.Term)     { o.tell("resigned from %d", epoch) }
 func (o directOwner) Committed(s Slot) {
 	if !o.silent {
 		o.tell("committed %d", o.replicators[o.self-1].Replica(s).CommittedIndex())
 	}
 }
-func (o directOwner) Holds(_ Slot, epoch core.Term)  { o.tell("holds %d", epoch) }
-func (o directOwner) Newest(_ Slot, round uint32)    { o.tell("newest %d", round) }
-func (o directOwner) Lacks(_ Slot, node core.NodeID) { o.tell("has nothing for %d", node) }
-func (o directOwner) Unclean(Slot)                   { o.tell("unclean") }
-func (o directOwner) Diverged(Slot)                  { o.tell("diverged") }
-func (o directOwner) Outdated(Slot)                  { o.tell("outdated") }
-func (o directOwner) Discarded(Slot)                 { o.tell("discarded") }
-func (o directOwner) Left(Slot)                      { o.tell("left") }
+func (o directOwner) EpochEstablished(_ Slot, epoch core.Term) { o.tell("holds %d", epoch) }
+func (o directOwner) LeadershipConfirmed(_ Slot, round uint32) { o.tell("newest %d", round) }
+func (o directOwner) NeedsCopy(_ Slot, node core.NodeID)       { o.tell("has nothing for %d", node) }
+func (o directOwner) UncleanElection(Slot)                     { o.tell("unclean") }
+func (o directOwner) Diverged(Slot)                            { o.tell("diverged") }
+func (o directOwner) Outdated(Slot)                            { o.tell("outdated") }
+func (o directOwner) Discarded(Slot)                           { o.tell("discarded") }
+func (o directOwner) Left(Slot)                                { o.tell("left") }
 
 // newDirect makes nodes with a replica each of some partitions, which nobody leads.
 func newDirect(nodes, partitions int) *direct {
@@ -220,8 +220,8 @@ func (d *direct) settle() {
 	for quiet := 0; quiet < 3; quiet++ {
 		for n, r := range d.replicators {
 			for i, log := range d.logs[n] {
-				for _, kept := range log.kept {
-					r.Kept(Slot(i), kept)
+				for _, saved := range log.kept {
+					r.PromiseSaved(Slot(i), saved)
 					quiet = 0
 				}
 				log.kept = log.kept[:0]
@@ -239,7 +239,7 @@ func (d *direct) settle() {
 func (d *direct) write(node core.NodeID, partition int, frame []byte) {
 	r := d.replicators[node-1]
 	slab := r.ports.Slabs.Get(len(frame))
-	r.Closed(Slot(partition), d.logs[node-1][partition].last, slab.Bytes[:copy(slab.Bytes, frame)],
+	r.FrameClosed(Slot(partition), d.logs[node-1][partition].last, slab.Bytes[:copy(slab.Bytes, frame)],
 		slab)
 	slab.Release()
 }
@@ -270,7 +270,7 @@ func (d *direct) turn(frames [][]byte, slab *core.Slab) {
 			Partition: 17 + core.PartitionID(i), Index: log.last.Index, Term: 5,
 			Bytes: testPayloadBytes}
 		h.Put(frames[i])
-		leader.Closed(Slot(i), log.last, frames[i], slab)
+		leader.FrameClosed(Slot(i), log.last, frames[i], slab)
 		leader.Advanced(Slot(i))
 	}
 	d.deliver(1)

@@ -18,12 +18,12 @@ import (
 // resign: only if no majority of the base can have it. lacks reports whether a node promised this
 // epoch without the entry and cannot have lost it.
 func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool {
-	if s.role != leads || s.commit >= min(index, s.first) {
+	if s.role != roleLeader || s.commit >= min(index, s.epochStart) {
 		return false
 	}
 	all, holders := 0, 0
-	for _, p := range s.peers {
-		if p.is&isBase != 0 {
+	for _, p := range s.members {
+		if p.flags&isBase != 0 {
 			all++
 			if p.node == s.Node || !lacks(p.node) {
 				holders++
@@ -37,14 +37,14 @@ func (s *State) MayDiscard(index core.Index, lacks func(core.NodeID) bool) bool 
 // but not committed the entries from own on. If it leads the very next epoch, no other leader has
 // had a chance to commit them.
 func (s *State) MayDiscardOwn(index core.Index, own Position) bool {
-	return s.role == leads && s.commit < min(index, s.first) &&
+	return s.role == roleLeader && s.commit < min(index, s.epochStart) &&
 		own.Term != 0 && own.Term+1 == s.Promise.Epoch && own.Index <= index
 }
 
-// stop returns the entry that a follower cannot be sent or cannot store, or 0.
-func (f *follower) stop(now int64) core.Index {
+// stuckAt returns the entry that a follower cannot be sent or cannot store, or 0.
+func (f *follower) stuckAt(now int64) core.Index {
 	switch {
-	case f.mode == lacks:
+	case f.state == stateNeedsCopy:
 		return f.next
 	case now < f.noRoomUntil:
 		return f.noRoomAt
@@ -52,54 +52,54 @@ func (f *follower) stop(now int64) core.Index {
 	return 0
 }
 
-// stopsAt reports whether a node is stuck at or before an entry.
-func (p *partition) stopsAt(node core.NodeID, index core.Index, now int64) bool {
-	at := p.other(node)
-	return at >= 0 && p.others[at].stop(now) != 0 && p.others[at].stop(now) <= index
+// stuckBy reports whether a node is stuck at or before an entry.
+func (p *partition) stuckBy(node core.NodeID, index core.Index, now int64) bool {
+	at := p.followerIndex(node)
+	return at >= 0 && p.followers[at].stuckAt(now) != 0 && p.followers[at].stuckAt(now) <= index
 }
 
 // blocked returns the first entry that cannot commit because too many followers are stuck, or 0.
 func (r *Replicator) blocked(p *partition) (first core.Index) {
-	for i := range p.others {
-		stop := p.others[i].stop(r.now)
+	for i := range p.followers {
+		stop := p.followers[i].stuckAt(r.now)
 		if stop <= p.commit || first != 0 && stop >= first {
 			continue
 		}
-		if r.leftAlone(p, stop) ||
-			!p.Reaches(func(node core.NodeID) bool { return !p.stopsAt(node, stop, r.now) }) {
+		if r.allFollowersStuck(p, stop) ||
+			!p.HasQuorum(func(node core.NodeID) bool { return !p.stuckBy(node, stop, r.now) }) {
 			first = stop
 		}
 	}
 	return first
 }
 
-// leftAlone reports whether a leader needs other replicas to commit an entry, and each of them is
-// either stuck or down.
-func (r *Replicator) leftAlone(p *partition, index core.Index) bool {
-	for i := range p.others {
-		if node := p.others[i].node; !p.stopsAt(node, index, r.now) && !r.node(node).silent {
+// allFollowersStuck reports whether a leader needs other replicas to commit an entry, and each of
+// them is either stuck or down.
+func (r *Replicator) allFollowersStuck(p *partition, index core.Index) bool {
+	for i := range p.followers {
+		if node := p.followers[i].node; !p.stuckBy(node, index, r.now) && !r.node(node).unreachable {
 			return false
 		}
 	}
-	return !p.Reaches(func(node core.NodeID) bool { return node == r.id })
+	return !p.HasQuorum(func(node core.NodeID) bool { return node == r.id })
 }
 
-// neverHeld reports whether a node is known not to have acknowledged an entry in an earlier epoch.
+// neverAcked reports whether a node is known not to have acknowledged an entry in an earlier epoch.
 // A different entry at that index is no proof, because corruption may have removed a whole term
 // from this log. A suspect may have acknowledged the entry and lost it, so its response counts only
 // on a topic without fsync, and only if this leader cannot read the entry either.
-func (p *partition) neverHeld(node core.NodeID, index core.Index, now int64) bool {
-	if !p.stopsAt(node, index, now) {
+func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bool {
+	if !p.stuckBy(node, index, now) {
 		return false
 	}
-	f := &p.others[p.other(node)]
-	return f.last.before(Position{p.log.TermAt(index), index}) &&
+	f := &p.followers[p.followerIndex(node)]
+	return f.last.olderThan(Position{p.log.TermAt(index), index}) &&
 		(!f.answer.Suspect || !p.synced && p.unreadable(index))
 }
 
 // unreadable reports whether this leader has failed to read an entry for a follower.
 func (p *partition) unreadable(index core.Index) bool {
-	return slices.ContainsFunc(p.others, func(f follower) bool { return f.mode == lacks && f.next == index })
+	return slices.ContainsFunc(p.followers, func(f follower) bool { return f.state == stateNeedsCopy && f.next == index })
 }
 
 // discardBlocked runs in each periodic check of a leader.
@@ -108,11 +108,11 @@ func (r *Replicator) discardBlocked(s Slot, p *partition) {
 	// A node that was left out of the base may have helped commit the entry, so the responses of the
 	// rest prove nothing. They count only if this leader has lost its own copy anyway.
 	lacks := func(node core.NodeID) bool {
-		return p.neverHeld(node, index, r.now) && (!p.baseReduced || p.unreadable(index))
+		return p.neverAcked(node, index, r.now) && (!p.baseReduced || p.unreadable(index))
 	}
 	switch {
 	case index == 0 || p.stored == nil:
-	case index >= p.first:
+	case index >= p.epochStart:
 		p.uncommitted = Position{p.Promise.Epoch, index}
 		r.resign(s, p) // a log open for appends cannot be truncated; the next epoch does that
 	case (p.MayDiscard(index, lacks) || p.MayDiscardOwn(index, p.uncommitted)) && p.log.Truncate(index):

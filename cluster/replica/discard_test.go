@@ -25,8 +25,8 @@ func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 		if !suspect {
 			s.produce(1)
 			s.until("replication behind the cut", s.same)
-			if end := follower.log.EndOffset(); end != 5 || len(leader.damage()) > 0 {
-				t.Errorf("%d records, damage %v", end, leader.damage())
+			if end := follower.log.EndOffset(); end != 5 || len(leader.corruptRanges()) > 0 {
+				t.Errorf("%d records, damage %v", end, leader.corruptRanges())
 			}
 		}
 	}

@@ -5,28 +5,28 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// copyBytesMax limits one read, for a new leader's missing tail or for a lagging follower.
-const copyBytesMax = 1 << 20
+// readBytesMax limits one read, for a new leader's missing tail or for a lagging follower.
+const readBytesMax = 1 << 20
 
-// ask requests a replica's promise and log end. The leader repeats it on each new link.
-func (r *Replicator) ask(p *partition, f *follower) {
-	r.quiet(f)
+// requestPromise requests a replica's promise and log end. The leader repeats it on each new link.
+func (r *Replicator) requestPromise(p *partition, f *follower) {
+	r.becomeProbe(f)
 	f.answered = false
-	if p.kept != p.Promise || p.role == follows {
+	if p.savedPromise != p.Promise || p.role == roleFollower {
 		return // Kept asks once the leader's own promise is durable
 	}
 	n := r.node(f.node)
-	if f.to = nil; n.shards == 0 {
+	if f.peer = nil; n.shards == 0 {
 		return
 	}
-	f.to = r.contact(link.Address{Node: f.node, Shard: core.ShardOf(p.id, n.shards)})
-	m := &f.to.mail
-	m.add(messageAsk, appendAsk(m.body, ask{p.id, p.Promise.Epoch}))
-	r.gather(f.to)
+	f.peer = r.peer(link.Address{Node: f.node, Shard: core.ShardOf(p.id, n.shards)})
+	m := &f.peer.outbox
+	m.add(messagePromiseRequest, appendPromiseRequest(m.body, promiseRequest{p.id, p.Promise.Epoch}))
+	r.queueFlush(f.peer)
 }
 
-// answer sends a leader this replica's promise and log end.
-func (r *Replicator) answer(c *contact, p *partition, flags uint8) {
+// reportPosition sends a leader this replica's promise and log end.
+func (r *Replicator) reportPosition(c *peer, p *partition, flags uint8) {
 	a := answer{partition: p.id, epoch: p.Promise.Epoch, flags: flags}
 	if p.Suspect {
 		a.flags |= answerSuspect
@@ -34,66 +34,67 @@ func (r *Replicator) answer(c *contact, p *partition, flags uint8) {
 	if p.restarted && r.Safeguards {
 		a.flags |= answerRestarted
 	}
-	a.tell(p.log)
-	r.tell(c, &a)
+	a.describeLog(p.log)
+	r.sendAnswer(c, &a)
 }
 
-func (r *Replicator) tell(c *contact, a *answer) {
+func (r *Replicator) sendAnswer(c *peer, a *answer) {
 	c.answers.add(messageAnswer, appendAnswer(c.answers.body, a))
-	r.gather(c)
+	r.queueFlush(c)
 }
 
-// asked promises an epoch to its leader, unless that conflicts with an existing promise.
-func (r *Replicator) asked(c *contact, a ask) {
+// handlePromiseRequest promises an epoch to its leader, unless that conflicts with an existing
+// promise.
+func (r *Replicator) handlePromiseRequest(c *peer, a promiseRequest) {
 	s, known := r.slots[a.partition]
 	if !known {
-		r.tell(c, &answer{partition: a.partition, epoch: a.epoch, flags: answerLater})
+		r.sendAnswer(c, &answer{partition: a.partition, epoch: a.epoch, flags: answerRetry})
 		return
 	}
 	p := &r.partitions[s]
 	before := p.Promise
 	if _, ok := p.Fence(a.epoch, c.Node, p.log); !ok {
-		r.answer(c, p, answerRefused)
+		r.reportPosition(c, p, answerFenced)
 		return
 	}
-	r.bound(s, p, before)
-	p.leader, p.refused = answerTo{c, !p.awaitsCopy()}, false
-	r.touch(s, p)
+	r.promiseChanged(s, p, before)
+	p.leader, p.rejected = leaderRef{c, !p.awaitsCopy()}, false
+	r.markDirty(s, p)
 }
 
-// answered handles a replica's response with its promise and log end.
-func (r *Replicator) answered(from core.NodeID, a *answer) {
+// handleAnswer handles a replica's response with its promise and log end.
+func (r *Replicator) handleAnswer(from core.NodeID, a *answer) {
 	s, known := r.slots[a.partition]
 	if !known {
 		return
 	}
 	p := &r.partitions[s]
-	at := p.other(from)
-	if at < 0 || p.role == follows || a.epoch < p.Promise.Epoch {
+	at := p.followerIndex(from)
+	if at < 0 || p.role == roleFollower || a.epoch < p.Promise.Epoch {
 		return
 	}
-	f := &p.others[at]
+	f := &p.followers[at]
 	f.last = a.last
-	said := Answer{Epoch: a.epoch, Last: a.last, Suspect: a.flags&answerSuspect != 0}
+	answer := Answer{Epoch: a.epoch, Last: a.last, Suspect: a.flags&answerSuspect != 0}
 	r.wake(s)
 	switch {
-	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerRefused != 0:
+	case a.epoch > p.Promise.Epoch || a.last.Term > p.Promise.Epoch || a.flags&answerFenced != 0:
 		r.resign(s, p) // another leader has replaced this node
-	case a.flags&answerLater != 0:
-		r.quiet(f)
-		r.later = append(r.later, followerID{s, uint32(at), f.stream})
+	case a.flags&answerRetry != 0:
+		r.becomeProbe(f)
+		r.retries = append(r.retries, followerID{s, uint32(at), f.stream})
 	case p.leading():
 		// Uncommitted entries that were in flight when the link broke are resent, because their
 		// acks may be lost. The epoch's first entry is always sent, and its ack covers all earlier
 		// entries.
-		f.answer, f.part = said, part(p.log, a)
-		r.stream(s, p, at, min(f.part, max(p.commit, p.first-1)))
-		f.uninformed = true
-		r.listNews(s, p)
+		f.answer, f.commonIndex = answer, lastCommonIndex(p.log, a)
+		r.startStream(s, p, at, min(f.commonIndex, max(p.commit, p.epochStart-1)))
+		f.needsCommitNotice = true
+		r.queueCommitNotice(s, p)
 	case a.flags&answerPromised != 0:
-		f.answered, f.parted, f.restarted = true, true, a.flags&answerRestarted != 0
-		f.answer, f.part = said, part(p.log, a)
-		r.touch(s, p)
+		f.answered, f.commonKnown, f.restarted = true, true, a.flags&answerRestarted != 0
+		f.answer, f.commonIndex = answer, lastCommonIndex(p.log, a)
+		r.markDirty(s, p)
 	}
 }
 
@@ -101,109 +102,109 @@ func (r *Replicator) answered(from core.NodeID, a *answer) {
 // this node again.
 func (r *Replicator) resign(s Slot, p *partition) {
 	p.Resign()
-	r.forget(s, p)
-	r.touch(s, p)
+	r.resetEpoch(s, p)
+	r.markDirty(s, p)
 	r.ports.Owner.Resigned(s, p.Promise.Epoch)
 }
 
-// open opens an epoch once enough replicas have promised. If one has a newer log, its entries are
-// copied first.
-func (r *Replicator) open(s Slot, p *partition) {
+// openEpoch opens an epoch once enough replicas have promised. If one has a newer log, its entries
+// are copied first.
+func (r *Replicator) openEpoch(s Slot, p *partition) {
 	var newer *follower
-	for i := range p.others {
-		if f := &p.others[i]; f.answered && p.Heard(f.node, f.answer, p.log) {
+	for i := range p.followers {
+		if f := &p.followers[i]; f.answered && p.RecordPromise(f.node, f.answer, p.log) {
 			newer = f
 		}
 	}
-	if !p.MayOpen() || p.awaitsAll(newer != nil) {
-		if newer != nil && !p.copying {
-			r.copyFrom(p, newer)
+	if !p.MayOpen() || p.awaitsWholeBase(newer != nil) {
+		if newer != nil && !p.fetchingTail {
+			r.requestTail(p, newer)
 		}
 		return
 	}
 	voters, last := p.Voters(), p.log.Last()
-	first, ok := p.log.Open(p.Promise.Epoch, &voters)
+	first, ok := p.log.OpenEpoch(p.Promise.Epoch, &voters)
 	if !ok {
 		return // retried in the next periodic check
 	}
 	p.Open(first)
 	p.opened, p.closed, p.openedAt = true, last, r.now
-	for i := range p.others {
-		if f := &p.others[i]; f.answered && f.parted {
-			r.stream(s, p, i, f.part)
-			f.uninformed = f.answer.Suspect
+	for i := range p.followers {
+		if f := &p.followers[i]; f.answered && f.commonKnown {
+			r.startStream(s, p, i, f.commonIndex)
+			f.needsCommitNotice = f.answer.Suspect
 		} else {
-			r.ask(p, f)
+			r.requestPromise(p, f)
 		}
 	}
 }
 
-// copyFrom requests a newer log's entries after the last entry that both logs share.
-func (r *Replicator) copyFrom(p *partition, f *follower) {
-	if f.to == nil || !f.parted {
-		r.ask(p, f)
+// requestTail requests a newer log's entries after the last entry that both logs share.
+func (r *Replicator) requestTail(p *partition, f *follower) {
+	if f.peer == nil || !f.commonKnown {
+		r.requestPromise(p, f)
 		return
 	}
-	p.copying = true
-	before := Position{p.log.TermAt(f.part), f.part}
-	f.to.mail.add(messageCopy, appendStretch(f.to.mail.body,
-		stretch{p.id, p.Promise.Epoch, before}))
-	r.gather(f.to)
+	p.fetchingTail = true
+	before := Position{p.log.TermAt(f.commonIndex), f.commonIndex}
+	f.peer.outbox.add(messageTailRequest, appendLogRange(f.peer.outbox.body,
+		logRange{p.id, p.Promise.Epoch, before}))
+	r.queueFlush(f.peer)
 }
 
-// copyAsked reads the entries that a leader lacks before it opens its epoch.
-func (r *Replicator) copyAsked(c *contact, want stretch) {
+// handleTailRequest reads the entries that a leader lacks before it opens its epoch.
+func (r *Replicator) handleTailRequest(c *peer, want logRange) {
 	s, known := r.slots[want.partition]
 	if !known {
 		return
 	}
 	p := &r.partitions[s]
 	if p.Promise != (Promise{Epoch: want.epoch, Leader: c.Node}) ||
-		!has(p.log, want.before) {
+		!has(p.log, want.prev) {
 		return // the leader will ask for this replica's position again
 	}
-	p.log.Read(want.before.Index+1, copyBytesMax,
-		ReadID{slot: s, from: want.before.Index + 1, epoch: want.epoch, to: c})
+	p.log.Read(want.prev.Index+1, readBytesMax,
+		ReadID{slot: s, from: want.prev.Index + 1, epoch: want.epoch, peer: c})
 }
 
-// tail appends entries from a newer log to a replica that is opening an epoch.
-func (r *Replicator) tail(from core.NodeID, t stretch, frames []byte) {
+// handleTail appends entries from a newer log to a replica that is opening an epoch.
+func (r *Replicator) handleTail(from core.NodeID, t logRange, frames []byte) {
 	s, known := r.slots[t.partition]
 	if !known {
 		return
 	}
 	p := &r.partitions[s]
-	at := p.other(from)
-	if at < 0 || !p.Opens() || p.Promise.Epoch != t.epoch || !p.others[at].answered {
+	at := p.followerIndex(from)
+	if at < 0 || !p.IsOpening() || p.Promise.Epoch != t.epoch || !p.followers[at].answered {
 		return
 	}
-	f := &p.others[at]
-	p.copying = false
+	f := &p.followers[at]
+	p.fetchingTail = false
 	if len(frames) == 0 {
 		r.resign(s, p) // only followers can take a full copy, so the newer replica must lead
 		return
 	}
-	r.touch(s, p)
-	for before := t.before; len(frames) > 0; {
+	r.markDirty(s, p)
+	for before := t.prev; len(frames) > 0; {
 		h := &r.header
 		payload, rest, err := parseEntry(h, frames, p.id, before, t.epoch)
 		if err != nil {
 			return // requested again later
 		}
-		e := Entry{Epoch: t.epoch, Leader: r.id, Before: before, At: Position{h.Term, h.Index}}
+		e := Entry{Epoch: t.epoch, Leader: r.id, Prev: before, At: Position{h.Term, h.Index}}
 		if p.diverges(&e) {
 			r.resign(s, p) // this log needs a copy too
 			return
 		}
-		verdict := p.Copy(&e, p.log)
-		if verdict == Refused || verdict == Missing || !write(p.log, verdict, h, payload) {
+		verdict := p.AcceptTailEntry(&e, p.log)
+		if verdict == VerdictFenced || verdict == VerdictMismatch || !write(p.log, verdict, h, payload) {
 			return
 		}
 		before, frames = e.At, rest
-		f.part = h.Index
-		for i := range p.others {
+		f.commonIndex = h.Index
+		for i := range p.followers {
 			// The point where the other logs diverge may have moved, so they are asked again.
-			p.others[i].parted = i == at
+			p.followers[i].commonKnown = i == at
 		}
 	}
 }

@@ -16,128 +16,128 @@ import (
 // only committed entries, so they are valid in any epoch and on any link.
 
 const (
-	// fillsMax limits the copies that a shard receives concurrently. Others are queued.
-	fillsMax = copiedBytesMax / pieceBytes
+	// copiesMax limits the copies that a shard receives concurrently. Others are queued.
+	copiesMax = catchUpBytesMax / pieceBytes
 
-	// pieceWaitMax is the timeout after which a piece is requested again.
-	pieceWaitMax = int64(2 * time.Second)
-	// fillSilenceMax is how long a copy may go without a piece before a queued copy replaces it.
-	fillSilenceMax = int64(30 * time.Second)
-	// haltMax is how long at a time a replica under repair rejects entries, so that the copy can
-	// catch up with its log.
-	haltMax = int64(time.Second)
-	// fillRetry is the delay after a failed copy.
-	fillRetry = int64(3 * time.Second)
+	// pieceTimeout is the timeout after which a piece is requested again.
+	pieceTimeout = int64(2 * time.Second)
+	// copyStallTimeout is how long a copy may go without a piece before a queued copy replaces it.
+	copyStallTimeout = int64(30 * time.Second)
+	// repairPauseMax is how long at a time a replica under repair rejects entries, so that the copy
+	// can catch up with its log.
+	repairPauseMax = int64(time.Second)
+	// copyRetryDelay is the delay after a failed copy.
+	copyRetryDelay = int64(3 * time.Second)
 )
 
-// fill is a log copy that a replica is receiving or waiting for.
-type fill struct {
-	log     *Replicated
-	source  *contact
-	copy    *segment.Copy // nil while queued
-	repairs bool          // the replica keeps following during the copy
-	writing bool
+// logCopy is a log copy that a replica is receiving or waiting for.
+type logCopy struct {
+	log      *Replicated
+	source   *peer
+	copy     *segment.Copy // nil while queued
+	isRepair bool          // the replica keeps following during the copy
+	writing  bool
 	// divergedIn is the epoch whose log contradicts what the replica has committed; 0: none.
 	divergedIn core.Term
 
 	// Monotonic times: the next request, the last entries received, and the end of the halt.
-	askAt, movedAt, haltUntil int64
+	requestAt, progressAt, pausedUntil int64
 }
 
-// offered handles a leader's notice that it cannot continue from this log's reported end.
-func (r *Replicator) offered(c *contact, o stretch) {
+// handleCopyOffer handles a leader's notice that it cannot continue from this log's reported end.
+func (r *Replicator) handleCopyOffer(c *peer, o logRange) {
 	s, known := r.slots[o.partition]
 	if !known {
 		return
 	}
 	switch p := &r.partitions[s]; {
 	case p.Promise != (Promise{Epoch: o.epoch, Leader: c.Node}):
-	case o.before != p.log.Last():
-		p.leader = answerTo{c, true}
-		r.touch(s, p)
+	case o.prev != p.log.Last():
+		p.leader = leaderRef{c, true}
+		r.markDirty(s, p)
 	default:
-		p.leader.contact = c // a recreated replica has its promise only from the metadata
-		r.reportFull(c, p, o.before.Index+1)
-		r.queueFill(p, c, false)
+		p.leader.peer = c // a recreated replica has its promise only from the metadata
+		r.reportFull(c, p, o.prev.Index+1)
+		r.queueCopy(p, c, false)
 	}
 }
 
-func (r *Replicator) queueFill(p *partition, source *contact, repairs bool) {
-	if l := p.stored; l != nil && p.fill == nil && r.now >= l.fillAt && p.setAsideIn == 0 {
-		p.fill = &fill{log: l, source: source, repairs: repairs}
-		*r.fillsWaiting.push() = p.fill
-		r.beginFills()
+func (r *Replicator) queueCopy(p *partition, source *peer, isRepair bool) {
+	if l := p.stored; l != nil && p.logCopy == nil && r.now >= l.copyAt && p.setAsideIn == 0 {
+		p.logCopy = &logCopy{log: l, source: source, isRepair: isRepair}
+		*r.copyQueue.push() = p.logCopy
+		r.startCopies()
 	}
 }
 
 // wanted reports whether the replica still follows the copy's source.
-func (f *fill) wanted() bool {
+func (f *logCopy) wanted() bool {
 	p := f.log.partition()
-	return p.fill == f && p.Promise.Leader == f.source.Node && p.leader.contact == f.source
+	return p.logCopy == f && p.Promise.Leader == f.source.Node && p.leader.peer == f.source
 }
 
-// beginFills starts queued copies while there is capacity.
-func (r *Replicator) beginFills() {
-	for len(r.fills) < fillsMax && r.fillsWaiting.count > 0 {
-		f := *r.fillsWaiting.at(0)
-		r.fillsWaiting.drop(1)
+// startCopies starts queued copies while there is capacity.
+func (r *Replicator) startCopies() {
+	for len(r.copies) < copiesMax && r.copyQueue.count > 0 {
+		f := *r.copyQueue.at(0)
+		r.copyQueue.drop(1)
 		if f.wanted() {
 			f.copy, _ = f.log.store.BeginCopy(f.log.log) // on failure, the next check requeues it
 		}
 		if f.copy == nil {
-			r.endFill(f)
+			r.endCopy(f)
 			continue
 		}
-		r.fills, f.movedAt = append(r.fills, f), r.now
-		r.askPiece(f)
+		r.copies, f.progressAt = append(r.copies, f), r.now
+		r.requestPiece(f)
 	}
 }
 
-// endFill ends a copy, canceling it unless it was installed.
-func (r *Replicator) endFill(f *fill) {
-	if p := f.log.partition(); p.fill == f {
-		p.fill = nil
+// endCopy ends a copy, canceling it unless it was installed.
+func (r *Replicator) endCopy(f *logCopy) {
+	if p := f.log.partition(); p.logCopy == f {
+		p.logCopy = nil
 	}
 	if f.copy != nil {
 		f.copy.Cancel()
-		r.fills = slices.DeleteFunc(r.fills, func(other *fill) bool { return other == f })
+		r.copies = slices.DeleteFunc(r.copies, func(followerIndex *logCopy) bool { return followerIndex == f })
 	}
 }
 
-func (r *Replicator) tickFills() {
-	for _, f := range slices.Clone(r.fills) {
+func (r *Replicator) tickCopies() {
+	for _, f := range slices.Clone(r.copies) {
 		switch {
-		case !f.wanted(), r.fillsWaiting.count > 0 && r.now-f.movedAt >= fillSilenceMax:
-			r.endFill(f)
-		case !f.writing && r.now >= f.askAt:
-			r.askPiece(f)
+		case !f.wanted(), r.copyQueue.count > 0 && r.now-f.progressAt >= copyStallTimeout:
+			r.endCopy(f)
+		case !f.writing && r.now >= f.requestAt:
+			r.requestPiece(f)
 		}
 	}
-	r.beginFills()
+	r.startCopies()
 }
 
-func (r *Replicator) askPiece(f *fill) {
+func (r *Replicator) requestPiece(f *logCopy) {
 	p, m := f.log.partition(), &f.source.answers
-	w := want{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
-	if p.role == follows && p.kept == p.Promise {
+	w := pieceRequest{partition: p.id, epoch: p.Promise.Epoch, from: f.copy.Next()}
+	if p.role == roleFollower && p.savedPromise == p.Promise {
 		// Batch acks do not count after a rejection, so the request carries the ack. A halted
 		// replica waits for its last entry to commit, which may depend on that ack.
-		_, w.held = p.Ack(p.log)
+		_, w.acked = p.Ack(p.log)
 	}
-	m.add(messageWant, appendWant(m.body, w))
-	r.gather(f.source)
-	f.askAt = r.now + pieceWaitMax
+	m.add(messagePieceRequest, appendPieceRequest(m.body, w))
+	r.queueFlush(f.source)
+	f.requestAt = r.now + pieceTimeout
 }
 
-// piece handles the response to askPiece.
-func (r *Replicator) piece(c *contact, asked want, body []byte) error {
-	s, known := r.slots[asked.partition]
+// handlePiece handles the response to requestPiece.
+func (r *Replicator) handlePiece(c *peer, request pieceRequest, body []byte) error {
+	s, known := r.slots[request.partition]
 	if !known {
 		return nil
 	}
 	p := &r.partitions[s]
-	f := p.fill
-	if f == nil || f.copy == nil || f.writing || f.source != c || asked.from != f.copy.Next() {
+	f := p.logCopy
+	if f == nil || f.copy == nil || f.writing || f.source != c || request.from != f.copy.Next() {
 		return nil
 	}
 	piece, err := transfer.ParsePiece(slices.Clone(body))
@@ -146,39 +146,39 @@ func (r *Replicator) piece(c *contact, asked want, body []byte) error {
 	}
 	if state := piece.State; state != nil {
 		end := Position{state.Term, state.Index}
-		if !p.MayInstall(asked.epoch, c.Node, end, p.log) || asked.epoch != p.Promise.Epoch ||
-			!f.repairs && end == p.log.Last() {
+		if !p.MayInstall(request.epoch, c.Node, end, p.log) || request.epoch != p.Promise.Epoch ||
+			!f.isRepair && end == p.log.Last() {
 			piece.State = nil
-			if f.repairs && r.now >= f.haltUntil+haltMax {
-				f.haltUntil = r.now + haltMax
+			if f.isRepair && r.now >= f.pausedUntil+repairPauseMax {
+				f.pausedUntil = r.now + repairPauseMax
 			}
 		}
 	}
 	if len(piece.Frames) == 0 && piece.State == nil {
-		f.askAt = r.now // the source has to apply more first
+		f.requestAt = r.now // the source has to apply more first
 		return nil
 	}
 	if h, err := format.ParseFrameHeader(piece.Frames); err == nil {
 		// Only applied entries of this log can fill a gap before the piece.
-		p.Commit(asked.epoch, c.Node, h.Index)
+		p.Commit(request.epoch, c.Node, h.Index)
 		f.log.partition().applyCommitted()
-		r.touch(s, p)
+		r.markDirty(s, p)
 	}
-	f.writing, f.movedAt, f.copy.Diverged = true, r.now, f.divergedIn != 0
+	f.writing, f.progressAt, f.copy.Diverged = true, r.now, f.divergedIn != 0
 	f.copy.Write(piece, func(installed bool, err error) { r.pieceWritten(f, installed, err) })
 	return nil
 }
 
-func (r *Replicator) pieceWritten(f *fill, installed bool, err error) {
+func (r *Replicator) pieceWritten(f *logCopy, installed bool, err error) {
 	l := f.log
 	if f.writing = false; !installed && err == nil && f.wanted() {
-		r.askPiece(f)
+		r.requestPiece(f)
 		return
 	}
-	r.endFill(f)
-	r.beginFills()
+	r.endCopy(f)
+	r.startCopies()
 	if err != nil {
-		l.fillAt = r.now + fillRetry
+		l.copyAt = r.now + copyRetryDelay
 	}
 	if !installed || l.removed {
 		return
@@ -190,17 +190,17 @@ func (r *Replicator) pieceWritten(f *fill, installed bool, err error) {
 	p.Installed(p.Promise.Epoch, p.Promise.Leader, end)
 	p.commit = end
 	r.dropWaits(p)
-	if c := p.leader.contact; c != nil && c.Node == p.Promise.Leader {
-		p.leader.owed = true
+	if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
+		p.leader.answerDue = true
 	}
-	r.touch(l.Slot, p)
+	r.markDirty(l.Slot, p)
 }
 
-// takesEntries reports whether a replica accepts a new entry during a copy. If the replica was only
-// lagging, the copy is no longer needed and is canceled.
-func (r *Replicator) takesEntries(f *fill) bool {
-	if !f.repairs {
-		r.endFill(f)
+// acceptsEntries reports whether a replica accepts a new entry during a copy. If the replica was
+// only lagging, the copy is no longer needed and is canceled.
+func (r *Replicator) acceptsEntries(f *logCopy) bool {
+	if !f.isRepair {
+		r.endCopy(f)
 	}
-	return r.now >= f.haltUntil
+	return r.now >= f.pausedUntil
 }

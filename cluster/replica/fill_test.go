@@ -72,7 +72,7 @@ func newStored(t *testing.T, voters Voters) *stored {
 			datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
 		s.must(err)
 		store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.driver, FS: n.fs, Clock: s,
-			Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}},
+			Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}},
 			segment.Options{CacheBytes: 1 << 20, ScrubNanos: 2e9, ScrubBytesPerSecond: 1 << 30})
 		s.must(err)
 		store.Start()
@@ -108,7 +108,7 @@ func (s *stored) turn() {
 	for i, n := range s.nodes {
 		end := n.log.LastIndex()
 		if n.store.Tick(s.now); s.now%int64(TickInterval) == 0 {
-			n.replicator.Heard(core.NodeID(2 - i))
+			n.replicator.MarkAlive(core.NodeID(2 - i))
 			n.replicator.Tick(s.now)
 		}
 		n.store.Flush(s.now)
@@ -185,7 +185,7 @@ func (s *stored) hurt(n *storedNode, offset int) {
 			s.must(errors.Join(err, f.Close()))
 		}
 	}
-	s.until("finding the damage", func() bool { return len(n.damage()) > 0 })
+	s.until("finding the damage", func() bool { return len(n.corruptRanges()) > 0 })
 }
 
 // A new replica begins behind the log start. Pieces that a link loses are asked for again.
@@ -198,7 +198,7 @@ func TestLearnerIsFilledByCopy(t *testing.T) {
 	s.planLearner()
 	lost := 0
 	s.until("the copy", func() bool {
-		if m := &leader.partition().others[0].to.mail; len(m.body) > 100<<10 && lost < 2 &&
+		if m := &leader.partition().followers[0].peer.outbox; len(m.body) > 100<<10 && lost < 2 &&
 			learner.store.Stats().CopiedBytes > 0 {
 			m.clear()
 			lost++
@@ -224,7 +224,7 @@ func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
 	s.until("the repair", func() bool {
 		_, err := leader.AppendControl(format.FrameState, []byte{byte(s.now >> 24)}, core.DurabilitySync)
 		s.must(err)
-		return len(follower.damage()) == 0
+		return len(follower.corruptRanges()) == 0
 	})
 	s.until("replication behind the repair", s.same)
 }
@@ -236,8 +236,8 @@ func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
 		s.hurt(n, 2)
 	}
 	s.pass(5e9)
-	if copied := s.nodes[1].store.Stats().CopiedBytes; copied > 0 || !s.nodes[0].DamagedOn(2) {
-		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", copied)
+	if catchUpBytes := s.nodes[1].store.Stats().CopiedBytes; catchUpBytes > 0 || !s.nodes[0].CorruptOn(2) {
+		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", catchUpBytes)
 	}
 }
 
@@ -289,7 +289,7 @@ func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
 		}
 		leader.replicator.Connected(2, 1)
 		s.until("catching up", s.same)
-		if lost := follower.damage(); len(lost) != len(damaged)-1 ||
+		if lost := follower.corruptRanges(); len(lost) != len(damaged)-1 ||
 			lost != nil && lost[0].Start != 3 {
 			t.Errorf("the leader has lost %v, the follower %v", damaged, lost)
 		}
@@ -312,6 +312,6 @@ func TestUnreadableEntryThatAFollowerHasIsCommitted(t *testing.T) {
 // disconnect ends the leader's link. The nodes still hear each other.
 func (s *stored) disconnect() {
 	s.replicators[0].Disconnected(2)
-	s.replicators[0].node(2).flight.reset()
+	s.replicators[0].node(2).inflight.reset()
 	s.links[0].sequence[2] = 0
 }

@@ -2,56 +2,56 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// flight tracks the unacked batches sent to a node on one connection. Acks arrive in any order.
-type flight struct {
-	notes   ring[note]
-	batches ring[sent] // the oldest has sequence number first
+// inflights tracks the unacked batches sent to a node on one connection. Acks arrive in any order.
+type inflights struct {
+	entries ring[sentEntry]
+	batches ring[sentBatch] // the oldest has sequence number first
 	first   uint64
 	dropped uint64 // number of notes in earlier batches
 }
 
 const (
-	// notesMax and batchesMax limit the data in flight to one node, in addition to the credit.
-	notesMax   = 1 << 17
-	batchesMax = 1 << 14
+	// inflightEntriesMax and inflightBatchesMax limit the data in flight to one node, in addition to the credit.
+	inflightEntriesMax = 1 << 17
+	inflightBatchesMax = 1 << 14
 )
 
-// note is an entry in flight.
-type note struct {
-	slot   Slot
-	other  uint32 // index into partition.others
-	stream uint32
-	index  core.Index
-	next   core.Offset // the offset after its records
+// sentEntry is an entry in flight.
+type sentEntry struct {
+	slot          Slot
+	followerIndex uint32 // index into partition.followers
+	stream        uint32
+	index         core.Index
+	next          core.Offset // the offset after its records
 }
 
-// sent is a batch in flight.
-type sent struct {
-	begin  uint64 // position of its first note, counted from the start of the connection
-	notes  int
-	copied int // catch-up bytes in the batch
-	acked  bool
+// sentBatch is a batch in flight.
+type sentBatch struct {
+	begin        uint64 // position of its first note, counted from the start of the connection
+	entries      int
+	catchUpBytes int // catch-up bytes in the batch
+	acked        bool
 }
 
-func (f *flight) reset() {
-	*f = flight{notes: ring[note]{items: f.notes.items},
-		batches: ring[sent]{items: f.batches.items}, first: 1}
+func (f *inflights) reset() {
+	*f = inflights{entries: ring[sentEntry]{items: f.entries.items},
+		batches: ring[sentBatch]{items: f.batches.items}, first: 1}
 }
 
-func (f *flight) full(more int) bool {
-	return f.notes.count+more > notesMax || f.batches.count >= batchesMax
+func (f *inflights) full(more int) bool {
+	return f.entries.count+more > inflightEntriesMax || f.batches.count >= inflightBatchesMax
 }
 
-func (f *flight) add(notes []note, copied int) {
-	*f.batches.push() = sent{begin: f.dropped + uint64(f.notes.count), notes: len(notes),
-		copied: copied}
-	for _, n := range notes {
-		*f.notes.push() = n
+func (f *inflights) add(entries []sentEntry, catchUpBytes int) {
+	*f.batches.push() = sentBatch{begin: f.dropped + uint64(f.entries.count), entries: len(entries),
+		catchUpBytes: catchUpBytes}
+	for _, n := range entries {
+		*f.entries.push() = n
 	}
 }
 
 // ack marks a batch as acked and returns it, or nil if it is unknown or already acked.
-func (f *flight) ack(sequence uint64) *sent {
+func (f *inflights) ack(sequence uint64) *sentBatch {
 	if sequence < f.first || sequence-f.first >= uint64(f.batches.count) {
 		return nil
 	}
@@ -63,15 +63,17 @@ func (f *flight) ack(sequence uint64) *sent {
 	return b
 }
 
-// note is the i-th note of a batch.
-func (f *flight) note(b *sent, i int) *note { return f.notes.at(int(b.begin-f.dropped) + i) }
+// entry is the i-th note of a batch.
+func (f *inflights) entry(b *sentBatch, i int) *sentEntry {
+	return f.entries.at(int(b.begin-f.dropped) + i)
+}
 
-// land drops the acked batches at the front of the queue.
-func (f *flight) land() {
+// dropAcked drops the acked batches at the front of the queue.
+func (f *inflights) dropAcked() {
 	for f.batches.count > 0 && f.batches.at(0).acked {
-		n := f.batches.at(0).notes
+		n := f.batches.at(0).entries
 		f.batches.drop(1)
-		f.notes.drop(n)
+		f.entries.drop(n)
 		f.dropped += uint64(n)
 		f.first++
 	}

@@ -6,7 +6,7 @@ import "github.com/pulsemq/pulsemq/core"
 type Entry struct {
 	Epoch  core.Term // of the leader that sends it
 	Leader core.NodeID
-	Before Position // of the entry before it
+	Prev   Position // of the entry before it
 	At     Position
 }
 
@@ -14,67 +14,67 @@ type Entry struct {
 type Verdict uint8
 
 const (
-	// Refused means that the entry's leader is fenced by a promise.
-	Refused Verdict = iota
-	// Missing means that the preceding entry is absent or differs. The leader must find where the
-	// logs diverge.
-	Missing
-	// Held means that the entry is already in the log.
-	Held
-	// Append means that the entry goes at the end of the log.
-	Append
-	// Replace means that the log must first be truncated to the preceding entry.
-	Replace
+	// VerdictFenced means that the entry's leader is fenced by a promise.
+	VerdictFenced Verdict = iota
+	// VerdictMismatch means that the preceding entry is absent or differs. The leader must find
+	// where the logs diverge.
+	VerdictMismatch
+	// VerdictDuplicate means that the entry is already in the log.
+	VerdictDuplicate
+	// VerdictAppend means that the entry goes at the end of the log.
+	VerdictAppend
+	// VerdictReplace means that the log must first be truncated to the preceding entry.
+	VerdictReplace
 )
 
-// Take decides what a follower does with an entry. Any promise that the entry implies must be
-// durable before the entry is acknowledged. Call Took once the entry is in the log.
-func (s *State) Take(e *Entry, log Marks) Verdict {
-	if !s.takes(e.Epoch, e.Leader) {
-		return Refused
+// AcceptEntry decides what a follower does with an entry. Any promise that the entry implies must
+// be durable before the entry is acknowledged. Call Took once the entry is in the log.
+func (s *State) AcceptEntry(e *Entry, log LogView) Verdict {
+	if !s.acceptsLeader(e.Epoch, e.Leader) {
+		return VerdictFenced
 	}
-	verdict := s.place(e, log)
-	if verdict != Missing && e.Epoch > s.Promise.Epoch {
+	verdict := s.classify(e, log)
+	if verdict != VerdictMismatch && e.Epoch > s.Promise.Epoch {
 		s.promise(e.Epoch, e.Leader)
 	}
 	return verdict
 }
 
-// place decides where an entry belongs. A log is truncated only where terms differ, never because a
-// late message is short.
-func (s *State) place(e *Entry, log Marks) Verdict {
+// classify decides where an entry belongs. A log is truncated only where terms differ, never
+// because a late message is short.
+func (s *State) classify(e *Entry, log LogView) Verdict {
 	switch {
-	case !has(log, e.Before):
-		return Missing
+	case !has(log, e.Prev):
+		return VerdictMismatch
 	case e.At.Index > log.Last().Index:
-		return Append
+		return VerdictAppend
 	case log.TermAt(e.At.Index) == e.At.Term:
-		return Held
+		return VerdictDuplicate
 	}
 	core.Assert(e.At.Index > s.commit, "committed entries must never be truncated")
-	return Replace
+	return VerdictReplace
 }
 
-// Took records that the log matches the leader's up to and including index.
-func (s *State) Took(index core.Index) { s.matched = max(s.matched, index) }
+// MarkMatched records that the log matches the leader's up to and including index.
+func (s *State) MarkMatched(index core.Index) { s.matched = max(s.matched, index) }
 
 // Match compares the log with a position in the leader's log, such as its end. A log that has that
 // entry has all earlier ones too.
-func (s *State) Match(epoch core.Term, leader core.NodeID, at Position, log Marks) {
-	if epoch == s.Promise.Epoch && s.takes(epoch, leader) && has(log, at) {
-		s.Took(at.Index)
+func (s *State) Match(epoch core.Term, leader core.NodeID, at Position, log LogView) {
+	if epoch == s.Promise.Epoch && s.acceptsLeader(epoch, leader) && has(log, at) {
+		s.MarkMatched(at.Index)
 	}
 }
 
 // Ack returns the promised epoch and the highest index that a follower may acknowledge in it.
-func (s *State) Ack(log Marks) (core.Term, core.Index) {
+func (s *State) Ack(log LogView) (core.Term, core.Index) {
 	return s.Promise.Epoch, min(s.matched, log.DurableIndex())
 }
 
 // Commit adopts the leader's commit index, as far as this log is known to match the leader's. It
 // reports whether the commit index moved.
 func (s *State) Commit(epoch core.Term, leader core.NodeID, index core.Index) bool {
-	if epoch != s.Promise.Epoch || leader != s.Promise.Leader || s.role != follows {
+	if epoch != s.Promise.Epoch || leader != s.Promise.Leader || s.role != roleFollower {
 		return false
 	}
 	index = min(index, s.matched)

@@ -13,7 +13,7 @@ const lagMax = int64(3 * time.Second)
 // progress tracks a follower's position. It is used for reporting and for moving leaders and
 // replicas, never for committing.
 type progress struct {
-	held   core.Index
+	acked  core.Index
 	offset core.Offset // after the last record it acked in this epoch, or 0
 	// joined is the commit index when it began to follow. Its lag is measured from then, and is
 	// meaningless until it reaches that index.
@@ -24,15 +24,15 @@ type progress struct {
 	goalAt, caughtUpAt int64
 }
 
-func (f *progress) acked(n *note) {
-	if n.index > f.held {
-		f.held, f.offset = n.index, n.next
+func (f *progress) recordAck(n *sentEntry) {
+	if n.index > f.acked {
+		f.acked, f.offset = n.index, n.next
 	}
 }
 
-// look sets a new goal once the current one is reached.
-func (f *progress) look(end core.Index, now int64) {
-	if f.held >= f.goal {
+// updateGoal sets a new goal once the current one is reached.
+func (f *progress) updateGoal(end core.Index, now int64) {
+	if f.acked >= f.goal {
 		f.caughtUpAt, f.goal, f.goalAt = f.goalAt, end, now
 	}
 }
@@ -41,62 +41,63 @@ func (f *progress) look(end core.Index, now int64) {
 // to a follower by its index in p.others, so a follower whose index changes starts a new stream.
 func (r *Replicator) setFollowers(p *partition, a *Appointment) {
 	gone := func(f follower) bool { return !a.Includes(f.node) }
-	changed := slices.IndexFunc(p.others, gone)
+	changed := slices.IndexFunc(p.followers, gone)
 	if changed < 0 {
-		changed = len(p.others)
+		changed = len(p.followers)
 	}
-	p.others = slices.DeleteFunc(p.others, gone)
+	p.followers = slices.DeleteFunc(p.followers, gone)
 	for _, node := range slices.Concat(a.Voters[:], a.Target[:], a.Base[:]) {
-		if node != r.id && a.Includes(node) && p.other(node) < 0 {
-			p.others = append(p.others, follower{node: node,
+		if node != r.id && a.Includes(node) && p.followerIndex(node) < 0 {
+			p.followers = append(p.followers, follower{node: node,
 				progress: progress{joined: p.commit, goalAt: r.now, caughtUpAt: r.now}})
 		}
 	}
-	for i := changed; i < len(p.others); i++ {
-		r.ask(p, &p.others[i])
+	for i := changed; i < len(p.followers); i++ {
+		r.requestPromise(p, &p.followers[i])
 	}
 }
 
 // lag returns how long a follower has been missing a committed entry.
 func (r *Replicator) lag(p *partition, f *follower) int64 {
 	switch {
-	case f.held >= p.commit:
+	case f.acked >= p.commit:
 		return 0
-	case f.held >= f.goal:
+	case f.acked >= f.goal:
 		return r.now - f.goalAt
 	}
 	return r.now - f.caughtUpAt
 }
 
 func (r *Replicator) inSync(p *partition, f *follower) bool {
-	return p.leading() && f.to != nil && !f.to.node.silent && f.held >= max(p.first, f.joined) &&
+	return p.leading() && f.peer != nil && !f.peer.node.unreachable && f.acked >= max(p.epochStart, f.joined) &&
 		r.lag(p, f) <= lagMax
 }
 
 // InSync reports whether a node is in sync with this leader.
 func (l *Replicated) InSync(node core.NodeID) bool {
 	p := l.partition()
-	at := p.other(node)
-	return node == p.Node || at >= 0 && l.replicator.inSync(p, &p.others[at])
+	at := p.followerIndex(node)
+	return node == p.Node || at >= 0 && l.replicator.inSync(p, &p.followers[at])
 }
 
-// Hears reports whether a node is this one or was heard from recently.
-func (l *Replicated) Hears(node core.NodeID) bool {
-	return node == l.replicator.id || !l.replicator.node(node).silent
+// IsReachable reports whether a node is this one or was heard from recently.
+func (l *Replicated) IsReachable(node core.NodeID) bool {
+	return node == l.replicator.id || !l.replicator.node(node).unreachable
 }
 
 // KeepsUp reports whether this node follows a reachable leader and is not far behind it.
 func (l *Replicated) KeepsUp() bool {
 	p, r := l.partition(), l.replicator
-	return p.role == follows && p.matched > 0 && !r.stalled && !r.node(p.Promise.Leader).silent &&
+	return p.role == roleFollower && p.matched > 0 && !r.stalled && !r.node(p.Promise.Leader).unreachable &&
 		(p.lagsSince == 0 || r.now-p.lagsSince <= lagMax)
 }
 
-// HoldsAll reports whether the whole log is committed and on a node, so that it can lead at once.
-func (l *Replicated) HoldsAll(node core.NodeID) bool {
+// HasWholeLog reports whether the whole log is committed and on a node, so that it can lead at
+// once.
+func (l *Replicated) HasWholeLog(node core.NodeID) bool {
 	p := l.partition()
-	at := p.other(node)
-	return at >= 0 && min(p.commit, p.others[at].held) >= l.log.LastIndex()
+	at := p.followerIndex(node)
+	return at >= 0 && min(p.commit, p.followers[at].acked) >= l.log.LastIndex()
 }
 
 // Follower is a leader's view of another replica. Lag counts only committed records.
@@ -116,20 +117,20 @@ func (r *Replica) Followers() (list []Follower) {
 	}
 	p, replicator := r.replicated.partition(), r.replicated.replicator
 	start := r.log.StartOffset()
-	for i := range p.others {
-		f := &p.others[i]
-		shown := Follower{Node: f.node, Voter: p.isVoter(f.node), InSync: replicator.inSync(p, f),
+	for i := range p.followers {
+		f := &p.followers[i]
+		view := Follower{Node: f.node, Voter: p.isVoter(f.node), InSync: replicator.inSync(p, f),
 			LagNanos: replicator.lag(p, f)}
 		has := f.offset
-		if epoch, ok := r.log.Epochs().Last(); ok && has == 0 && shown.Voter {
+		if epoch, ok := r.log.Epochs().Last(); ok && has == 0 && view.Voter {
 			has = epoch.Offset // no ack in this epoch, so it lacks at least this epoch's records
 		}
-		if lacks := r.log.CommitOffset() - max(has, start); f.held < p.commit && lacks > 0 {
-			shown.LagRecords = int64(lacks)
-			shown.LagBytes = int64(float64(r.log.SizeBytes()) * float64(lacks) /
+		if lacks := r.log.CommitOffset() - max(has, start); f.acked < p.commit && lacks > 0 {
+			view.LagRecords = int64(lacks)
+			view.LagBytes = int64(float64(r.log.SizeBytes()) * float64(lacks) /
 				float64(r.log.EndOffset()-start))
 		}
-		list = append(list, shown)
+		list = append(list, view)
 	}
 	return list
 }

@@ -53,7 +53,7 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 	a.Target = Voters{}
 	d.appoint(a)
 	d.want(t, "a plan that is given up", "3: left")
-	if d.replicators[0].partitions[0].other(3) >= 0 {
+	if d.replicators[0].partitions[0].followerIndex(3) >= 0 {
 		t.Error("the leader goes on sending to the learner")
 	}
 }
@@ -79,7 +79,7 @@ func TestDiskStallsAndRecovers(t *testing.T) {
 	r := d.replicators[1]
 	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2)})
 	look := func() bool {
-		for range ticksPerLook {
+		for range ticksPerCheck {
 			r.Tick(r.now + int64(TickInterval))
 		}
 		return r.Stalled()
@@ -97,7 +97,7 @@ func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
 	d, _ := withLearner()
 	d.replicators[1].Appointed(0,
 		Appointment{Epoch: 6, Leader: 3, Voters: voters(2, 3), Base: voters(1, 2)})
-	if d.settle(); d.replicators[0].Leads(0) {
+	if d.settle(); d.replicators[0].IsLeader(0) {
 		t.Error("it leads on")
 	}
 }

@@ -101,8 +101,8 @@ func TestFullFollowerIsGivenUpOnlyIfOthersHaveCommittedMore(t *testing.T) {
 		want    string
 	}{{0, false, ""}, {1, true, ""}, {1, false, "2: outdated"}, {1, false, ""}} { // the last one is too soon
 		follower.State().Suspect = c.suspect
-		follower.replicator.startReported(follower.partition().leader.contact,
-			logStart{ask{17, 1}, follower.log.LastIndex() + c.ahead, 2})
+		follower.replicator.handleLogStart(follower.partition().leader.peer,
+			logStart{promiseRequest{17, 1}, follower.log.LastIndex() + c.ahead, 2})
 		s.want(t, "a log start", c.want)
 	}
 }
@@ -119,7 +119,7 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 	for _, n := range s.nodes {
 		n.replicator.Appointed(0, next)
 	}
-	if !full.State().Opens() {
+	if !full.State().IsOpening() {
 		t.Fatal("node 2 did not accept its appointment")
 	}
 	for range 10 {
@@ -132,7 +132,7 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 
 // reappoint gives node 1 the epoch that is step epochs ahead, if it has resigned.
 func (s *stored) reappoint(voters Voters, step core.Term) {
-	if leader := s.nodes[0]; !leader.InOffice() {
+	if leader := s.nodes[0]; !leader.LeadsOrOpens() {
 		leader.Resign()
 		leader.replicator.Appointed(0, Appointment{Epoch: leader.State().Promise.Epoch + step,
 			Leader: 1, Voters: voters, Base: voters})
@@ -175,23 +175,23 @@ func TestNewLeaderHoldsBackOlderEntriesWhileItLacksRoom(t *testing.T) {
 		r, all := d.replicators[0], Voters{1, 2, 3, 4, 5}
 		r.partitions[0].stored = &Replicated{replicator: r}
 		for i := range full {
-			r.fullReported(r.contact(link.Address{Node: core.NodeID(5 - i)}), stretch{})
+			r.handleDiskFull(r.peer(link.Address{Node: core.NodeID(5 - i)}), logRange{})
 		}
 		r.Appointed(0, Appointment{Epoch: 6, Leader: 1, Voters: all, Base: all})
 		d.settle()
 		p := &r.partitions[0]
-		roomy := &p.others[p.other(2)]
-		if held := roomy.mode == silent; held != (full == 3) {
+		roomy := &p.followers[p.followerIndex(2)]
+		if held := roomy.state == stateProbe; held != (full == 3) {
 			t.Errorf("%d of 5 disks are full: entries are held back: %v", full, held)
 		}
-		if p.others[p.other(5)].mode == silent {
+		if p.followers[p.followerIndex(5)].state == stateProbe {
 			t.Errorf("%d of 5 disks are full: a full follower gets no entry to refuse", full)
 		}
-		r.now += 2 * fullFor
+		r.now += 2 * fullReportTTL
 		for i := range full {
-			r.fullReported(r.contact(link.Address{Node: core.NodeID(5 - i)}), stretch{})
+			r.handleDiskFull(r.peer(link.Address{Node: core.NodeID(5 - i)}), logRange{})
 		}
-		if r.holdsBack(p, roomy, 1) {
+		if r.delaysOldEntries(p, roomy, 1) {
 			t.Errorf("%d of 5 disks are full: entries are held back forever", full)
 		}
 	}

@@ -5,15 +5,15 @@ package replica
 
 // isIdle reports whether a partition that was just checked has nothing pending.
 func (p *partition) isIdle() bool {
-	if p.kept != p.Promise || p.log.DurableIndex() < p.log.Last().Index {
+	if p.savedPromise != p.Promise || p.log.DurableIndex() < p.log.Last().Index {
 		return false
 	}
-	for i := range p.others {
-		if f := &p.others[i]; f.mode != streams || f.to.node.silent || f.held < p.closed.Index {
+	for i := range p.followers {
+		if f := &p.followers[i]; f.state != stateReplicate || f.peer.node.unreachable || f.acked < p.closed.Index {
 			return false
 		}
 	}
-	return p.role == follows || p.leading() && p.active && p.asks == askNone
+	return p.role == roleFollower || p.leading() && p.active && p.confirmState == confirmNone
 }
 
 // wake returns a partition to the periodic check. Its followers were caught up until now.
@@ -22,7 +22,7 @@ func (r *Replicator) wake(s Slot) {
 		return
 	}
 	r.idle[s] = false
-	others := r.partitions[s].others
+	others := r.partitions[s].followers
 	for i := range others {
 		others[i].goalAt, others[i].caughtUpAt = r.now, r.now
 	}

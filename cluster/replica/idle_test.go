@@ -6,7 +6,7 @@ import "testing"
 func TestIdlePartitionIsNotLookedAt(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]
-	for range 6 * ticksPerLook {
+	for range 6 * ticksPerCheck {
 		d.tick(0)
 	}
 	for i, r := range d.replicators {
@@ -22,7 +22,7 @@ func TestIdlePartitionIsNotLookedAt(t *testing.T) {
 	if !replicated.InSync(3) {
 		t.Error("a follower is out of sync with the first entry that it lacks")
 	}
-	for range 5 * ticksPerLook {
+	for range 5 * ticksPerCheck {
 		d.tick(0)
 	}
 	if replicated.InSync(3) || !d.replicators[2].Stalled() {

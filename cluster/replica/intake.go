@@ -21,8 +21,8 @@ type wait struct {
 
 // Received handles a batch from another shard. The caller may reuse its bytes on return.
 func (r *Replicator) Received(d Delivery, b *link.Batch) {
-	c := r.contact(d.From)
-	c.node.heard = r.now
+	c := r.peer(d.From)
+	c.node.lastHeard = r.now
 	at := r.deliveries.get()
 	// The count starts at 1, so that the batch is not acked before all entries are handled.
 	r.deliveries.items[at] = delivery{d, 1}
@@ -33,16 +33,16 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 		frames = frames[e.Bytes:]
 		s, known := r.slots[e.Partition]
 		if !known {
-			r.tell(c, &answer{partition: e.Partition, epoch: e.Epoch, flags: answerLater})
+			r.sendAnswer(c, &answer{partition: e.Partition, epoch: e.Epoch, flags: answerRetry})
 			continue
 		}
 		p := &r.partitions[s]
 		if e.Bytes == 0 {
-			r.takeNews(s, p, c, &e)
-		} else if index := r.take(s, p, c, &e, frame); index > 0 {
+			r.handleCommitNotice(s, p, c, &e)
+		} else if index := r.receiveEntry(s, p, c, &e, frame); index > 0 {
 			r.deliveries.items[at].left++
 			r.await(p, index, at)
-			r.touch(s, p)
+			r.markDirty(s, p)
 		}
 		if p.matched >= e.Commit {
 			p.lagsSince = 0
@@ -51,54 +51,54 @@ func (r *Replicator) Received(d Delivery, b *link.Batch) {
 			p.lagsSince = max(r.now, 1)
 		}
 	}
-	r.arrived(at)
+	r.entryDone(at)
 }
 
-// take appends an entry to its log and returns its index, or 0 if it was rejected.
-func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
+// receiveEntry appends an entry to its log and returns its index, or 0 if it was rejected.
+func (r *Replicator) receiveEntry(s Slot, p *partition, c *peer, e *link.Entry,
 	frame []byte) core.Index {
 	h, previous := &r.header, Position{e.PreviousTerm, e.PreviousIndex}
 	payload, rest, err := parseEntry(h, frame, p.id, previous, e.Epoch)
 	if err != nil || len(rest) > 0 {
-		r.refuse(p, c, e, answerLater) // corrupted in transit; the leader reads it again
+		r.reject(p, c, e, answerRetry) // corrupted in transit; the leader reads it again
 		return 0
 	}
-	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Before: previous, At: Position{h.Term, h.Index}}
-	if p.diverges(&entry) && p.takes(e.Epoch, c.Node) {
+	entry := Entry{Epoch: e.Epoch, Leader: c.Node, Prev: previous, At: Position{h.Term, h.Index}}
+	if p.diverges(&entry) && p.acceptsLeader(e.Epoch, c.Node) {
 		if e.Epoch == p.Promise.Epoch {
 			r.replaceDiverged(s, p, c)
 		}
-		r.tell(c, &answer{partition: p.id, epoch: e.Epoch, flags: answerLater})
-		p.refused = true
+		r.sendAnswer(c, &answer{partition: p.id, epoch: e.Epoch, flags: answerRetry})
+		p.rejected = true
 		return 0
 	}
 	before := p.Promise
-	verdict := p.Take(&entry, p.log)
-	r.bound(s, p, before)
+	verdict := p.AcceptEntry(&entry, p.log)
+	r.promiseChanged(s, p, before)
 	switch verdict {
-	case Refused:
-		r.refuse(p, c, e, answerRefused)
+	case VerdictFenced:
+		r.reject(p, c, e, answerFenced)
 		return 0
-	case Missing:
-		r.refuse(p, c, e, 0)
+	case VerdictMismatch:
+		r.reject(p, c, e, 0)
 		return 0
 	}
 	if e.Flags&entrySynced != 0 && !p.synced ||
-		p.fill != nil && verdict != Held && !r.takesEntries(p.fill) ||
+		p.logCopy != nil && verdict != VerdictDuplicate && !r.acceptsEntries(p.logCopy) ||
 		!write(p.log, verdict, h, payload) {
-		if h.Kind == format.FrameData && !p.refused {
+		if h.Kind == format.FrameData && !p.rejected {
 			r.reportFull(c, p, h.Index)
 		}
-		r.refuse(p, c, e, answerLater)
+		r.reject(p, c, e, answerRetry)
 		return 0
 	}
-	p.leader.contact, p.refused = c, false
-	if verdict != Held && p.setAsideIn != 0 { // this leader has all that the replica committed
+	p.leader.peer, p.rejected = c, false
+	if verdict != VerdictDuplicate && p.setAsideIn != 0 { // this leader has all that the replica committed
 		r.setAside(p, 0)
 	}
-	p.Took(h.Index)
-	if p.Trust() {
-		p.log.Trust()
+	p.MarkMatched(h.Index)
+	if p.ClearSuspect() {
+		p.log.ClearSuspect()
 	}
 	p.Commit(e.Epoch, c.Node, e.Commit)
 	return h.Index
@@ -106,35 +106,36 @@ func (r *Replicator) take(s Slot, p *partition, c *contact, e *link.Entry,
 
 // write carries out a verdict on an entry. It returns false if there is no room.
 func write(log Log, verdict Verdict, h *format.FrameHeader, payload []byte) bool {
-	if verdict == Replace && !log.Truncate(h.Index) {
+	if verdict == VerdictReplace && !log.Truncate(h.Index) {
 		return false
 	}
-	return verdict == Held || log.Follow(h, payload)
+	return verdict == VerdictDuplicate || log.AppendReplicated(h, payload)
 }
 
-// takeNews handles an entry without a frame, which carries the leader's commit index and log end.
-func (r *Replicator) takeNews(s Slot, p *partition, c *contact, e *link.Entry) {
+// handleCommitNotice handles an entry without a frame, which carries the leader's commit index and
+// log end.
+func (r *Replicator) handleCommitNotice(s Slot, p *partition, c *peer, e *link.Entry) {
 	end := Position{e.PreviousTerm, e.PreviousIndex}
-	p.Meet(e.Epoch, end.Index)
+	p.SetCatchUpTarget(e.Epoch, end.Index)
 	p.Match(e.Epoch, c.Node, end, p.log)
-	if p.Trust() {
-		p.log.Trust()
+	if p.ClearSuspect() {
+		p.log.ClearSuspect()
 	}
 	p.Commit(e.Epoch, c.Node, e.Commit)
-	r.touch(s, p)
+	r.markDirty(s, p)
 }
 
-// refuse tells a leader why an entry was rejected. Later entries that were already in flight get no
+// reject tells a leader why an entry was rejected. Later entries that were already in flight get no
 // response of their own.
-func (r *Replicator) refuse(p *partition, c *contact, e *link.Entry, flags uint8) {
-	if flags&answerRefused != 0 {
-		r.answer(c, p, flags)
+func (r *Replicator) reject(p *partition, c *peer, e *link.Entry, flags uint8) {
+	if flags&answerFenced != 0 {
+		r.reportPosition(c, p, flags)
 		return
 	}
-	if !p.refused || e.Flags&entryFirst != 0 {
-		r.answer(c, p, flags)
+	if !p.rejected || e.Flags&entryFirst != 0 {
+		r.reportPosition(c, p, flags)
 	}
-	p.refused = true
+	p.rejected = true
 }
 
 // await makes a delivery wait until an entry is durable.
@@ -163,12 +164,12 @@ func (r *Replicator) acknowledge(p *partition) {
 // dropWaits ends all waits, because the log has lost its tail or has a new leader. The sender gets
 // a rejection before the acks.
 func (r *Replicator) dropWaits(p *partition) {
-	var told *contact
+	var notified *peer
 	for p.firstWait != 0 {
 		d := r.waits.items[p.firstWait-1].delivery
-		if c := r.contact(r.deliveries.items[d].From); c != told {
-			r.answer(c, p, answerLater)
-			told = c
+		if c := r.peer(r.deliveries.items[d].From); c != notified {
+			r.reportPosition(c, p, answerRetry)
+			notified = c
 		}
 		r.endWait(p)
 	}
@@ -181,17 +182,18 @@ func (r *Replicator) endWait(p *partition) {
 		p.lastWait = 0
 	}
 	r.waits.put(i)
-	r.arrived(w.delivery)
+	r.entryDone(w.delivery)
 }
 
-// arrived counts one entry of a delivery as durable or rejected, and queues the ack after the last.
-func (r *Replicator) arrived(at int32) {
+// entryDone counts one entry of a delivery as durable or rejected, and queues the ack after the
+// last.
+func (r *Replicator) entryDone(at int32) {
 	d := &r.deliveries.items[at]
 	if d.left--; d.left > 0 {
 		return
 	}
-	c := r.contact(d.From)
+	c := r.peer(d.From)
 	c.acks = append(c.acks, d.Delivery)
-	r.gather(c)
+	r.queueFlush(c)
 	r.deliveries.put(at)
 }

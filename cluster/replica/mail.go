@@ -2,22 +2,22 @@ package replica
 
 import "github.com/pulsemq/pulsemq/cluster/link"
 
-// mail is the ordered queue of messages to one shard. Consecutive items of one kind share a
+// outbox is the ordered queue of messages to one shard. Consecutive items of one kind share a
 // message. Messages stay queued while there is no credit. The queue is bounded because each
 // partition has only a limited number of items to send.
-type mail struct {
+type outbox struct {
 	body     []byte
 	messages []message
 }
 
-// message marks where a message ends in mail.body, which is where the next one begins.
+// message marks where a message ends in outbox.body, which is where the next one begins.
 type message struct {
 	kind link.MessageKind
 	end  int
 }
 
 // add queues an item. body is m.body with the item appended.
-func (m *mail) add(kind link.MessageKind, body []byte) {
+func (m *outbox) add(kind link.MessageKind, body []byte) {
 	m.body = body
 	if n := len(m.messages); n > 0 {
 		l := &m.messages[n-1]
@@ -35,7 +35,7 @@ func (m *mail) add(kind link.MessageKind, body []byte) {
 }
 
 // send sends as many messages as the credit allows and reports whether all were sent.
-func (m *mail) send(to link.Address, send func(link.Address, link.MessageKind, []byte) bool) bool {
+func (m *outbox) send(to link.Address, send func(link.Address, link.MessageKind, []byte) bool) bool {
 	if len(m.messages) == 0 {
 		return true
 	}
@@ -46,7 +46,7 @@ func (m *mail) send(to link.Address, send func(link.Address, link.MessageKind, [
 		}
 		sent, start = sent+1, l.end
 	}
-	if start == len(m.body) && cap(m.body) > copyBytesMax { // grown for a tail or a piece
+	if start == len(m.body) && cap(m.body) > readBytesMax { // grown for a tail or a piece
 		m.body, start = nil, 0
 	}
 	m.messages = append(m.messages[:0], m.messages[sent:]...)
@@ -57,4 +57,4 @@ func (m *mail) send(to link.Address, send func(link.Address, link.MessageKind, [
 	return len(m.messages) == 0
 }
 
-func (m *mail) clear() { m.body, m.messages = m.body[:0], m.messages[:0] }
+func (m *outbox) clear() { m.body, m.messages = m.body[:0], m.messages[:0] }

@@ -13,49 +13,50 @@ import (
 // The messages that shards exchange about partitions, other than entries. Except for a tail and a
 // piece, each is a list with items for any number of partitions. Integers are big-endian.
 const (
-	// messageAsk asks for a promise: partition u64, epoch u32.
-	messageAsk link.MessageKind = 0x10 + iota
+	// messagePromiseRequest asks for a promise: partition u64, epoch u32.
+	messagePromiseRequest link.MessageKind = 0x10 + iota
 	// messageAnswer carries the promise and log end: partition u64, epoch u32, last term u32, last
 	// index u64, flags u8, count u8, and count term starts, newest first: term u32, index u64.
 	messageAnswer
-	// messageCopy requests the entries after a position: partition u64, epoch u32, term u32, index
-	// u64.
-	messageCopy
-	// messageTail is the response: the fields of messageCopy, then the frames.
+	// messageTailRequest requests the entries after a position: partition u64, epoch u32, term u32,
+	// index u64.
+	messageTailRequest
+	// messageTail is the response: the fields of messageTailRequest, then the frames.
 	messageTail
 	// messageConfirm asks whether a later epoch was promised: partition u64, epoch u32, round u32.
 	messageConfirm
 	// messageConfirmed responds that none was, with the same fields.
 	messageConfirmed
-	// messageOffer tells a follower whose log ends at a position to copy the leader's log. It has
-	// the fields of messageCopy.
-	messageOffer
-	// messageWant requests the piece of a copy that starts at an index: partition u64, epoch u32,
-	// index u64, acknowledged index u64.
-	messageWant
-	// messagePiece is the response: the fields of messageWant, then a transfer.Piece.
+	// messageCopyOffer tells a follower whose log ends at a position to copy the leader's log. It
+	// has the fields of messageTailRequest.
+	messageCopyOffer
+	// messagePieceRequest requests the piece of a copy that starts at an index: partition u64,
+	// epoch u32, index u64, acknowledged index u64.
+	messagePieceRequest
+	// messagePiece is the response: the fields of messagePieceRequest, then a transfer.Piece.
 	messagePiece
-	// messageDamaged reports that a follower's log is corrupt: partition u64, offset u64.
-	messageDamaged
+	// messageCorrupt reports that a follower's log is corrupt: partition u64, offset u64.
+	messageCorrupt
 	// messageIntact responds that the leader knows of no corruption there, with the same fields.
 	messageIntact
-	// messageFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and the
-	// index u64 that it has no room for. Partition 0 names no entry. It needs core.LevelSafeguards.
-	messageFull
-	// messageStart is the leader's response: partition u64, epoch u32, commit index u64, log start
-	// u64.
-	messageStart
+	// messageDiskFull says that a shard's disk is full: partition u64, epoch u32, term u32 (0), and
+	// the index u64 that it has no room for. Partition 0 names no entry. It needs
+	// core.LevelSafeguards.
+	messageDiskFull
+	// messageLogStart is the leader's response: partition u64, epoch u32, commit index u64, log
+	// start u64.
+	messageLogStart
 )
 
 const (
-	askBytes      = 12
-	answerBytes   = 26
-	startBytes    = 12
-	copyBytes     = 24
-	confirmBytes  = 16
-	wantBytes     = 28
-	damageBytes   = 16
-	logStartBytes = 28
+	promiseRequestBytes   = 12
+	answerBytes           = 26
+	startBytes            = 12
+	logRangeBytes         = 24
+	confirmBytes          = 16
+	pieceRequestBytes     = 28
+	corruptionReportBytes = 16
+	logStartBytes         = 28
 
 	// startsMax limits the term starts in one response. Logs that diverge before those terms are
 	// compared entry by entry from the beginning.
@@ -68,38 +69,38 @@ const (
 // errMessage reports a malformed message.
 var errMessage = errors.New("malformed replication message")
 
-// ask is an item of messageAsk.
-type ask struct {
+// promiseRequest is an item of messagePromiseRequest.
+type promiseRequest struct {
 	partition core.PartitionID
 	epoch     core.Term
 }
 
-func appendAsk(b []byte, a ask) []byte {
+func appendPromiseRequest(b []byte, a promiseRequest) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(a.partition))
 	return binary.BigEndian.AppendUint32(b, uint32(a.epoch))
 }
 
-func parseAsk(b []byte) (ask, []byte, error) {
-	if len(b) < askBytes {
-		return ask{}, nil, fmt.Errorf("%w: a request is truncated (%d bytes)", errMessage, len(b))
+func parsePromiseRequest(b []byte) (promiseRequest, []byte, error) {
+	if len(b) < promiseRequestBytes {
+		return promiseRequest{}, nil, fmt.Errorf("%w: a request is truncated (%d bytes)", errMessage, len(b))
 	}
-	return ask{core.PartitionID(binary.BigEndian.Uint64(b)),
-		core.Term(binary.BigEndian.Uint32(b[8:]))}, b[askBytes:], nil
+	return promiseRequest{core.PartitionID(binary.BigEndian.Uint64(b)),
+		core.Term(binary.BigEndian.Uint32(b[8:]))}, b[promiseRequestBytes:], nil
 }
 
 const (
 	// answerSuspect: the log may lack entries that the replica has acknowledged.
 	answerSuspect uint8 = 1 << iota
-	// answerRefused: the epoch is not promised to the requester.
-	answerRefused
-	// answerLater: the replica does not exist here or has no room. The leader retries later.
-	answerLater
+	// answerFenced: the epoch is not promised to the requester.
+	answerFenced
+	// answerRetry: the replica does not exist here or has no room. The leader retries later.
+	answerRetry
 	// answerPromised: the epoch is durably promised to the requester.
 	answerPromised
 	// answerRestarted: the replica has not caught up since startup. It needs core.LevelSafeguards.
 	answerRestarted
 
-	answerFlags = answerSuspect | answerRefused | answerLater | answerPromised | answerRestarted
+	answerFlags = answerSuspect | answerFenced | answerRetry | answerPromised | answerRestarted
 )
 
 // answer is an item of messageAnswer.
@@ -112,10 +113,10 @@ type answer struct {
 	starts    [startsMax]Position
 }
 
-// tell fills in where a log ends and where its newest terms begin.
-func (a *answer) tell(log Log) {
+// describeLog fills in where a log ends and where its newest terms begin.
+func (a *answer) describeLog(log Log) {
 	a.last = log.Last()
-	starts := log.Starts()
+	starts := log.TermStarts()
 	for a.count = 0; int(a.count) < min(len(starts), startsMax); a.count++ {
 		s := &starts[len(starts)-1-int(a.count)]
 		a.starts[a.count] = Position{s.Term, s.Index}
@@ -157,27 +158,27 @@ func parseAnswer(a *answer, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// stretch identifies the entries after a position. It is an item of messageCopy and the header of
-// messageTail.
-type stretch struct {
+// logRange identifies the entries after a position. It is an item of messageTailRequest and the
+// header of messageTail.
+type logRange struct {
 	partition core.PartitionID
 	epoch     core.Term
-	before    Position
+	prev      Position
 }
 
-func appendStretch(b []byte, s stretch) []byte {
+func appendLogRange(b []byte, s logRange) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(s.partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(s.epoch))
-	return appendPosition(b, s.before)
+	return appendPosition(b, s.prev)
 }
 
-func parseStretch(b []byte) (stretch, []byte, error) {
-	if len(b) < copyBytes {
-		return stretch{}, nil, fmt.Errorf("%w: a log range is truncated (%d bytes)", errMessage, len(b))
+func parseLogRange(b []byte) (logRange, []byte, error) {
+	if len(b) < logRangeBytes {
+		return logRange{}, nil, fmt.Errorf("%w: a log range is truncated (%d bytes)", errMessage, len(b))
 	}
-	s := stretch{core.PartitionID(binary.BigEndian.Uint64(b)),
+	s := logRange{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), parsePosition(b[12:])}
-	return s, b[copyBytes:], nil
+	return s, b[logRangeBytes:], nil
 }
 
 // confirm is an item of messageConfirm and messageConfirmed.
@@ -202,55 +203,55 @@ func parseConfirm(b []byte) (confirm, []byte, error) {
 	return c, b[confirmBytes:], nil
 }
 
-// want is an item of messageWant and the beginning of messagePiece.
-type want struct {
-	partition  core.PartitionID
-	epoch      core.Term
-	from, held core.Index
+// pieceRequest is an item of messagePieceRequest and the beginning of messagePiece.
+type pieceRequest struct {
+	partition   core.PartitionID
+	epoch       core.Term
+	from, acked core.Index
 }
 
-func appendWant(b []byte, w want) []byte {
-	b = binary.BigEndian.AppendUint64(appendAsk(b, ask{w.partition, w.epoch}), uint64(w.from))
-	return binary.BigEndian.AppendUint64(b, uint64(w.held))
+func appendPieceRequest(b []byte, w pieceRequest) []byte {
+	b = binary.BigEndian.AppendUint64(appendPromiseRequest(b, promiseRequest{w.partition, w.epoch}), uint64(w.from))
+	return binary.BigEndian.AppendUint64(b, uint64(w.acked))
 }
 
-func parseWant(b []byte) (want, []byte, error) {
-	if len(b) < wantBytes {
-		return want{}, nil, fmt.Errorf("%w: a request for part of a replica copy is truncated (%d bytes)", errMessage, len(b))
+func parsePieceRequest(b []byte) (pieceRequest, []byte, error) {
+	if len(b) < pieceRequestBytes {
+		return pieceRequest{}, nil, fmt.Errorf("%w: a request for part of a replica copy is truncated (%d bytes)", errMessage, len(b))
 	}
-	return want{core.PartitionID(binary.BigEndian.Uint64(b)),
+	return pieceRequest{core.PartitionID(binary.BigEndian.Uint64(b)),
 		core.Term(binary.BigEndian.Uint32(b[8:])), core.Index(binary.BigEndian.Uint64(b[12:])),
-		core.Index(binary.BigEndian.Uint64(b[20:]))}, b[wantBytes:], nil
+		core.Index(binary.BigEndian.Uint64(b[20:]))}, b[pieceRequestBytes:], nil
 }
 
-// damage is an item of messageDamaged and messageIntact.
-type damage struct {
+// corruptionReport is an item of messageCorrupt and messageIntact.
+type corruptionReport struct {
 	partition core.PartitionID
 	offset    core.Offset
 }
 
-func appendDamage(b []byte, d damage) []byte {
+func appendCorruptionReport(b []byte, d corruptionReport) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(d.partition))
 	return binary.BigEndian.AppendUint64(b, uint64(d.offset))
 }
 
-func parseDamage(b []byte) (damage, []byte, error) {
-	if len(b) < damageBytes {
-		return damage{}, nil, fmt.Errorf("%w: a corruption report is truncated (%d bytes)", errMessage, len(b))
+func parseCorruptionReport(b []byte) (corruptionReport, []byte, error) {
+	if len(b) < corruptionReportBytes {
+		return corruptionReport{}, nil, fmt.Errorf("%w: a corruption report is truncated (%d bytes)", errMessage, len(b))
 	}
-	return damage{core.PartitionID(binary.BigEndian.Uint64(b)),
-		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[damageBytes:], nil
+	return corruptionReport{core.PartitionID(binary.BigEndian.Uint64(b)),
+		core.Offset(binary.BigEndian.Uint64(b[8:]))}, b[corruptionReportBytes:], nil
 }
 
-// logStart is an item of messageStart.
+// logStart is an item of messageLogStart.
 type logStart struct {
-	ask
+	promiseRequest
 	commit core.Index
 	offset core.Offset
 }
 
 func appendLogStart(b []byte, s logStart) []byte {
-	b = binary.BigEndian.AppendUint64(appendAsk(b, s.ask), uint64(s.commit))
+	b = binary.BigEndian.AppendUint64(appendPromiseRequest(b, s.promiseRequest), uint64(s.commit))
 	return binary.BigEndian.AppendUint64(b, uint64(s.offset))
 }
 
@@ -258,7 +259,7 @@ func parseLogStart(b []byte) (logStart, []byte, error) {
 	if len(b) < logStartBytes {
 		return logStart{}, nil, fmt.Errorf("%w: a message with the log start offset is truncated (%d bytes)", errMessage, len(b))
 	}
-	a, _, _ := parseAsk(b)
+	a, _, _ := parsePromiseRequest(b)
 	return logStart{a, core.Index(binary.BigEndian.Uint64(b[12:])),
 		core.Offset(binary.BigEndian.Uint64(b[20:]))}, b[logStartBytes:], nil
 }

@@ -21,24 +21,24 @@ var testMessages = []struct {
 	kind link.MessageKind
 	body []byte
 }{
-	{"ask", messageAsk, appendAsk(appendAsk(nil, ask{17, 5}), ask{18, 6})},
+	{"ask", messagePromiseRequest, appendPromiseRequest(appendPromiseRequest(nil, promiseRequest{17, 5}), promiseRequest{18, 6})},
 	{"answer", messageAnswer, appendAnswer(nil, &answer{
 		partition: 17, epoch: 5, last: Position{4, 99}, flags: answerSuspect | answerPromised,
 		count: 2, starts: [startsMax]Position{{4, 80}, {2, 1}},
 	})},
 	{"answer-later", messageAnswer, appendAnswer(nil,
-		&answer{partition: 17, epoch: 5, flags: answerLater})},
+		&answer{partition: 17, epoch: 5, flags: answerRetry})},
 	{"answer-refused", messageAnswer,
-		appendAnswer(nil, &answer{partition: 17, epoch: 9, flags: answerRefused})},
-	{"copy", messageCopy, appendStretch(nil, stretch{17, 5, Position{4, 79}})},
-	{"tail", messageTail, append(appendStretch(nil, stretch{17, 5, Position{4, 79}}),
+		appendAnswer(nil, &answer{partition: 17, epoch: 9, flags: answerFenced})},
+	{"copy", messageTailRequest, appendLogRange(nil, logRange{17, 5, Position{4, 79}})},
+	{"tail", messageTail, append(appendLogRange(nil, logRange{17, 5, Position{4, 79}}),
 		testFrame(17, Position{4, 80}, "hi")...)},
 	{"confirm", messageConfirm, appendConfirm(nil, confirm{17, 5, 3})},
 	{"confirmed", messageConfirmed, appendConfirm(nil, confirm{17, 5, 3})},
-	{"offer", messageOffer, appendStretch(nil, stretch{17, 5, Position{4, 79}})},
-	{"want", messageWant, appendWant(nil, want{17, 5, 79, 3})},
-	{"damaged", messageDamaged, appendDamage(nil, damage{17, 9})},
-	{"intact", messageIntact, appendDamage(nil, damage{17, 9})},
+	{"offer", messageCopyOffer, appendLogRange(nil, logRange{17, 5, Position{4, 79}})},
+	{"want", messagePieceRequest, appendPieceRequest(nil, pieceRequest{17, 5, 79, 3})},
+	{"damaged", messageCorrupt, appendCorruptionReport(nil, corruptionReport{17, 9})},
+	{"intact", messageIntact, appendCorruptionReport(nil, corruptionReport{17, 9})},
 }
 
 func testFrame(partition core.PartitionID, at Position, payload string) []byte {
@@ -76,20 +76,20 @@ func TestMessageVectors(t *testing.T) {
 // again reads a message and writes what it has read.
 func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	switch kind {
-	case messageAsk:
-		err = each(body, parseAsk, func(a ask) { b = appendAsk(b, a) })
+	case messagePromiseRequest:
+		err = each(body, parsePromiseRequest, func(a promiseRequest) { b = appendPromiseRequest(b, a) })
 	case messageAnswer:
 		for a := (answer{}); len(body) > 0 && err == nil; {
 			if body, err = parseAnswer(&a, body); err == nil {
 				b = appendAnswer(b, &a)
 			}
 		}
-	case messageDamaged, messageIntact:
-		err = each(body, parseDamage, func(d damage) { b = appendDamage(b, d) })
-	case messageWant:
-		err = each(body, parseWant, func(w want) { b = appendWant(b, w) })
-	case messageCopy, messageOffer:
-		err = each(body, parseStretch, func(s stretch) { b = appendStretch(b, s) })
+	case messageCorrupt, messageIntact:
+		err = each(body, parseCorruptionReport, func(d corruptionReport) { b = appendCorruptionReport(b, d) })
+	case messagePieceRequest:
+		err = each(body, parsePieceRequest, func(w pieceRequest) { b = appendPieceRequest(b, w) })
+	case messageTailRequest, messageCopyOffer:
+		err = each(body, parseLogRange, func(s logRange) { b = appendLogRange(b, s) })
 	case messageConfirm, messageConfirmed:
 		err = each(body, parseConfirm, func(c confirm) { b = appendConfirm(b, c) })
 	default:
@@ -108,21 +108,21 @@ func FuzzMessage(f *testing.F) {
 		if err == nil && !bytes.Equal(written, body) {
 			t.Errorf("%x is read as %x", body, written)
 		}
-		for _, role := range []role{follows, opens, leads} {
+		for _, role := range []role{roleFollower, roleOpening, roleLeader} {
 			r := newPair(t).replicators[0]
 			s := r.slots[17]
 			if p := &r.partitions[s]; role != p.role {
 				r.Appointed(s, Appointment{Epoch: 5, Leader: 1, Voters: Voters{1, 2},
 					Base: Voters{1, 2}})
-				r.Kept(s, p.Promise)
-				if role == leads {
-					r.answered(2, &answer{partition: 17, epoch: 5, flags: answerPromised})
+				r.PromiseSaved(s, p.Promise)
+				if role == roleLeader {
+					r.handleAnswer(2, &answer{partition: 17, epoch: 5, flags: answerPromised})
 				}
 				r.Flush()
 			}
 			m := link.Message{From: link.Address{Node: 2}, Kind: link.MessageKind(kind), Body: body}
-			if got := r.Message(&m); (got == nil) != (err == nil && Messages(m.Kind) &&
-				(m.Kind != messageTail || len(body) >= copyBytes)) {
+			if got := r.Message(&m); (got == nil) != (err == nil && HandlesKind(m.Kind) &&
+				(m.Kind != messageTail || len(body) >= logRangeBytes)) {
 				t.Errorf("a message of kind %#x is taken with %v, and read with %v", kind, got, err)
 			}
 			r.Flush()

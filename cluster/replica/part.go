@@ -7,11 +7,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// part returns the last index that this log shares with the log described by a response, or 0 if
-// there is none within the terms it lists. Within a term, both logs hold a prefix of that leader's
-// entries, so they diverge where the shorter prefix ends in the newest term they share.
-func part(log Log, a *answer) core.Index {
-	starts, last := log.Starts(), log.Last().Index
+// lastCommonIndex returns the last index that this log shares with the log described by a response,
+// or 0 if there is none within the terms it lists. Within a term, both logs hold a prefix of that
+// leader's entries, so they diverge where the shorter prefix ends in the newest term they share.
+func lastCommonIndex(log Log, a *answer) core.Index {
+	starts, last := log.TermStarts(), log.Last().Index
 	end := a.last.Index
 	for _, theirs := range a.starts[:a.count] {
 		i := sort.Search(len(starts), func(i int) bool { return starts[i].Term >= theirs.Term })

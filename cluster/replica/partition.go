@@ -12,100 +12,101 @@ type partition struct {
 	log Log
 	// The list of deliveries waiting for this log, as indexes into Replicator.waits plus 1.
 	firstWait, lastWait int32
-	shown               core.Index // the commit index last reported to the owner
-	kept                Promise    // durable
+	reportedCommit      core.Index // the commit index last reported to the owner
+	savedPromise        Promise    // durable
 
-	dirty   bool // in Replicator.dirty
-	synced  bool // its topic uses fsync; batched separately so that other topics don't wait
-	refused bool // it rejected an entry, so later ones in flight are dropped silently
-	told    bool // the owner knows that it leads
-	opened  bool // the first entry of the epoch that it leads is in the log
-	held    bool // the owner knows that a majority has that entry
-	copying bool // fetching a newer log's tail before opening the epoch
-	news    newsState
-	asks    askState
-	// askAgain requests another confirmation round after the current one.
-	askAgain bool
+	dirty          bool // in Replicator.dirty
+	synced         bool // its topic uses fsync; batched separately so that other topics don't wait
+	rejected       bool // it rejected an entry, so later ones in flight are dropped silently
+	leaderReported bool // the owner knows that it leads
+	opened         bool // the first entry of the epoch that it leads is in the log
+	activeReported bool // the owner knows that a majority has that entry
+	fetchingTail   bool // fetching a newer log's tail before opening the epoch
+	commitNotice   commitNoticeState
+	confirmState   confirmState
+	// confirmAgain requests another confirmation round after the current one.
+	confirmAgain bool
 	// restarted is set from startup until the replica has caught up with a leader. See restart.go.
 	restarted bool
 
 	State
 	// lagsSince is the monotonic time at which it fell behind the leader's commit index, or 0.
 	lagsSince int64
-	leader    answerTo    // the leader that gets its responses
+	leader    leaderRef   // the leader that gets its responses
 	stored    *Replicated // log, if it is a storage engine log; only those can be copied
-	fill      *fill       // the copy that will replace the log, or nil
+	logCopy   *logCopy    // the copy that will replace the log, or nil
 
 	// setAsideIn is the last epoch whose log contradicted this synced replica; 0 if none does.
 	setAsideIn core.Term
 
 	// The index that was waiting to become durable at the last check, and for how many checks.
-	undurable    core.Index
-	stalledLooks uint8
+	awaitedIndex  core.Index
+	stalledChecks uint8
 
 	// Leader state.
-	closed   Position // the last entry that may be sent; later ones are still being batched
-	openedAt int64    // monotonic
-	newsTold core.Index
-	others   []follower
-	round    uint32 // the current or last confirmation round
-	// suspectLooks counts the checks at which the epoch could have opened if suspects counted.
-	suspectLooks uint32
-	// restartLooks counts the checks at which the epoch waited for the rest of the base.
-	restartLooks uint8
+	closed       Position // the last entry that may be sent; later ones are still being batched
+	openedAt     int64    // monotonic
+	sentCommit   core.Index
+	followers    []follower
+	confirmRound uint32 // the current or last confirmation round
+	// suspectChecks counts the checks at which the epoch could have opened if suspects counted.
+	suspectChecks uint32
+	// restartChecks counts the checks at which the epoch waited for the rest of the base.
+	restartChecks uint8
 	// baseReduced is Appointment.BaseReduced of the epoch that it leads.
 	baseReduced bool
 	// uncommitted is the first entry that it could not commit when it last resigned to discard it.
 	uncommitted Position
 }
 
-// newsState tracks an unsent commit index. If no entry carries it, it is sent at the second tick.
-type newsState uint8
+// commitNoticeState tracks an unsent commit index. If no entry carries it, it is sent at the second
+// tick.
+type commitNoticeState uint8
 
 const (
-	newsNone newsState = iota
-	newsListed
-	newsDue
+	commitNoticeNone commitNoticeState = iota
+	commitNoticeQueued
+	commitNoticeDue
 )
 
-type askState uint8
+type confirmState uint8
 
 const (
-	askNone askState = iota
-	askListed
-	askSent
+	confirmNone confirmState = iota
+	confirmQueued
+	confirmSent
 )
 
-// answerTo is a follower's leader, and whether it is owed a response.
-type answerTo struct {
-	contact *contact
-	owed    bool
+// leaderRef is a follower's leader, and whether it is owed a response.
+type leaderRef struct {
+	peer      *peer
+	answerDue bool
 }
 
 // follower is a leader's state for another replica.
 type follower struct {
-	node core.NodeID
-	to   *contact // its shard; nil while there is no link
-	mode mode
+	node  core.NodeID
+	peer  *peer // its shard; nil while there is no link
+	state followerState
 	// stream identifies the current sequence of sends. Acks from an earlier stream are ignored,
 	// because the follower may have rejected those entries.
 	stream uint32
 	first  bool // the next entry begins the stream
 	next   core.Index
-	// uninformed means that it must be sent the commit index and, as it may be suspect, the log
-	// end.
-	uninformed bool
+	// needsCommitNotice means that it must be sent the commit index and, as it may be suspect, the
+	// log end.
+	needsCommitNotice bool
 	// Its last response, and where its log diverged from this one at that time. The flags apply
 	// while an epoch is opening. parted is false if this log has changed since.
-	answered, parted bool
-	restarted        bool
-	answer           Answer
-	part             core.Index
+	answered, commonKnown bool
+	restarted             bool
+	answer                Answer
+	commonIndex           core.Index
 
-	last         Position // its reported log end
-	copiesUntil  int64    // monotonic; it requested a piece recently
-	wants        want     // a request held by the rate limit; none if partition is 0
-	damagedUntil int64    // monotonic; it reported corruption recently
+	last             Position     // its reported log end
+	copyingUntil     int64        // monotonic; it requested a piece recently
+	throttledRequest pieceRequest // a request held by the rate limit; none if partition is 0
+	corruptUntil     int64        // monotonic; it reported corruption recently
 
 	// noRoomAt is the entry that it has refused for lack of disk space, which counts until
 	// noRoomUntil (monotonic).
@@ -115,20 +116,20 @@ type follower struct {
 	progress
 }
 
-type mode uint8
+type followerState uint8
 
 const (
-	silent  mode = iota // has not reported its log end
-	streams             // gets each entry as it is closed
-	behind              // is queued for a catch-up read
-	reads               // has a catch-up read in progress
-	lacks               // needs entries that are gone
+	stateProbe     followerState = iota // has not reported its log end
+	stateReplicate                      // gets each entry as it is closed
+	stateCatchUp                        // is queued for a catch-up read
+	stateReading                        // has a catch-up read in progress
+	stateNeedsCopy                      // needs entries that are gone
 )
 
-// other returns a node's index in others, or -1.
-func (p *partition) other(node core.NodeID) int {
-	for i := range p.others {
-		if p.others[i].node == node {
+// followerIndex returns a node's index in others, or -1.
+func (p *partition) followerIndex(node core.NodeID) int {
+	for i := range p.followers {
+		if p.followers[i].node == node {
 			return i
 		}
 	}
@@ -136,4 +137,4 @@ func (p *partition) other(node core.NodeID) int {
 }
 
 // leading reports whether the replica may append and send entries.
-func (p *partition) leading() bool { return p.opened && p.role == leads }
+func (p *partition) leading() bool { return p.opened && p.role == roleLeader }

@@ -8,22 +8,24 @@ import (
 
 // Log is the replicator's interface to a partition's log. No method blocks on the disk.
 type Log interface {
-	Marks
-	// Starts returns where each term of the log begins, oldest first.
-	Starts() []format.EpochStart
-	// Open appends an epoch's first entry and returns its index, or false if there is no room now.
-	Open(epoch core.Term, voters *Voters) (core.Index, bool)
-	// Follow appends another replica's entry. It returns false if there is no room now.
-	Follow(h *format.FrameHeader, payload []byte) bool
+	LogView
+	// TermStarts returns where each term of the log begins, oldest first.
+	TermStarts() []format.EpochStart
+	// OpenEpoch appends an epoch's first entry and returns its index, or false if there is no room
+	// now.
+	OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool)
+	// AppendReplicated appends another replica's entry. It returns false if there is no room now.
+	AppendReplicated(h *format.FrameHeader, payload []byte) bool
 	// Truncate removes the entries from index next on. It returns false, and changes nothing, if
 	// that is not possible now.
 	Truncate(next core.Index) bool
-	// Keep writes a promise to disk, in call order. Replicator.Kept is called once it is durable.
-	Keep(Promise)
-	// Trust records that the replica is no longer suspect.
-	Trust()
+	// SavePromise writes a promise to disk, in call order. Replicator.PromiseSaved is called once
+	// it is durable.
+	SavePromise(Promise)
+	// ClearSuspect records that the replica is no longer suspect.
+	ClearSuspect()
 	// Read reads whole frames starting at from: at least one, and as many as fit in bytesMax. The
-	// result goes to Replicator.Found or ReadFailed, never from within this call.
+	// result goes to Replicator.ReadDone or ReadFailed, never from within this call.
 	Read(from core.Index, bytesMax int, r ReadID)
 }
 
@@ -55,23 +57,24 @@ type Delivery struct {
 // Owner is the shard that owns the partitions. Its methods are called from inside the replicator's,
 // and must not add or remove replicas unless noted.
 type Owner interface {
-	// Leads reports that a replica has opened its epoch or has stopped leading.
-	Leads(s Slot, leads bool)
+	// LeadershipChanged reports that a replica has opened its epoch or has stopped leading.
+	LeadershipChanged(s Slot, leads bool)
 	// Resigned reports that this node has given up an epoch it was appointed to, so a later epoch
 	// needs a leader. It is repeated on each Appointed call for that epoch.
 	Resigned(s Slot, epoch core.Term)
 	// Committed reports that CommittedIndex has moved.
 	Committed(s Slot)
-	// Holds reports that a majority of the voters has an epoch's first entry, so the metadata
-	// should mark the epoch active.
-	Holds(s Slot, epoch core.Term)
-	// Newest reports that this leader knew of every committed entry at the time of any AskNewest
-	// that returned this round or an earlier one.
-	Newest(s Slot, round uint32)
-	// Lacks reports that a node needs entries that this log no longer has, so it must copy the log.
-	Lacks(s Slot, node core.NodeID)
-	// Unclean reports that an epoch is opening without replicas that may have more entries.
-	Unclean(s Slot)
+	// EpochEstablished reports that a majority of the voters has an epoch's first entry, so the
+	// metadata should mark the epoch active.
+	EpochEstablished(s Slot, epoch core.Term)
+	// LeadershipConfirmed reports that this leader knew of every committed entry at the time of any
+	// ConfirmLeadership that returned this round or an earlier one.
+	LeadershipConfirmed(s Slot, round uint32)
+	// NeedsCopy reports that a node needs entries that this log no longer has, so it must copy the
+	// log.
+	NeedsCopy(s Slot, node core.NodeID)
+	// UncleanElection reports that an epoch is opening without replicas that may have more entries.
+	UncleanElection(s Slot)
 	// Diverged reports that this replica has committed entries that the leader's log lacks. It
 	// copies the leader's log, unless it is set aside.
 	Diverged(s Slot)

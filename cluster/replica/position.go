@@ -9,12 +9,12 @@ type Position struct {
 	Index core.Index
 }
 
-func (p Position) before(o Position) bool {
+func (p Position) olderThan(o Position) bool {
 	return p.Term < o.Term || p.Term == o.Term && p.Index < o.Index
 }
 
-// Marks is the read-only view of a log that State needs.
-type Marks interface {
+// LogView is the read-only view of a log that State needs.
+type LogView interface {
 	// Last returns the position of the last appended entry, durable or not.
 	Last() Position
 	// TermAt returns the term of the entry at an index, or 0 for index 0 and past the end.
@@ -24,6 +24,6 @@ type Marks interface {
 }
 
 // has reports whether a log contains a position. Every log contains the zero position.
-func has(log Marks, at Position) bool {
+func has(log LogView, at Position) bool {
 	return at.Index <= log.Last().Index && log.TermAt(at.Index) == at.Term
 }

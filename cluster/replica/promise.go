@@ -18,8 +18,8 @@ type Answer struct {
 
 // Fence promises an epoch to its leader. It returns false if that conflicts with an existing
 // promise. The response may be sent only once the promise is durable.
-func (s *State) Fence(epoch core.Term, leader core.NodeID, log Marks) (Answer, bool) {
-	if !s.takes(epoch, leader) {
+func (s *State) Fence(epoch core.Term, leader core.NodeID, log LogView) (Answer, bool) {
+	if !s.acceptsLeader(epoch, leader) {
 		return Answer{}, false
 	}
 	if epoch > s.Promise.Epoch {
@@ -28,8 +28,8 @@ func (s *State) Fence(epoch core.Term, leader core.NodeID, log Marks) (Answer, b
 	return Answer{Epoch: epoch, Last: log.Last(), Suspect: s.Suspect}, true
 }
 
-// takes reports whether this replica still accepts messages from a leader of an epoch.
-func (s *State) takes(epoch core.Term, leader core.NodeID) bool {
+// acceptsLeader reports whether this replica still accepts messages from a leader of an epoch.
+func (s *State) acceptsLeader(epoch core.Term, leader core.NodeID) bool {
 	if epoch == s.Promise.Epoch {
 		return leader == s.Promise.Leader && leader != s.Node
 	}
@@ -39,10 +39,10 @@ func (s *State) takes(epoch core.Term, leader core.NodeID) bool {
 // promise binds the replica to an epoch and its leader.
 func (s *State) promise(epoch core.Term, leader core.NodeID) {
 	core.Assert(epoch >= s.Promise.Epoch, "a promised epoch must never decrease")
-	s.follow()
+	s.becomeFollower()
 	if epoch > s.Promise.Epoch {
-		s.matched, s.met = 0, 0
+		s.matched, s.catchUpTarget = 0, 0
 	}
 	s.Promise = Promise{Epoch: epoch, Leader: leader}
-	s.known = max(s.known, epoch)
+	s.latestEpoch = max(s.latestEpoch, epoch)
 }

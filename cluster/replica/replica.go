@@ -86,7 +86,7 @@ func (r *Replica) HighWatermark(level core.Durability) core.Offset {
 // success the log takes over a reference to e's slab. On error only those fields have changed.
 func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset, err error) {
 	if r.deposed() {
-		return 0, segment.ErrLogFollows
+		return 0, segment.ErrNotLeader
 	}
 	if r.replicated != nil && r.replicated.LacksRoom() {
 		return 0, ErrFollowersFull
@@ -103,7 +103,7 @@ func (r *Replica) Append(batch proto.Batch, e *segment.Entry) (base core.Offset,
 func (r *Replica) AppendControl(kind format.FrameKind, payload []byte,
 	level core.Durability) (core.Index, error) {
 	if r.deposed() {
-		return 0, segment.ErrLogFollows
+		return 0, segment.ErrNotLeader
 	}
 	if err := r.store.AppendControl(r.log, kind, payload, level, true); err != nil {
 		return 0, err
@@ -111,18 +111,18 @@ func (r *Replica) AppendControl(kind format.FrameKind, payload []byte,
 	return r.log.LastIndex(), nil
 }
 
-// Solo is the policy for a store whose partitions have one replica each.
-type Solo struct{}
+// Standalone is the policy for a store whose partitions have one replica each.
+type Standalone struct{}
 
 // Reopened raises the term, so that anyone who saw lost entries can tell from the epoch that their
 // offsets were reused.
-func (Solo) Reopened(s *segment.Store, l *segment.Log) {
-	s.Lead(l, l.Term()+1)
+func (Standalone) Reopened(s *segment.Store, l *segment.Log) {
+	s.SetTerm(l, l.Term()+1)
 }
 
 // Retain moves the log start as retention requests.
-func (Solo) Retain(s *segment.Store, l *segment.Log, start core.Offset) error {
-	return s.MoveStart(l, start)
+func (Standalone) Retain(s *segment.Store, l *segment.Log, start core.Offset) error {
+	return s.SetLogStart(l, start)
 }
 
 // MoveLogStart deletes the records below an offset. LogStartOffset moves when AppliedIndex reaches

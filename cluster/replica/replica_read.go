@@ -15,7 +15,7 @@ func (r *Replica) Read(read *segment.Read) bool {
 }
 
 // ReadCost estimates the bytes read from disk to fetch the batch at an offset.
-func (r *Replica) ReadCost(offset core.Offset) int64 { return r.log.Cost(offset) }
+func (r *Replica) ReadCost(offset core.Offset) int64 { return r.log.ReadCost(offset) }
 
 // LookupTime finds the first record with a timestamp at or after millis.
 func (r *Replica) LookupTime(millis int64, owner segment.LookupOwner) {
@@ -33,5 +33,5 @@ func (r *Replica) Epochs() *format.EpochTable { return r.log.Epochs() }
 // SizeBytes returns the size of the log.
 func (r *Replica) SizeBytes() int64 { return r.log.SizeBytes() }
 
-// Damaged returns the log's known corrupt ranges.
-func (r *Replica) Damaged() []segment.DamageRange { return r.log.Damaged() }
+// CorruptRanges returns the log's known corrupt ranges.
+func (r *Replica) CorruptRanges() []segment.CorruptRange { return r.log.CorruptRanges() }

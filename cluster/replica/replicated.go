@@ -20,16 +20,16 @@ type StateMachine interface {
 // replicator and segment.ReplicaOwner for the store.
 type Replicated struct {
 	StateMachine
-	Slot        Slot
-	replicator  *Replicator
-	store       *segment.Store
-	log         *segment.Log
-	synced      bool  // its topic uses fsync
-	fillAt      int64 // monotonic; no copy starts before this
-	repairAt    int64 // the same for repairs
-	repairPause int64
-	outdatedAt  int64 // monotonic; the replica is not deleted for space before this
-	removed     bool  // its slot may have been reused
+	Slot          Slot
+	replicator    *Replicator
+	store         *segment.Store
+	log           *segment.Log
+	synced        bool  // its topic uses fsync
+	copyAt        int64 // monotonic; no copy starts before this
+	repairAt      int64 // the same for repairs
+	repairBackoff int64
+	recreateAt    int64 // monotonic; the replica is not deleted for space before this
+	removed       bool  // its slot may have been reused
 }
 
 // NewReplicated returns the owner with which to create or open a replicated log.
@@ -40,7 +40,7 @@ func (r *Replicator) Replicate(l *Replicated, id core.PartitionID, store *segmen
 	log *segment.Log, level core.Durability) {
 	l.replicator, l.store, l.log, l.synced = r, store, log, level == core.DurabilitySync
 	l.Slot = r.Add(id, l,
-		Options{Kept: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
+		Options{SavedPromise: Promise(log.Promise()), Suspect: log.Suspect(), Synced: l.synced})
 	l.State().commit = log.CommitIndex()
 	p := l.partition()
 	p.stored, r.store = l, store
@@ -75,23 +75,23 @@ func (l *Replicated) SetDurability(level core.Durability) {
 	if p.synced = l.synced; !p.synced && p.setAsideIn != 0 {
 		l.replicator.setAside(p, 0)
 		// The leader sends nothing until it gets the answer that was withheld.
-		if c := p.leader.contact; c != nil && c.Node == p.Promise.Leader {
-			p.leader.owed = true
+		if c := p.leader.peer; c != nil && c.Node == p.Promise.Leader {
+			p.leader.answerDue = true
 		}
 	}
 	l.replicator.Advanced(l.Slot)
 }
 
-// InOffice reports whether this node leads its promised epoch, or is only waiting for others.
-func (l *Replicated) InOffice() bool {
+// LeadsOrOpens reports whether this node leads its promised epoch, or is only waiting for others.
+func (l *Replicated) LeadsOrOpens() bool {
 	p := l.partition()
-	return p.role != follows && p.kept == p.Promise
+	return p.role != roleFollower && p.savedPromise == p.Promise
 }
 
 // MayServe reports whether this node leads and has applied all entries of earlier epochs.
 func (l *Replicated) MayServe() bool {
 	p := l.partition()
-	return p.leading() && l.log.AppliedIndex() >= p.first
+	return p.leading() && l.log.AppliedIndex() >= p.epochStart
 }
 
 // Advanced is called by the log when entries were written, committed or applied.
@@ -102,13 +102,13 @@ func (l *Replicated) Advanced(log *segment.Log) {
 	}
 }
 
-// Closed is called by the log with each frame that this leader has completed.
-func (l *Replicated) Closed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
-	l.replicator.Closed(l.Slot, Position{Term: term, Index: index}, frame, slab)
+// FrameClosed is called by the log with each frame that this leader has completed.
+func (l *Replicated) FrameClosed(term core.Term, index core.Index, frame []byte, slab *core.Slab) {
+	l.replicator.FrameClosed(l.Slot, Position{Term: term, Index: index}, frame, slab)
 }
 
-// Trust clears the suspect flag on disk, once the log's current entries are durable.
-func (l *Replicated) Trust() { l.store.Trust(l.log) }
+// ClearSuspect clears the suspect flag on disk, once the log's current entries are durable.
+func (l *Replicated) ClearSuspect() { l.store.ClearSuspect(l.log) }
 
 // RolledBack is called by the log when a write has failed. Lost entries are fetched again from the
 // other replicas, if they have them.
@@ -120,7 +120,7 @@ func (l *Replicated) RolledBack(log *segment.Log, next core.Offset, err error) {
 // lostTail reports that the log has lost its tail, possibly including acked entries.
 func (l *Replicated) lostTail() {
 	if s := l.State(); l.log.Suspect() {
-		s.Suspect, s.met = true, 0
+		s.Suspect, s.catchUpTarget = true, 0
 	}
 	l.replicator.LostTail(l.Slot)
 }
@@ -133,7 +133,7 @@ func (p *partition) applyCommitted() {
 }
 
 // Resign closes the log to this node's own appends.
-func (l *Replicated) Resign() { l.store.Resign(l.log) }
+func (l *Replicated) Resign() { l.store.StepDown(l.log) }
 
 // Last returns the position of the last appended entry.
 func (l *Replicated) Last() Position {
@@ -143,7 +143,7 @@ func (l *Replicated) Last() Position {
 
 // TermAt is the term of an entry.
 func (l *Replicated) TermAt(index core.Index) core.Term {
-	starts := l.Starts()
+	starts := l.TermStarts()
 	i := len(starts)
 	if i > 0 && index < starts[i-1].Index {
 		i = sort.Search(i, func(i int) bool { return starts[i].Index > index })
@@ -154,8 +154,8 @@ func (l *Replicated) TermAt(index core.Index) core.Term {
 	return starts[i-1].Term
 }
 
-// Starts returns where each term begins.
-func (l *Replicated) Starts() []format.EpochStart { return l.log.Epochs().Starts }
+// TermStarts returns where each term begins.
+func (l *Replicated) TermStarts() []format.EpochStart { return l.log.Epochs().Starts }
 
 // DurableIndex returns the last index stored at the topic's durability.
 func (l *Replicated) DurableIndex() core.Index {
@@ -165,10 +165,10 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// Open appends the first entry of an epoch. After a gap in the epochs it is a restored frame. No
-// other entry can close the gap, so the frame is written again if a crash or a new leader removes
-// it.
-func (l *Replicated) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
+// OpenEpoch appends the first entry of an epoch. After a gap in the epochs it is a restored frame.
+// No other entry can close the gap, so the frame is written again if a crash or a new leader
+// removes it.
+func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
 	// Half the gap, because lost nodes may have led epochs that the surviving metadata lacks.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2
 	payload := format.AppendOpening(nil, voters[:voters.Count()], restored)
@@ -176,9 +176,9 @@ func (l *Replicated) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
 	return index, err == nil
 }
 
-// Follow appends an entry of another replica.
-func (l *Replicated) Follow(h *format.FrameHeader, payload []byte) bool {
-	return l.store.Follow(l.log, h, payload) == nil
+// AppendReplicated appends an entry of another replica.
+func (l *Replicated) AppendReplicated(h *format.FrameHeader, payload []byte) bool {
+	return l.store.AppendReplicated(l.log, h, payload) == nil
 }
 
 // Truncate removes the entries from index next on.
@@ -188,15 +188,15 @@ func (l *Replicated) Truncate(next core.Index) bool {
 	return done
 }
 
-// Keep writes a promise to disk. A leaving replica's promise is skipped, because it would be
+// SavePromise writes a promise to disk. A leaving replica's promise is skipped, because it would be
 // deleted with the directory. This node's durable metadata takes its place.
-func (l *Replicated) Keep(p Promise) {
+func (l *Replicated) SavePromise(p Promise) {
 	if p.Leader == 0 {
 		return
 	}
-	l.store.Promise(l.log, segment.Promise(p), func(kept segment.Promise) {
+	l.store.Promise(l.log, segment.Promise(p), func(saved segment.Promise) {
 		if !l.removed {
-			l.replicator.Kept(l.Slot, Promise(kept))
+			l.replicator.PromiseSaved(l.Slot, Promise(saved))
 		}
 	})
 }
@@ -204,10 +204,10 @@ func (l *Replicated) Keep(p Promise) {
 // Read reads frames from memory or disk.
 func (l *Replicated) Read(from core.Index, bytesMax int, id ReadID) {
 	l.store.ReadFrames(l.log, from, bytesMax, func(frames []byte, slab *core.Slab, err error) {
-		if err != nil && !errors.Is(err, segment.ErrFramesGone) {
+		if err != nil && !errors.Is(err, segment.ErrFramesUnavailable) {
 			l.replicator.ReadFailed(id)
 			return
 		}
-		l.replicator.Found(id, frames, slab)
+		l.replicator.ReadDone(id, frames, slab)
 	})
 }

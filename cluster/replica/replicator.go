@@ -28,13 +28,13 @@ type Replicator struct {
 	slots      map[core.PartitionID]Slot
 	dirty      []Slot // to be processed by the next Flush
 
-	nodes     []*peerNode
-	due       []*contact
-	streams   uint32 // the newest follower.stream
-	linksLost int
+	nodes      []*peerNode
+	flushQueue []*peer
+	lastStream uint32 // the newest follower.stream
+	linksLost  int
 
-	fills        []*fill
-	fillsWaiting ring[*fill]
+	copies    []*logCopy
+	copyQueue ring[*logCopy]
 	// copyBudget is the bytes that learners may still be sent. It is negative after an overshoot.
 	copyBudget int64
 	throttled  ring[followerID] // learners waiting for budget
@@ -42,19 +42,19 @@ type Replicator struct {
 	waits      pool[wait]
 	deliveries pool[delivery]
 
-	copied pack               // scratch space
-	heard  answer             // scratch space
-	header format.FrameHeader // scratch space
+	scratchBatch  pendingBatch       // scratch space
+	scratchAnswer answer             // scratch space
+	header        format.FrameHeader // scratch space
 
-	news     []Slot       // partitions with a commit index not yet sent to followers
-	newsTold []Slot       // scratch space
-	asking   []Slot       // partitions waiting to start a confirmation round
-	later    []followerID // followers to ask again at the next tick
-	now      int64        // monotonic time of the last Tick
-	ticks    int
-	stalled  bool // the disk was stalled at the last check
+	commitNotices []Slot       // partitions with a commit index not yet sent to followers
+	scratchSlots  []Slot       // scratch space
+	confirmQueue  []Slot       // partitions waiting to start a confirmation round
+	retries       []followerID // followers to ask again at the next tick
+	now           int64        // monotonic time of the last Tick
+	ticks         int
+	stalled       bool // the disk was stalled at the last check
 
-	othersFullUntil int64 // monotonic; the latest contact.fullUntil
+	peersFullUntil int64 // monotonic; the latest peer.fullUntil
 }
 
 // Limits are the operator's settings for replication.
@@ -74,9 +74,9 @@ func NewReplicator(node core.NodeID, ports Ports) *Replicator {
 
 // Options describe a replica at startup.
 type Options struct {
-	Kept    Promise // the promise on disk
-	Suspect bool    // the log may lack entries that it has acknowledged
-	Synced  bool    // its topic uses fsync
+	SavedPromise Promise // the promise on disk
+	Suspect      bool    // the log may lack entries that it has acknowledged
+	Synced       bool    // its topic uses fsync
 }
 
 // Add adds a replica whose log has been recovered.
@@ -91,27 +91,27 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	}
 	r.slots[id] = s
 	p := &r.partitions[s]
-	*p = partition{State: Restart(r.id, o.Kept, o.Suspect), id: id, log: log, synced: o.Synced,
-		restarted: o.Kept.Epoch != 0,
-		kept:      o.Kept, others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
+	*p = partition{State: NewState(r.id, o.SavedPromise, o.Suspect), id: id, log: log, synced: o.Synced,
+		restarted:    o.SavedPromise.Epoch != 0,
+		savedPromise: o.SavedPromise, followers: p.followers[:0], dirty: p.dirty, commitNotice: p.commitNotice, confirmState: p.confirmState}
 	return s
 }
 
 // Remove forgets a replica.
 func (r *Replicator) Remove(s Slot) {
 	p := &r.partitions[s]
-	r.forget(s, p)
+	r.resetEpoch(s, p)
 	delete(r.slots, p.id)
 	// The slot may still be on work lists, so keep the flags that track that.
-	*p = partition{others: p.others[:0], dirty: p.dirty, news: p.news, asks: p.asks}
+	*p = partition{followers: p.followers[:0], dirty: p.dirty, commitNotice: p.commitNotice, confirmState: p.confirmState}
 	r.free = append(r.free, s)
 }
 
 // Replica returns a replica's protocol state. The pointer is valid until the next call.
 func (r *Replicator) Replica(s Slot) *State { return &r.partitions[s].State }
 
-// Leads reports whether a replica may append.
-func (r *Replicator) Leads(s Slot) bool { return r.partitions[s].leading() }
+// IsLeader reports whether a replica may append.
+func (r *Replicator) IsLeader(s Slot) bool { return r.partitions[s].leading() }
 
 // Appointed applies a partition's appointment. Call it whenever the appointment changes.
 func (r *Replicator) Appointed(s Slot, a Appointment) {
@@ -131,15 +131,15 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	}
 	if a.Active {
 		p.Activate(a)
-		if p.Opens() && a.Epoch == p.Promise.Epoch {
+		if p.IsOpening() && a.Epoch == p.Promise.Epoch {
 			// abandon has activated the epoch, so its old base will never promise it.
 			p.Resign()
-			r.forget(s, p)
+			r.resetEpoch(s, p)
 		}
-		r.touch(s, p) // commits no longer need a majority of the base
+		r.markDirty(s, p) // commits no longer need a majority of the base
 	}
 	left := p.Leave(a)
-	r.bound(s, p, before)
+	r.promiseChanged(s, p, before)
 	switch {
 	case left:
 		r.ports.Owner.Left(s)
@@ -150,53 +150,53 @@ func (r *Replicator) Appointed(s Slot, a Appointment) {
 	}
 }
 
-// bound persists a changed promise and ends the previous epoch's work.
-func (r *Replicator) bound(s Slot, p *partition, before Promise) {
+// promiseChanged persists a changed promise and ends the previous epoch's work.
+func (r *Replicator) promiseChanged(s Slot, p *partition, before Promise) {
 	if p.Promise == before {
 		return
 	}
 	if p.Promise.Epoch != before.Epoch || p.Promise.Leader != before.Leader {
-		r.forget(s, p)
+		r.resetEpoch(s, p)
 	}
 	// Notify the old leader. If it is idle and cut off from the metadata, neither it nor its
 	// waiting consumers would otherwise learn of its successor.
-	if c := p.leader.contact; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
+	if c := p.leader.peer; c != nil && c.Node == before.Leader && c.Node != p.Promise.Leader &&
 		p.Promise.Leader != 0 {
-		r.answer(c, p, answerRefused)
+		r.reportPosition(c, p, answerFenced)
 	}
-	p.log.Keep(p.Promise)
-	r.touch(s, p)
+	p.log.SavePromise(p.Promise)
+	r.markDirty(s, p)
 }
 
-// forget cancels a partition's work in its epoch and rejects the deliveries waiting for it.
-func (r *Replicator) forget(s Slot, p *partition) {
-	if p.told { // notify now, because the log may be truncated later in this turn
-		p.told = false
-		r.ports.Owner.Leads(s, false)
+// resetEpoch cancels a partition's work in its epoch and rejects the deliveries waiting for it.
+func (r *Replicator) resetEpoch(s Slot, p *partition) {
+	if p.leaderReported { // notify now, because the log may be truncated later in this turn
+		p.leaderReported = false
+		r.ports.Owner.LeadershipChanged(s, false)
 	}
-	p.others, p.suspectLooks, p.restartLooks = p.others[:0], 0, 0
-	p.opened, p.held, p.copying, p.refused, p.askAgain, p.leader.owed = false, false, false, false,
+	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
+	p.opened, p.activeReported, p.fetchingTail, p.rejected, p.confirmAgain, p.leader.answerDue = false, false, false, false,
 		false, false
-	if p.asks == askSent {
-		p.asks = askNone
+	if p.confirmState == confirmSent {
+		p.confirmState = confirmNone
 	}
 	r.dropWaits(p)
 }
 
-// Kept reports that a promise is durable.
-func (r *Replicator) Kept(s Slot, kept Promise) {
+// PromiseSaved reports that a promise is durable.
+func (r *Replicator) PromiseSaved(s Slot, saved Promise) {
 	p := &r.partitions[s]
-	p.kept = kept
-	if kept == p.Promise && p.Opens() {
-		for i := range p.others {
-			r.ask(p, &p.others[i])
+	p.savedPromise = saved
+	if saved == p.Promise && p.IsOpening() {
+		for i := range p.followers {
+			r.requestPromise(p, &p.followers[i])
 		}
 	}
-	r.touch(s, p)
+	r.markDirty(s, p)
 }
 
 // Advanced reports that more of a log is durable.
-func (r *Replicator) Advanced(s Slot) { r.touch(s, &r.partitions[s]) }
+func (r *Replicator) Advanced(s Slot) { r.markDirty(s, &r.partitions[s]) }
 
 // LostTail reports that the disk lost entries that were not durable, and the log ends before them.
 func (r *Replicator) LostTail(s Slot) {
@@ -206,18 +206,18 @@ func (r *Replicator) LostTail(s Slot) {
 	if resigned {
 		r.ports.Owner.Resigned(s, p.Promise.Epoch)
 	}
-	p.shown = min(p.shown, last)
+	p.reportedCommit = min(p.reportedCommit, last)
 	if resigned {
-		r.forget(s, p)
+		r.resetEpoch(s, p)
 	} else {
 		r.dropWaits(p)
-		p.leader.owed = p.leader.contact != nil
+		p.leader.answerDue = p.leader.peer != nil
 	}
-	r.touch(s, p)
+	r.markDirty(s, p)
 }
 
-// touch marks a partition for the next Flush.
-func (r *Replicator) touch(s Slot, p *partition) {
+// markDirty marks a partition for the next Flush.
+func (r *Replicator) markDirty(s Slot, p *partition) {
 	if !p.dirty {
 		r.wake(s)
 		p.dirty = true
@@ -232,62 +232,62 @@ func (r *Replicator) Flush() {
 		p := &r.partitions[s]
 		p.dirty = false
 		if p.id != 0 {
-			r.settle(s, p)
+			r.process(s, p)
 		}
 	}
 	r.dirty = r.dirty[:0]
-	r.beginRounds()
-	r.readBehind()
+	r.startConfirmRounds()
+	r.startCatchUpReads()
 	r.readThrottled()
-	waiting := r.due[:0]
-	for _, c := range r.due {
-		if c.due = !r.flush(c); c.due {
+	waiting := r.flushQueue[:0]
+	for _, c := range r.flushQueue {
+		if c.flushQueued = !r.flushPeer(c); c.flushQueued {
 			waiting = append(waiting, c)
 		}
 	}
-	r.due = waiting
+	r.flushQueue = waiting
 }
 
 // Busy reports whether the next Flush has work to do.
 func (r *Replicator) Busy() bool { return len(r.dirty) > 0 }
 
-// settle acts on the events that a partition received in this turn.
-func (r *Replicator) settle(s Slot, p *partition) {
-	if p.kept == p.Promise {
+// process acts on the events that a partition received in this turn.
+func (r *Replicator) process(s Slot, p *partition) {
+	if p.savedPromise == p.Promise {
 		switch {
-		case p.Opens():
-			r.open(s, p)
-		case p.role == follows:
+		case p.IsOpening():
+			r.openEpoch(s, p)
+		case p.role == roleFollower:
 			r.acknowledge(p)
-			if p.leader.owed {
-				r.answer(p.leader.contact, p, answerPromised)
-				p.leader.owed = false
+			if p.leader.answerDue {
+				r.reportPosition(p.leader.peer, p, answerPromised)
+				p.leader.answerDue = false
 			}
 		}
 	}
-	if leading := p.leading(); leading != p.told {
-		p.told = leading
-		r.ports.Owner.Leads(s, leading)
+	if leading := p.leading(); leading != p.leaderReported {
+		p.leaderReported = leading
+		r.ports.Owner.LeadershipChanged(s, leading)
 	}
 	suspect := p.Suspect
-	if p.leading() && p.Advance(p.log) {
-		if p.restarted = false; len(p.others) > 0 {
-			r.listNews(s, p)
+	if p.leading() && p.AdvanceCommit(p.log) {
+		if p.restarted = false; len(p.followers) > 0 {
+			r.queueCommitNotice(s, p)
 		}
 	}
 	if suspect && !p.Suspect {
-		p.log.Trust()
+		p.log.ClearSuspect()
 	}
-	r.endRound(s, p)
-	if p.commit != p.shown {
-		p.shown = p.commit
+	r.endConfirmRound(s, p)
+	if p.commit != p.reportedCommit {
+		p.reportedCommit = p.commit
 		p.applyCommitted()
 		r.ports.Owner.Committed(s)
 	}
-	if !p.held {
-		if epoch, due := p.Report(p.log); due {
-			p.held = true
-			r.ports.Owner.Holds(s, epoch)
+	if !p.activeReported {
+		if epoch, due := p.ShouldActivate(p.log); due {
+			p.activeReported = true
+			r.ports.Owner.EpochEstablished(s, epoch)
 		}
 	}
 }

@@ -27,10 +27,10 @@ func (d *direct) want(t *testing.T, what, told string) {
 // tick lets a tick's time pass on all nodes, which hear each other unless one is silent.
 func (d *direct) tick(silent core.NodeID) {
 	for n, r := range d.replicators {
-		for other := range d.replicators {
-			if id := core.NodeID(other + 1); other != n && id != silent &&
+		for followerIndex := range d.replicators {
+			if id := core.NodeID(followerIndex + 1); followerIndex != n && id != silent &&
 				core.NodeID(n+1) != silent {
-				r.Heard(id)
+				r.MarkAlive(id)
 			}
 		}
 		r.Tick(r.now + int64(TickInterval))
@@ -79,7 +79,7 @@ func TestLargeFrameIsNotCopied(t *testing.T) {
 		frame := testFrame(17, log.last, string(make([]byte, bytes)))
 		slab := leader.ports.Slabs.Get(len(frame))
 		frame = slab.Bytes[:copy(slab.Bytes, frame)]
-		leader.Closed(0, log.last, frame, slab)
+		leader.FrameClosed(0, log.last, frame, slab)
 		return slab, frame
 	}
 	small, _ := write(10)
@@ -118,12 +118,12 @@ func TestPromiseIsDurableFirst(t *testing.T) {
 	if sent := d.sent(1); sent != nil {
 		t.Errorf("the leader sends %v before its own promise is durable", sent)
 	}
-	leader.Kept(0, Promise{Epoch: 5, Leader: 1})
+	leader.PromiseSaved(0, Promise{Epoch: 5, Leader: 1})
 	d.deliver(1)
 	if sent := d.sent(2); sent != nil {
 		t.Errorf("the follower sends %v before its promise is durable", sent)
 	}
-	follower.Kept(0, Promise{Epoch: 5, Leader: 1})
+	follower.PromiseSaved(0, Promise{Epoch: 5, Leader: 1})
 	if sent := d.sent(2); !slices.Equal(sent, []link.MessageKind{messageAnswer}) {
 		t.Errorf("the follower sends %v when its promise is durable", sent)
 	}
@@ -203,7 +203,7 @@ func (d *direct) read(node core.NodeID) {
 	for _, id := range log.reads {
 		frame := testFrame(17, Position{log.TermAt(id.from), id.from}, "data")
 		slab := r.ports.Slabs.Get(len(frame))
-		r.Found(id, slab.Bytes[:copy(slab.Bytes, frame)], slab)
+		r.ReadDone(id, slab.Bytes[:copy(slab.Bytes, frame)], slab)
 	}
 	log.reads = nil
 }
@@ -215,13 +215,13 @@ func TestOtherNodesHaveOtherShards(t *testing.T) {
 	both := Voters{1, 2}
 	for s := range Slot(20) {
 		d.replicators[0].Appointed(s, Appointment{Epoch: 5, Leader: 1, Voters: both, Base: both})
-		d.replicators[0].Kept(s, Promise{Epoch: 5, Leader: 1})
+		d.replicators[0].PromiseSaved(s, Promise{Epoch: 5, Leader: 1})
 	}
 	d.replicators[0].Flush()
 	for i, m := range d.links[0].messages {
 		for body := m.Body; len(body) > 0; {
-			var a ask
-			a, body, _ = parseAsk(body)
+			var a promiseRequest
+			a, body, _ = parsePromiseRequest(body)
 			if want := (link.Address{Node: 2,
 				Shard: core.ShardOf(a.partition, 4)}); d.links[0].to[i] != want {
 				t.Errorf("partition %d is looked for at %+v, and is at %+v", a.partition,
@@ -259,7 +259,7 @@ func TestLateConfirmationDoesNotCount(t *testing.T) {
 	d.lead()
 	d.heard()
 	leader := d.replicators[0]
-	leader.AskNewest(0)
+	leader.ConfirmLeadership(0)
 	d.deliver(1)
 	d.deliver(2)
 	d.replicators[2].Flush()
@@ -267,7 +267,7 @@ func TestLateConfirmationDoesNotCount(t *testing.T) {
 	d.links[2].messages, d.links[2].to = nil, nil
 	leader.Flush()
 	d.want(t, "one of two confirmations", "1: newest 1")
-	leader.AskNewest(0)
+	leader.ConfirmLeadership(0)
 	leader.Flush()
 	for _, m := range late {
 		if err := leader.Message(&m); err != nil || m.Kind != messageConfirmed {
@@ -286,7 +286,7 @@ func TestNewestIsAskedOnceForAll(t *testing.T) {
 	d.heard()
 	leader := d.replicators[0]
 	for s := range Slot(50) {
-		if round := leader.AskNewest(s); round != 1 {
+		if round := leader.ConfirmLeadership(s); round != 1 {
 			t.Fatalf("the first round is %d", round)
 		}
 	}
@@ -294,7 +294,7 @@ func TestNewestIsAskedOnceForAll(t *testing.T) {
 	if n := len(d.links[0].messages); n != 2 {
 		t.Errorf("two followers get %d messages", n)
 	}
-	if round := leader.AskNewest(0); round != 2 {
+	if round := leader.ConfirmLeadership(0); round != 2 {
 		t.Errorf("a question during round 1 is answered by round %d", round)
 	}
 	d.settle()
@@ -307,7 +307,7 @@ func TestNewestIsAskedOnceForAll(t *testing.T) {
 	all := Voters{1, 2, 3}
 	d.replicators[2].Appointed(0, Appointment{Epoch: 6, Leader: 3, Voters: all, Base: all})
 	d.replicators[1].Appointed(0, Appointment{Epoch: 7, Leader: 2, Voters: all, Base: all})
-	leader.AskNewest(0)
+	leader.ConfirmLeadership(0)
 	d.deliver(1)
 	d.deliver(2)
 	d.deliver(3)
@@ -350,18 +350,18 @@ func TestMissingEntriesAreReported(t *testing.T) {
 	d.lead()
 	d.heard()
 	leader := d.replicators[0]
-	f := &leader.partitions[0].others[0]
-	leader.Found(ReadID{from: 1, stream: f.stream, session: f.to.node.session, node: f.to.node},
+	f := &leader.partitions[0].followers[0]
+	leader.ReadDone(ReadID{from: 1, stream: f.stream, session: f.peer.node.session, node: f.peer.node},
 		nil, nil)
 	d.want(t, "an empty read", "1: has nothing for 2")
-	if f.to.node.copied != 0 || f.mode != lacks {
-		t.Errorf("%d bytes are still reserved, mode %d", f.to.node.copied, f.mode)
+	if f.peer.node.catchUpBytes != 0 || f.state != stateNeedsCopy {
+		t.Errorf("%d bytes are still reserved, mode %d", f.peer.node.catchUpBytes, f.state)
 	}
 	// the log begins there, and knows nothing before
 	d.logs[0][0].starts = []format.EpochStart{{Term: 3, Index: 5}}
 	f.next = 5
 	slab := leader.ports.Slabs.Get(100)
-	leader.Found(ReadID{from: 5, stream: f.stream, session: f.to.node.session, node: f.to.node},
+	leader.ReadDone(ReadID{from: 5, stream: f.stream, session: f.peer.node.session, node: f.peer.node},
 		slab.Bytes[:copy(slab.Bytes, testFrame(17, Position{3, 5}, ""))], slab)
 	d.want(t, "a read that begins with the log", "1: has nothing for 2")
 }
@@ -392,8 +392,8 @@ func TestPart(t *testing.T) {
 			return l
 		}
 		var a answer
-		a.tell(log(test.theirs))
-		if got := part(log(test.ours), &a); got != test.want {
+		a.describeLog(log(test.theirs))
+		if got := lastCommonIndex(log(test.ours), &a); got != test.want {
 			t.Errorf("%s: %s and %s part behind entry %d, want %d", test.name, test.ours,
 				test.theirs, got, test.want)
 		}
@@ -407,7 +407,7 @@ func TestAnswerTellsNewestTerms(t *testing.T) {
 		l.append(term)
 	}
 	var a, b answer
-	a.tell(l)
+	a.describeLog(l)
 	if rest, err := parseAnswer(&b, appendAnswer(nil, &a)); err != nil || len(rest) > 0 || b != a {
 		t.Errorf("%v: %+v is read as %+v", err, a, b)
 	}
@@ -421,8 +421,8 @@ func TestEntryBehindTheEndIsRefused(t *testing.T) {
 	d.lead()
 	follower, log := d.replicators[1].Replica(0), d.logs[1][0]
 	beyond := Position{0, 7} // of a log that has forgotten the term of what lies before its start
-	e := Entry{Epoch: 5, Leader: 1, Before: beyond, At: Position{5, 8}}
-	if verdict := follower.Take(&e, log); verdict != Missing {
+	e := Entry{Epoch: 5, Leader: 1, Prev: beyond, At: Position{5, 8}}
+	if verdict := follower.AcceptEntry(&e, log); verdict != VerdictMismatch {
 		t.Errorf("an entry far behind the log's end gets the verdict %d", verdict)
 	}
 	follower.Match(5, 1, beyond, log)

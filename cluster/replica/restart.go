@@ -11,8 +11,8 @@ import (
 // leader therefore also waits for the rest of the base, and copies the newest log. The wait is short,
 // because a majority must be able to recover from a real crash without the others.
 
-// restartLooksMax is the number of periodic checks after which a leader stops waiting.
-const restartLooksMax = 2
+// restartChecksMax is the number of periodic checks after which a leader stops waiting.
+const restartChecksMax = 2
 
 // hasCommitOf reports whether an entry comes from the promised leader, and carries a commit index
 // that this log has and that lies in the leader's own epoch. Only such an index covers all that
@@ -29,10 +29,10 @@ func (p *partition) needsRestarted() bool {
 		return false
 	}
 	margin := 0
-	for _, peer := range p.peers {
+	for _, peer := range p.members {
 		switch {
-		case peer.is&isBase == 0:
-		case peer.is&hasPromised != 0 && !p.hasRestarted(peer.node):
+		case peer.flags&isBase == 0:
+		case peer.flags&hasPromised != 0 && !p.hasRestarted(peer.node):
 			margin++
 		default:
 			margin--
@@ -42,25 +42,25 @@ func (p *partition) needsRestarted() bool {
 }
 
 func (p *partition) hasRestarted(node core.NodeID) bool {
-	if at := p.other(node); at >= 0 {
-		return p.others[at].restarted
+	if at := p.followerIndex(node); at >= 0 {
+		return p.followers[at].restarted
 	}
 	return p.restarted
 }
 
-// awaitsAll reports whether a leader that has enough promises must still wait before it opens its
-// epoch. newer is set if a replica has responded with a newer log.
-func (p *partition) awaitsAll(newer bool) bool {
-	return (newer || p.restartLooks < restartLooksMax) && p.needsRestarted()
+// awaitsWholeBase reports whether a leader that has enough promises must still wait before it opens
+// its epoch. newer is set if a replica has responded with a newer log.
+func (p *partition) awaitsWholeBase(newer bool) bool {
+	return (newer || p.restartChecks < restartChecksMax) && p.needsRestarted()
 }
 
-// awaitAll runs in each periodic check of a leader. A leader that could not copy a newer log in time
-// resigns, and the controller then appoints the replica that has that log.
-func (r *Replicator) awaitAll(s Slot, p *partition) {
+// awaitWholeBase runs in each periodic check of a leader. A leader that could not copy a newer log
+// in time resigns, and the controller then appoints the replica that has that log.
+func (r *Replicator) awaitWholeBase(s Slot, p *partition) {
 	if !p.MayOpen() || !p.needsRestarted() {
 		return
 	}
-	if p.restartLooks++; p.restartLooks > restartLooksMax {
+	if p.restartChecks++; p.restartChecks > restartChecksMax {
 		r.resign(s, p)
 	}
 }

@@ -9,9 +9,9 @@ import (
 // restart starts a node's replica again on its log.
 func (d *direct) restart(node core.NodeID) {
 	r := d.replicators[node-1]
-	kept := r.Replica(0).Promise
+	saved := r.Replica(0).Promise
 	r.Remove(0)
-	r.Add(17, d.logs[node-1][0], Options{Kept: kept, Synced: true})
+	r.Add(17, d.logs[node-1][0], Options{SavedPromise: saved, Synced: true})
 }
 
 // electWithoutNode1 appoints node 2. Node 1 cannot respond until it is given credit again.
@@ -34,7 +34,7 @@ func TestElectionAfterARestartWaitsForTheNewestLog(t *testing.T) {
 		d.restart(restarted)
 		d.electWithoutNode1()
 		leader := d.replicators[1]
-		if leader.Leads(0) {
+		if leader.IsLeader(0) {
 			t.Fatalf("node %d restarted, and the epoch opened without node 1", restarted)
 		}
 		d.links[0].noCredit = false
@@ -44,9 +44,9 @@ func TestElectionAfterARestartWaitsForTheNewestLog(t *testing.T) {
 			t.Fatalf("node %d restarted: node 1 has %d reads, want one for its last entry", restarted,
 				len(reads))
 		}
-		d.replicators[0].Found(reads[0], testFrame(17, Position{5, 2}, ""), nil)
+		d.replicators[0].ReadDone(reads[0], testFrame(17, Position{5, 2}, ""), nil)
 		d.settle()
-		if log := d.logs[1][0]; !leader.Leads(0) || log.TermAt(2) != 5 {
+		if log := d.logs[1][0]; !leader.IsLeader(0) || log.TermAt(2) != 5 {
 			t.Errorf("node %d restarted: the new leader's log ends at %v, want entry 2 of epoch 5 kept",
 				restarted, log.last)
 		}
@@ -59,10 +59,10 @@ func TestRestartedMajorityRecoversWithoutTheRest(t *testing.T) {
 	d.restart(2)
 	d.restart(3)
 	d.electWithoutNode1()
-	for range restartLooksMax * ticksPerLook {
+	for range restartChecksMax * ticksPerCheck {
 		d.tick(1)
 	}
-	if !d.replicators[1].Leads(0) {
+	if !d.replicators[1].IsLeader(0) {
 		t.Error("two of three replicas are still waiting for the third")
 	}
 }
@@ -76,7 +76,7 @@ func TestReplicaThatHasCaughtUpDelaysNoElection(t *testing.T) {
 		d.tick(0)
 	}
 	d.electWithoutNode1()
-	if !d.replicators[1].Leads(0) {
+	if !d.replicators[1].IsLeader(0) {
 		t.Error("the new leader waits for node 1, although node 3 had caught up")
 	}
 }
@@ -88,10 +88,10 @@ func TestLeaderThatCannotCopyTheNewestLogResigns(t *testing.T) {
 	d.restart(3)
 	d.electWithoutNode1()
 	d.links[0].noCredit = false
-	for range (restartLooksMax + 1) * ticksPerLook { // the reads of node 1 never finish
+	for range (restartChecksMax + 1) * ticksPerCheck { // the reads of node 1 never finish
 		d.tick(0)
 	}
-	if state := d.replicators[1].Replica(0); state.Opens() || state.Leads() {
+	if state := d.replicators[1].Replica(0); state.IsOpening() || state.IsLeader() {
 		t.Error("the leader with the older log has not resigned")
 	}
 }

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// packBytes is the size of the slab that batches a turn's small frames. A frame of at least
-	// core.DirectWriteBytesMin is sent alone, without copying.
-	packBytes = 256 << 10
+	// batchSlabBytes is the size of the slab that batches a turn's small frames. A frame of at
+	// least core.DirectWriteBytesMin is sent alone, without copying.
+	batchSlabBytes = 256 << 10
 
 	// entryFirst marks a stream's first entry. A follower always reports rejecting it, even right
 	// after another rejection.
@@ -19,31 +19,31 @@ const (
 	entrySynced uint32 = 2
 )
 
-// Closed replicates a frame that a leader's log has completed, before it is on disk here, so that
-// all replicas write it in parallel. Frames must be passed in log order. slab holds the frame.
-func (r *Replicator) Closed(s Slot, at Position, frame []byte, slab *core.Slab) {
+// FrameClosed replicates a frame that a leader's log has completed, before it is on disk here, so
+// that all replicas write it in parallel. Frames must be passed in log order. slab holds the frame.
+func (r *Replicator) FrameClosed(s Slot, at Position, frame []byte, slab *core.Slab) {
 	p := &r.partitions[s]
 	if !p.leading() {
 		return
 	}
 	r.wake(s)
 	before := p.closed
-	p.closed, p.newsTold = at, p.commit
-	for i := range p.others {
-		f := &p.others[i]
-		if f.mode != streams {
+	p.closed, p.sentCommit = at, p.commit
+	for i := range p.followers {
+		f := &p.followers[i]
+		if f.state != stateReplicate {
 			continue
 		}
-		if r.pack(s, p, i, before, at.Index, frame, slab) {
+		if r.addToBatch(s, p, i, before, at.Index, frame, slab) {
 			f.next, f.first = at.Index+1, false
 		} else {
-			r.fallBehind(s, i, f)
+			r.queueCatchUp(s, i, f)
 		}
 	}
 }
 
-// head returns the header sent with an entry.
-func (p *partition) head(f *follower, before Position, bytes int) link.Entry {
+// entryHeader returns the header sent with an entry.
+func (p *partition) entryHeader(f *follower, before Position, bytes int) link.Entry {
 	e := link.Entry{Partition: p.id, Epoch: p.Promise.Epoch, PreviousTerm: before.Term,
 		PreviousIndex: before.Index, Commit: p.commit, Bytes: uint32(bytes)}
 	if f.first {
@@ -55,21 +55,21 @@ func (p *partition) head(f *follower, before Position, bytes int) link.Entry {
 	return e
 }
 
-func (p *partition) packFor(c *contact) *pack {
+func (p *partition) batchFor(c *peer) *pendingBatch {
 	if p.synced {
-		return &c.packs[0]
+		return &c.batches[0]
 	}
-	return &c.packs[1]
+	return &c.batches[1]
 }
 
-// pack adds a frame to a follower's pending batch. It returns false if there is no room.
-func (r *Replicator) pack(s Slot, p *partition, other int, before Position, index core.Index,
+// addToBatch adds a frame to a follower's pending batch. It returns false if there is no room.
+func (r *Replicator) addToBatch(s Slot, p *partition, followerIndex int, before Position, index core.Index,
 	frame []byte, slab *core.Slab) bool {
-	f := &p.others[other]
-	c, k := f.to, p.packFor(f.to)
+	f := &p.followers[followerIndex]
+	c, k := f.peer, p.batchFor(f.peer)
 	alone := len(frame) >= core.DirectWriteBytesMin
-	if (alone || k.used+len(frame) > packBytes || len(k.entries) == link.EntriesMax) &&
-		!r.sendPack(c, k) {
+	if (alone || k.used+len(frame) > batchSlabBytes || len(k.entries) == link.EntriesMax) &&
+		!r.flushBatch(c, k) {
 		return false
 	}
 	if alone {
@@ -77,24 +77,24 @@ func (r *Replicator) pack(s Slot, p *partition, other int, before Position, inde
 		k.slab, k.used = slab, len(frame)
 	} else if len(frame) > 0 {
 		if k.slab == nil {
-			if k.slab = r.ports.Slabs.Get(packBytes); k.slab == nil {
+			if k.slab = r.ports.Slabs.Get(batchSlabBytes); k.slab == nil {
 				return false
 			}
 		}
 		k.used += copy(k.slab.Bytes[k.used:], frame)
 	}
-	k.entries = append(k.entries, p.head(f, before, len(frame)))
-	n := note{slot: s, other: uint32(other), stream: f.stream, index: index}
+	k.entries = append(k.entries, p.entryHeader(f, before, len(frame)))
+	n := sentEntry{slot: s, followerIndex: uint32(followerIndex), stream: f.stream, index: index}
 	if len(frame) > 0 {
 		n.next = format.NextOffsetOf(frame)
 	}
-	k.notes = append(k.notes, n)
-	r.gather(c)
-	return !alone || r.send(c, k, frame, 0)
+	k.sentEntries = append(k.sentEntries, n)
+	r.queueFlush(c)
+	return !alone || r.sendBatch(c, k, frame, 0)
 }
 
-// sendPack sends a pending batch. If it returns false, the batch's followers are now lagging.
-func (r *Replicator) sendPack(c *contact, k *pack) bool {
+// flushBatch sends a pending batch. If it returns false, the batch's followers are now lagging.
+func (r *Replicator) flushBatch(c *peer, k *pendingBatch) bool {
 	if len(k.entries) == 0 {
 		return true
 	}
@@ -102,33 +102,33 @@ func (r *Replicator) sendPack(c *contact, k *pack) bool {
 	if k.slab != nil {
 		frames = k.slab.Bytes[:k.used]
 	}
-	return r.send(c, k, frames, 0)
+	return r.sendBatch(c, k, frames, 0)
 }
 
-// send sends a batch. If there is no credit, its followers switch from streaming to catch-up, so
-// that a slow follower uses no memory.
-func (r *Replicator) send(c *contact, k *pack, frames []byte, copied int) bool {
-	sent := c.node.shards > 0 && !c.node.flight.full(len(k.notes)) &&
+// sendBatch sends a batch. If there is no credit, its followers switch from streaming to catch-up,
+// so that a slow follower uses no memory.
+func (r *Replicator) sendBatch(c *peer, k *pendingBatch, frames []byte, catchUpBytes int) bool {
+	sent := c.node.shards > 0 && !c.node.inflight.full(len(k.sentEntries)) &&
 		r.ports.Links.SendBatch(c.Address, k.entries, frames, k.slab)
 	if sent {
-		c.node.flight.add(k.notes, copied)
+		c.node.inflight.add(k.sentEntries, catchUpBytes)
 	} else {
 		c.node.paused = true // until the next ack or tick
 		if k.slab != nil {
 			k.slab.Release()
 		}
-		for _, n := range k.notes {
+		for _, n := range k.sentEntries {
 			p := &r.partitions[n.slot]
-			if int(n.other) >= len(p.others) || p.others[n.other].stream != n.stream {
+			if int(n.followerIndex) >= len(p.followers) || p.followers[n.followerIndex].stream != n.stream {
 				continue
 			}
-			if f := &p.others[n.other]; n.index == 0 {
-				f.uninformed = true
-				r.listNews(n.slot, p)
+			if f := &p.followers[n.followerIndex]; n.index == 0 {
+				f.needsCommitNotice = true
+				r.queueCommitNotice(n.slot, p)
 			} else {
 				f.next, f.first = min(f.next, n.index), true
-				if f.mode == streams {
-					r.fallBehind(n.slot, int(n.other), f)
+				if f.state == stateReplicate {
+					r.queueCatchUp(n.slot, int(n.followerIndex), f)
 				}
 			}
 		}
@@ -140,23 +140,23 @@ func (r *Replicator) send(c *contact, k *pack, frames []byte, copied int) bool {
 // Acked handles a node's acks for batches sent to it.
 func (r *Replicator) Acked(node core.NodeID, sequences link.Sequences) {
 	n := r.node(node)
-	n.heard, n.paused = r.now, false // there is credit again
+	n.lastHeard, n.paused = r.now, false // there is credit again
 	for i := range sequences.Len() {
-		b := n.flight.ack(sequences.At(i))
+		b := n.inflight.ack(sequences.At(i))
 		if b == nil {
 			continue
 		}
-		n.copied -= b.copied
-		for i := range b.notes {
-			note := n.flight.note(b, i)
-			p := &r.partitions[note.slot]
-			if int(note.other) >= len(p.others) || p.others[note.other].stream != note.stream {
+		n.catchUpBytes -= b.catchUpBytes
+		for i := range b.entries {
+			entry := n.inflight.entry(b, i)
+			p := &r.partitions[entry.slot]
+			if int(entry.followerIndex) >= len(p.followers) || p.followers[entry.followerIndex].stream != entry.stream {
 				continue
 			}
-			p.Acked(node, p.Promise.Epoch, note.index)
-			p.others[note.other].acked(note)
-			r.touch(note.slot, p)
+			p.Acked(node, p.Promise.Epoch, entry.index)
+			p.followers[entry.followerIndex].recordAck(entry)
+			r.markDirty(entry.slot, p)
 		}
 	}
-	n.flight.land()
+	n.inflight.dropAcked()
 }

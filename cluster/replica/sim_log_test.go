@@ -19,7 +19,7 @@ type simLog struct {
 	starts  []format.EpochStart
 	written core.Index
 	durable core.Index
-	closed  core.Index // given to Replicator.Closed
+	closed  core.Index // given to Replicator.FrameClosed
 
 	kept     Promise
 	promises []Promise // not durable yet
@@ -56,7 +56,7 @@ func (l *simLog) DurableIndex() core.Index {
 	return l.written
 }
 
-func (l *simLog) Starts() []format.EpochStart { return l.starts }
+func (l *simLog) TermStarts() []format.EpochStart { return l.starts }
 
 func (l *simLog) add(kind format.FrameKind, term core.Term, payload []byte) core.Index {
 	index := core.Index(len(l.frames) + 1)
@@ -72,14 +72,14 @@ func (l *simLog) add(kind format.FrameKind, term core.Term, payload []byte) core
 	return index
 }
 
-func (l *simLog) Open(epoch core.Term, voters *Voters) (core.Index, bool) {
+func (l *simLog) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
 	if l.full {
 		return 0, false
 	}
 	return l.add(format.FrameMembership, epoch, []byte{byte(voters.Count())}), true
 }
 
-func (l *simLog) Follow(h *format.FrameHeader, payload []byte) bool {
+func (l *simLog) AppendReplicated(h *format.FrameHeader, payload []byte) bool {
 	if l.full {
 		return false
 	}
@@ -99,7 +99,7 @@ func (l *simLog) Truncate(next core.Index) bool {
 	return true
 }
 
-func (l *simLog) Keep(p Promise) { l.promises = append(l.promises, p) }
+func (l *simLog) SavePromise(p Promise) { l.promises = append(l.promises, p) }
 
 func (l *simLog) Read(from core.Index, bytesMax int, id ReadID) {
 	l.reads = append(l.reads, simRead{from, bytesMax, id})
@@ -112,10 +112,10 @@ func (l *simLog) work(r *Replicator, s Slot, slabs *testSlabs) {
 		l.durable = l.written - core.Index(l.r.IntN(2))*core.Index(l.r.IntN(int(l.written-l.durable)+1))
 	}
 	if n := len(l.promises); n > 0 && l.r.IntN(2) == 0 {
-		kept := l.promises[0]
+		saved := l.promises[0]
 		l.promises = slices.Delete(l.promises, 0, 1)
-		l.kept = kept
-		r.Kept(s, kept)
+		l.kept = saved
+		r.PromiseSaved(s, saved)
 	}
 	r.Advanced(s)
 	reads := l.reads
@@ -136,11 +136,11 @@ func (l *simLog) find(r *Replicator, read simRead, slabs *testSlabs) {
 		}
 	}
 	if found == nil {
-		r.Found(read.id, nil, nil)
+		r.ReadDone(read.id, nil, nil)
 		return
 	}
 	slab := slabs.Get(len(found))
-	r.Found(read.id, slab.Bytes[:copy(slab.Bytes, found)], slab)
+	r.ReadDone(read.id, slab.Bytes[:copy(slab.Bytes, found)], slab)
 }
 
 // crash keeps what was durable, and of the rest as much as the disk pleases. power: the kernel's
@@ -185,4 +185,4 @@ func (s *testSlabs) Put(slab *core.Slab) {
 	s.free[len(slab.Bytes)] = append(s.free[len(slab.Bytes)], slab)
 }
 
-func (l *simLog) Trust() {}
+func (l *simLog) ClearSuspect() {}

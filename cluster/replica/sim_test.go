@@ -112,7 +112,7 @@ func (n *simNode) start() {
 
 func (n *simNode) add(i int, l *simLog, suspect bool) {
 	n.logs[i], n.commits[i], n.asked[i] = l, 0, map[uint32]core.Index{}
-	n.slot[i] = n.Add(l.partition, l, Options{Kept: l.kept, Suspect: suspect, Synced: l.synced})
+	n.slot[i] = n.Add(l.partition, l, Options{SavedPromise: l.kept, Suspect: suspect, Synced: l.synced})
 }
 
 // hear tells a node the newest word of the metadata.
@@ -185,7 +185,7 @@ func (n *simNode) turn() {
 		if s.r.IntN(3) == 0 {
 			l.work(n.Replicator, n.slot[i], n.slabs)
 		}
-		if n.Leads(n.slot[i]) && s.r.IntN(10) == 0 && (s.healed || len(l.frames) < 1000) &&
+		if n.IsLeader(n.slot[i]) && s.r.IntN(10) == 0 && (s.healed || len(l.frames) < 1000) &&
 			len(l.frames) < int(n.commits[i])+50 { // its clients hear that it is overloaded
 			size := s.r.IntN(40)
 			if s.r.IntN(50) == 0 {
@@ -197,13 +197,13 @@ func (n *simNode) turn() {
 			}
 			l.add(format.FrameData, n.Replica(n.slot[i]).Promise.Epoch, payload)
 		}
-		if n.Leads(n.slot[i]) && s.r.IntN(10) == 0 {
-			n.asked[i][n.AskNewest(n.slot[i])] = core.Index(len(s.partitions[i].ledger))
+		if n.IsLeader(n.slot[i]) && s.r.IntN(10) == 0 {
+			n.asked[i][n.ConfirmLeadership(n.slot[i])] = core.Index(len(s.partitions[i].ledger))
 		}
-		for ; n.Leads(n.slot[i]) && l.closed < core.Index(len(l.frames)); l.closed++ {
+		for ; n.IsLeader(n.slot[i]) && l.closed < core.Index(len(l.frames)); l.closed++ {
 			frame := l.frames[l.closed]
 			slab := n.slabs.Get(len(frame))
-			n.Closed(n.slot[i], Position{l.TermAt(l.closed + 1), l.closed + 1},
+			n.FrameClosed(n.slot[i], Position{l.TermAt(l.closed + 1), l.closed + 1},
 				slab.Bytes[:copy(slab.Bytes, frame)], slab)
 			slab.Release()
 		}
@@ -220,7 +220,7 @@ func (o simOwner) fail(i int, text string, args ...any) {
 	panic(fmt.Sprintf("partition %d on node %d: ", i, o.id) + fmt.Sprintf(text, args...))
 }
 
-func (o simOwner) Leads(s Slot, leads bool) {
+func (o simOwner) LeadershipChanged(s Slot, leads bool) {
 	i := o.find(s)
 	p, l, epoch := o.sim.partitions[i], o.logs[i], o.Replica(s).Promise.Epoch
 	o.sim.say("partition %d: node %d leads epoch %d: %v", i, o.id, epoch, leads)
@@ -259,13 +259,13 @@ func (o simOwner) Committed(s Slot) {
 	o.commits[i] = commit
 }
 
-func (o simOwner) Holds(s Slot, epoch core.Term) {
+func (o simOwner) EpochEstablished(s Slot, epoch core.Term) {
 	if p := o.sim.partitions[o.find(s)]; epoch == p.word.Epoch {
 		p.holds = true
 	}
 }
 
-func (o simOwner) Newest(s Slot, round uint32) {
+func (o simOwner) LeadershipConfirmed(s Slot, round uint32) {
 	i := o.find(s)
 	for asked, committed := range o.asked[i] {
 		if asked > round {
@@ -278,12 +278,12 @@ func (o simOwner) Newest(s Slot, round uint32) {
 	}
 }
 
-func (o simOwner) Lacks(s Slot, node core.NodeID) {
+func (o simOwner) NeedsCopy(s Slot, node core.NodeID) {
 	o.fail(o.find(s), "has nothing for node %d", node)
 }
 
-func (o simOwner) Unclean(s Slot)  { o.fail(o.find(s), "counts suspects") }
-func (o simOwner) Diverged(s Slot) { o.fail(o.find(s), "has diverged") }
+func (o simOwner) UncleanElection(s Slot) { o.fail(o.find(s), "counts suspects") }
+func (o simOwner) Diverged(s Slot)        { o.fail(o.find(s), "has diverged") }
 
 func (o simOwner) Outdated(s Slot)  { o.fail(o.find(s), "is outdated") }
 func (o simOwner) Discarded(s Slot) { o.fail(o.find(s), "has discarded its tail") }
@@ -354,7 +354,7 @@ func (s *sim) step() {
 				if there, back := s.wire(n.id, o.id),
 					s.wire(o.id, n.id); o.up && there.connection != 0 && back.connection != 0 &&
 					there.stuck == [2]bool{} && back.stuck == [2]bool{} {
-					n.Heard(o.id)
+					n.MarkAlive(o.id)
 				}
 			}
 			n.Tick(s.now * 1e6)
@@ -378,19 +378,19 @@ func (s *sim) step() {
 // led says whether the leader of the newest epoch leads.
 func (s *sim) led(i int) bool {
 	n := s.nodes[s.partitions[i].word.Leader-1]
-	return n.logs[i] != nil && n.Leads(n.slot[i])
+	return n.logs[i] != nil && n.IsLeader(n.slot[i])
 }
 
 func (p *partition) String() string {
 	text := fmt.Sprintf("%+v role %d, kept %+v, matched %d, first %d, refused %v", p.Promise,
-		p.role, p.kept, p.matched, p.first, p.refused)
-	for _, f := range p.others {
-		text += fmt.Sprintf("; %d: mode %d, next %d, answered %v, linked %v", f.node, f.mode,
-			f.next, f.answered, f.to != nil)
-		if f.to != nil {
-			n := f.to.node
-			text += fmt.Sprintf(" (behind %d, copied %d, under way %d)", n.behind.count, n.copied,
-				n.flight.batches.count)
+		p.role, p.savedPromise, p.matched, p.epochStart, p.rejected)
+	for _, f := range p.followers {
+		text += fmt.Sprintf("; %d: mode %d, next %d, answered %v, linked %v", f.node, f.state,
+			f.next, f.answered, f.peer != nil)
+		if f.peer != nil {
+			n := f.peer.node
+			text += fmt.Sprintf(" (behind %d, copied %d, under way %d)", n.catchUpQueue.count, n.catchUpBytes,
+				n.inflight.batches.count)
 		}
 	}
 	return text

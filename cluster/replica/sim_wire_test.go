@@ -54,7 +54,7 @@ func (e *wireEnd) Opened(s *link.Session) {
 	}
 }
 func (e *wireEnd) Pinged(*link.Session, *link.Ping) {}
-func (e *wireEnd) Memory(_ *link.Session, _ core.ShardID, head, body int) []byte {
+func (e *wireEnd) Allocate(_ *link.Session, _ core.ShardID, head, body int) []byte {
 	return make([]byte, head+body)
 }
 func (e *wireEnd) Batch(s *link.Session, b *link.Batch) {
@@ -74,7 +74,7 @@ func (e *wireEnd) Acked(s *link.Session, a *link.Ack) {
 	}
 }
 func (e *wireEnd) Closed(s *link.Session, err error) {
-	if why, ok := err.(*link.Refusal); ok && why.Reason != link.ReasonSilence {
+	if why, ok := err.(*link.Refusal); ok && why.Reason != link.ReasonTimeout {
 		panic(err)
 	}
 }
@@ -124,7 +124,7 @@ func (s *sim) connect(w *wire) {
 	for i, id := range [...]core.NodeID{w.from, w.to} {
 		n := s.nodes[id-1]
 		w.ends[i] = &wireEnd{sim: s, node: n, start: n.starts, connection: w.connection}
-		self := &link.Self{Hello: link.Hello{Node: id, Incarnation: link.Incarnation{byte(id)},
+		self := &link.Self{Hello: link.Hello{Node: id, DirectoryID: link.DirectoryID{byte(id)},
 			Shards: 1, Credit: 8 * uint32(s.credit)},
 			Registered: func(core.NodeID) (link.Registration, bool) {
 				return link.Registration{},

@@ -16,80 +16,81 @@ type State struct {
 	// Suspect is set if the log may lack entries that this replica has acknowledged.
 	Suspect bool
 
-	role   role
-	active bool      // the epoch that it leads is active
-	known  core.Term // the newest epoch that it has heard of
+	role        role
+	active      bool      // the epoch that it leads is active
+	latestEpoch core.Term // the newest epoch that it has heard of
 	// matched is the last index known to match the log of the promised epoch's leader.
 	matched core.Index
 	commit  core.Index
-	// met is the leader's last index when a suspect first learned it, plus one, or 0 until then.
-	met   core.Index
-	first core.Index // the entry that opened the epoch that it leads
-	peers [2 * VotersMax]peer
+	// catchUpTarget is the leader's last index when a suspect first learned it, plus one, or 0
+	// until then.
+	catchUpTarget core.Index
+	epochStart    core.Index // the entry that opened the epoch that it leads
+	members       [2 * VotersMax]quorumMember
 }
 
 type role uint8
 
 const (
-	follows role = iota
-	opens        // appointed, and collecting promises
-	leads
+	roleFollower role = iota
+	roleOpening       // appointed, and collecting promises
+	roleLeader
 )
 
-// peer is a leader's view of a voter or base replica, including itself. Unused slots come last and
-// have node 0.
-type peer struct {
-	node core.NodeID
-	is   standing
-	held core.Index // acknowledged as durable
+// quorumMember is a leader's view of a voter or base replica, including itself. Unused slots come
+// last and have node 0.
+type quorumMember struct {
+	node  core.NodeID
+	flags memberFlags
+	acked core.Index // acknowledged as durable
 }
 
-// standing is a set of flags about a peer.
-type standing uint8
+// memberFlags is a set of flags about a peer.
+type memberFlags uint8
 
 const (
-	isVoter standing = 1 << iota
+	isVoter memberFlags = 1 << iota
 	isBase
 	hasPromised // and is not suspect
 	hasAnswered
 	hasConfirmed
 )
 
-// Restart returns the state after startup, built only from what is on disk. suspect means that the
+// NewState returns the state after startup, built only from what is on disk. suspect means that the
 // log may lack acknowledged entries.
-func Restart(node core.NodeID, kept Promise, suspect bool) State {
-	return State{Node: node, Promise: kept, Suspect: suspect, known: kept.Epoch}
+func NewState(node core.NodeID, saved Promise, suspect bool) State {
+	return State{Node: node, Promise: saved, Suspect: suspect, latestEpoch: saved.Epoch}
 }
 
-// Leads reports whether this replica has opened its epoch and may append.
-func (s *State) Leads() bool { return s.role == leads }
+// IsLeader reports whether this replica has opened its epoch and may append.
+func (s *State) IsLeader() bool { return s.role == roleLeader }
 
-// Opens reports whether this replica is appointed and waiting for promises.
-func (s *State) Opens() bool { return s.role == opens }
+// IsOpening reports whether this replica is appointed and waiting for promises.
+func (s *State) IsOpening() bool { return s.role == roleOpening }
 
 // CommittedIndex returns the commit index.
 func (s *State) CommittedIndex() core.Index { return s.commit }
 
-// follow makes the replica a follower.
-func (s *State) follow() {
-	s.role, s.active, s.first, s.peers = follows, false, 0, [2 * VotersMax]peer{}
+// becomeFollower makes the replica a follower.
+func (s *State) becomeFollower() {
+	s.role, s.active, s.epochStart, s.members = roleFollower, false, 0, [2 * VotersMax]quorumMember{}
 }
 
-// peer returns the voter or base replica on a node, or nil.
-func (s *State) peer(node core.NodeID) *peer {
-	for i := range s.peers {
-		if s.peers[i].node == node {
-			return &s.peers[i]
+// member returns the voter or base replica on a node, or nil.
+func (s *State) member(node core.NodeID) *quorumMember {
+	for i := range s.members {
+		if s.members[i].node == node {
+			return &s.members[i]
 		}
 	}
 	return nil
 }
 
 // majority reports whether more than half of the peers in set have the flag done.
-func (s *State) majority(set, done standing) bool {
+func (s *State) majority(set, done memberFlags) bool {
 	all, have := 0, 0
-	for i := range s.peers {
-		if is := s.peers[i].is; is&set != 0 {
+	for i := range s.members {
+		if is := s.members[i].flags; is&set != 0 {
 			all++
 			if is&done != 0 {
 				have++
@@ -100,10 +101,10 @@ func (s *State) majority(set, done standing) bool {
 }
 
 // all reports whether set is not empty and all its peers have the flag done.
-func (s *State) all(set, done standing) bool {
+func (s *State) all(set, done memberFlags) bool {
 	some := false
-	for i := range s.peers {
-		if is := s.peers[i].is; is&set != 0 {
+	for i := range s.members {
+		if is := s.members[i].flags; is&set != 0 {
 			if some = is&done != 0; !some {
 				return false
 			}
@@ -115,9 +116,9 @@ func (s *State) all(set, done standing) bool {
 // Voters returns the voters of the epoch that this replica opens or leads.
 func (s *State) Voters() (v Voters) {
 	n := 0
-	for i := range s.peers {
-		if s.peers[i].is&isVoter != 0 {
-			v[n] = s.peers[i].node
+	for i := range s.members {
+		if s.members[i].flags&isVoter != 0 {
+			v[n] = s.members[i].node
 			n++
 		}
 	}
@@ -125,19 +126,19 @@ func (s *State) Voters() (v Voters) {
 }
 
 func (s *State) isVoter(node core.NodeID) bool {
-	p := s.peer(node)
-	return p != nil && p.is&isVoter != 0
+	p := s.member(node)
+	return p != nil && p.flags&isVoter != 0
 }
 
 // Resign stops opening or leading the epoch. The replica never leads that epoch again.
-func (s *State) Resign() { s.follow() }
+func (s *State) Resign() { s.becomeFollower() }
 
-// Reaches reports whether a leader reaches a majority of the voters and, until the epoch is active,
-// of the base.
-func (s *State) Reaches(reached func(core.NodeID) bool) bool {
+// HasQuorum reports whether a leader reaches a majority of the voters and, until the epoch is
+// active, of the base.
+func (s *State) HasQuorum(reached func(core.NodeID) bool) bool {
 	voters, base := 0, 0 // reachable minus unreachable
-	for i := range s.peers {
-		p := &s.peers[i]
+	for i := range s.members {
+		p := &s.members[i]
 		if p.node == 0 {
 			break
 		}
@@ -145,10 +146,10 @@ func (s *State) Reaches(reached func(core.NodeID) bool) bool {
 		if reached(p.node) {
 			one = 1
 		}
-		if p.is&isVoter != 0 {
+		if p.flags&isVoter != 0 {
 			voters += one
 		}
-		if p.is&isBase != 0 {
+		if p.flags&isBase != 0 {
 			base += one
 		}
 	}

@@ -10,8 +10,8 @@ func (r *Replicator) copyBytesPerTick() int64 {
 	return r.Limits.CopyRate / int64(time.Second/TickInterval)
 }
 
-// learns reports whether a follower is a learner, which counts toward no quorum.
-func (p *partition) learns(f *follower) bool { return p.peer(f.node) == nil }
+// isLearner reports whether a follower is a learner, which counts toward no quorum.
+func (p *partition) isLearner(f *follower) bool { return p.member(f.node) == nil }
 
 // readThrottled reads for learners while the budget lasts. A read is charged its maximum size, and
 // the unused part is refunded when it completes.
@@ -20,15 +20,15 @@ func (r *Replicator) readThrottled() {
 		id := *r.throttled.at(0)
 		r.throttled.drop(1)
 		p := &r.partitions[id.slot]
-		if int(id.other) >= len(p.others) || p.others[id.other].stream != id.stream {
+		if int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream {
 			continue
 		}
-		switch f := &p.others[id.other]; {
-		case f.wants.partition != 0:
-			r.readPiece(f.to, p.stored, f.wants, r.charge(pieceBytes))
-			f.wants = want{}
-		case f.to.node.takesCopies():
-			r.readFor(id, f.to.node, r.charge(copyBytesMax))
+		switch f := &p.followers[id.followerIndex]; {
+		case f.throttledRequest.partition != 0:
+			r.readPiece(f.peer, p.stored, f.throttledRequest, r.charge(pieceBytes))
+			f.throttledRequest = pieceRequest{}
+		case f.peer.node.hasCatchUpRoom():
+			r.readForFollower(id, f.peer.node, r.charge(readBytesMax))
 		default:
 			*r.throttled.push() = id
 		}

@@ -10,15 +10,15 @@ const (
 	// TickInterval is how often Tick must be called.
 	TickInterval = 100 * time.Millisecond
 
-	// ticksPerLook is the interval of the periodic check, which retries lost or rejected requests.
-	ticksPerLook = 10
+	// ticksPerCheck is the interval of the periodic check, which retries lost or rejected requests.
+	ticksPerCheck = 10
 
-	// stalledLooksMin is the number of checks without progress after which a disk counts as
+	// stalledChecksMin is the number of checks without progress after which a disk counts as
 	// stalled.
-	stalledLooksMin = 2
+	stalledChecksMin = 2
 
-	// silenceMax is how long a leader keeps leading without hearing from a majority.
-	silenceMax = int64(time.Second)
+	// quorumTimeout is how long a leader keeps leading without hearing from a majority.
+	quorumTimeout = int64(time.Second)
 
 	// tickLateMax caps how much one tick adds to a node's silence. After this process was paused,
 	// there is time to read the other nodes' messages before they count as silent.
@@ -34,27 +34,27 @@ func (r *Replicator) Tick(now int64) {
 	silence := false
 	for _, n := range r.nodes {
 		n.paused = false
-		n.heard += late
-		was := n.silent
-		n.silent = now-n.heard >= silenceMax
-		silence = silence || n.silent && !was
+		n.lastHeard += late
+		was := n.unreachable
+		n.unreachable = now-n.lastHeard >= quorumTimeout
+		silence = silence || n.unreachable && !was
 	}
-	for _, id := range r.later {
-		if p := &r.partitions[id.slot]; int(id.other) < len(p.others) &&
-			p.others[id.other].stream == id.stream {
-			r.ask(p, &p.others[id.other])
+	for _, id := range r.retries {
+		if p := &r.partitions[id.slot]; int(id.followerIndex) < len(p.followers) &&
+			p.followers[id.followerIndex].stream == id.stream {
+			r.requestPromise(p, &p.followers[id.followerIndex])
 		}
 	}
-	r.later = r.later[:0]
-	r.tellNews()
-	r.tickFills()
+	r.retries = r.retries[:0]
+	r.sendCommitNotices()
+	r.tickCopies()
 	r.announceFull()
-	look := r.ticks%ticksPerLook == 0
-	if !look && !silence { // a quorum can be lost only when another node falls silent
+	check := r.ticks%ticksPerCheck == 0
+	if !check && !silence { // a quorum can be lost only when another node falls silent
 		return
 	}
-	r.stalled = r.stalled && !look
-	if silence || r.store != nil && r.store.HasSeenDamage() {
+	r.stalled = r.stalled && !check
+	if silence || r.store != nil && r.store.HasSeenCorruption() {
 		r.wakeAll()
 	}
 	for i, idle := range r.idle {
@@ -62,101 +62,102 @@ func (r *Replicator) Tick(now int64) {
 			continue
 		}
 		p := &r.partitions[i]
-		if look && p.id != 0 && p.lookAtDisk() {
+		if check && p.id != 0 && p.checkDisk() {
 			r.stalled = true
 		}
-		if look {
-			r.reportDamage(p)
+		if check {
+			r.reportCorruption(p)
 		}
 		switch {
-		case p.id == 0 || p.role == follows:
-		case !p.hears(r):
+		case p.id == 0 || p.role == roleFollower:
+		case !p.reachesQuorum(r):
 			r.resign(Slot(i), p)
-		case look:
-			r.lookAfter(Slot(i), p)
+		case check:
+			r.checkLeader(Slot(i), p)
 		}
-		r.idle[i] = look && p.id != 0 && !p.dirty && p.isIdle()
+		r.idle[i] = check && p.id != 0 && !p.dirty && p.isIdle()
 	}
 }
 
-// lookAtDisk reports whether the same entry, or a promise, has waited too long for the disk.
-func (p *partition) lookAtDisk() (stalled bool) {
-	if p.kept == p.Promise && p.log.DurableIndex() >= min(p.undurable, p.log.Last().Index) {
-		p.undurable, p.stalledLooks = p.log.Last().Index, 0
+// checkDisk reports whether the same entry, or a promise, has waited too long for the disk.
+func (p *partition) checkDisk() (stalled bool) {
+	if p.savedPromise == p.Promise && p.log.DurableIndex() >= min(p.awaitedIndex, p.log.Last().Index) {
+		p.awaitedIndex, p.stalledChecks = p.log.Last().Index, 0
 		return false
 	}
-	p.stalledLooks = min(p.stalledLooks+1, stalledLooksMin)
-	return p.stalledLooks == stalledLooksMin
+	p.stalledChecks = min(p.stalledChecks+1, stalledChecksMin)
+	return p.stalledChecks == stalledChecksMin
 }
 
 // Stalled reports whether this shard's disk is making no progress, so other nodes should lead.
 func (r *Replicator) Stalled() bool { return r.stalled }
 
-// hears reports whether a quorum was heard from recently.
-func (p *partition) hears(r *Replicator) bool {
-	return p.Reaches(func(node core.NodeID) bool {
-		return node == r.id || !r.node(node).silent
+// reachesQuorum reports whether a quorum was heard from recently.
+func (p *partition) reachesQuorum(r *Replicator) bool {
+	return p.HasQuorum(func(node core.NodeID) bool {
+		return node == r.id || !r.node(node).unreachable
 	})
 }
 
-// lookAfter is a leader's periodic check. It retries requests that got no response.
-func (r *Replicator) lookAfter(s Slot, p *partition) {
-	p.held, p.copying = false, false
-	for i := range p.others {
-		if f := &p.others[i]; f.mode == silent && (p.opened || !f.answered) {
-			r.ask(p, f)
+// checkLeader is a leader's periodic check. It retries requests that got no response.
+func (r *Replicator) checkLeader(s Slot, p *partition) {
+	p.activeReported, p.fetchingTail = false, false
+	for i := range p.followers {
+		if f := &p.followers[i]; f.state == stateProbe && (p.opened || !f.answered) {
+			r.requestPromise(p, f)
 		}
-		if p.others[i].mode == lacks {
-			r.offer(s, p, i)
+		if p.followers[i].state == stateNeedsCopy {
+			r.offerCopy(s, p, i)
 		}
-		r.confirm(p, &p.others[i])
-		p.others[i].look(p.closed.Index, r.now)
+		r.requestConfirmation(p, &p.followers[i])
+		p.followers[i].updateGoal(p.closed.Index, r.now)
 	}
 	r.awaitSuspects(s, p)
-	r.awaitAll(s, p)
+	r.awaitWholeBase(s, p)
 	r.yieldIfFull(s, p)
 	r.discardBlocked(s, p)
 	if !p.active || !p.opened {
-		r.touch(s, p)
+		r.markDirty(s, p)
 	}
 }
 
-// listNews schedules sending the commit index to the followers, unless an entry carries it first.
-func (r *Replicator) listNews(s Slot, p *partition) {
-	if p.news == newsNone {
-		p.news = newsListed
-		r.news = append(r.news, s)
+// queueCommitNotice schedules sending the commit index to the followers, unless an entry carries it
+// first.
+func (r *Replicator) queueCommitNotice(s Slot, p *partition) {
+	if p.commitNotice == commitNoticeNone {
+		p.commitNotice = commitNoticeQueued
+		r.commitNotices = append(r.commitNotices, s)
 	}
 }
 
-// tellNews sends the commit indexes that no entry has carried for a whole tick. After that, an idle
-// partition costs nothing.
-func (r *Replicator) tellNews() {
-	list := r.news
-	r.news = r.newsTold[:0]
+// sendCommitNotices sends the commit indexes that no entry has carried for a whole tick. After
+// that, an idle partition costs nothing.
+func (r *Replicator) sendCommitNotices() {
+	list := r.commitNotices
+	r.commitNotices = r.scratchSlots[:0]
 	for _, s := range list {
 		p := &r.partitions[s]
-		due := p.news == newsDue
-		if p.news = newsNone; !p.leading() {
+		due := p.commitNotice == commitNoticeDue
+		if p.commitNotice = commitNoticeNone; !p.leading() {
 			continue
 		}
 		if !due {
-			p.news = newsDue
-			r.news = append(r.news, s)
+			p.commitNotice = commitNoticeDue
+			r.commitNotices = append(r.commitNotices, s)
 			continue
 		}
-		told := p.newsTold == p.commit
-		p.newsTold = p.commit
-		for i := range p.others {
-			f := &p.others[i]
-			if f.mode == streams && (!told || f.uninformed) {
-				f.uninformed = !r.pack(s, p, i, p.closed, 0, nil, nil)
+		sent := p.sentCommit == p.commit
+		p.sentCommit = p.commit
+		for i := range p.followers {
+			f := &p.followers[i]
+			if f.state == stateReplicate && (!sent || f.needsCommitNotice) {
+				f.needsCommitNotice = !r.addToBatch(s, p, i, p.closed, 0, nil, nil)
 			}
-			if f.uninformed && p.news == newsNone {
-				p.news = newsDue
-				r.news = append(r.news, s)
+			if f.needsCommitNotice && p.commitNotice == commitNoticeNone {
+				p.commitNotice = commitNoticeDue
+				r.commitNotices = append(r.commitNotices, s)
 			}
 		}
 	}
-	r.newsTold = list
+	r.scratchSlots = list
 }

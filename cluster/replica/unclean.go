@@ -16,11 +16,11 @@ func (r *Replicator) awaitSuspects(s Slot, p *partition) {
 	if p.synced || !p.WaitsForSuspects() {
 		return
 	}
-	if time.Duration(p.suspectLooks)*ticksPerLook*TickInterval >= r.Limits.SuspectTimeout {
+	if time.Duration(p.suspectChecks)*ticksPerCheck*TickInterval >= r.Limits.SuspectTimeout {
 		p.CountSuspects()
-		r.ports.Owner.Unclean(s)
+		r.ports.Owner.UncleanElection(s)
 	}
-	p.suspectLooks++
+	p.suspectChecks++
 }
 
 // diverges reports whether an entry conflicts with a committed entry of a storage engine log.
@@ -34,20 +34,20 @@ func (p *partition) diverges(e *Entry) bool { return p.stored != nil && p.Diverg
 //
 // Only the current durability is known here, so a replica is also set aside if its topic was raised
 // to sync after an unclean election. Lowering the durability again lets it take the copy.
-func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *contact) {
-	p.leader.contact = leader
+func (r *Replicator) replaceDiverged(s Slot, p *partition, leader *peer) {
+	p.leader.peer = leader
 	if p.synced {
 		known := p.setAsideIn != 0
-		if r.setAside(p, p.Promise.Epoch); p.fill != nil {
-			r.endFill(p.fill)
+		if r.setAside(p, p.Promise.Epoch); p.logCopy != nil {
+			r.endCopy(p.logCopy)
 		}
 		if !known {
 			r.ports.Owner.Diverged(s)
 		}
 		return
 	}
-	if r.queueFill(p, leader, false); p.fill != nil && !p.awaitsCopy() {
-		p.fill.divergedIn = p.Promise.Epoch
+	if r.queueCopy(p, leader, false); p.logCopy != nil && !p.awaitsCopy() {
+		p.logCopy.divergedIn = p.Promise.Epoch
 		r.ports.Owner.Diverged(s)
 	}
 }
@@ -63,7 +63,7 @@ func (r *Replicator) setAside(p *partition, epoch core.Term) {
 // awaitsCopy reports whether a follower cannot use entries. It withholds its response, so that the
 // leader sends none.
 func (p *partition) awaitsCopy() bool {
-	return p.fill != nil && p.fill.divergedIn == p.Promise.Epoch ||
+	return p.logCopy != nil && p.logCopy.divergedIn == p.Promise.Epoch ||
 		p.setAsideIn != 0 && p.setAsideIn == p.Promise.Epoch
 }
 

@@ -22,11 +22,11 @@ func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
 		}
 		d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2, 3), Base: voters(1, 2, 3)})
 		for i, want := range []bool{false, !synced} {
-			for range 3 * ticksPerLook {
+			for range 3 * ticksPerCheck {
 				d.tick(3)
 			}
 			told := d.heard()
-			if d.replicators[0].Leads(0) != want || strings.Contains(told, "unclean") != want {
+			if d.replicators[0].IsLeader(0) != want || strings.Contains(told, "unclean") != want {
 				t.Errorf("synced %v, after %d seconds: %q", synced, 3*(i+1), told)
 			}
 		}
@@ -106,7 +106,7 @@ func (s *stored) restart(old *storedNode, level core.Durability, prepare func(*s
 	folder, err := datafolder.Open(n.fs, datafolder.Options{Shards: 1, JournalFileBytes: 1 << 20})
 	s.must(err)
 	store, err := segment.OpenStore(folder, 0, segment.Ports{Disk: n.fs.Driver(mem.DriverOptions{}),
-		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Solo{}}, segment.Options{})
+		FS: n.fs, Clock: s, Workers: n, Slabs: core.HeapSlabs{}, Replicas: Standalone{}}, segment.Options{})
 	s.must(err)
 	prepare(store)
 	l := NewReplicated(n)
@@ -123,7 +123,7 @@ func TestSuspectAllMakesALogSuspect(t *testing.T) {
 	if s.restart(s.nodes[0], core.DurabilitySync, func(*segment.Store) {}).State().Suspect {
 		t.Error("an ordinary restart makes a synced replica suspect")
 	}
-	if !s.restart(s.nodes[0], core.DurabilitySync, (*segment.Store).SuspectAll).State().Suspect {
-		t.Error("the replica is not suspect after SuspectAll")
+	if !s.restart(s.nodes[0], core.DurabilitySync, (*segment.Store).MarkAllSuspect).State().Suspect {
+		t.Error("the replica is not suspect after MarkAllSuspect")
 	}
 }

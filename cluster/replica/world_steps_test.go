@@ -8,12 +8,12 @@ import (
 
 // step is one event in a world.
 type step struct {
-	kind  string
-	node  core.NodeID
-	other core.NodeID
-	epoch core.Term
-	n     uint8
-	set   uint8 // of bounds.sets
+	kind          string
+	node          core.NodeID
+	followerIndex core.NodeID
+	epoch         core.Term
+	n             uint8
+	set           uint8 // of bounds.sets
 }
 
 // steps calls try for each event that a world allows. try is given a copy to change, and returns
@@ -102,8 +102,8 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 			try(step{kind: "fence", node: id, epoch: epoch}, func(w *world) bool {
 				n, leader := &w.nodes[i], &w.nodes[m.Leader-1]
 				answer, ok := n.Fence(epoch, m.Leader, &n.log)
-				if ok && leader.Opens() && leader.Promise.Epoch == epoch &&
-					leader.peer(id).is&hasPromised == 0 {
+				if ok && leader.IsOpening() && leader.Promise.Epoch == epoch &&
+					leader.member(id).flags&hasPromised == 0 {
 					leader.answers[i] = answer
 				}
 				return ok
@@ -146,7 +146,7 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 				n.log = smallLog{}
 				return true
 			}
-			if !m.Active || !m.Voters.Has(id) || epoch < n.known {
+			if !m.Active || !m.Voters.Has(id) || epoch < n.latestEpoch {
 				return false
 			}
 			n.Activate(m.Appointment)
@@ -158,25 +158,25 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 // take puts an entry into a log. A crash may keep the entry and lose the promise that came with it.
 func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bool {
 	n, sent := &w.nodes[i], &w.sent[epoch]
-	kept := n.Promise
-	e := Entry{Epoch: epoch, Leader: w.meta[epoch].Leader, Before: sent.position(core.Index(at)),
+	saved := n.Promise
+	e := Entry{Epoch: epoch, Leader: w.meta[epoch].Leader, Prev: sent.position(core.Index(at)),
 		At: sent.position(core.Index(at) + 1)}
-	switch n.Take(&e, &n.log) {
-	case Refused, Missing:
+	switch n.AcceptEntry(&e, &n.log) {
+	case VerdictFenced, VerdictMismatch:
 		return false
-	case Replace:
+	case VerdictReplace:
 		n.log.cut(at)
 		n.log.add(sent.entries[at])
-	case Append:
+	case VerdictAppend:
 		n.log.add(sent.entries[at])
 	}
-	n.Took(e.At.Index)
+	n.MarkMatched(e.At.Index)
 	if !b.slow {
 		n.log.durable = n.log.end
 	}
 	if crash {
 		w.crashes++
-		*n = worldNode{State: Restart(n.Node, kept, n.Suspect), log: n.log}
+		*n = worldNode{State: NewState(n.Node, saved, n.Suspect), log: n.log}
 		return true
 	}
 	w.acknowledge(n)
@@ -185,15 +185,15 @@ func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bo
 
 // install puts a copy of what a leader had in place.
 func (w *world) install(i int, epoch core.Term, end uint8) bool {
-	n, copied := &w.nodes[i], w.sent[epoch]
-	copied.cut(end)
-	copied.durable = end
+	n, catchUpBytes := &w.nodes[i], w.sent[epoch]
+	catchUpBytes.cut(end)
+	catchUpBytes.durable = end
 	leader := w.meta[epoch].Leader
-	if !n.MayInstall(epoch, leader, copied.Last(), &n.log) {
+	if !n.MayInstall(epoch, leader, catchUpBytes.Last(), &n.log) {
 		return false
 	}
 	n.Installed(epoch, leader, core.Index(end))
-	n.log = copied
+	n.log = catchUpBytes
 	w.acknowledge(n)
 	return true
 }
@@ -201,17 +201,17 @@ func (w *world) install(i int, epoch core.Term, end uint8) bool {
 // lead is what a leader does, or who is to become one.
 func (b *bounds) lead(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
-	if n.Opens() {
+	if n.IsOpening() {
 		for j := range b.nodes {
 			if n.answers[j].Epoch != 0 {
-				try(step{kind: "hear", node: n.Node, other: core.NodeID(j + 1)},
+				try(step{kind: "hear", node: n.Node, followerIndex: core.NodeID(j + 1)},
 					func(w *world) bool {
 						return b.hear(w, i, j)
 					})
 			}
 		}
 	}
-	if !n.Leads() {
+	if !n.IsLeader() {
 		return
 	}
 	records := uint8(0) // that its producers have numbered: the tables are fed from the whole log
@@ -236,7 +236,7 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	if b.reads && w.reader == 0 {
 		try(step{kind: "ask", node: n.Node}, func(w *world) bool {
 			w.reader, w.readEpoch, w.readCommitted = n.Node, n.Promise.Epoch, w.committed.end
-			return w.nodes[i].Ask()
+			return w.nodes[i].StartConfirmation()
 		})
 	}
 }
@@ -261,7 +261,7 @@ func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	for index := n.commit + 1; index <= core.Index(n.log.end); index++ {
 		at := uint8(index)
-		if index >= n.first {
+		if index >= n.epochStart {
 			try(step{kind: "resign", node: n.Node, n: at}, func(w *world) bool {
 				n := &w.nodes[i]
 				n.uncommitted = Position{n.Promise.Epoch, index}
@@ -280,29 +280,29 @@ func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 }
 
 func (b *bounds) hear(w *world, i, j int) bool {
-	n, other := &w.nodes[i], &w.nodes[j]
+	n, followerIndex := &w.nodes[i], &w.nodes[j]
 	answer := n.answers[j]
-	if !n.Heard(other.Node, answer, &n.log) {
+	if !n.RecordPromise(followerIndex.Node, answer, &n.log) {
 		n.answers[j] = Answer{}
 		return b.open(w, n)
 	}
-	if other.log.Last() != answer.Last {
+	if followerIndex.log.Last() != answer.Last {
 		return false // it has cut its log since, and is asked again
 	}
 	// the next entry of the newer log: one at a time, and much may happen between two
 	at := uint8(0)
-	for at < n.log.end && n.log.entries[at] == other.log.entries[at] {
+	for at < n.log.end && n.log.entries[at] == followerIndex.log.entries[at] {
 		at++
 	}
-	e := Entry{Epoch: answer.Epoch, Leader: n.Node, Before: other.log.position(core.Index(at)),
-		At: other.log.position(core.Index(at) + 1)}
-	switch n.Copy(&e, &n.log) {
-	case Refused, Missing, Held:
+	e := Entry{Epoch: answer.Epoch, Leader: n.Node, Prev: followerIndex.log.position(core.Index(at)),
+		At: followerIndex.log.position(core.Index(at) + 1)}
+	switch n.AcceptTailEntry(&e, &n.log) {
+	case VerdictFenced, VerdictMismatch, VerdictDuplicate:
 		panic("an entry that is to be copied does not fit")
-	case Replace:
+	case VerdictReplace:
 		n.log.cut(at)
 	}
-	n.log.add(other.log.entries[at])
+	n.log.add(followerIndex.log.entries[at])
 	if !b.slow {
 		n.log.durable = n.log.end
 	}
@@ -319,7 +319,7 @@ func (b *bounds) fail(w *world, i int, try tryStep) {
 			w.acknowledge(n)
 			return true
 		})
-		if n.Leads() && w.crashes < b.crashes {
+		if n.IsLeader() && w.crashes < b.crashes {
 			try(step{kind: "lose tail", node: n.Node}, func(w *world) bool {
 				n := &w.nodes[i]
 				w.crashes++
@@ -351,15 +351,15 @@ func (b *bounds) fail(w *world, i int, try tryStep) {
 	}
 	if n.Suspect {
 		for j := range b.nodes {
-			if l := &w.nodes[j]; l.Leads() && l.Promise.Epoch == n.Promise.Epoch && j != i {
+			if l := &w.nodes[j]; l.IsLeader() && l.Promise.Epoch == n.Promise.Epoch && j != i {
 				try(step{kind: "meet", node: n.Node}, func(w *world) bool {
 					n := &w.nodes[i]
-					n.Meet(l.Promise.Epoch, core.Index(l.log.end))
+					n.SetCatchUpTarget(l.Promise.Epoch, core.Index(l.log.end))
 					return true
 				})
 			}
 		}
-		try(step{kind: "trust", node: n.Node}, func(w *world) bool { return w.nodes[i].Trust() })
+		try(step{kind: "trust", node: n.Node}, func(w *world) bool { return w.nodes[i].ClearSuspect() })
 	}
 }
 
@@ -369,7 +369,7 @@ func (b *bounds) crash(w *world, i int, keeps uint8) bool {
 	lost := keeps < n.log.durable
 	n.log.cut(keeps)
 	n.log.durable = keeps
-	*n = worldNode{State: Restart(n.Node, n.Promise, n.Suspect || lost), log: n.log}
+	*n = worldNode{State: NewState(n.Node, n.Promise, n.Suspect || lost), log: n.log}
 	return true
 }
 
@@ -380,17 +380,17 @@ func (w *world) rejoin(i int) bool {
 		return false
 	}
 	*n = worldNode{State: State{Node: n.Node,
-		Promise: Promise{Epoch: w.epoch, Leader: w.meta[w.epoch].Leader}, known: w.epoch}}
+		Promise: Promise{Epoch: w.epoch, Leader: w.meta[w.epoch].Leader}, latestEpoch: w.epoch}}
 	return true
 }
 
 func (w *world) confirm(i int) bool {
 	reader := &w.nodes[w.reader-1]
-	if !w.nodes[i].Confirm(w.readEpoch) {
+	if !w.nodes[i].MayConfirm(w.readEpoch) {
 		return false
 	}
 	reader.Confirmed(w.nodes[i].Node, w.readEpoch)
-	if reader.KnowsNewest() {
+	if reader.LeadershipConfirmed() {
 		if uint8(reader.commit) < w.readCommitted {
 			w.fault = faultOldRead
 		}

@@ -197,17 +197,17 @@ func equal(a, b *smallLog, n uint8) bool {
 // settle has everybody hear at once what could be committed by now.
 func (b *bounds) settle(w *world) {
 	if w.reader != 0 {
-		if n := &w.nodes[w.reader-1]; !n.Leads() || n.Promise.Epoch != w.readEpoch {
+		if n := &w.nodes[w.reader-1]; !n.IsLeader() || n.Promise.Epoch != w.readEpoch {
 			w.forgetRead()
 		}
 	}
 	for i := range b.nodes {
 		n := &w.nodes[i]
-		if epoch, due := n.Report(&n.log); due {
+		if epoch, due := n.ShouldActivate(&n.log); due {
 			w.meta[epoch].reported = true
 		}
-		n.Advance(&n.log)
-		if !n.Leads() || n.first == 0 || n.commit < n.first {
+		n.AdvanceCommit(&n.log)
+		if !n.IsLeader() || n.epochStart == 0 || n.commit < n.epochStart {
 			continue
 		}
 		epoch, end := n.Promise.Epoch, uint8(n.commit)
@@ -228,7 +228,7 @@ func (b *bounds) settle(w *world) {
 				}
 			}
 		}
-		if other := w.committers[epoch]; other != 0 && other != n.Node {
+		if followerIndex := w.committers[epoch]; followerIndex != 0 && followerIndex != n.Node {
 			w.fault = faultTwoCommitters
 		}
 		w.committers[epoch] = n.Node

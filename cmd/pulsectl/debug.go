@@ -42,7 +42,7 @@ torn.`,
   pulsectl debug dump-segment data/layout-1/shard-00/journal-0001.jnl -o json`,
 		Args: oneArgument("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			folder, err := posix.OpenFolder(filepath.Dir(args[0]), posix.FolderOptions{})
+			folder, err := posix.OpenDir(filepath.Dir(args[0]), posix.DirOptions{})
 			if err != nil {
 				return err
 			}
@@ -76,7 +76,7 @@ corrupt. Use --force to read it anyway.`,
   pulsectl debug verify ./data -o json`,
 		Args: oneArgument("DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			folder, err := posix.OpenFolder(args[0], posix.FolderOptions{Lock: !force})
+			folder, err := posix.OpenDir(args[0], posix.DirOptions{Lock: !force})
 			if errors.Is(err, posix.ErrLocked) {
 				return fmt.Errorf("%w; use --force to verify it anyway", err)
 			}
@@ -92,7 +92,7 @@ corrupt. Use --force to read it anyway.`,
 			if err := errors.Join(err, report.Flush()); err != nil {
 				return err
 			}
-			if !summary.Sound() {
+			if !summary.Healthy() {
 				return fmt.Errorf("%s is corrupt; see the report for details", args[0])
 			}
 			return nil

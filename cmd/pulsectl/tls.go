@@ -48,7 +48,7 @@ This command runs locally and does not contact a broker. Brokers do not need ca.
 			if client || node {
 				uses = append(uses, x509.ExtKeyUsageClientAuth)
 			}
-			authority, err := secure.OpenAuthority(folder)
+			authority, err := secure.OpenCA(folder)
 			if err != nil {
 				return err
 			}

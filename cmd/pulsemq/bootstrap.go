@@ -51,7 +51,7 @@ func (b *broker) awaitEmptySeed(ctx context.Context, seed string) error {
 		inCluster, err := peer.Probe(ctx, seed, options)
 		refusal, refused := errors.AsType[*link.Refusal](err)
 		switch {
-		case inCluster, refused && refusal.Reason == link.ReasonIncarnation:
+		case inCluster, refused && refusal.Reason == link.ReasonDirectoryID:
 			return fmt.Errorf("%w, and the seed %s already belongs to a cluster: to join it, use an empty data directory",
 				metadata.ErrHasData, seed)
 		case refused:

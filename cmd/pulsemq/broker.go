@@ -30,7 +30,7 @@ type broker struct {
 	clock    core.Clock
 	share    descriptors
 	memory   memory
-	folder   *disk.Folder
+	folder   *disk.Dir
 	progress *startProgress
 	node     *reactor.Node
 	nodes    *peer.Nodes      // nil without a cluster
@@ -118,7 +118,7 @@ func (b *broker) start(ctx context.Context) error {
 	admin := admin.New(admin.Options{Config: b.config.Admin, Metrics: metrics, Health: health,
 		Log: b.log, Settings: b.config.List(nil), Guard: b.security.guard(),
 		Connections: b.share.operators,
-		Memory:      b.memory.pool.Loan(b.memory.plan.AdminConnections.Own)})
+		Memory:      b.memory.pool.Loan(b.memory.plan.AdminConnections.Guaranteed)})
 	if err := admin.Start(); err != nil {
 		return err
 	}
@@ -131,11 +131,11 @@ func (b *broker) start(ctx context.Context) error {
 		return err
 	}
 	node, err := b.startNode(ctx, reactor.Options{
-		Config: b.config, Disks: reactor.NewFolderDisks(b.folder, b.log), Clock: b.clock,
+		Config: b.config, Disks: reactor.NewDirDisks(b.folder, b.log), Clock: b.clock,
 		Log: b.log, CPUs: shardCPUs,
 		Progress: b.progress.note, Stop: ctx.Done(), SegmentFiles: b.share.segmentFiles,
 		Cluster: cluster, Memory: b.memory.pool,
-		Expander: core.NewExpander(b.memory.plan.Inspection, b.memory.pool),
+		DecompressBudget: core.NewDecompressBudget(b.memory.plan.Inspection, b.memory.pool),
 	})
 	if err != nil {
 		return err
@@ -247,7 +247,7 @@ func (b *broker) stop() error {
 	}
 	b.operators.stop()
 	if b.server != nil {
-		if !failed && !b.node.HandOver(min(handOverMax, timeout/3)) {
+		if !failed && !b.node.TransferLeaderships(min(handOverMax, timeout/3)) {
 			b.log.Warn("some partition leaders could not be transferred to other nodes")
 		}
 		if err := b.server.Shutdown(ctx); err != nil && !failed {

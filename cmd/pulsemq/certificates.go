@@ -76,7 +76,7 @@ func openCertificates(c *core.Config, log *slog.Logger) (_ *certificates, err er
 
 // apart prevents a client certificate from being accepted as a node certificate.
 func apart(s *secure.Set, other *secure.Store) error {
-	if other != nil && s.SharesAuthority(other.Current()) {
+	if other != nil && s.SharesCA(other.Current()) {
 		return errors.New("cluster.ca-file and tls.client-ca-file contain the same CA: use a separate CA for nodes")
 	}
 	return nil

@@ -48,7 +48,7 @@ func (b *broker) cluster() (*reactor.Cluster, error) {
 func (b *broker) connect(n *reactor.Node, between *mail.Nodes) (err error) {
 	b.members = &between.Members
 	b.nodes, err = peer.ConnectNodes(peer.NodesOptions{
-		Node: b.config.Broker.NodeID, Incarnation: n.Incarnation, Start: n.Starts,
+		Node: b.config.Broker.NodeID, DirectoryID: n.DirectoryID, Start: n.Starts,
 		History: n.History, ClusterName: b.config.Cluster.Name,
 		Listen: b.config.Cluster.Listen, Seeds: b.config.Cluster.SeedList(), Mail: between,
 		Clock: b.clock, Log: b.log, TLS: b.security.certificates.nodes,

@@ -147,7 +147,7 @@ func serve(cmd *cobra.Command, sources config.Sources, run runner) error {
 	log := newLogger(cmd.ErrOrStderr(), &core.Config{})
 	loaded, code, err := load(sources)
 	if err != nil {
-		var faults core.Faults
+		var faults core.ConfigErrors
 		if !errors.As(err, &faults) {
 			log.Error("cannot start", "error", err.Error())
 		}

@@ -50,7 +50,7 @@ comment. The output is YAML that you can pass to --config.`,
 // loadOrTell is like load, but prints errors as plain lines.
 func loadOrTell(stderr io.Writer, sources config.Sources) (*config.Loaded, error) {
 	loaded, code, err := load(sources)
-	var faults core.Faults
+	var faults core.ConfigErrors
 	switch {
 	case errors.As(err, &faults):
 		for _, fault := range faults {

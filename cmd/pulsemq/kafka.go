@@ -20,7 +20,7 @@ func (b *broker) bindKafka() ([]core.Listener, error) {
 		return nil, nil
 	}
 	listener := kafka.NewListener(b.config, func(node core.NodeID) bool {
-		return b.members != nil && b.members.Silent(node)
+		return b.members != nil && b.members.Unreachable(node)
 	}, b.log)
 	port, err := listener.Bind(b.log)
 	if b.config.Kafka.Optional && errors.Is(err, syscall.EADDRINUSE) {

@@ -42,7 +42,7 @@ const (
 // return the values as of the previous scrape.
 func (s *shardSamples) newest() *shard.Snapshot {
 	asked := s.clock.Monotonic()
-	if last := s.last.Load(); last != nil && asked-last.Taken < int64(sampleFresh) {
+	if last := s.last.Load(); last != nil && asked-last.TakenAt < int64(sampleFresh) {
 		return last
 	}
 	for began, pause := time.Now(), samplePoll; ; pause *= 2 {
@@ -81,7 +81,7 @@ func (s nodeSamples) NodeSample() admin.NodeSample {
 	sample := admin.NodeSample{
 		MemoryLimitBytes:   int64(s.config.Memory.Limit),
 		ArenaReservedBytes: gauges.ReservedBytes, ArenaInUseBytes: gauges.InUseBytes,
-		ArenaTouchedBytes: gauges.TouchedBytes,
+		ArenaTouchedBytes: gauges.ResidentBytes,
 	}
 	sample.Level = s.node.Views.Load().Level()
 	sample.LevelsAhead = core.LevelNewest - sample.Level

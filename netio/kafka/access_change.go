@@ -104,11 +104,11 @@ func (s *session) alterAccess(changes []proto.AccessChange, next func(*proto.Err
 		}
 	}
 	result, p := errShuttingDown, &plan{session: s}
-	s.conn.AltersAccess()
+	s.conn.BeginAccessChange()
 	s.unaudited = changes
 	p.admin(a, func(_ *mail.Answer, e *proto.Error) { result = e })
 	p.next(func() {
-		s.conn.AlteredAccess()
+		s.conn.EndAccessChange()
 		switch {
 		case result == nil:
 			s.auditAccess(core.AuditOK)

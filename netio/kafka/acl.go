@@ -33,13 +33,13 @@ var operationsOfRights = map[proto.Resource]map[proto.Right]int32{
 	},
 }
 
-// operationsNotAsked is returned when a request does not ask for authorized operations.
-const operationsNotAsked = -1 << 31
+// operationsNotRequested is returned when a request does not ask for authorized operations.
+const operationsNotRequested = -1 << 31
 
 // operations returns the operations that the client is authorized to perform.
-func (s *session) operations(asked bool, resource proto.Resource, name string) (bits int32) {
-	if !asked {
-		return operationsNotAsked
+func (s *session) operations(requested bool, resource proto.Resource, name string) (bits int32) {
+	if !requested {
+		return operationsNotRequested
 	}
 	for right, operations := range operationsOfRights[resource] {
 		if s.conn.May(resource, name, right) {

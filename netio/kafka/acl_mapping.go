@@ -20,8 +20,8 @@ type operationSet int32
 
 func (s operationSet) has(o kmsg.ACLOperation) bool { return o >= 0 && o < 31 && s&(1<<o) != 0 }
 
-// aclRight maps a permission to its Kafka operations.
-type aclRight struct {
+// aclMapping maps a permission to its Kafka operations.
+type aclMapping struct {
 	right      proto.Right
 	operations operationSet
 }
@@ -29,7 +29,7 @@ type aclRight struct {
 // operationsManage are the operations of the manage permission on a topic.
 const operationsManage operationSet = operationsAlter | 1<<kmsg.ACLOperationDelete
 
-var aclRights = map[proto.Resource][]aclRight{
+var aclRights = map[proto.Resource][]aclMapping{
 	proto.ResourceTopic: {
 		{proto.RightSee, operationsDescribe},
 		{proto.RightConsume, 1 << kmsg.ACLOperationRead},

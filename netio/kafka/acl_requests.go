@@ -26,7 +26,7 @@ var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure
 
 // allowListing is allowSecurity for DescribeAcls. It audits no denial, because consoles keep asking.
 func (s *session) allowListing() *proto.Error {
-	if s.conn.Principal != netio.Anonymous && !s.conn.Permissions().Administers() {
+	if s.conn.Principal != netio.Anonymous && !s.conn.Permissions().IsAdmin() {
 		return errACLsHidden
 	}
 	return s.allowSecurity()
@@ -59,19 +59,19 @@ func (s *session) describeACLs(m *kmsg.DescribeACLsRequest) {
 	response := &kmsg.DescribeACLsResponse{}
 	e := cmp.Or(s.allowListing(), f.check())
 	if e == nil {
-		places, count := make(map[aclTarget]int), 0
+		indexes, count := make(map[aclTarget]int), 0
 		s.matchingACLs(f, func(t aclTarget, a acl, _ []proto.Right) {
 			if count++; count > s.aclsMax() {
 				return
 			}
 			t.principal = ""
-			if _, listed := places[t]; !listed {
-				places[t] = len(response.Resources)
+			if _, listed := indexes[t]; !listed {
+				indexes[t] = len(response.Resources)
 				response.Resources = append(response.Resources, kmsg.DescribeACLsResponseResource{
 					ResourceType: a.ResourceType, ResourceName: a.ResourceName,
 					ResourcePatternType: a.ResourcePatternType})
 			}
-			r := &response.Resources[places[t]]
+			r := &response.Resources[indexes[t]]
 			r.ACLs = append(r.ACLs, kmsg.DescribeACLsResponseResourceACL{Principal: a.Principal,
 				Host: a.Host, Operation: a.Operation, PermissionType: a.PermissionType})
 		})
@@ -132,7 +132,7 @@ func (s *session) isProducer(t aclTarget, requested operationSet) bool {
 func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 	denied := s.allowSecurity()
 	results := make([]kmsg.DeleteACLsResponseResult, len(m.Filters))
-	revocations, room := newGrantEdit(proto.AccessOpRevoke), s.aclsMax()
+	revocations, remaining := newGrantEdit(proto.AccessOpRevoke), s.aclsMax()
 	tooMany := s.tooManyACLs()
 	for i := range m.Filters {
 		f, result := (*aclFilter)(&m.Filters[i]), &results[i]
@@ -140,13 +140,13 @@ func (s *session) deleteACLs(m *kmsg.DeleteACLsRequest) {
 		if e == nil {
 			s.matchingACLs(f, func(aclTarget, acl, []proto.Right) { count++ })
 		}
-		if count > room {
+		if count > remaining {
 			e = tooMany
 		}
 		if result.ErrorCode, result.ErrorMessage = errorOf(e); e != nil {
 			continue
 		}
-		room -= count
+		remaining -= count
 		s.chargeResponse(count * aclBytes)
 		result.MatchingACLs = make([]kmsg.DeleteACLsResponseResultMatchingACL, 0, count)
 		s.matchingACLs(f, func(t aclTarget, a acl, rights []proto.Right) {

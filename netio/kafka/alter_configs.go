@@ -18,7 +18,7 @@ func (s *session) incrementalAlterConfigs(m *kmsg.IncrementalAlterConfigsRequest
 	if slices.ContainsFunc(m.Resources, func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return r.ResourceType == kmsg.ConfigResourceTypeGroupConfig
 	}) {
-		p.makeGroupsTopic()
+		p.ensureGroupsTopic()
 	}
 	p.next(func() { s.alterResources(m) })
 }
@@ -66,7 +66,7 @@ func (p *plan) alterConfigs(kind kmsg.ConfigResourceType, alter *proto.AlterTopi
 		case kind == kmsg.ConfigResourceTypeTopic:
 			s.logChange("a topic was altered", "topic", alter.Name, "set", alter.Set, "unset",
 				alter.Unset)
-			s.warnOfBatchLimit(alter.Name, alter.Set)
+			s.warnIfAboveBatchLimit(alter.Name, alter.Set)
 		default:
 			s.logChange("a group's settings were changed", "group", alter.Name)
 		}
@@ -143,8 +143,8 @@ func changeList(list string, c configChange) string {
 	if c.Op == kmsg.IncrementalAlterConfigOpAppend {
 		return list + "," + textOf(c.Value)
 	}
-	gone := listItems(textOf(c.Value))
+	removed := listItems(textOf(c.Value))
 	return strings.Join(slices.DeleteFunc(listItems(list), func(item string) bool {
-		return slices.Contains(gone, item)
+		return slices.Contains(removed, item)
 	}), ",")
 }

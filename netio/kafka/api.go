@@ -52,8 +52,8 @@ const (
 	apiDeleteShareOffsets      api = 92
 )
 
-// served describes a supported API and its advertised versions.
-type served struct {
+// apiSpec describes a supported API and its advertised versions.
+type apiSpec struct {
 	api      api
 	min, max int16
 	flexible int16                     // first version with tagged fields
@@ -65,10 +65,10 @@ type served struct {
 //
 // Produce is offered from version 0, although the record formats of versions 0 to 2 are rejected.
 // With a higher minimum, librdkafka assumes that the broker lacks compression.
-var apis []served
+var apis []apiSpec
 
-// servedOf returns an API's entry, or nil if it is not supported.
-func servedOf(a api) *served {
+// specOf returns an API's entry, or nil if it is not supported.
+func specOf(a api) *apiSpec {
 	for i := range apis {
 		if apis[i].api == a {
 			return &apis[i]

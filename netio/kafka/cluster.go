@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// endpointOfBrokers is the only valid DescribeCluster endpoint type: there are no separate
+// endpointTypeBroker is the only valid DescribeCluster endpoint type: there are no separate
 // controllers.
-const endpointOfBrokers = 1
+const endpointTypeBroker = 1
 
 // brokers returns the nodes that serve Kafka clients. It omits nodes that are down, because tools
 // query and wait for every listed broker.
@@ -25,7 +25,7 @@ func (s *session) brokers() []kmsg.MetadataResponseBroker {
 	}
 	var list []kmsg.MetadataResponseBroker
 	for i := range nodes {
-		if s.reactor.settings.Silent(nodes[i].ID) {
+		if s.reactor.settings.Unreachable(nodes[i].ID) {
 			continue
 		}
 		broker := own
@@ -57,7 +57,7 @@ func (s *session) broker(node core.NodeID) (kmsg.MetadataResponseBroker, bool) {
 // changes.
 func (s *session) describeCluster(m *kmsg.DescribeClusterRequest) {
 	response := kmsg.NewPtrDescribeClusterResponse()
-	if m.Version >= 1 && m.EndpointType != endpointOfBrokers {
+	if m.Version >= 1 && m.EndpointType != endpointTypeBroker {
 		response.ErrorCode = int16(codeMismatchedEndpointType)
 		response.ErrorMessage = new("PulseMQ has no separate controllers: use bootstrap.servers")
 		s.answer(response)

@@ -35,8 +35,8 @@ func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 		b := newBench(t)
 		b.views.Publish(threeNodeView{b.view})
 		b.views.SetStale(c.stale)
-		b.views.SetSilent(c.silent)
-		b.reactor.settings.Silent = b.views.Silent
+		b.views.SetUnreachable(c.silent)
+		b.reactor.settings.Unreachable = b.views.Unreachable
 		b.reactor.Refresh()
 		b.reactor.laggingUntil = math.MaxInt64 // the fake shard does not report lag
 		var got []int32

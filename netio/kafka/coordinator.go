@@ -11,21 +11,21 @@ import (
 // A group's coordinator is the leader of its partition of core.GroupsTopic, in both protocols.
 
 const (
-	coordinatorOfGroups       = 0
-	coordinatorOfTransactions = 1
+	coordinatorTypeGroup       = 0
+	coordinatorTypeTransaction = 1
 )
 
-// makeGroupsTopic adds a step that creates core.GroupsTopic if it does not exist.
-func (p *plan) makeGroupsTopic() {
+// ensureGroupsTopic adds a step that creates core.GroupsTopic if it does not exist.
+func (p *plan) ensureGroupsTopic() {
 	if r := p.session.reactor; r.View().TopicByName(core.GroupsTopic) == nil {
-		p.admin(&mail.GroupsTopicWanted{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
+		p.admin(&mail.CreateGroupsTopic{}, func(*mail.Answer, *proto.Error) { r.Refresh() })
 	}
 }
 
 func (s *session) findCoordinator(m *kmsg.FindCoordinatorRequest) {
 	p := &plan{session: s}
-	if m.CoordinatorType == coordinatorOfGroups {
-		p.makeGroupsTopic()
+	if m.CoordinatorType == coordinatorTypeGroup {
+		p.ensureGroupsTopic()
 	}
 	p.then(func() kmsg.Response {
 		if m.Version < 4 {
@@ -50,9 +50,9 @@ func (s *session) coordinatorOf(kind int8, key string) kmsg.FindCoordinatorRespo
 	}
 	topic, number := s.groupPartition(key)
 	switch {
-	case kind == coordinatorOfTransactions:
+	case kind == coordinatorTypeTransaction:
 		return refused(codeTransactionalID, errTransactions.Text)
-	case kind != coordinatorOfGroups:
+	case kind != coordinatorTypeGroup:
 		return refused(codeInvalidRequest, "only group coordinators are supported")
 	case s.allowGroup(key, proto.RightSee) != nil:
 		return refused(codeGroupNotAllowed, errGroupNotAllowed.Text)
@@ -82,7 +82,7 @@ var errNoGroupsYet = &proto.Error{Code: proto.CodeNotLeader,
 	Text: "group coordination is not ready yet; try again"}
 
 // group adds a request for a group's coordinator.
-func (p *plan) group(command *mail.KafkaCommand, done outcome) {
+func (p *plan) group(command *mail.KafkaCommand, done resultFunc) {
 	if e := p.session.allowCommand(command); e != nil {
 		done(nil, e)
 		return
@@ -94,7 +94,7 @@ func (p *plan) group(command *mail.KafkaCommand, done outcome) {
 	case topic == nil:
 		done(nil, errNoGroupsYet)
 	default:
-		p.ask(judged{Topic: topic}, number, p.session.groupRequest(command), done)
+		p.add(authorizedTopic{Topic: topic}, number, p.session.groupRequest(command), done)
 	}
 }
 

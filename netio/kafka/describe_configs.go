@@ -20,27 +20,27 @@ func (s *session) describeConfigs(m *kmsg.DescribeConfigsRequest) {
 		return r.ResourceType.String() + " " + r.ResourceName
 	})
 	results := make([]kmsg.DescribeConfigsResponseResource, len(resources))
-	room := s.reactor.ReservationMax() / 2 // a setting takes more memory than its encoding
+	remaining := s.reactor.ReservationMax() / 2 // a setting takes more memory than its encoding
 	if len((*s.exchanges.Front()).body) > requestBytesMax {
-		room = min(room, s.reactor.settings.ConfigsBytesMax)
+		remaining = min(remaining, s.reactor.settings.ConfigsBytesMax)
 	}
-	for i, asked := range resources {
+	for i, requested := range resources {
 		r := &results[i]
-		r.ResourceType, r.ResourceName = asked.ResourceType, asked.ResourceName
+		r.ResourceType, r.ResourceName = requested.ResourceType, requested.ResourceName
 		show := func(configs []describedConfig, e *proto.Error) {
 			r.ErrorCode, r.ErrorMessage = errorOf(e)
-			r.Configs = askedConfigs(configs, asked.ConfigNames, m)
-			room -= describedBytes(r.Configs)
+			r.Configs = requestedConfigs(configs, requested.ConfigNames, m)
+			remaining -= describedBytes(r.Configs)
 		}
-		if room < 0 {
+		if remaining < 0 {
 			show(nil, errTooManyConfigs)
 			continue
 		}
-		if asked.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
-			show(s.configsOf(asked.ResourceType, asked.ResourceName))
+		if requested.ResourceType != kmsg.ConfigResourceTypeGroupConfig {
+			show(s.configsOf(requested.ResourceType, requested.ResourceName))
 			continue
 		}
-		group := &mail.ShareGroup{Group: asked.ResourceName, Settings: shareUnchanged}
+		group := &mail.ShareGroup{Group: requested.ResourceName, Settings: shareUnchanged}
 		p.shareGroup(proto.RightSee, group, func(_ *mail.Answer, e *proto.Error) {
 			if e == nil || e == errNoGroupsYet {
 				show(groupConfigs(group.Settings), nil)
@@ -65,8 +65,8 @@ func describedBytes(configs []describedConfig) (bytes int) {
 	return bytes
 }
 
-// askedConfigs returns the named settings, or all if none are named, in the requested detail.
-func askedConfigs(all []describedConfig, names []string,
+// requestedConfigs returns the named settings, or all if none are named, in the requested detail.
+func requestedConfigs(all []describedConfig, names []string,
 	m *kmsg.DescribeConfigsRequest) (configs []describedConfig) {
 	for _, c := range all {
 		if len(names) > 0 && !slices.Contains(names, c.Name) {
@@ -103,7 +103,7 @@ func (s *session) configsOf(kind kmsg.ConfigResourceType, name string) ([]descri
 		return nil, proto.CodeInvalidRequest.Errorf("this is broker %d, not %s",
 			s.reactor.settings.NodeID, core.Quote(name))
 	}
-	return s.reactor.settings.Described, nil
+	return s.reactor.settings.BrokerConfigs, nil
 }
 
 // topicConfigs returns a topic's settings in the form that Kafka's tools expect. Settings that
@@ -142,7 +142,7 @@ func topicConfigs(t *core.Topic, replicas int) []describedConfig {
 	add(minInSyncKey, strconv.Itoa(majority(replicas)))
 	add("unclean.leader.election.enable", "false")
 	for _, name := range core.KafkaSettingNames {
-		given, ok := givenValue(t, name, replicas)
+		given, ok := originalValue(t, name, replicas)
 		if !ok {
 			continue
 		}

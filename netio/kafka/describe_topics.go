@@ -23,16 +23,16 @@ func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest
 	}
 	slices.Sort(names)
 	response, brokers := &kmsg.DescribeTopicPartitionsResponse{}, s.brokers()
-	room := min(max(m.ResponsePartitionLimit, 1), describedPartitionsMax)
+	remaining := min(max(m.ResponsePartitionLimit, 1), describedPartitionsMax)
 	for _, name := range slices.Compact(names) {
 		if m.Cursor != nil && name < m.Cursor.Topic {
 			continue
 		}
-		if room == 0 {
+		if remaining == 0 {
 			response.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			break
 		}
-		t := s.describeAsked(&kmsg.MetadataRequestTopic{Topic: &name}, brokers)
+		t := s.describeRequested(&kmsg.MetadataRequestTopic{Topic: &name}, brokers)
 		topic := kmsg.DescribeTopicPartitionsResponseTopic{ErrorCode: t.ErrorCode, Topic: t.Topic,
 			TopicID: t.TopicID, IsInternal: t.IsInternal,
 			AuthorizedOperations: s.operations(t.ErrorCode == 0, proto.ResourceTopic, name)}
@@ -40,12 +40,12 @@ func (s *session) describeTopicPartitions(m *kmsg.DescribeTopicPartitionsRequest
 			if m.Cursor != nil && name == m.Cursor.Topic && p.Partition < m.Cursor.Partition {
 				continue
 			}
-			if room == 0 {
+			if remaining == 0 {
 				response.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name,
 					Partition: p.Partition}
 				break
 			}
-			room--
+			remaining--
 			topic.Partitions = append(topic.Partitions,
 				kmsg.DescribeTopicPartitionsResponseTopicPartition{
 					Partition: p.Partition, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,

@@ -8,19 +8,19 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// toldEpoch returns the leader epoch to report to clients. They compare every epoch with the one in
-// Metadata, and wait for that to catch up. A standalone broker raises epochs without updating the
-// metadata, so it reports -1, which means that the broker has no epochs.
-func toldEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
+// reportedEpoch returns the leader epoch to report to clients. They compare every epoch with the
+// one in Metadata, and wait for that to catch up. A standalone broker raises epochs without
+// updating the metadata, so it reports -1, which means that the broker has no epochs.
+func reportedEpoch(p *core.TopicPartition, epoch core.LeaderEpoch) int32 {
 	if p.LeaderEpoch < 0 {
 		return -1
 	}
 	return int32(epoch)
 }
 
-// believedEpoch returns the leader epoch to check a request against, or -1 for no check.
-func believedEpoch(p *core.TopicPartition, epoch int32) core.LeaderEpoch {
-	return core.LeaderEpoch(max(toldEpoch(p, core.LeaderEpoch(epoch)), -1))
+// expectedEpoch returns the leader epoch to check a request against, or -1 for no check.
+func expectedEpoch(p *core.TopicPartition, epoch int32) core.LeaderEpoch {
+	return core.LeaderEpoch(max(reportedEpoch(p, core.LeaderEpoch(epoch)), -1))
 }
 
 // offsetForLeaderEpoch returns the end offsets of epochs. Consumers send it to a new leader to
@@ -30,15 +30,15 @@ func (s *session) offsetForLeaderEpoch(m *kmsg.OffsetForLeaderEpochRequest) {
 	for _, t := range m.Topics {
 		topic := s.topic(t.Topic, proto.RightSee)
 		results := make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
-		for i, asked := range t.Partitions {
+		for i, requested := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestListOffset, Lookup: mail.LookupEpochEnd,
-				LastEpoch: core.LeaderEpoch(asked.LeaderEpoch)}
-			if partition, e := s.partition(topic, asked.Partition); e == nil {
-				q.LeaderEpoch = believedEpoch(partition, asked.CurrentLeaderEpoch)
+				LastEpoch: core.LeaderEpoch(requested.LeaderEpoch)}
+			if partition, e := s.partition(topic, requested.Partition); e == nil {
+				q.LeaderEpoch = expectedEpoch(partition, requested.CurrentLeaderEpoch)
 			}
-			p.ask(topic, asked.Partition, q, func(a *mail.Answer, e *proto.Error) {
+			p.add(topic, requested.Partition, q, func(a *mail.Answer, e *proto.Error) {
 				r := &results[i]
-				r.Partition, r.ErrorCode, r.LeaderEpoch, r.EndOffset = asked.Partition,
+				r.Partition, r.ErrorCode, r.LeaderEpoch, r.EndOffset = requested.Partition,
 					int16(codeOf(e)), -1, -1
 				if e == nil {
 					r.LeaderEpoch, r.EndOffset = int32(a.LeaderEpoch), int64(a.Offset)

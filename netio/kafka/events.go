@@ -23,17 +23,17 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 		s.watches.answer(shard, a)
 		return
 	}
-	place, part := numberAfter(s.first, uint32(a.ID>>32)), int(uint32(a.ID))
-	if place >= s.exchanges.Len() {
+	index, part := numberAfter(s.first, uint32(a.ID>>32)), int(uint32(a.ID))
+	if index >= s.exchanges.Len() {
 		s.reactor.Return(shard, a.Batches)
 		return
 	}
-	x := *s.exchanges.At(place)
+	x := *s.exchanges.At(index)
 	switch {
 	case x.api == apiProduce:
 		s.produced(x, part, a)
 		s.advance()
-	case place == 0 && s.call != nil:
+	case index == 0 && s.call != nil:
 		s.call.answer(shard, part, a)
 		s.advance()
 	default:
@@ -41,8 +41,8 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 	}
 }
 
-// Room resumes work that was waiting for the client to read or for space in a shard's backlog.
-func (s *session) Room() {
+// Resume resumes work that was waiting for the client to read or for space in a shard's backlog.
+func (s *session) Resume() {
 	if s.ended {
 		return
 	}
@@ -57,28 +57,28 @@ func (s *session) Tick() {
 	if s.ended {
 		return
 	}
-	settings, silence := &s.reactor.settings, s.conn.Silence()
+	settings, idle := &s.reactor.settings, s.conn.IdleTime()
 	_, slow := s.conn.Slow()
 	switch {
 	case s.reactor.Phase() == netio.Closing:
 		s.end("", nil)
 		return
-	case !s.greeted && !s.conn.LoggedIn() && s.reactor.Awake()-s.opened >= settings.HandshakeTimeout:
+	case !s.sawRequest && !s.conn.LoggedIn() && s.reactor.Uptime()-s.opened >= settings.HandshakeTimeout:
 		s.end("no valid request arrived within network.handshake-timeout", nil)
 		return
 	case slow:
 		s.end("the client is not reading its responses (network.slow-reader-timeout)", nil)
 		return
 	case s.conn.Paused():
-	case s.in.midRequest() && silence >= settings.HandshakeTimeout:
+	case s.in.midRequest() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end("the client stopped sending in the middle of a request", nil)
 		return
-	case s.in.midRequest() && s.reactor.Awake()-s.in.begun >= s.in.time(settings):
+	case s.in.midRequest() && s.reactor.Uptime()-s.in.begun >= s.in.timeout(settings):
 		// A client that trickles bytes is never silent, but holds the same memory.
 		s.end("a request arrived too slowly", nil)
 		return
-	case silence >= idleTime && s.exchanges.Len() == 0:
+	case idle >= idleTimeout && s.exchanges.Len() == 0:
 		s.end("", nil)
 		return
 	}
@@ -87,14 +87,14 @@ func (s *session) Tick() {
 		s.call.resume()
 	}
 	s.advance() // the client may have read enough to unblock requests
-	if silence >= restTime {
-		s.exchanges.Rest()
+	if idle >= shrinkIdleTime {
+		s.exchanges.Shrink()
 	}
 }
 
-// idleTime is the idle timeout of a connection. Kafka clients send no pings, and expect their own
-// timeout, 9 minutes by default, to expire first.
-const idleTime = int64(10 * time.Minute)
+// idleTimeout is the idle timeout of a connection. Kafka clients send no pings, and expect their
+// own timeout, 9 minutes by default, to expire first.
+const idleTimeout = int64(10 * time.Minute)
 
 // Busy reports whether a response is outstanding. It ignores a rebalance, which can take minutes
 // and must not delay shutdown.
@@ -106,8 +106,8 @@ func (s *session) Busy() bool {
 	return first != apiJoinGroup && first != apiSyncGroup
 }
 
-// Lost releases the session's resources.
-func (s *session) Lost() {
+// OnClose releases the session's resources.
+func (s *session) OnClose() {
 	s.drop()
 	if s.producing {
 		s.reactor.Stats.Producers--

@@ -11,7 +11,7 @@ type header struct {
 	version     int16
 	correlation int32
 	flexible    bool
-	bare        bool // a SASL message without a header; see sasl.bare
+	raw         bool // a SASL message without a header; see sasl.raw
 }
 
 // exchange is a request and its response. Exchanges are queued in request order. A Produce exchange
@@ -27,12 +27,12 @@ type exchange struct {
 	memory netio.Reservation
 	waited bool // it has had its turn in the queue for memory
 
-	topics  []produceTopic
-	parts   []producePart
-	silent  bool   // acks=0: no response is sent
-	arrived bool   // all batches have arrived
-	waiting int    // batches in flight to shards
-	delay   uint32 // throttle time in milliseconds
+	topics     []produceTopic
+	parts      []producePart
+	noResponse bool   // acks=0: no response is sent
+	arrived    bool   // all batches have arrived
+	waiting    int    // batches in flight to shards
+	throttleMs uint32 // throttle time in milliseconds
 }
 
 // numberMask limits exchange numbers, because the top bits of a request ID are flags.

@@ -53,7 +53,7 @@ func (s *testSocket) Buffered() int  { return s.buffered }
 func (s *testSocket) Remote() string { return "test" }
 func (s *testSocket) Close() {
 	s.closed = true
-	s.conn.Lost()
+	s.conn.OnClose()
 }
 
 // testSlabs lend one slab again and again once it is back.
@@ -185,7 +185,7 @@ func newBenchSending(t testing.TB, sendBuffer, requestMemory int, policy *access
 	}
 	b.reactor = newReactor(netio.NewReactor(netio.ReactorOptions{Clock: b.clock, Views: b.views,
 		Security: security, Links: []*mail.Link{b.link},
-		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, StrangersMax: 16,
+		Settings: netio.Settings{NodeID: 1, SendBufferMax: sendBuffer, UnauthenticatedMax: 16,
 			Requests: core.MemoryBudget{Max: requestMemory}, Unsent: core.MemoryBudget{Max: 4 * requestMemory},
 			SlowReaderTimeout: 30e9, BatchRecordsMax: 100_000}}),
 		Settings{NodeID: 1, HandshakeTimeout: 10e9, RequestTimeout: 30e9, AutoCreate: true,

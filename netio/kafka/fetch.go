@@ -36,26 +36,26 @@ type fetch struct {
 	parts  []fetchPart
 	next   int // next part to read
 
-	inFlight int // parts being read
-	reserved int // maximum bytes that those reads can return
-	found    int // bytes read so far
-	bytesMax int
-	share    int // read limit per partition
-	bytesMin int
-	full     bool // the response is full
-	largest  int  // largest first batch of a read; the next Fetch allows for that size
+	inFlight     int // parts being read
+	reserved     int // maximum bytes that those reads can return
+	bytesRead    int // bytes read so far
+	bytesMax     int
+	partBytesMax int // read limit per partition
+	bytesMin     int
+	full         bool // the response is full
+	largest      int  // largest first batch of a read; the next Fetch allows for that size
 
 	described  int // earlier parts have their high watermark or have requested it
 	describing int // high watermark requests in flight
 
-	waiting  bool
-	deadline int64 // end of the wait, in Awake time
-	wait     int64
-	polled   bool // some partitions have no watch and must be polled
-	delay    uint32
+	waiting    bool
+	deadline   int64 // end of the wait, in Awake time
+	wait       int64
+	polled     bool // some partitions have no watch and must be polled
+	throttleMs uint32
 
-	heads []byte // the encoded response without its records
-	cuts  []cut
+	heads   []byte // the encoded response without its records
+	splices []splice
 }
 
 type fetchTopic struct {
@@ -71,8 +71,8 @@ const (
 	partReading
 	partEmpty
 	partWatched
-	// partOver means that the part has records or an error, so the response need not wait.
-	partOver
+	// partDone means that the part has records or an error, so the response need not wait.
+	partDone
 )
 
 type fetchPart struct {
@@ -118,9 +118,9 @@ func (f *fetch) begin(x *exchange) {
 // clients do not expect those errors in a Fetch response.
 func (f *fetch) fail(p *fetchPart, e *proto.Error) {
 	f.session.reactor.Stats.Fail(e.Code)
-	p.state = partOver
+	p.state = partDone
 	if e.Code == proto.CodeOverloaded || e.Code == proto.CodeTimedOut {
-		f.delay = max(f.delay, e.WaitMs)
+		f.throttleMs = max(f.throttleMs, e.WaitMs)
 		return
 	}
 	p.code, p.hint = codeOf(e), fetchHint(p, e)
@@ -139,24 +139,24 @@ func (f *fetch) resume() {
 	}
 	if f.waiting {
 		switch {
-		case s.reactor.Awake() >= f.deadline:
+		case s.reactor.Uptime() >= f.deadline:
 			f.finish()
 			return
 		case !f.polled:
 			return
 		}
-		f.lookAgain()
+		f.pollAgain()
 	}
 	for ; f.next < len(f.parts); f.next++ {
 		p := &f.parts[f.next]
 		if p.state != partUnread {
 			continue
 		}
-		most := min(p.bytesMax, f.share, f.bytesMax-f.found-f.reserved)
-		if most <= 0 || f.inFlight >= readsMax {
+		limit := min(p.bytesMax, f.partBytesMax, f.bytesMax-f.bytesRead-f.reserved)
+		if limit <= 0 || f.inFlight >= readsMax {
 			return
 		}
-		if !f.read(f.next, most) {
+		if !f.read(f.next, limit) {
 			if f.inFlight == 0 {
 				s.conn.AwaitTurn()
 			}
@@ -166,9 +166,9 @@ func (f *fetch) resume() {
 	if f.inFlight > 0 {
 		return
 	}
-	over := f.wait == 0 || f.found > 0 || len(f.parts) <= 1
+	done := f.wait == 0 || f.bytesRead > 0 || len(f.parts) <= 1
 	for i := range f.parts {
-		over = over || f.parts[i].state == partOver
+		done = done || f.parts[i].state == partDone
 	}
 	// Watch empty partitions even if another has records. Otherwise, idle partitions would be read
 	// again for every response.
@@ -177,7 +177,7 @@ func (f *fetch) resume() {
 			f.polled = true
 		}
 	}
-	if f.waiting = !over; over {
+	if f.waiting = !done; done {
 		f.finish()
 	}
 }
@@ -196,7 +196,7 @@ func (f *fetch) describeRest() {
 		if p.follower {
 			q.LeaderEpoch, q.Offset, q.LastEpoch = p.leaderEpoch(), p.offset, -1
 		}
-		if !s.conn.Ask(s.reactor.Shard(q.Partition), &q) {
+		if !s.conn.TrySubmit(s.reactor.Shard(q.Partition), &q) {
 			break // don't delay the records for this
 		}
 		f.describing++
@@ -206,8 +206,8 @@ func (f *fetch) describeRest() {
 	}
 }
 
-// lookAgain schedules another read of the partitions that could not be watched.
-func (f *fetch) lookAgain() {
+// pollAgain schedules another read of the partitions that could not be watched.
+func (f *fetch) pollAgain() {
 	f.waiting, f.polled, f.next = false, false, 0
 	for i := range f.parts {
 		if f.parts[i].state == partEmpty {
@@ -217,22 +217,22 @@ func (f *fetch) lookAgain() {
 }
 
 // read requests a part's records. It returns false if the shard's backlog is full.
-func (f *fetch) read(part, most int) bool {
+func (f *fetch) read(part, limit int) bool {
 	s, p := f.session, &f.parts[part]
 	q := fetchRequest(s, p)
-	q.ID, q.BytesMax = requestID(f.number, part), uint32(most)
+	q.ID, q.BytesMax = requestID(f.number, part), uint32(limit)
 	if p.preferred != 0 {
 		q.BytesMax = 1 // the records are not sent
 	} else if len(f.parts) == 1 && f.wait > 0 {
-		q.BytesMin, q.Wait = uint32(min(f.bytesMin, most)), f.wait
+		q.BytesMin, q.Wait = uint32(min(f.bytesMin, limit)), f.wait
 	}
-	if !s.conn.Ask(s.reactor.Shard(p.partition.ID), &q) {
+	if !s.conn.TrySubmit(s.reactor.Shard(p.partition.ID), &q) {
 		return false
 	}
 	p.state = partReading
 	f.inFlight++
-	f.reserved += most
-	p.bytesMax = most
+	f.reserved += limit
+	p.bytesMax = limit
 	return true
 }
 
@@ -260,12 +260,12 @@ func (f *fetch) answer(shard core.ShardID, part int, a *mail.Answer) {
 	p := &f.parts[part]
 	f.inFlight--
 	f.reserved -= p.bytesMax
-	f.take(p, shard, a)
+	f.storeResult(p, shard, a)
 	f.resume()
 }
 
-// take stores a shard's result in a part.
-func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
+// storeResult stores a shard's result in a part.
+func (f *fetch) storeResult(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	if a.Err != nil {
 		f.session.reactor.Return(shard, a.Batches)
 		f.fail(p, a.Err)
@@ -274,37 +274,38 @@ func (f *fetch) take(p *fetchPart, shard core.ShardID, a *mail.Answer) {
 	p.state, p.highWatermark, p.logStartOffset = partEmpty, a.HighWatermark, a.LogStartOffset
 	if p.preferred != 0 {
 		f.session.reactor.Return(shard, a.Batches)
-		f.session.redirects.note(p.partition.ID, f.session.reactor.Awake())
-		p.state, p.redirected = partOver, true
+		f.session.redirects.record(p.partition.ID, f.session.reactor.Uptime())
+		p.state, p.redirected = partDone, true
 		return
 	}
 	if a.Batches == nil {
 		return
 	}
 	first, _, _ := proto.NextBatch(a.Batches.Slices[0])
-	p.state, f.largest = partOver, max(f.largest, len(first))
+	p.state, f.largest = partDone, max(f.largest, len(first))
 	// A shard always returns at least one batch, however large. Only the first batch of a response
 	// may exceed the limit.
-	if f.full || f.found > 0 && f.found+a.Batches.Bytes > f.bytesMax {
+	if f.full || f.bytesRead > 0 && f.bytesRead+a.Batches.Bytes > f.bytesMax {
 		f.session.reactor.Return(shard, a.Batches)
 		f.full = true
 		return
 	}
 	p.shard, p.batches = shard, a.Batches
-	f.found += a.Batches.Bytes
-	f.full = f.found >= f.bytesMax || f.found+min(f.reserved, f.share) > f.bytesMax
+	f.bytesRead += a.Batches.Bytes
+	f.full = f.bytesRead >= f.bytesMax || f.bytesRead+min(f.reserved, f.partBytesMax) > f.bytesMax
 }
 
-// woken handles the result of a partition's watch. It returns false if the batches are not needed.
-func (f *fetch) woken(shard core.ShardID, a *mail.Answer) bool {
+// handleWatch handles the result of a partition's watch. It returns false if the batches are not
+// needed.
+func (f *fetch) handleWatch(shard core.ShardID, a *mail.Answer) bool {
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.state != partWatched || p.partition.ID != a.Partition {
 			continue
 		}
-		f.take(p, shard, a)
+		f.storeResult(p, shard, a)
 		switch {
-		case p.state == partOver && f.waiting:
+		case p.state == partDone && f.waiting:
 			f.finish()
 		case p.state == partEmpty && f.waiting && !f.session.watches.watch(p):
 			f.polled = true

@@ -6,15 +6,15 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// cut is the position in a response at which a part's records are inserted.
-type cut struct{ at, part int }
+// splice is the position in a response at which a part's records are inserted.
+type splice struct{ at, part int }
 
 // finish sends the response. Batches of reads still in flight are returned when they arrive.
 func (f *fetch) finish() {
 	s := f.session
 	w := writer{b: f.heads[:0], flexible: f.header.flexible}
 	w.begin(f.header)
-	w.i32(int32(f.delay))
+	w.i32(int32(f.throttleMs))
 	if f.header.version >= 7 {
 		w.i16(int16(codeNone))
 		w.i32(0) // no fetch session: the client lists all partitions each time
@@ -37,10 +37,10 @@ func (f *fetch) finish() {
 		w.tags()
 	}
 	hints.responseTags(&w)
-	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.found))
+	binary.BigEndian.PutUint32(w.b, uint32(len(w.b)-4+f.bytesRead))
 	f.heads = w.b
 	from := 0
-	for _, c := range f.cuts {
+	for _, c := range f.splices {
 		p := &f.parts[c.part]
 		s.conn.SendRecords(append(s.conn.Head(), w.b[from:c.at]...),
 			netio.Records{Shard: p.shard, Batches: p.batches})
@@ -50,7 +50,7 @@ func (f *fetch) finish() {
 		s.conn.SendRecords(append(s.conn.Head(), w.b[from:]...), netio.Records{})
 	}
 	if cap(f.parts) > fetchPartsKeep {
-		f.parts, f.topics, f.heads, f.cuts = nil, nil, nil, nil
+		f.parts, f.topics, f.heads, f.splices = nil, nil, nil, nil
 	}
 	s.call = nil
 	s.answered()
@@ -75,6 +75,6 @@ func (f *fetch) writePart(w *writer, part int) {
 		w.length(0)
 	} else {
 		w.length(p.batches.Bytes)
-		f.cuts = append(f.cuts, cut{len(w.b), part})
+		f.splices = append(f.splices, splice{len(w.b), part})
 	}
 }

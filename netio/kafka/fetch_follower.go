@@ -13,9 +13,10 @@ import (
 // do so returns NOT_LEADER_OR_FOLLOWER, and the consumer goes back to the leader.
 
 const (
-	// redirectPause is how long the leader serves a consumer itself after redirecting it. Without
-	// the pause, a follower that turns the consumer away would keep it from reading anything.
-	redirectPause = int64(30 * time.Second)
+	// redirectCooldown is how long the leader serves a consumer itself after redirecting it.
+	// Without the pause, a follower that turns the consumer away would keep it from reading
+	// anything.
+	redirectCooldown = int64(30 * time.Second)
 
 	// redirectsMax bounds the redirects that a connection remembers. Beyond it, the leader serves the
 	// partitions until older entries expire.
@@ -36,11 +37,11 @@ func (r *redirects) allow(id core.PartitionID, now int64) bool {
 	return now >= until && (known || len(r.until) < redirectsMax)
 }
 
-func (r *redirects) note(id core.PartitionID, now int64) {
+func (r *redirects) record(id core.PartitionID, now int64) {
 	if r.until == nil {
 		r.until = make(map[core.PartitionID]int64)
 	}
-	r.until[id], r.expireAt = now+redirectPause, now+redirectPause
+	r.until[id], r.expireAt = now+redirectCooldown, now+redirectCooldown
 }
 
 // parseRack reads the client's rack, which follows the topics. It is empty if follower fetching is
@@ -67,14 +68,14 @@ func (f *fetch) parseRack(r *reader) []byte {
 func (f *fetch) route(p *fetchPart, rack []byte) {
 	r := f.session.reactor
 	own := r.settings.NodeID
-	switch epoch := believedEpoch(p.partition, p.epoch); {
+	switch epoch := expectedEpoch(p.partition, p.epoch); {
 	case p.partition.Leader == own:
-		if len(rack) > 0 && !r.inRack(own, rack) && f.session.redirects.allow(p.partition.ID, r.Awake()) {
+		if len(rack) > 0 && !r.inRack(own, rack) && f.session.redirects.allow(p.partition.ID, r.Uptime()) {
 			p.preferred = r.followerIn(rack, p.partition)
 		}
 	case len(rack) == 0 || !r.inRack(own, rack) || !slices.Contains(p.partition.Voters, own) ||
 		epoch >= 0 && epoch != p.partition.LeaderEpoch:
-		f.fail(p, r.Leads(p.partition))
+		f.fail(p, r.CheckLeader(p.partition))
 	default:
 		p.follower = true
 	}
@@ -100,7 +101,7 @@ func (r *reactor) brokerOf(node core.NodeID) *core.Broker {
 func (r *reactor) followerIn(rack []byte, p *core.TopicPartition) (found core.NodeID) {
 	for _, node := range p.Voters {
 		switch {
-		case r.settings.Silent(node):
+		case r.settings.Unreachable(node):
 			return 0
 		case r.inRack(node, rack) && r.brokerOf(node).Address(core.ListenerKafka) != "" &&
 			!slices.Contains(r.lagging[p.ID], node):
@@ -115,5 +116,5 @@ func (p *fetchPart) leaderEpoch() core.LeaderEpoch {
 	if p.follower {
 		return proto.LeaderEpochAnyReplica
 	}
-	return believedEpoch(p.partition, p.epoch)
+	return expectedEpoch(p.partition, p.epoch)
 }

@@ -28,7 +28,7 @@ func newRackedBench(t *testing.T, leader core.NodeID) *bench {
 		Voters: []core.NodeID{1, 2, 3}}
 	b.logs[16] = [][]byte{testBatch(t, "value")}
 	b.views.Publish(rackedView{threeNodeView{b.view}})
-	b.reactor.settings.Silent, b.reactor.settings.FollowerFetching = b.views.Silent, true
+	b.reactor.settings.Unreachable, b.reactor.settings.FollowerFetching = b.views.Unreachable, true
 	b.reactor.Refresh()
 	return b
 }
@@ -52,7 +52,7 @@ func TestLeaderRedirectsToTheClientsRack(t *testing.T) {
 		"the leader's rack":  {"a", func(*bench) {}, -1},
 		"an unknown rack":    {"x", func(*bench) {}, -1},
 		"the follower lags":  {"b", func(b *bench) { b.reactor.lagging = mail.Lagging{16: {2}} }, -1},
-		"a replica is down":  {"b", func(b *bench) { b.views.SetSilent([]core.NodeID{3}) }, -1},
+		"a replica is down":  {"b", func(b *bench) { b.views.SetUnreachable([]core.NodeID{3}) }, -1},
 		"the setting is off": {"b", func(b *bench) { b.reactor.settings.FollowerFetching = false }, -1},
 	} {
 		for _, version := range []int16{11, 12, 17} {
@@ -73,7 +73,7 @@ func TestConsumerThatComesBackIsServedByTheLeader(t *testing.T) {
 		if _, p := fetchInRack(b, 12, "b", 5); p.PreferredReadReplica != want {
 			t.Errorf("fetch %d prefers replica %d, want %d", i, p.PreferredReadReplica, want)
 		}
-		for range redirectPause / 2 / 1e8 {
+		for range redirectCooldown / 2 / 1e8 {
 			b.clock.now += 1e8
 			b.reactor.Tick()
 		}
@@ -113,7 +113,7 @@ func TestResponsesNameTheNewLeader(t *testing.T) {
 	if got := send(9); len(got.Brokers) > 0 {
 		t.Errorf("version 9 has no hints, but got %+v", got)
 	}
-	b.views.SetSilent([]core.NodeID{2})
+	b.views.SetUnreachable([]core.NodeID{2})
 	if got := send(10); len(got.Brokers) > 0 || got.Topics[0].Partitions[0].CurrentLeader.LeaderID != -1 {
 		t.Errorf("the leader is down, but got %+v", got)
 	}

@@ -19,9 +19,9 @@ func (f *fetch) parse(x *exchange) bool {
 	if version >= 7 {
 		r.i64() // session and its epoch
 	}
-	least := max(f.largest, readBytesMin)
+	minimum := max(f.largest, readBytesMin)
 	*f = fetch{session: s, header: x.header, number: x.number, topics: f.topics[:0],
-		parts: f.parts[:0], heads: f.heads[:0], cuts: f.cuts[:0],
+		parts: f.parts[:0], heads: f.heads[:0], splices: f.splices[:0],
 		wait:     min(max(wait, 0), settings.FetchWaitMax),
 		bytesMax: s.answerBytes(bytesMax)}
 	f.bytesMin = min(max(int(bytesMin), 0), f.bytesMax)
@@ -44,30 +44,30 @@ func (f *fetch) parse(x *exchange) bool {
 			unread++
 		}
 	}
-	f.share = min(max(f.bytesMax/max(unread, 1), least), core.AnswerChunkBytesMax)
-	f.deadline = s.reactor.Awake() + f.wait
+	f.partBytesMax = min(max(f.bytesMax/max(unread, 1), minimum), core.AnswerChunkBytesMax)
+	f.deadline = s.reactor.Uptime() + f.wait
 	return !r.short && !r.bad
 }
 
 // answerBytes returns the maximum size of the records in a response.
-func (s *session) answerBytes(asked int32) int {
-	most := min(max(int(asked), 1), s.reactor.settings.FetchBytesMax)
+func (s *session) answerBytes(requested int32) int {
+	limit := min(max(int(requested), 1), s.reactor.settings.FetchBytesMax)
 	if rate := s.conn.FetchQuota(); rate != 0 {
-		return int(min(uint64(most), rate))
+		return int(min(uint64(limit), rate))
 	}
-	return most
+	return limit
 }
 
 func (f *fetch) parseTopic(r *reader, version int16, flexible bool) {
 	s := f.session
 	var t fetchTopic
-	var topic judged
+	var topic authorizedTopic
 	if version >= 13 {
 		copy(t.id[:], r.take(len(t.id)))
 		topic = s.topicByID(t.id, proto.RightConsume)
 	} else {
 		t.name, topic.Topic = s.reactor.topic(r.text(flexible, fieldsBytesMax))
-		topic = s.judge(t.name, topic.Topic, proto.RightConsume)
+		topic = s.authorize(t.name, topic.Topic, proto.RightConsume)
 	}
 	for n := r.length(flexible, 4); n > 0 && !r.short && !r.bad; n-- {
 		p := fetchPart{number: r.i32(), epoch: -1, highWatermark: -1, logStartOffset: -1}

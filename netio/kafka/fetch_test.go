@@ -160,19 +160,19 @@ func TestFetchThatIsLost(t *testing.T) {
 // Clients size their buffers by max_bytes: only an answer's first batch may exceed it.
 func TestFetchKeepsToItsBytes(t *testing.T) {
 	batch := testBatch(t, string(make([]byte, 200<<10)))
-	for most, want := range map[int32]int{1: 1, 300 << 10: 1, 500 << 10: 2, 1 << 20: 4} {
+	for limit, want := range map[int32]int{1: 1, 300 << 10: 1, 500 << 10: 2, 1 << 20: 4} {
 		b := newBench(t)
 		ask(b, produce(9, -1, batch, 0, 1, 2, 3), kmsg.NewPtrProduceResponse())
 		m, got := fetchFrom(12, 500, 0, 0, 0, 0), 0
-		m.MaxBytes = most
+		m.MaxBytes = limit
 		for _, p := range ask(b, m, kmsg.NewPtrFetchResponse()).Topics[0].Partitions {
 			got += len(p.RecordBatches) / len(batch)
 			if p.HighWatermark != 1 { // also where no record has found room
-				t.Errorf("%d bytes: partition %d ends at %d", most, p.Partition, p.HighWatermark)
+				t.Errorf("%d bytes: partition %d ends at %d", limit, p.Partition, p.HighWatermark)
 			}
 		}
 		if b.run(); got != want || b.unreturned != 0 {
-			t.Errorf("%d bytes: %d batches, want %d; %d not given back", most, got, want,
+			t.Errorf("%d bytes: %d batches, want %d; %d not given back", limit, got, want,
 				b.unreturned)
 		}
 	}

@@ -29,11 +29,12 @@ type topicPartition struct {
 // the batch has sequence 0.
 func (s *session) awaitsFirstBatch(p topicPartition) bool {
 	sent, found := s.firstBatches[p]
-	return found && s.reactor.Awake()-sent < firstBatchWait
+	return found && s.reactor.Uptime()-sent < firstBatchWait
 }
 
-// noteHeader collects the header of the batch that is arriving, even if the batch is rejected.
-func (s *session) noteHeader(piece []byte) {
+// trackBatchHeader collects the header of the batch that is arriving, even if the batch is
+// rejected.
+func (s *session) trackBatchHeader(piece []byte) {
 	in := &s.in
 	if in.headBytes == len(in.head) {
 		return
@@ -50,11 +51,11 @@ func (s *session) noteHeader(piece []byte) {
 		s.firstBatches = make(map[topicPartition]int64)
 	}
 	number := in.exchange.parts[len(in.exchange.parts)-1].number
-	s.firstBatches[topicPartition{in.topic.name, number}] = s.reactor.Awake()
+	s.firstBatches[topicPartition{in.topic.name, number}] = s.reactor.Uptime()
 }
 
-// noteStored forgets the first batch of a partition that has stored a batch.
-func (s *session) noteStored(x *exchange, part int) {
+// forgetFirstBatch forgets the first batch of a partition that has stored a batch.
+func (s *session) forgetFirstBatch(x *exchange, part int) {
 	if len(s.firstBatches) == 0 {
 		return
 	}

@@ -23,23 +23,24 @@ const (
 	entryBytes = 64
 )
 
-// regulate provides the flow control that Kafka's protocol lacks. librdkafka sends everything it
-// has, and without idempotence, a batch rejected for overload would be overtaken by the next.
+// applyBackpressure provides the flow control that Kafka's protocol lacks. librdkafka sends
+// everything it has, and without idempotence, a batch rejected for overload would be overtaken by
+// the next.
 //
 // A connection is paused only while it has a complete request in flight, whose response resumes it.
-func (s *session) regulate() {
+func (s *session) applyBackpressure() {
 	settings := &s.reactor.settings
 	ahead := s.exchanges.Len() > exchangesWindow || s.unacked > settings.WindowBytes ||
 		s.exchanges.Len() > 1 && s.held > heldBytesWindow ||
 		s.unacked > 0 && s.reactor.unacked > settings.ReactorWindowBytes
 	if s.conn.Paused() {
-		s.in.begun = s.reactor.Awake()
+		s.in.begun = s.reactor.Uptime()
 	}
 	s.conn.Pause(ahead)
 }
 
-// count adds to the batch bytes in flight to shards. bytes is negative for a response.
-func (s *session) count(bytes int) {
+// addUnacked adds to the batch bytes in flight to shards. bytes is negative for a response.
+func (s *session) addUnacked(bytes int) {
 	s.unacked += bytes
 	s.reactor.unacked += bytes
 }
@@ -53,7 +54,7 @@ func (s *session) hold(bytes int) bool {
 	if s.ended {
 		return false
 	}
-	s.unhold(-bytes)
+	s.releaseHeld(-bytes)
 	return true
 }
 
@@ -100,7 +101,7 @@ func (s *session) holdFor(x *exchange, bytes int) {
 	}
 }
 
-func (s *session) unhold(bytes int) {
+func (s *session) releaseHeld(bytes int) {
 	s.held -= bytes
 	s.reactor.held -= bytes
 	s.reactor.heldLoan.Use(heldCopies * s.reactor.held)

@@ -13,10 +13,10 @@ func (s *session) listGroups(m *kmsg.ListGroupsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListGroupsResponse{}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	for i := 0; topic != nil && i < len(topic.Partitions); i++ {
-		if s.reactor.Leads(&topic.Partitions[i]) != nil {
+		if s.reactor.CheckLeader(&topic.Partitions[i]) != nil {
 			continue
 		}
-		p.ask(judged{Topic: topic}, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
+		p.add(authorizedTopic{Topic: topic}, int32(i), s.groupRequest(&mail.KafkaCommand{Request: m}),
 			func(a *mail.Answer, e *proto.Error) {
 				if e != nil {
 					response.ErrorCode = int16(codeCoordinatorLoading)
@@ -42,7 +42,7 @@ func (s *session) describeGroups(m *kmsg.DescribeGroupsRequest) {
 		p.group(&mail.KafkaCommand{Group: name, Request: m}, func(a *mail.Answer, e *proto.Error) {
 			if e == nil {
 				*g = *a.Body.(*kmsg.DescribeGroupsResponseGroup)
-				s.hideInClassic(g)
+				s.filterClassicGroup(g)
 				g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
 					proto.ResourceGroup, name)
 				return
@@ -70,7 +70,7 @@ func (s *session) describeConsumerGroups(m *kmsg.ConsumerGroupDescribeRequest) {
 				return
 			}
 			*g = *a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
-			s.hideInConsumer(g)
+			s.filterConsumerGroup(g)
 			g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
 				proto.ResourceGroup, name)
 		})

@@ -2,7 +2,7 @@ package kafka
 
 // The table is filled in init to avoid an initialization cycle: the ApiVersions handler reads it.
 func init() {
-	apis = []served{
+	apis = []apiSpec{
 		{apiProduce, 0, 12, 9, nil},
 		{apiFetch, 4, 17, 12, func(s *session, x *exchange) { s.fetch.begin(x) }},
 		{apiListOffsets, 1, 10, 6, decoded((*session).listOffsets)},

@@ -17,11 +17,11 @@ const laggingAgeMax = int64(time.Second)
 func withLagging[M kmsg.Request](serve func(*session, M)) func(*session, M) {
 	return func(s *session, m M) {
 		r := s.reactor
-		if len(r.View().Brokers()) <= 1 || r.Awake() < r.laggingUntil {
+		if len(r.View().Brokers()) <= 1 || r.Uptime() < r.laggingUntil {
 			serve(s, m)
 			return
 		}
-		r.laggingUntil = r.Awake() + laggingAgeMax // other sessions do not wait for it
+		r.laggingUntil = r.Uptime() + laggingAgeMax // other sessions do not wait for it
 		q := mail.Request{Kind: mail.RequestLagging, Partition: core.MetadataPartition}
 		p := &plan{session: s, steps: []step{{q, func(a *mail.Answer, e *proto.Error) {
 			if e == nil {

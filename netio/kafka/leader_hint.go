@@ -33,15 +33,15 @@ func hintOf(e *proto.Error) leaderHint {
 
 // hintWriter writes the hints of one response, and then the addresses of the nodes in them.
 type hintWriter struct {
-	session *session
-	enabled bool                          // the response's version has hints
-	brokers []kmsg.MetadataResponseBroker // looked up at the first hint
-	named   []kmsg.MetadataResponseBroker
+	session   *session
+	enabled   bool                          // the response's version has hints
+	brokers   []kmsg.MetadataResponseBroker // looked up at the first hint
+	endpoints []kmsg.MetadataResponseBroker
 }
 
 // partitionTags ends a partition. tag is the number of its CurrentLeader field.
 func (h *hintWriter) partitionTags(w *writer, tag byte, hint leaderHint) {
-	if !h.enabled || hint.node == 0 || !h.name(hint.node) {
+	if !h.enabled || hint.node == 0 || !h.addEndpoint(hint.node) {
 		w.tags()
 		return
 	}
@@ -52,10 +52,11 @@ func (h *hintWriter) partitionTags(w *writer, tag byte, hint leaderHint) {
 	w.tags()
 }
 
-// name adds a node to the response's addresses, and reports whether clients can be sent there.
-func (h *hintWriter) name(node int32) bool {
+// addEndpoint adds a node to the response's addresses, and reports whether clients can be sent
+// there.
+func (h *hintWriter) addEndpoint(node int32) bool {
 	is := func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == node }
-	if slices.ContainsFunc(h.named, is) {
+	if slices.ContainsFunc(h.endpoints, is) {
 		return true
 	}
 	if h.brokers == nil && !h.session.reactor.Stale() {
@@ -63,20 +64,20 @@ func (h *hintWriter) name(node int32) bool {
 	}
 	i := slices.IndexFunc(h.brokers, is)
 	if i >= 0 {
-		h.named = append(h.named, h.brokers[i])
+		h.endpoints = append(h.endpoints, h.brokers[i])
 	}
 	return i >= 0
 }
 
 // responseTags ends the response with its NodeEndpoints field.
 func (h *hintWriter) responseTags(w *writer) {
-	if len(h.named) == 0 {
+	if len(h.endpoints) == 0 {
 		w.tags()
 		return
 	}
 	field := writer{flexible: true}
-	field.length(len(h.named))
-	for _, b := range h.named {
+	field.length(len(h.endpoints))
+	for _, b := range h.endpoints {
 		field.i32(b.NodeID)
 		field.text(b.Host)
 		field.i32(b.Port)

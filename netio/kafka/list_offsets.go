@@ -10,16 +10,16 @@ import (
 
 // Special timestamps in ListOffsets.
 const (
-	offsetLatest       = -1
-	offsetEarliest     = -2
-	offsetMaxTimestamp = -3
-	offsetEarliestHere = -4 // earliest on local disk, which holds all data
-	offsetLatestTiered = -5 // latest in tiered storage, which does not exist
+	offsetLatest        = -1
+	offsetEarliest      = -2
+	offsetMaxTimestamp  = -3
+	offsetEarliestLocal = -4 // earliest on local disk, which holds all data
+	offsetLatestTiered  = -5 // latest in tiered storage, which does not exist
 )
 
 // listOffsets handles ListOffsets, with one part per partition.
 func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
-	l := &offsetsWanted{session: s, response: kmsg.NewPtrListOffsetsResponse()}
+	l := &listOffsetsParts{session: s, response: kmsg.NewPtrListOffsetsResponse()}
 	l.response.Topics = make([]kmsg.ListOffsetsResponseTopic, len(m.Topics))
 	for i := range m.Topics {
 		t := &l.response.Topics[i]
@@ -27,43 +27,43 @@ func (s *session) listOffsets(m *kmsg.ListOffsetsRequest) {
 		t.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(m.Topics[i].Partitions))
 		topic := s.topic(t.Topic, proto.RightSee)
 		for j := range m.Topics[i].Partitions {
-			asked := &m.Topics[i].Partitions[j]
+			requested := &m.Topics[i].Partitions[j]
 			t.Partitions[j].Default()
-			t.Partitions[j].Partition = asked.Partition
-			l.parts = append(l.parts, offsetWanted{topic, asked.Timestamp, asked.CurrentLeaderEpoch,
+			t.Partitions[j].Partition = requested.Partition
+			l.parts = append(l.parts, offsetLookup{topic, requested.Timestamp, requested.CurrentLeaderEpoch,
 				&t.Partitions[j]})
 		}
 	}
 	s.scatter(len(l.parts), l)
 }
 
-type offsetsWanted struct {
+type listOffsetsParts struct {
 	session  *session
-	parts    []offsetWanted
+	parts    []offsetLookup
 	response *kmsg.ListOffsetsResponse
 }
 
-type offsetWanted struct {
-	topic     judged
+type offsetLookup struct {
+	topic     authorizedTopic
 	timestamp int64
 	epoch     int32 // leader epoch according to the client
 	result    *kmsg.ListOffsetsResponseTopicPartition
 }
 
-func (l *offsetsWanted) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (l *listOffsetsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	p := &l.parts[part]
 	partition, e := l.session.partition(p.topic, p.result.Partition)
 	if e != nil {
 		return 0, e
 	}
 	q.Kind, q.Partition = mail.RequestListOffset, partition.ID
-	q.LeaderEpoch = believedEpoch(partition, p.epoch)
+	q.LeaderEpoch = expectedEpoch(partition, p.epoch)
 	switch {
 	case p.timestamp >= 0:
 		q.Lookup, q.Timestamp = mail.LookupTime, p.timestamp
 	case p.timestamp == offsetLatest, p.timestamp == offsetLatestTiered:
 		q.Lookup = mail.LookupLatest
-	case p.timestamp == offsetEarliest, p.timestamp == offsetEarliestHere:
+	case p.timestamp == offsetEarliest, p.timestamp == offsetEarliestLocal:
 		q.Lookup = mail.LookupEarliest
 	case p.timestamp == offsetMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
@@ -74,7 +74,7 @@ func (l *offsetsWanted) build(part int, q *mail.Request) (core.ShardID, *proto.E
 	return l.session.reactor.Shard(partition.ID), nil
 }
 
-func (l *offsetsWanted) done(part int, a *mail.Answer, e *proto.Error) {
+func (l *listOffsetsParts) done(part int, a *mail.Answer, e *proto.Error) {
 	r := l.parts[part].result
 	r.Timestamp, r.Offset, r.LeaderEpoch = -1, -1, -1
 	switch {
@@ -82,8 +82,8 @@ func (l *offsetsWanted) done(part int, a *mail.Answer, e *proto.Error) {
 		r.ErrorCode = int16(codeOf(e))
 	case l.parts[part].timestamp != offsetLatestTiered:
 		r.Timestamp, r.Offset = a.Timestamp, int64(a.Offset)
-		r.LeaderEpoch = toldEpoch(&l.parts[part].topic.Partitions[r.Partition], a.LeaderEpoch)
+		r.LeaderEpoch = reportedEpoch(&l.parts[part].topic.Partitions[r.Partition], a.LeaderEpoch)
 	}
 }
 
-func (l *offsetsWanted) finish() kmsg.Response { return l.response }
+func (l *listOffsetsParts) finish() kmsg.Response { return l.response }

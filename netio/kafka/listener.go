@@ -10,22 +10,22 @@ import (
 // Name is the listener's name.
 const Name = "kafka"
 
-// NewListener returns the listener for Kafka clients. silent becomes Settings.Silent.
-func NewListener(c *core.Config, silent func(core.NodeID) bool, log *slog.Logger) netio.Listener {
+// NewListener returns the listener for Kafka clients. silent becomes Settings.Unreachable.
+func NewListener(c *core.Config, unreachable func(core.NodeID) bool, log *slog.Logger) netio.Listener {
 	settings := NewSettings(c)
-	settings.Silent = silent
+	settings.Unreachable = unreachable
 	return netio.Listener{
 		Name: Name,
 		Host: c.Kafka.Host, Port: c.Kafka.Port,
 		Settings: "(kafka.host, kafka.port)", Flag: "--set kafka.port=PORT",
 		Advertised: netio.Address{Host: c.Kafka.AdvertisedHost, Port: c.Kafka.AdvertisedPort},
-		Kind:       func(r *netio.Reactor) netio.Kind { return NewKind(r, settings, log) },
+		NewFactory: func(r *netio.Reactor) netio.SessionFactory { return NewFactory(r, settings, log) },
 	}
 }
 
-// NewKind returns a reactor's factory for Kafka sessions. Changes made by clients are logged to
+// NewFactory returns a reactor's factory for Kafka sessions. Changes made by clients are logged to
 // log, which may be nil.
-func NewKind(r *netio.Reactor, settings Settings, log *slog.Logger) netio.Kind {
+func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
 	return newReactor(r, settings, log)
 }
 

@@ -37,7 +37,7 @@ func (s *session) joinGroup(m *kmsg.JoinGroupRequest) {
 	}
 	s.forward(command, func(e *proto.Error) kmsg.Response {
 		if !e.Code.Retriable() { // the response has no error message field
-			s.reactor.logSometimes(slog.LevelWarn, "a Kafka client could not join its group",
+			s.reactor.logRateLimited(slog.LevelWarn, "a Kafka client could not join its group",
 				[]any{"remote", s.conn.Remote(), "error", e.Error()})
 		}
 		return &kmsg.JoinGroupResponse{ErrorCode: groupCodeOf(e), Generation: -1,

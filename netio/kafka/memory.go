@@ -103,11 +103,12 @@ func listsState(m kmsg.Request) bool {
 // headroom covers the rest.
 func (s *session) canDecode(x *exchange) bool {
 	return len(x.body) <= freeDecodeBytesMax || !s.conn.LoggedIn() ||
-		s.hasRoom(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
+		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
 }
 
-// hasRoom returns true if it is the exchange's turn and there is room. Otherwise the exchange waits.
-func (s *session) hasRoom(x *exchange, cost int) bool {
+// checkMemory returns true if it is the exchange's turn and there is room. Otherwise the exchange
+// waits.
+func (s *session) checkMemory(x *exchange, cost int) bool {
 	if !s.conn.CanReserve(cost) || !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil {
 		s.awaitMemory(x, cost)
 		return false
@@ -128,7 +129,7 @@ func (s *session) reserve(x *exchange, cost int) bool {
 			"api %d: serving the request needs about %d bytes, but the limit is %d: send fewer items at a time, or raise memory.limit",
 			x.api, cost, limit))
 		return false
-	case !s.hasRoom(x, cost):
+	case !s.checkMemory(x, cost):
 		return false
 	}
 	s.conn.Reserve(&x.memory, cost)
@@ -144,29 +145,29 @@ type memoryWait struct {
 	cost      int
 	deadline  int64 // Awake
 	principal *netio.Principal
-	place     *list.Element
+	element   *list.Element
 }
 
 func (s *session) awaitMemory(x *exchange, cost int) {
 	r := s.reactor
 	w := &memoryWait{session: s, exchange: x, cost: cost, principal: s.conn.Principal,
-		deadline: r.Awake() + r.settings.RequestTimeout}
+		deadline: r.Uptime() + r.settings.RequestTimeout}
 	if r.memoryWaits[w.principal] == nil {
 		r.memoryWaits[w.principal] = list.New()
 	}
 	if s.call = w; x.waited { // it had room to be decoded, and keeps its turn
-		w.place = r.memoryWaits[w.principal].PushFront(w)
+		w.element = r.memoryWaits[w.principal].PushFront(w)
 	} else {
-		w.place = r.memoryWaits[w.principal].PushBack(w)
+		w.element = r.memoryWaits[w.principal].PushBack(w)
 	}
 }
 
 func (w *memoryWait) resume() {
 	switch s := w.session; {
-	case w.place.Prev() == nil && s.conn.CanReserve(w.cost):
+	case w.element.Prev() == nil && s.conn.CanReserve(w.cost):
 		w.exchange.waited, s.call = true, nil
 		w.drop()
-	case s.reactor.Awake() >= w.deadline:
+	case s.reactor.Uptime() >= w.deadline:
 		s.end("the request timed out waiting for memory", proto.CodeOverloaded.Errorf(
 			"api %d: other requests are using the memory that is reserved for large requests: send fewer at a time, or raise memory.limit",
 			w.exchange.api))
@@ -178,7 +179,7 @@ func (*memoryWait) answer(core.ShardID, int, *mail.Answer) {}
 func (w *memoryWait) drop() {
 	r := w.session.reactor
 	queue := r.memoryWaits[w.principal]
-	if queue.Remove(w.place); queue.Len() == 0 {
+	if queue.Remove(w.element); queue.Len() == 0 {
 		delete(r.memoryWaits, w.principal)
 	}
 	r.wakeMemoryWait(w.principal)
@@ -233,9 +234,9 @@ func answerBytes(body any) (bytes int) {
 	return bytes
 }
 
-// outgrown reports whether the oldest exchange must not ask for another group, because its response
-// has reached the limit. Clients retry only the groups that failed.
-func (s *session) outgrown(q *mail.Request) bool {
+// responseFull reports whether the oldest exchange must not ask for another group, because its
+// response has reached the limit. Clients retry only the groups that failed.
+func (s *session) responseFull(q *mail.Request) bool {
 	if s.ended || q.Kind != mail.RequestGroup {
 		return false
 	}

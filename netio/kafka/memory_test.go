@@ -90,7 +90,7 @@ func benchFor(t *testing.T, a api) *bench {
 func TestEveryRequestTypeStaysWithinItsMemory(t *testing.T) {
 	covered := map[api]bool{}
 	for _, m := range worstCases {
-		known := servedOf(api(m.Key()))
+		known := specOf(api(m.Key()))
 		covered[known.api] = true
 		for _, version := range []int16{known.min, known.max} {
 			m.SetVersion(version)
@@ -129,7 +129,7 @@ func checkMemory(t *testing.T, b *bench, name string, request []byte) {
 	used := netiotest.Measure(func() {
 		b.receive(request)
 		for range 4 { // spare buffers have a limit of their own
-			b.reactor.LendBuffer()
+			b.reactor.GetBuffer()
 		}
 	})
 	if used.Allocated > testMemoryLimit/3 {

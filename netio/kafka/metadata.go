@@ -33,27 +33,27 @@ func (s *session) metadata(m *kmsg.MetadataRequest) {
 		}
 	}
 	if len(missing) > 0 {
-		s.scatter(1, &topicsWanted{session: s, request: m, missing: missing})
+		s.scatter(1, &autoCreateParts{session: s, request: m, missing: missing})
 		return
 	}
 	s.answer(s.metadataAnswer(m))
 }
 
-// topicsWanted creates the missing topics of a Metadata request and then responds.
-type topicsWanted struct {
+// autoCreateParts creates the missing topics of a Metadata request and then responds.
+type autoCreateParts struct {
 	session *session
 	request *kmsg.MetadataRequest
 	missing []string
 }
 
-func (t *topicsWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (t *autoCreateParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
 	return t.session.admin(q, &proto.MetadataRequest{Selection: proto.TopicSelectionNames,
 		Names: t.missing})
 }
 
-func (t *topicsWanted) done(int, *mail.Answer, *proto.Error) {} // the View shows the outcome
+func (t *autoCreateParts) done(int, *mail.Answer, *proto.Error) {} // the View shows the outcome
 
-func (t *topicsWanted) finish() kmsg.Response {
+func (t *autoCreateParts) finish() kmsg.Response {
 	t.session.reactor.Refresh()
 	return t.session.metadataAnswer(t.request)
 }
@@ -69,7 +69,7 @@ func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse
 		})
 	}
 	for i := range m.Topics {
-		response.Topics = append(response.Topics, s.describeAsked(&m.Topics[i], response.Brokers))
+		response.Topics = append(response.Topics, s.describeRequested(&m.Topics[i], response.Brokers))
 	}
 	for i := range response.Topics {
 		if t := &response.Topics[i]; t.ErrorCode == 0 {
@@ -85,7 +85,7 @@ func (s *session) metadataAnswer(m *kmsg.MetadataRequest) *kmsg.MetadataResponse
 // eachTopic visits the non-reserved topics that the client may see, in name order.
 func (s *session) eachTopic(visit func(*core.Topic)) {
 	s.reactor.View().TopicsAfter("", func(t *core.Topic) bool {
-		if !core.TopicReserved(t.Name) && s.sees(t.Name) {
+		if !core.TopicReserved(t.Name) && s.canSee(t.Name) {
 			visit(t)
 		}
 		return true
@@ -93,27 +93,27 @@ func (s *session) eachTopic(visit func(*core.Topic)) {
 }
 
 // byID reports whether a topic is requested by ID. The Java client sends an empty name with an ID.
-func byID(asked *kmsg.MetadataRequestTopic) bool {
-	return asked.Topic == nil || *asked.Topic == "" && asked.TopicID != core.TopicID{}
+func byID(requested *kmsg.MetadataRequestTopic) bool {
+	return requested.Topic == nil || *requested.Topic == "" && requested.TopicID != core.TopicID{}
 }
 
-// describeAsked returns a requested topic's metadata, or its error.
-func (s *session) describeAsked(asked *kmsg.MetadataRequestTopic,
+// describeRequested returns a requested topic's metadata, or its error.
+func (s *session) describeRequested(requested *kmsg.MetadataRequestTopic,
 	brokers []kmsg.MetadataResponseBroker) kmsg.MetadataResponseTopic {
-	var topic judged
-	switch problem := core.TopicNameProblem(textOf(asked.Topic)); {
-	case byID(asked):
-		topic = s.topicByID(asked.TopicID, proto.RightSee)
-	case problem != "" && !core.TopicReserved(*asked.Topic):
+	var topic authorizedTopic
+	switch problem := core.TopicNameProblem(textOf(requested.Topic)); {
+	case byID(requested):
+		topic = s.topicByID(requested.TopicID, proto.RightSee)
+	case problem != "" && !core.TopicReserved(*requested.Topic):
 		topic.err = &proto.Error{Code: proto.CodeInvalidName, Text: problem}
 	default:
-		topic = s.topic(*asked.Topic, proto.RightSee)
+		topic = s.topic(*requested.Topic, proto.RightSee)
 	}
 	if topic.err == nil {
 		return s.describe(topic.Topic, brokers)
 	}
 	unknown := kmsg.NewMetadataResponseTopic()
-	unknown.Topic, unknown.TopicID, unknown.ErrorCode = asked.Topic, asked.TopicID,
+	unknown.Topic, unknown.TopicID, unknown.ErrorCode = requested.Topic, requested.TopicID,
 		int16(codeOf(topic.err))
 	return unknown
 }

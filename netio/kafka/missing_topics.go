@@ -18,11 +18,11 @@ type missingTopics struct {
 // without raising an error, so only the log and an alert can show this to an operator.
 func (s *session) logMissingTopic(name string) {
 	r, m := s.reactor, &s.reactor.missing
-	if s.sees(name) && !r.Stale() { // a client without permission gets an error that it reports
+	if s.canSee(name) && !r.Stale() { // a client without permission gets an error that it reports
 		r.TopicMissing(name)
 	}
-	if r.Awake() >= m.until {
-		*m = missingTopics{logged: make(map[string]bool), until: r.Awake() + missingPeriod}
+	if r.Uptime() >= m.until {
+		*m = missingTopics{logged: make(map[string]bool), until: r.Uptime() + missingPeriod}
 	}
 	if m.logged[name] || len(m.logged) >= missingTopicsMax {
 		return

@@ -12,33 +12,33 @@ import (
 type offsetWrites struct {
 	mail.GroupOffsets
 	results []offsetResult
-	places  map[core.PartitionID]int // indexes into Offsets
+	indexes map[core.PartitionID]int // indexes into Offsets
 }
 
 type offsetResult struct {
-	place int
+	index int
 	code  *int16
 }
 
 // add adds an offset. If a partition is listed twice, the last offset wins.
 func (w *offsetWrites) add(o mail.GroupOffset, result *int16) {
-	if w.places == nil {
-		w.places = make(map[core.PartitionID]int)
+	if w.indexes == nil {
+		w.indexes = make(map[core.PartitionID]int)
 	}
 	id := o.Topic.Partitions[o.Number].ID
-	place, twice := w.places[id]
+	index, twice := w.indexes[id]
 	if !twice {
-		place, w.Offsets = len(w.Offsets), append(w.Offsets, o)
+		index, w.Offsets = len(w.Offsets), append(w.Offsets, o)
 	}
-	w.places[id], w.Offsets[place] = place, o
-	w.results = append(w.results, offsetResult{place, result})
+	w.indexes[id], w.Offsets[index] = index, o
+	w.results = append(w.results, offsetResult{index, result})
 }
 
 // offsetCodeOf returns the Kafka code for the result of writing an offset.
 func offsetCodeOf(o *mail.GroupOffset) int16 {
 	switch o.Code {
 	case proto.CodeNone:
-		return o.Refused
+		return o.RejectCode
 	case proto.CodeUnknownTopic:
 		return int16(codeUnknownTopicOrPartition)
 	case proto.CodeOffsetOutOfRange:
@@ -52,7 +52,7 @@ func offsetCodeOf(o *mail.GroupOffset) int16 {
 }
 
 // hasOffsets reports whether the partition exists and groups can have offsets in it.
-func hasOffsets(topic judged, number int32) bool {
+func hasOffsets(topic authorizedTopic, number int32) bool {
 	return topic.err == nil && !core.TopicReserved(topic.Name) && number >= 0 &&
 		int(number) < len(topic.Partitions)
 }
@@ -96,7 +96,7 @@ func (s *session) offsetCommit(m *kmsg.OffsetCommitRequest) {
 			for _, r := range w.results {
 				switch {
 				case e == nil:
-					*r.code = offsetCodeOf(&w.Offsets[r.place])
+					*r.code = offsetCodeOf(&w.Offsets[r.index])
 				case e.Code == proto.CodeUnknownGroup && m.Version < 9:
 					*r.code = int16(codeIllegalGeneration)
 				default:
@@ -137,7 +137,7 @@ func (s *session) offsetDelete(m *kmsg.OffsetDeleteRequest) {
 				return
 			}
 			for _, r := range w.results {
-				*r.code = offsetCodeOf(&w.Offsets[r.place])
+				*r.code = offsetCodeOf(&w.Offsets[r.index])
 			}
 			s.logChange("a group's offsets were deleted", "group", m.Group)
 		})

@@ -70,14 +70,14 @@ func (s *session) fetchGroups(version int16, groups []kmsg.OffsetFetchRequestGro
 func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 	group *kmsg.OffsetFetchResponseGroup) {
 	wanted := &mail.GroupOffsets{Op: mail.OffsetsFetch}
-	var places []*fetchedOffset
-	asked := make(map[core.PartitionID]bool)
+	var indexes []*fetchedOffset
+	requested := make(map[core.PartitionID]bool)
 	for _, t := range topics {
 		topic := p.session.topic(t.Topic, proto.RightSee)
 		results := make([]fetchedOffset, 0, len(t.Partitions))
 		for _, number := range t.Partitions {
 			exists := hasOffsets(topic, number)
-			if exists && asked[topic.Partitions[number].ID] {
+			if exists && requested[topic.Partitions[number].ID] {
 				continue
 			}
 			results = append(results, fetchedOffset{Partition: number, Offset: -1, LeaderEpoch: -1,
@@ -86,10 +86,10 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 				results[len(results)-1].ErrorCode = int16(codeTopicNotAllowed)
 			}
 			if exists {
-				asked[topic.Partitions[number].ID] = true
+				requested[topic.Partitions[number].ID] = true
 				wanted.Offsets = append(wanted.Offsets, mail.GroupOffset{Topic: topic.Topic,
 					Number: core.PartitionNumber(number), Offset: -1, LastEpoch: -1})
-				places = append(places, &results[len(results)-1])
+				indexes = append(indexes, &results[len(results)-1])
 			}
 		}
 		group.Topics = append(group.Topics,
@@ -98,9 +98,9 @@ func (p *plan) fetchOffsets(topics []kmsg.OffsetFetchRequestGroupTopic,
 	p.group(&mail.KafkaCommand{Group: group.Group, Request: wanted},
 		func(_ *mail.Answer, e *proto.Error) {
 			group.ErrorCode = fetchedCodeOf(wanted, e)
-			for i, place := range places {
-				*place = fetched(&wanted.Offsets[i])
-				place.ErrorCode = group.ErrorCode
+			for i, index := range indexes {
+				*index = fetched(&wanted.Offsets[i])
+				index.ErrorCode = group.ErrorCode
 			}
 		})
 }
@@ -112,7 +112,7 @@ func (p *plan) fetchAllOffsets(group *kmsg.OffsetFetchResponseGroup) {
 			group.ErrorCode = fetchedCodeOf(found, e)
 			for i := range found.Offsets {
 				o := &found.Offsets[i]
-				if o.Offset < 0 || group.ErrorCode != 0 || !p.session.sees(o.Topic.Name) {
+				if o.Offset < 0 || group.ErrorCode != 0 || !p.session.canSee(o.Topic.Name) {
 					continue
 				}
 				if n := len(group.Topics); n == 0 || group.Topics[n-1].Topic != o.Topic.Name {

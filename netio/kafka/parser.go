@@ -58,13 +58,13 @@ const (
 //	    tags
 //	tags
 type parser struct {
-	phase  phase
-	header header
-	begun  int64  // Awake when the request began
-	size   int    // of the request
-	left   int    // unread bytes of the request
-	held   []byte // start of fields that span reads; pooled
-	body   []byte // pooled
+	phase   phase
+	header  header
+	begun   int64  // Awake when the request began
+	size    int    // of the request
+	left    int    // unread bytes of the request
+	partial []byte // start of fields that span reads; pooled
+	body    []byte // pooled
 
 	exchange   *exchange
 	refusal    *proto.Error // rejects all batches of the request
@@ -73,29 +73,29 @@ type parser struct {
 	partsLeft  int
 	tags       int // tag sections before the next field
 
-	batch     netio.Ingest
-	to        netio.Destination
-	batchLeft int
-	head      [proto.BatchHeaderBytes]byte // of the batch
-	headBytes int
-	taken     bool // Ingest.Begin has been called for the batch
-	skipping  bool // the batch was rejected; discard its rest
+	batch        netio.Ingest
+	to           netio.Destination
+	batchLeft    int
+	head         [proto.BatchHeaderBytes]byte // of the batch
+	headBytes    int
+	batchStarted bool // Ingest.Begin has been called for the batch
+	skipping     bool // the batch was rejected; discard its rest
 }
 
 // midRequest reports whether a request has only partly arrived.
-func (in *parser) midRequest() bool { return in.phase != phaseHeader || len(in.held) > 0 }
+func (in *parser) midRequest() bool { return in.phase != phaseHeader || len(in.partial) > 0 }
 
-// time returns how long the current request may take to arrive completely.
-func (in *parser) time(settings *Settings) int64 {
+// timeout returns how long the current request may take to arrive completely.
+func (in *parser) timeout(settings *Settings) int64 {
 	return settings.HandshakeTimeout + int64(in.size)*int64(time.Second)/requestBytesPerSecondMin
 }
 
 // drop releases the buffers of an unfinished request.
 func (in *parser) drop(r *reactor) {
 	in.batch.Drop()
-	r.TakeBuffer(in.held)
-	r.TakeBuffer(in.body)
-	in.held, in.body, in.exchange = nil, nil, nil
+	r.PutBuffer(in.partial)
+	r.PutBuffer(in.body)
+	in.partial, in.body, in.exchange = nil, nil, nil
 }
 
 // Receive handles incoming bytes.
@@ -105,9 +105,9 @@ func (s *session) Receive(b []byte) {
 	for !s.ended && (len(b) > 0 || in.phase != phaseHeader && in.left == 0) {
 		switch in.phase {
 		case phaseBody:
-			b = s.gather(b)
+			b = s.parseBody(b)
 		case phaseBatch:
-			b = s.takeBatch(b)
+			b = s.parseBatch(b)
 		default:
 			b = s.parse(b)
 		}
@@ -121,12 +121,12 @@ func (s *session) Receive(b []byte) {
 func (s *session) parse(b []byte) []byte {
 	in := &s.in
 	if !in.midRequest() {
-		in.begun = s.reactor.Awake()
+		in.begun = s.reactor.Uptime()
 	}
-	from, prior := b, len(in.held)
+	from, prior := b, len(in.partial)
 	if prior > 0 {
-		in.held = append(in.held, b[:min(len(b), fieldsBytesMax-prior)]...)
-		from = in.held
+		in.partial = append(in.partial, b[:min(len(b), fieldsBytesMax-prior)]...)
+		from = in.partial
 	}
 	whole := len(from) >= fieldsBytesMax
 	if in.phase != phaseHeader && len(from) >= in.left {
@@ -150,7 +150,7 @@ func (s *session) parse(b []byte) []byte {
 		return nil
 	case r.short:
 		if prior == 0 {
-			in.held = append(s.reactor.LendBuffer(), b...)
+			in.partial = append(s.reactor.GetBuffer(), b...)
 		}
 		return nil
 	}
@@ -158,16 +158,16 @@ func (s *session) parse(b []byte) []byte {
 		in.left -= r.at
 	}
 	if prior > 0 {
-		s.reactor.TakeBuffer(in.held)
-		in.held = nil
+		s.reactor.PutBuffer(in.partial)
+		in.partial = nil
 	}
 	return b[r.at-prior:]
 }
 
 // parseHeader reads the size and the header of a request.
 func (s *session) parseHeader(r *reader) {
-	if s.sasl.bare {
-		s.parseBareHeader(r)
+	if s.sasl.raw {
+		s.parseRawHeader(r)
 		return
 	}
 	in := &s.in
@@ -176,45 +176,45 @@ func (s *session) parseHeader(r *reader) {
 	if r.short {
 		return
 	}
-	known := servedOf(h.api)
+	known := specOf(h.api)
 	if known == nil {
 		s.refuseAPI(h, "unsupported request type")
 		return
 	}
-	if !s.admitted(h.api) {
+	if !s.checkAuthenticated(h.api) {
 		return
 	}
-	most := requestBytesMax
+	limit := requestBytesMax
 	switch h.api {
 	case apiProduce:
-		most = produceBytesMax
+		limit = produceBytesMax
 	case apiFetch:
-		most = fetchBytesMax
+		limit = fetchBytesMax
 	case apiSyncGroup:
-		most = core.GroupRecordBytesMax
+		limit = core.GroupRecordBytesMax
 	case apiMetadata, apiListOffsets, apiOffsetCommit, apiOffsetFetch, apiOffsetForLeaderEpoch,
 		apiCreateTopics, apiDeleteTopics, apiCreatePartitions, apiDeleteRecords, apiDescribeConfigs,
 		apiAlterConfigs, apiIncrementalAlterConfigs, apiDescribeLogDirs, apiAlterReassignments,
 		apiListReassignments, apiDescribeTopicPartitions:
-		most = max(most, s.reactor.settings.AdminBytesMax)
+		limit = max(limit, s.reactor.settings.AdminBytesMax)
 	}
 	if !s.conn.LoggedIn() {
-		most = netio.LoginBytesMax
+		limit = netio.LoginBytesMax
 	}
-	if size < 10 || size > most {
+	if size < 10 || size > limit {
 		s.end("invalid request size", proto.CodeFrameTooLarge.Errorf(
-			"api %d: the request is %d bytes, but must be 10 to %d", h.api, size, most))
+			"api %d: the request is %d bytes, but must be 10 to %d", h.api, size, limit))
 		return
 	}
 	// ApiVersions gets a response at any version, so that the client can negotiate one.
-	foreign := h.version < known.min || h.version > known.max
-	if foreign && h.api != apiVersions {
+	unsupported := h.version < known.min || h.version > known.max
+	if unsupported && h.api != apiVersions {
 		s.refuseAPI(h, "unsupported request version")
 		return
 	}
 	h.flexible = h.version >= known.flexible
 	client := r.text(false, fieldsBytesMax)
-	if !foreign {
+	if !unsupported {
 		r.tags(h.flexible)
 	}
 	if r.short || r.bad {
@@ -225,8 +225,8 @@ func (s *session) parseHeader(r *reader) {
 		r.bad = true
 		return
 	}
-	if !s.greeted {
-		s.greeted = true
+	if !s.sawRequest {
+		s.sawRequest = true
 		s.conn.Client.Name = strings.ToValidUTF8(string(client[:min(len(client),
 			core.GroupNameBytesMax)]),
 			"?")
@@ -239,11 +239,11 @@ func (s *session) parseHeader(r *reader) {
 	in.phase = phaseBody
 }
 
-// gather buffers the next piece of a request that is served only when complete.
-func (s *session) gather(b []byte) []byte {
+// parseBody buffers the next piece of a request that is served only when complete.
+func (s *session) parseBody(b []byte) []byte {
 	in := &s.in
 	if in.body == nil {
-		in.body = s.reactor.LendBuffer()
+		in.body = s.reactor.GetBuffer()
 	}
 	n := min(len(b), in.left)
 	if !s.hold(n) {
@@ -258,10 +258,10 @@ func (s *session) gather(b []byte) []byte {
 			x.body, x.held = body, len(body)
 			if s.exchanges.Len() > pooledBodiesMax {
 				x.body = bytes.Clone(body)
-				s.reactor.TakeBuffer(body)
+				s.reactor.PutBuffer(body)
 			}
 		} else {
-			s.reactor.TakeBuffer(body)
+			s.reactor.PutBuffer(body)
 		}
 	}
 	return b[n:]

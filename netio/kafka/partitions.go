@@ -35,7 +35,7 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 		case len(t.Assignment) > 0 && len(t.Assignment) != int(t.Count)-len(topic.Partitions),
 			slices.ContainsFunc(t.Assignment,
 				func(a kmsg.CreatePartitionsRequestTopicAssignment) bool {
-					return !s.everyNode(a.Replicas) || len(a.Replicas) != topic.Replicas
+					return !s.listsAllNodes(a.Replicas) || len(a.Replicas) != topic.Replicas
 				}):
 			done(nil, errReplicaAssignment)
 		default:
@@ -46,8 +46,9 @@ func (s *session) createPartitions(m *kmsg.CreatePartitionsRequest) {
 	p.answer(&kmsg.CreatePartitionsResponse{Topics: results})
 }
 
-// everyNode reports whether replicas lists all nodes, which is the only possible assignment then.
-func (s *session) everyNode(replicas []int32) bool {
+// listsAllNodes reports whether replicas lists all nodes, which is the only possible assignment
+// then.
+func (s *session) listsAllNodes(replicas []int32) bool {
 	return slices.EqualFunc(slices.Sorted(slices.Values(replicas)), s.reactor.View().Brokers(),
 		func(id int32, b core.Broker) bool { return id == int32(b.ID) })
 }
@@ -67,17 +68,17 @@ func (s *session) deleteRecords(m *kmsg.DeleteRecordsRequest) {
 			topic.err = errCompactedTopic
 		}
 		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.Partitions))
-		for i, asked := range t.Partitions {
+		for i, requested := range t.Partitions {
 			q := mail.Request{Kind: mail.RequestTrim, LeaderEpoch: -1,
-				Offset: core.Offset(asked.Offset)}
-			p.ask(topic, asked.Partition, q, func(a *mail.Answer, e *proto.Error) {
+				Offset: core.Offset(requested.Offset)}
+			p.add(topic, requested.Partition, q, func(a *mail.Answer, e *proto.Error) {
 				r := &results[i]
-				r.Partition, r.ErrorCode, r.LowWatermark = asked.Partition, int16(codeOf(e)), -1
+				r.Partition, r.ErrorCode, r.LowWatermark = requested.Partition, int16(codeOf(e)), -1
 				if e == nil {
 					r.LowWatermark = int64(a.LogStartOffset)
 					s.logChange("records were deleted", "topic", t.Topic, "partition",
-						asked.Partition,
-						"before_offset", asked.Offset)
+						requested.Partition,
+						"before_offset", requested.Offset)
 				}
 			})
 		}
@@ -100,10 +101,10 @@ func (s *session) describeLogDirs(m *kmsg.DescribeLogDirsRequest) {
 		topics = append(topics, result)
 		slices.Sort(wanted[t.Name])
 		for number := range int32(len(t.Partitions)) {
-			if _, asked := slices.BinarySearch(wanted[t.Name], number); !asked && m.Topics != nil {
+			if _, requested := slices.BinarySearch(wanted[t.Name], number); !requested && m.Topics != nil {
 				continue
 			}
-			p.ask(judged{Topic: t}, number, mail.Request{Kind: mail.RequestDescribe,
+			p.add(authorizedTopic{Topic: t}, number, mail.Request{Kind: mail.RequestDescribe,
 				LeaderEpoch: -1},
 				func(a *mail.Answer, e *proto.Error) {
 					if e == nil {

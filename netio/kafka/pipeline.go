@@ -16,15 +16,15 @@ func (s *session) begin(h header) *exchange {
 		s.end("the client has too many requests in flight", nil)
 		return nil
 	}
-	x := s.reactor.lendExchange()
+	x := s.reactor.getExchange()
 	x.header, x.received = h, s.reactor.Now()
 	x.number = (s.first + uint32(s.exchanges.Len())) & numberMask
 	s.exchanges.Push(x)
 	return x
 }
 
-// more counts another topic or batch, and closes the connection if there are too many.
-func (s *session) more() {
+// countPart counts another topic or batch, and closes the connection if there are too many.
+func (s *session) countPart() {
 	if s.parts++; s.parts > partsMax {
 		s.end("the client has too many batches in flight", nil)
 	}
@@ -32,14 +32,14 @@ func (s *session) more() {
 
 // advance sends the responses that are ready, and serves the next request in order.
 func (s *session) advance() {
-	defer s.regulate()
+	defer s.applyBackpressure()
 	for !s.ended && s.call == nil && s.exchanges.Len() > 0 {
 		x := *s.exchanges.Front()
 		if x.api == apiProduce {
 			if !x.arrived || x.waiting > 0 {
 				return
 			}
-			if !x.silent {
+			if !x.noResponse {
 				s.answerProduce(x)
 			}
 			s.answered()
@@ -65,13 +65,13 @@ func (s *session) answered() {
 	}
 	x := s.exchanges.Pop()
 	s.first = (s.first + 1) & numberMask
-	s.unhold(x.held)
+	s.releaseHeld(x.held)
 	s.parts -= len(x.topics) + len(x.parts)
 	s.reactor.Stats.Answered(commandOf(x.api), s.reactor.Now()-x.received)
 	if x.memory.Bytes() > 0 {
 		s.reactor.wakeMemoryWait(s.conn.Principal)
 	}
-	s.reactor.takeExchange(x)
+	s.reactor.putExchange(x)
 }
 
 // answer responds to the oldest exchange. It uses SendRecords even without records, because

@@ -18,14 +18,14 @@ type plan struct {
 
 type step struct {
 	request mail.Request
-	done    outcome
+	done    resultFunc
 }
 
-// outcome receives a shard's response or an error.
-type outcome func(a *mail.Answer, e *proto.Error)
+// resultFunc receives a shard's response or an error.
+type resultFunc func(a *mail.Answer, e *proto.Error)
 
-// ask adds a request for a partition. It fails immediately if another node leads the partition.
-func (p *plan) ask(topic judged, number int32, q mail.Request, done outcome) {
+// add adds a request for a partition. It fails immediately if another node leads the partition.
+func (p *plan) add(topic authorizedTopic, number int32, q mail.Request, done resultFunc) {
 	partition, e := p.session.partition(topic, number)
 	if e != nil {
 		done(nil, e)
@@ -36,7 +36,7 @@ func (p *plan) ask(topic judged, number int32, q mail.Request, done outcome) {
 }
 
 // admin adds a request for the metadata shard.
-func (p *plan) admin(body any, done outcome) {
+func (p *plan) admin(body any, done resultFunc) {
 	p.steps = append(p.steps, step{mail.Request{Kind: mail.RequestAdmin,
 		Partition: core.MetadataPartition, LeaderEpoch: -1, Body: body}, done})
 }

@@ -9,7 +9,7 @@ import (
 // produceTopic is a topic in a Produce request, with the number of partitions received so far.
 type produceTopic struct {
 	name  string
-	topic judged
+	topic authorizedTopic
 	parts int
 }
 
@@ -60,7 +60,7 @@ func (s *session) parseProduce(r *reader) {
 		return
 	}
 	// Shards acknowledge even with acks=0, which provides the backpressure on the producer.
-	in.exchange.silent = acks == acksNone
+	in.exchange.noResponse = acks == acksNone
 	in.to.Acks, in.to.Wait = proto.AcksDurable, int64(timeout)*1e6
 	if timeout <= 0 {
 		in.to.Wait = s.reactor.settings.RequestTimeout
@@ -97,12 +97,12 @@ func (s *session) parseFields(r *reader) {
 		in.topicsLeft--
 		in.partsLeft = max(parts, 0)
 		known, topic := s.reactor.topic(name)
-		in.topic.name, in.topic.topic = known, s.judge(known, topic, proto.RightProduce)
+		in.topic.name, in.topic.topic = known, s.authorize(known, topic, proto.RightProduce)
 		if in.topic.topic.err == nil {
 			s.conn.Client.Produced(in.topic.name)
 		}
 		in.exchange.topics = append(in.exchange.topics, in.topic)
-		if s.more(); in.topic.topic.err != nil || parts <= 0 { // not covered by the batch window
+		if s.countPart(); in.topic.topic.err != nil || parts <= 0 { // not covered by the batch window
 			s.holdFor(in.exchange, entryBytes+len(name))
 		}
 	default:
@@ -133,21 +133,21 @@ func (s *session) parseFields(r *reader) {
 // beginPart resolves the destination of a batch of size bytes.
 func (s *session) beginPart(number int32, size int) {
 	in := &s.in
-	in.phase, in.batchLeft, in.taken, in.skipping = phaseBatch, max(size, 0), false, false
+	in.phase, in.batchLeft, in.batchStarted, in.skipping = phaseBatch, max(size, 0), false, false
 	in.headBytes, in.to.AnySequence = 0, !s.awaitsFirstBatch(topicPartition{in.topic.name, number})
 	x := in.exchange
 	in.to.Request = requestID(x.number, len(x.parts))
 	x.parts = append(x.parts, producePart{number: number, bytes: size, baseOffset: -1,
 		appendTime: -1, logStartOffset: -1})
 	x.topics[len(x.topics)-1].parts++
-	if s.more(); s.ended {
+	if s.countPart(); s.ended {
 		return
 	}
 	e := in.refusal
 	if e == nil {
 		// Authorize each batch, because a permission can be revoked in the middle of a request.
 		if in.topic.topic.err == nil {
-			in.topic.topic = s.judge(in.topic.name, in.topic.topic.Topic, proto.RightProduce)
+			in.topic.topic = s.authorize(in.topic.name, in.topic.topic.Topic, proto.RightProduce)
 		}
 		in.to.Topic = in.topic.topic.Topic
 		in.to.Partition, e = s.partition(in.topic.topic, number)
@@ -160,8 +160,8 @@ func (s *session) beginPart(number int32, size int) {
 	}
 }
 
-// takeBatch passes the next piece of a batch to Ingest. An empty batch ends immediately.
-func (s *session) takeBatch(b []byte) []byte {
+// parseBatch passes the next piece of a batch to Ingest. An empty batch ends immediately.
+func (s *session) parseBatch(b []byte) []byte {
 	in := &s.in
 	if in.batchLeft > in.left {
 		s.end("a batch extends past the end of the request", nil)
@@ -170,18 +170,18 @@ func (s *session) takeBatch(b []byte) []byte {
 	n := min(len(b), in.batchLeft)
 	in.batchLeft -= n
 	in.left -= n
-	s.noteHeader(b[:n])
+	s.trackBatchHeader(b[:n])
 	if !in.skipping && n > 0 {
 		var e *proto.Error
-		if in.taken {
+		if in.batchStarted {
 			e = in.batch.More(b[:n])
 		} else {
-			in.taken = true
+			in.batchStarted = true
 			e = in.batch.Begin(&in.to, in.batchLeft+n, b)
 		}
 		if e != nil {
 			s.refuseBatch(e)
-			if in.batch.Damaged && !s.ended {
+			if in.batch.Corrupt && !s.ended {
 				// Clients retry this code, unlike the one for a malformed batch.
 				in.exchange.parts[len(in.exchange.parts)-1].code = codeCorruptMessage
 			}
@@ -190,7 +190,7 @@ func (s *session) takeBatch(b []byte) []byte {
 	if in.batchLeft == 0 {
 		if !in.skipping {
 			in.exchange.waiting++
-			s.count(in.exchange.parts[len(in.exchange.parts)-1].bytes)
+			s.addUnacked(in.exchange.parts[len(in.exchange.parts)-1].bytes)
 		}
 		in.phase = phaseFields
 	}
@@ -207,7 +207,7 @@ func (s *session) refuseBatch(e *proto.Error) {
 func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	s.reactor.Stats.Fail(e.Code)
 	s.conn.Client.Failed(e.Code)
-	if x.silent { // with acks=0, Kafka signals errors by disconnecting
+	if x.noResponse { // with acks=0, Kafka signals errors by disconnecting
 		s.end("a batch sent with acks=0 was rejected", e)
 		return
 	}
@@ -216,7 +216,7 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 	if len(p.keyless) > 0 {
 		p.code = codeInvalidRecord
 	}
-	x.delay = max(x.delay, e.WaitMs)
+	x.throttleMs = max(x.throttleMs, e.WaitMs)
 	s.holdFor(x, entryBytes*(1+len(p.keyless))+len(e.Text))
 }
 
@@ -224,13 +224,13 @@ func (s *session) failPart(x *exchange, part int, e *proto.Error) {
 func (s *session) produced(x *exchange, part int, a *mail.Answer) {
 	core.Assert(part < len(x.parts) && x.waiting > 0, "a batch must get only one response")
 	x.waiting--
-	s.count(-x.parts[part].bytes)
+	s.addUnacked(-x.parts[part].bytes)
 	if a.Err != nil {
 		x.parts[part].keyless, _ = a.Body.(mail.Keyless)
 		s.failPart(x, part, a.Err)
 		return
 	}
-	s.noteStored(x, part)
+	s.forgetFirstBatch(x, part)
 	if a.Duplicate {
 		s.reactor.Stats.Duplicates++
 	}

@@ -26,7 +26,7 @@ func (s *session) answerProduce(x *exchange) {
 		w.tags()
 	}
 	if x.version >= 1 {
-		w.i32(int32(x.delay))
+		w.i32(int32(x.throttleMs))
 	}
 	hints.responseTags(&w)
 	binary.BigEndian.PutUint32(w.b[start:], uint32(len(w.b)-start-4))

@@ -11,18 +11,18 @@ import (
 // initProducerID assigns an ID to an idempotent producer. The ID is always new, even if the
 // producer has one and requests an epoch bump.
 func (s *session) initProducerID(m *kmsg.InitProducerIDRequest) {
-	w := &producerIDWanted{session: s, transaction: m.TransactionalID != nil,
+	w := &producerIDParts{session: s, transaction: m.TransactionalID != nil,
 		response: kmsg.NewPtrInitProducerIDResponse()}
 	s.scatter(1, w)
 }
 
-type producerIDWanted struct {
+type producerIDParts struct {
 	session     *session
 	transaction bool
 	response    *kmsg.InitProducerIDResponse
 }
 
-func (w *producerIDWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (w *producerIDParts) build(_ int, q *mail.Request) (core.ShardID, *proto.Error) {
 	if w.transaction {
 		return 0, errTransactions
 	}
@@ -32,7 +32,7 @@ func (w *producerIDWanted) build(_ int, q *mail.Request) (core.ShardID, *proto.E
 	return w.session.admin(q, &proto.InitProducerRequest{})
 }
 
-func (w *producerIDWanted) done(_ int, a *mail.Answer, e *proto.Error) {
+func (w *producerIDParts) done(_ int, a *mail.Answer, e *proto.Error) {
 	w.response.ProducerID, w.response.ProducerEpoch = -1, -1
 	if e != nil {
 		w.response.ErrorCode = groupCodeOf(e) // clients retry coordinator errors
@@ -43,4 +43,4 @@ func (w *producerIDWanted) done(_ int, a *mail.Answer, e *proto.Error) {
 	w.response.ProducerID, w.response.ProducerEpoch = given.ProducerID, given.ProducerEpoch
 }
 
-func (w *producerIDWanted) finish() kmsg.Response { return w.response }
+func (w *producerIDParts) finish() kmsg.Response { return w.response }

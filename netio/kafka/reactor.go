@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// exchangesSpareMax and partsSpareMax limit the number and size of pooled exchanges.
-	exchangesSpareMax = 256
-	partsSpareMax     = 1024
+	// pooledExchangesMax and pooledPartsMax limit the number and size of pooled exchanges.
+	pooledExchangesMax = 256
+	pooledPartsMax     = 1024
 
 	// namesMax limits a reactor's cache of topic names.
 	namesMax = 10_000
 
-	// logPause is the minimum time between the lines of logSometimes.
-	logPause = int64(time.Second)
+	// logInterval is the minimum time between the lines of logRateLimited.
+	logInterval = int64(time.Second)
 )
 
 // reactor is a netio.Reactor with the state shared by its Kafka sessions.
@@ -49,11 +49,11 @@ func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor 
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &reactor{Reactor: r, settings: settings, log: log, names: make(map[string]string),
-		heldLoan: r.Loan(settings.Input.Own),
-		logged:   -logPause, memoryWaits: make(map[*netio.Principal]*list.List)}
+		heldLoan: r.Loan(settings.Input.Guaranteed),
+		logged:   -logInterval, memoryWaits: make(map[*netio.Principal]*list.List)}
 }
 
-func (r *reactor) lendExchange() *exchange {
+func (r *reactor) getExchange() *exchange {
 	if n := len(r.exchanges); n > 0 {
 		x := r.exchanges[n-1]
 		r.exchanges = r.exchanges[:n-1]
@@ -62,10 +62,10 @@ func (r *reactor) lendExchange() *exchange {
 	return &exchange{}
 }
 
-func (r *reactor) takeExchange(x *exchange) {
-	r.TakeBuffer(x.body)
+func (r *reactor) putExchange(x *exchange) {
+	r.PutBuffer(x.body)
 	r.Release(&x.memory)
-	if len(r.exchanges) >= exchangesSpareMax || cap(x.topics)+cap(x.parts) > partsSpareMax {
+	if len(r.exchanges) >= pooledExchangesMax || cap(x.topics)+cap(x.parts) > pooledPartsMax {
 		return
 	}
 	clear(x.topics)
@@ -90,11 +90,11 @@ func (r *reactor) topic(name []byte) (string, *core.Topic) {
 	return known, topic
 }
 
-// logSometimes logs with a rate limit, for events that clients can trigger at will.
-func (r *reactor) logSometimes(level slog.Level, message string, fields []any) {
-	if r.Awake()-r.logged < logPause {
+// logRateLimited logs with a rate limit, for events that clients can trigger at will.
+func (r *reactor) logRateLimited(level slog.Level, message string, fields []any) {
+	if r.Uptime()-r.logged < logInterval {
 		return
 	}
-	r.logged = r.Awake()
+	r.logged = r.Uptime()
 	r.log.Log(context.Background(), level, message, fields...)
 }

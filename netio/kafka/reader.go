@@ -88,9 +88,9 @@ func (r *reader) length(flexible bool, bytes int) int {
 }
 
 // text reads a string of at most most bytes. It returns nil for null.
-func (r *reader) text(flexible bool, most int) []byte {
+func (r *reader) text(flexible bool, limit int) []byte {
 	n := r.length(flexible, 2)
-	if n > most {
+	if n > limit {
 		r.bad = true
 	}
 	if n < 0 || r.bad {

@@ -37,9 +37,9 @@ func (s *session) reassignments(m *kmsg.ListPartitionReassignmentsRequest,
 		slices.Sort(numbers)
 	}
 	for _, move := range moves {
-		_, asked := slices.BinarySearch(wanted[move.Topic], int32(move.Partition))
-		if !asked && m.Topics != nil || move.NextLeader != 0 || core.TopicReserved(move.Topic) ||
-			!s.sees(move.Topic) {
+		_, requested := slices.BinarySearch(wanted[move.Topic], int32(move.Partition))
+		if !requested && m.Topics != nil || move.NextLeader != 0 || core.TopicReserved(move.Topic) ||
+			!s.canSee(move.Topic) {
 			continue
 		}
 		p := kmsg.ListPartitionReassignmentsResponseTopicPartition{Partition: int32(move.Partition),
@@ -85,7 +85,7 @@ func (s *session) alterReassignments(m *kmsg.AlterPartitionAssignmentsRequest) {
 			Factor: uint16(factor)}, func(_ *mail.Answer, e *proto.Error) {
 			if failed[i] = e; e == nil {
 				s.logChange("a topic was altered", "topic", t.Topic, "replicas", factor)
-				s.warnOfTwoReplicas(t.Topic, factor)
+				s.warnIfTwoReplicas(t.Topic, factor)
 			}
 		})
 	}
@@ -134,7 +134,7 @@ func (s *session) reassignedFactor(t kmsg.AlterPartitionAssignmentsRequestTopic,
 		return 0, errReassignedFactor
 	}
 	if given, ok := topic.Overrides[core.KafkaSettingPrefix+minInSyncKey]; ok {
-		if e := minInSyncAllowed(given, factor); e != nil {
+		if e := checkMinInSync(given, factor); e != nil {
 			return 0, e
 		}
 	}
@@ -163,22 +163,22 @@ func (s *session) distinctNodes(ids []int32) bool {
 func (p *plan) moveReplicas(t kmsg.AlterPartitionAssignmentsRequestTopic,
 	failed *proto.Error) kmsg.AlterPartitionAssignmentsResponseTopic {
 	results := make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
-	for i, asked := range t.Partitions {
+	for i, requested := range t.Partitions {
 		r := &results[i]
-		r.Partition = asked.Partition
-		if failed != nil || p.session.everyNode(asked.Replicas) {
+		r.Partition = requested.Partition
+		if failed != nil || p.session.listsAllNodes(requested.Replicas) {
 			r.ErrorCode, r.ErrorMessage = errorOf(failed)
 			continue
 		}
 		move := &proto.AlterClusterRequest{Action: proto.ClusterActionMoveReplicas, Topic: t.Topic,
-			Partition: uint32(asked.Partition)}
-		for _, id := range asked.Replicas {
+			Partition: uint32(requested.Partition)}
+		for _, id := range requested.Replicas {
 			move.Replicas = append(move.Replicas, uint32(id))
 		}
 		p.admin(move, func(_ *mail.Answer, e *proto.Error) {
 			if r.ErrorCode, r.ErrorMessage = errorOf(e); e == nil {
 				p.session.logChange("a partition was reassigned", "topic", t.Topic, "partition",
-					asked.Partition, "replicas", asked.Replicas)
+					requested.Partition, "replicas", requested.Replicas)
 			}
 		})
 	}

@@ -31,25 +31,25 @@ func (s *session) promotedFactor(requested int) int {
 	return requested
 }
 
-func (s *session) warnOfTwoReplicas(topic string, replicas int) {
+func (s *session) warnIfTwoReplicas(topic string, replicas int) {
 	if replicas == 2 {
 		s.reactor.log.Warn("a topic with 2 replicas stops accepting writes when either one fails; use 3 replicas",
 			"topic", topic)
 	}
 }
 
-// minInSyncAccepted is minInSyncAllowed for a value that a client sets. A topic with one replica
-// accepts any count, so that settings written for production also work on a single broker.
+// checkRequestedMinInSync is checkMinInSync for a value that a client sets. A topic with one
+// replica accepts any count, so that settings written for production also work on a single broker.
 // DescribeConfigs then reports 1.
-func minInSyncAccepted(value string, replicas int) *proto.Error {
+func checkRequestedMinInSync(value string, replicas int) *proto.Error {
 	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil && n > 1 && replicas == 1 {
 		return nil
 	}
-	return minInSyncAllowed(value, replicas)
+	return checkMinInSync(value, replicas)
 }
 
-// minInSyncAllowed rejects a min.insync.replicas that a majority of the replicas does not satisfy.
-func minInSyncAllowed(value string, replicas int) *proto.Error {
+// checkMinInSync rejects a min.insync.replicas that a majority of the replicas does not satisfy.
+func checkMinInSync(value string, replicas int) *proto.Error {
 	n, err := strconv.Atoi(strings.TrimSpace(value))
 	switch {
 	case err != nil || n < 1:

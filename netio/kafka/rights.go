@@ -14,41 +14,41 @@ import (
 // A request needs the same permissions as the equivalent native command (docs/protocol/rights.md).
 // Shards check nothing, so every topic and group in a request is authorized in this file.
 
-// judged is a requested topic that passed authorization, or the error.
-type judged struct {
+// authorizedTopic is a requested topic that passed authorization, or the error.
+type authorizedTopic struct {
 	*core.Topic
 	err *proto.Error
 }
 
 // topic finds and authorizes a topic by name. A denial does not reveal whether it exists.
-func (s *session) topic(name string, right proto.Right) judged {
-	return s.judge(name, s.reactor.View().TopicByName(name), right)
+func (s *session) topic(name string, right proto.Right) authorizedTopic {
+	return s.authorize(name, s.reactor.View().TopicByName(name), right)
 }
 
-// judge authorizes a topic that was already looked up. topic is nil if it does not exist.
-func (s *session) judge(name string, topic *core.Topic, right proto.Right) judged {
+// authorize authorizes a topic that was already looked up. topic is nil if it does not exist.
+func (s *session) authorize(name string, topic *core.Topic, right proto.Right) authorizedTopic {
 	if topic == nil {
 		if e := s.conn.Allow(proto.ResourceTopic, name, right); e != nil {
-			return judged{err: e}
+			return authorizedTopic{err: e}
 		}
-		return judged{err: errUnknownTopic}
+		return authorizedTopic{err: errUnknownTopic}
 	}
 	if e := s.conn.AllowTopic(topic, right); e != nil {
-		return judged{err: e}
+		return authorizedTopic{err: e}
 	}
-	return judged{Topic: topic}
+	return authorizedTopic{Topic: topic}
 }
 
 // topicByID finds and authorizes a topic by ID. A topic that the client may not see is unknown.
-func (s *session) topicByID(id core.TopicID, right proto.Right) judged {
+func (s *session) topicByID(id core.TopicID, right proto.Right) authorizedTopic {
 	topic, e := s.conn.AllowTopicID(id, right)
 	if e != nil && e.Code == proto.CodeUnknownTopic {
 		e = errUnknownTopicID
 	}
-	return judged{topic, e}
+	return authorizedTopic{topic, e}
 }
 
-func (s *session) sees(topic string) bool {
+func (s *session) canSee(topic string) bool {
 	return s.conn.May(proto.ResourceTopic, topic, proto.RightSee)
 }
 
@@ -124,9 +124,9 @@ func (s *session) allowCommand(command *mail.KafkaCommand) *proto.Error {
 	return e
 }
 
-// hideInClassic reduces the members' opaque metadata to the topics that the client may see.
-func (s *session) hideInClassic(g *kmsg.DescribeGroupsResponseGroup) {
-	if s.sees("") { // all topics
+// filterClassicGroup reduces the members' opaque metadata to the topics that the client may see.
+func (s *session) filterClassicGroup(g *kmsg.DescribeGroupsResponseGroup) {
+	if s.canSee("") { // all topics
 		return
 	}
 	for i := range g.Members {
@@ -138,30 +138,30 @@ func (s *session) hideInClassic(g *kmsg.DescribeGroupsResponseGroup) {
 			m.ProtocolMetadata, m.MemberAssignment = nil, nil
 			continue
 		}
-		m.ProtocolMetadata = (&kmsg.ConsumerMemberMetadata{Topics: seen(s, wants.Topics,
+		m.ProtocolMetadata = (&kmsg.ConsumerMemberMetadata{Topics: filterVisible(s, wants.Topics,
 			itself)}).AppendTo(nil)
-		has.UserData, has.Topics = nil, seen(s, has.Topics,
+		has.UserData, has.Topics = nil, filterVisible(s, has.Topics,
 			func(t kmsg.ConsumerMemberAssignmentTopic) string { return t.Topic })
 		m.MemberAssignment = has.AppendTo(nil)
 	}
 }
 
-func (s *session) hideInConsumer(g *kmsg.ConsumerGroupDescribeResponseGroup) {
+func (s *session) filterConsumerGroup(g *kmsg.ConsumerGroupDescribeResponseGroup) {
 	name := func(t kmsg.AssignmentTopicPartition) string { return t.Topic }
 	for i := range g.Members {
 		m := &g.Members[i]
-		m.SubscribedTopics = seen(s, m.SubscribedTopics, itself)
-		m.Assignment.TopicPartitions = seen(s, m.Assignment.TopicPartitions, name)
-		m.TargetAssignment.TopicPartitions = seen(s, m.TargetAssignment.TopicPartitions, name)
-		if !s.sees("") {
+		m.SubscribedTopics = filterVisible(s, m.SubscribedTopics, itself)
+		m.Assignment.TopicPartitions = filterVisible(s, m.Assignment.TopicPartitions, name)
+		m.TargetAssignment.TopicPartitions = filterVisible(s, m.TargetAssignment.TopicPartitions, name)
+		if !s.canSee("") {
 			m.SubscribedTopicRegex = new(string)
 		}
 	}
 }
 
-// seen copies the items whose topics the client may see.
-func seen[T any](s *session, items []T, topic func(T) string) []T {
-	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !s.sees(topic(item)) })
+// filterVisible copies the items whose topics the client may see.
+func filterVisible[T any](s *session, items []T, topic func(T) string) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !s.canSee(topic(item)) })
 }
 
 // logChange records a change and its author in the log and the audit log. The first two fields
@@ -176,7 +176,7 @@ func (s *session) logChange(message string, fields ...any) {
 }
 
 // partition finds a partition that this node leads.
-func (s *session) partition(topic judged, number int32) (*core.TopicPartition, *proto.Error) {
+func (s *session) partition(topic authorizedTopic, number int32) (*core.TopicPartition, *proto.Error) {
 	switch {
 	case s.reactor.Phase() != netio.Serving:
 		return nil, errShuttingDown
@@ -186,5 +186,5 @@ func (s *session) partition(topic judged, number int32) (*core.TopicPartition, *
 		return nil, errUnknownPartition
 	}
 	p := &topic.Partitions[number]
-	return p, s.reactor.Leads(p)
+	return p, s.reactor.CheckLeader(p)
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-var _ netio.Guarded = (*session)(nil)
+var _ netio.AuthSession = (*session)(nil)
 
 // sasl is an authentication in progress. A client with a token reauthenticates before it expires.
 type sasl struct {
 	begun     bool
 	mechanism string // until its first message
-	// bare follows SaslHandshake version 0: each SASL message is only a length and its bytes.
-	bare bool
+	// raw follows SaslHandshake version 0: each SASL message is only a length and its bytes.
+	raw bool
 }
 
-// admitted reports whether a request may be read. If not, it closes the connection.
-func (s *session) admitted(a api) bool {
+// checkAuthenticated reports whether a request may be read. If not, it closes the connection.
+func (s *session) checkAuthenticated(a api) bool {
 	if s.conn.LoggedIn() || a == apiVersions || a == apiSASLHandshake || a == apiSASLAuthenticate {
 		return true
 	}
@@ -47,7 +47,7 @@ func (s *session) saslHandshake(m *kmsg.SASLHandshakeRequest) {
 	case !slices.Contains(mechanisms, m.Mechanism):
 		failed = codeUnsupportedMechanism
 	default:
-		s.sasl = sasl{begun: true, mechanism: m.Mechanism, bare: m.Version == 0}
+		s.sasl = sasl{begun: true, mechanism: m.Mechanism, raw: m.Version == 0}
 	}
 	s.answer(&kmsg.SASLHandshakeResponse{ErrorCode: int16(failed), SupportedMechanisms: mechanisms})
 }
@@ -68,21 +68,21 @@ func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 	})
 }
 
-// parseBareHeader reads the length that precedes a bare SASL message.
-func (s *session) parseBareHeader(r *reader) {
+// parseRawHeader reads the length that precedes a bare SASL message.
+func (s *session) parseRawHeader(r *reader) {
 	size := int(r.i32())
 	if r.bad = size < 0 || size > netio.LoginBytesMax; r.short || r.bad {
 		return
 	}
 	in := &s.in
-	in.header = header{api: apiSASLAuthenticate, bare: true}
+	in.header = header{api: apiSASLAuthenticate, raw: true}
 	in.size, in.left, in.phase = size, size, phaseBody
 }
 
-// saslBare handles a bare SASL message. That format cannot carry an error, so a failure closes the
+// saslRaw handles a bare SASL message. That format cannot carry an error, so a failure closes the
 // connection, as it does in Kafka.
-func (s *session) saslBare(x *exchange) {
-	if !s.sasl.bare {
+func (s *session) saslRaw(x *exchange) {
+	if !s.sasl.raw {
 		s.end("the client sent more SASL messages than the mechanism allows", nil)
 		return
 	}
@@ -107,7 +107,7 @@ func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 			return
 		}
 		continues := !step.Done && step.Err == nil
-		s.call, s.sasl = nil, sasl{begun: continues, bare: continues && s.sasl.bare}
+		s.call, s.sasl = nil, sasl{begun: continues, raw: continues && s.sasl.raw}
 		respond(step)
 		s.conn.AwaitTurn()
 	})

@@ -65,12 +65,12 @@ func (c *scatter) SendPart(part int) (bool, *proto.Error) {
 	switch {
 	case e != nil:
 		return false, e
-	case s.outgrown(&q):
+	case s.responseFull(&q):
 		return false, netio.ErrOverloaded
 	case q.Kind == mail.RequestAdmin && c.InFlight() >= changesInFlightMax:
 		return false, nil
 	}
-	return s.conn.Ask(shard, &q), nil
+	return s.conn.TrySubmit(shard, &q), nil
 }
 
 // PartDone implements netio.Parts.

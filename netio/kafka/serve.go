@@ -9,11 +9,11 @@ import (
 
 // serve starts the oldest exchange. It either responds immediately or sets s.call to wait.
 func (s *session) serve(x *exchange) {
-	if x.bare {
-		s.saslBare(x)
+	if x.raw {
+		s.saslRaw(x)
 		return
 	}
-	servedOf(x.api).serve(s, x)
+	specOf(x.api).serve(s, x)
 }
 
 // decoded wraps a handler for a request that package kmsg decodes.

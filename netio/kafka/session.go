@@ -16,8 +16,8 @@ const (
 	exchangesMax = 10_000
 	partsMax     = 100_000
 
-	// restTime is the idle time after which a session frees the memory that a burst needed.
-	restTime = int64(time.Second)
+	// shrinkIdleTime is the idle time after which a session frees the memory that a burst needed.
+	shrinkIdleTime = int64(time.Second)
 )
 
 // session implements Kafka's protocol on one connection. Responses are sent in request order.
@@ -26,11 +26,11 @@ const (
 //
 // Invariant: call is the oldest exchange's request in progress, if it has started.
 type session struct {
-	reactor *reactor
-	conn    *netio.Conn
-	opened  int64 // Awake
-	ended   bool
-	greeted bool // a valid request header has been read
+	reactor    *reactor
+	conn       *netio.Conn
+	opened     int64 // Awake
+	ended      bool
+	sawRequest bool // a valid request header has been read
 
 	producing, consuming bool // for the metrics
 
@@ -41,7 +41,7 @@ type session struct {
 	unacked   int    // batch bytes in flight to shards
 	held      int    // request bytes other than batches
 
-	firstBatches map[topicPartition]int64 // when sequence 0 was sent; see noteHeader
+	firstBatches map[topicPartition]int64 // when sequence 0 was sent; see trackBatchHeader
 	exactTimes   bool                     // the client library is known to write exact batch headers
 	unaudited    []proto.AccessChange     // changes of users and grants that await their outcome
 
@@ -65,7 +65,7 @@ type call interface {
 }
 
 func newSession(r *reactor, c *netio.Conn) *session {
-	s := &session{reactor: r, conn: c, opened: r.Awake()}
+	s := &session{reactor: r, conn: c, opened: r.Uptime()}
 	s.in.batch = netio.NewIngest(c)
 	s.fetch.session = s
 	s.watches.session = s
@@ -75,8 +75,8 @@ func newSession(r *reactor, c *netio.Conn) *session {
 func (s *session) drop() {
 	s.ended = true
 	s.auditAccess(core.AuditUnknown)
-	s.count(-s.unacked)
-	s.unhold(s.held)
+	s.addUnacked(-s.unacked)
+	s.releaseHeld(s.held)
 	s.conn.Pause(false)
 	s.in.drop(s.reactor)
 	if s.call != nil {
@@ -86,7 +86,7 @@ func (s *session) drop() {
 	s.watches.drop()
 	s.share.close()
 	for s.exchanges.Len() > 0 {
-		s.reactor.takeExchange(s.exchanges.Pop())
+		s.reactor.putExchange(s.exchanges.Pop())
 	}
 }
 
@@ -100,7 +100,7 @@ func (s *session) end(why string, e *proto.Error) {
 		if e != nil {
 			fields = append(fields, "error", e.Error())
 		}
-		s.reactor.logSometimes(slog.LevelWarn, "a Kafka client's connection was closed", fields)
+		s.reactor.logRateLimited(slog.LevelWarn, "a Kafka client's connection was closed", fields)
 	}
 	s.drop()
 	s.conn.End()

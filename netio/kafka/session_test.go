@@ -394,8 +394,8 @@ func TestManyTopicsAreCreatedInTurn(t *testing.T) {
 				ReplicationFactor: 1})
 	}
 	b.receive(request(1, m))
-	asked := b.link.Requests.Len()
-	if b.run(); asked != changesInFlightMax || len(b.view.topics) != 11 {
-		t.Errorf("%d changes at a time, %d topics", asked, len(b.view.topics))
+	requested := b.link.Requests.Len()
+	if b.run(); requested != changesInFlightMax || len(b.view.topics) != 11 {
+		t.Errorf("%d changes at a time, %d topics", requested, len(b.view.topics))
 	}
 }

@@ -9,8 +9,8 @@ import (
 // Settings is the configuration of a reactor's Kafka sessions. Durations are in nanoseconds.
 type Settings struct {
 	NodeID core.NodeID
-	// Silent reports whether another node of the cluster seems to be down.
-	Silent func(core.NodeID) bool
+	// Unreachable reports whether another node of the cluster seems to be down.
+	Unreachable func(core.NodeID) bool
 
 	// HandshakeTimeout limits the time until a new connection's first request, and how long a
 	// partly received request may stall.
@@ -43,8 +43,8 @@ type Settings struct {
 	InitialRebalanceDelay int64
 
 	// DataDir and Described are reported to admin tools.
-	DataDir   string
-	Described []describedConfig
+	DataDir       string
+	BrokerConfigs []describedConfig
 
 	// FollowerFetching sends consumers to a replica in their rack.
 	FollowerFetching bool
@@ -88,7 +88,7 @@ func NewSettings(c *core.Config) Settings {
 		ConfigsBytesMax:       int(c.Network.SendBufferMax),
 		InitialRebalanceDelay: int64(c.Kafka.InitialRebalanceDelay),
 		DataDir:               c.Storage.DataDir,
-		Described:             brokerConfigs(c),
+		BrokerConfigs:         brokerConfigs(c),
 		FetchBytesMax: min(max(lent, connectionBytesMin), answerBytesMax,
 			int(c.Consumer.MaxFetchBytes)),
 		FollowerFetching: c.Kafka.FollowerFetching,

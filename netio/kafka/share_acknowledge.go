@@ -18,7 +18,7 @@ var settlements = [...]proto.Settlement{proto.SettlementAck, proto.SettlementAck
 
 func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 	h, failed := (*shareSession)(nil), codeInvalidShareEpoch
-	if m.ShareSessionEpoch != shareOpens {
+	if m.ShareSessionEpoch != shareEpochOpen {
 		h, failed = s.shareSessionFor(textOf(m.GroupID), textOf(m.MemberID), m.ShareSessionEpoch)
 	}
 	response := &kmsg.ShareAcknowledgeResponse{ErrorCode: int16(failed)}
@@ -29,15 +29,15 @@ func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 	p := &plan{session: s}
 	for _, t := range m.Topics {
 		results := make([]kmsg.ShareAcknowledgeResponseTopicPartition, len(t.Partitions))
-		for i, asked := range t.Partitions {
+		for i, requested := range t.Partitions {
 			r := &results[i]
-			r.Partition, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = asked.Partition,
+			r.Partition, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = requested.Partition,
 				-1, -1
 			var batches []acknowledgement
-			for _, b := range asked.AcknowledgementBatches {
+			for _, b := range requested.AcknowledgementBatches {
 				batches = append(batches, acknowledgement(b))
 			}
-			h.acknowledge(p, t.TopicID, asked.Partition, batches, func(e *proto.Error) {
+			h.acknowledge(p, t.TopicID, requested.Partition, batches, func(e *proto.Error) {
 				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
 			})
 		}
@@ -45,7 +45,7 @@ func (s *session) shareAcknowledge(m *kmsg.ShareAcknowledgeRequest) {
 			kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID, Partitions: results})
 	}
 	p.then(func() kmsg.Response {
-		if response.AcquisitionLockTimeoutMillis = h.lockMillis; m.ShareSessionEpoch == shareCloses {
+		if response.AcquisitionLockTimeoutMillis = h.lockMillis; m.ShareSessionEpoch == shareEpochClose {
 			h.close()
 		}
 		return response

@@ -22,11 +22,11 @@ type shareFetch struct {
 	*shareSession
 	request  *kmsg.ShareFetchRequest
 	deadline int64 // Awake
-	results  map[sharePlace]*shareResult
-	order    []sharePlace
+	results  map[shareKey]*shareResult
+	order    []shareKey
 }
 
-type sharePlace struct {
+type shareKey struct {
 	topic  core.TopicID
 	number int32
 }
@@ -44,19 +44,19 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(failed)})
 		return
 	}
-	f := &shareFetch{shareSession: h, request: m, results: make(map[sharePlace]*shareResult),
-		deadline: s.reactor.Awake() + min(int64(m.MaxWaitMillis)*1e6,
+	f := &shareFetch{shareSession: h, request: m, results: make(map[shareKey]*shareResult),
+		deadline: s.reactor.Uptime() + min(int64(m.MaxWaitMillis)*1e6,
 			s.reactor.settings.FetchWaitMax)}
 	p := &plan{session: s}
 	for _, t := range m.Topics {
-		for _, asked := range t.Partitions {
-			r := f.result(t.TopicID, asked.Partition)
-			if part, e := h.part(t.TopicID, asked.Partition); e != nil {
+		for _, requested := range t.Partitions {
+			r := f.result(t.TopicID, requested.Partition)
+			if part, e := h.part(t.TopicID, requested.Partition); e != nil {
 				r.ErrorCode, r.ErrorMessage = shareCodeOf(e)
 			} else {
 				part.wanted = true
 			}
-			h.acknowledge(p, t.TopicID, asked.Partition, asked.AcknowledgementBatches,
+			h.acknowledge(p, t.TopicID, requested.Partition, requested.AcknowledgementBatches,
 				func(e *proto.Error) {
 					r.AcknowledgeErrorCode, r.AcknowledgeErrorMessage = shareCodeOf(e)
 				})
@@ -72,7 +72,7 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 	if f.fetches() && h.unleased() {
 		p.shareGroup(proto.RightJoin, &mail.ShareGroup{Group: h.group, Member: h.member,
 			Settings: shareUnchanged},
-			f.admitted)
+			f.handleMembership)
 	}
 	p.next(func() {
 		h.wants, s.call = h.ready, f
@@ -85,64 +85,64 @@ func (s *session) shareFetch(m *kmsg.ShareFetchRequest) {
 
 // fetches reports whether the request asks for records, rather than only acknowledging.
 func (f *shareFetch) fetches() bool {
-	return f.request.ShareSessionEpoch != shareCloses && !f.request.IsRenewAck &&
+	return f.request.ShareSessionEpoch != shareEpochClose && !f.request.IsRenewAck &&
 		f.request.MaxRecords > 0 && f.request.MaxBytes > 0
 }
 
-// admitted leases the partitions if the client is a group member. Other clients get no records
-// until a heartbeat has made them members.
-func (f *shareFetch) admitted(a *mail.Answer, e *proto.Error) {
+// handleMembership leases the partitions if the client is a group member. Other clients get no
+// records until a heartbeat has made them members.
+func (f *shareFetch) handleMembership(a *mail.Answer, e *proto.Error) {
 	if e != nil {
 		return
 	}
-	f.asked, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.answerBytes(f.request.MaxBytes)
+	f.groupState, f.bytesMax = *a.Body.(*mail.ShareGroup), f.session.answerBytes(f.request.MaxBytes)
 	for _, part := range f.parts {
-		if part.wanted && !part.leasing && f.asked.Epoch >= 0 {
+		if part.wanted && !part.leasing && f.groupState.Epoch >= 0 {
 			f.lease(part, -1)
 		}
 	}
 }
 
 func (f *shareFetch) result(topic core.TopicID, number int32) *shareResult {
-	place := sharePlace{topic, number}
-	if f.results[place] == nil {
+	index := shareKey{topic, number}
+	if f.results[index] == nil {
 		r := &shareResult{}
 		r.Partition, r.Records, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch = number,
 			[]byte{}, -1, -1
-		f.results[place], f.order = r, append(f.order, place)
+		f.results[index], f.order = r, append(f.order, index)
 	}
-	return f.results[place]
+	return f.results[index]
 }
 
 // lend gives the credit to the next shard that may have records.
 func (f *shareFetch) lend() {
 	for f.wants != 0 && f.lent == 0 {
-		f.lender = core.ShardID((int(f.lender) + 1) % f.session.reactor.Shards())
-		if f.wants&(1<<f.lender) != 0 {
-			f.wants &^= 1 << f.lender
+		f.creditShard = core.ShardID((int(f.creditShard) + 1) % f.session.reactor.Shards())
+		if f.wants&(1<<f.creditShard) != 0 {
+			f.wants &^= 1 << f.creditShard
 			f.lent = uint32(min(f.request.MaxRecords, shareFetchRecordsMax))
-			f.tell(f.lender, mail.Request{Kind: mail.RequestLeaseCredit, Records: f.lent})
+			f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseCredit, Records: f.lent})
 		}
 	}
 }
 
 func (f *shareFetch) resume() {
 	s := f.session
-	late := s.reactor.Awake() - f.deadline
-	over := !f.fetches() || late >= 0 || len(f.deliveries) > 0 || s.reactor.Phase() != netio.Serving
-	if !over {
+	late := s.reactor.Uptime() - f.deadline
+	done := !f.fetches() || late >= 0 || len(f.deliveries) > 0 || s.reactor.Phase() != netio.Serving
+	if !done {
 		f.lend()
 	}
 	switch {
-	case over && f.lent == 0:
+	case done && f.lent == 0:
 		s.call = nil
 		s.answer(f.finish())
 	case late > s.reactor.settings.RequestTimeout: // the disk or the quorum is not responding
 		f.close()
 		s.call = nil
 		s.answer(&kmsg.ShareFetchResponse{ErrorCode: int16(codeShareSessionNotFound)})
-	case f.lent > 0 && (over || f.wants&^(1<<f.lender) != 0):
-		f.tell(f.lender, mail.Request{Kind: mail.RequestLeaseRecall})
+	case f.lent > 0 && (done || f.wants&^(1<<f.creditShard) != 0):
+		f.submit(f.creditShard, mail.Request{Kind: mail.RequestLeaseRecall})
 	}
 }
 
@@ -154,9 +154,9 @@ func (f *shareFetch) finish() kmsg.Response {
 			part.err = nil
 		}
 	}
-	most, bytes := f.session.answerBytes(f.request.MaxBytes), 0
+	limit, bytes := f.session.answerBytes(f.request.MaxBytes), 0
 	f.deliveries = slices.DeleteFunc(f.deliveries, func(d delivery) bool {
-		fits := bytes == 0 || bytes+d.batches.Bytes <= most
+		fits := bytes == 0 || bytes+d.batches.Bytes <= limit
 		// Records leased from a forgotten partition are redelivered when their lease expires.
 		if d.part.wanted && (!f.fetches() || !fits || !f.add(d)) {
 			return false
@@ -166,18 +166,18 @@ func (f *shareFetch) finish() kmsg.Response {
 		return true
 	})
 	response := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: f.lockMillis}
-	slices.SortStableFunc(f.order, func(a, b sharePlace) int {
+	slices.SortStableFunc(f.order, func(a, b shareKey) int {
 		return slices.Compare(a.topic[:], b.topic[:])
 	})
-	for i, place := range f.order {
-		if i == 0 || f.order[i-1].topic != place.topic {
+	for i, index := range f.order {
+		if i == 0 || f.order[i-1].topic != index.topic {
 			response.Topics = append(response.Topics,
-				kmsg.ShareFetchResponseTopic{TopicID: place.topic})
+				kmsg.ShareFetchResponseTopic{TopicID: index.topic})
 		}
 		t := &response.Topics[len(response.Topics)-1]
-		t.Partitions = append(t.Partitions, f.results[place].ShareFetchResponseTopicPartition)
+		t.Partitions = append(t.Partitions, f.results[index].ShareFetchResponseTopicPartition)
 	}
-	if f.request.ShareSessionEpoch == shareCloses {
+	if f.request.ShareSessionEpoch == shareEpochClose {
 		f.close()
 	}
 	return response

@@ -48,13 +48,13 @@ func (s *session) describeShareGroups(m *kmsg.ShareGroupDescribeRequest) {
 				g.ErrorCode, g.ErrorMessage = groupCodeOf(e), &e.Text
 				return
 			}
-			told := a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
-			s.hideInConsumer(told)
+			described := a.Body.(*kmsg.ConsumerGroupDescribeResponseGroup)
+			s.filterConsumerGroup(described)
 			g.AuthorizedOperations = s.operations(m.IncludeAuthorizedOperations,
 				proto.ResourceGroup, name)
-			g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = told.State, told.Epoch,
-				told.Epoch, "simple"
-			for _, m := range told.Members {
+			g.GroupState, g.GroupEpoch, g.AssignmentEpoch, g.Assignor = described.State, described.Epoch,
+				described.Epoch, "simple"
+			for _, m := range described.Members {
 				member := kmsg.ShareGroupDescribeResponseGroupMember{MemberID: m.MemberID,
 					MemberEpoch: m.MemberEpoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
 					SubscribedTopicNames: m.SubscribedTopics}
@@ -78,7 +78,7 @@ const (
 var shareUnchanged = mail.ShareSettings{Earliest: -1, LeaseMillis: -1}
 
 // shareGroup adds a request for a group's coordinator, on whichever node that is.
-func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done outcome) {
+func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done resultFunc) {
 	topic, number := p.session.groupPartition(body.Group)
 	switch problem := core.GroupNameProblem(body.Group); {
 	case problem != "":
@@ -96,7 +96,7 @@ func (p *plan) shareGroup(right proto.Right, body *mail.ShareGroup, done outcome
 // shareChanges parses changes to a group's settings.
 func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 	settings := shareUnchanged
-	least, most := core.QueueAckTimeoutMin.Milliseconds(), core.QueueAckTimeoutMax.Milliseconds()
+	minimum, limit := core.QueueAckTimeoutMin.Milliseconds(), core.QueueAckTimeoutMax.Milliseconds()
 	for _, c := range changes {
 		value, unset := textOf(c.Value), c.Op == kmsg.IncrementalAlterConfigOpDelete
 		millis, _ := strconv.ParseInt(value, 10, 32)
@@ -107,18 +107,18 @@ func shareChanges(changes []configChange) (mail.ShareSettings, *proto.Error) {
 			settings.Earliest = 1
 		case c.Name == shareLeaseKey && unset:
 			settings.LeaseMillis = 0
-		case c.Name == shareLeaseKey && millis >= least && millis <= most:
+		case c.Name == shareLeaseKey && millis >= minimum && millis <= limit:
 			settings.LeaseMillis = int32(millis)
 		default:
 			return settings, proto.CodeInvalidConfig.Errorf("invalid group setting %s=%s: the supported settings are %s (earliest or latest) and %s (%d to %d)",
-				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, least, most)
+				core.Quote(c.Name), core.Quote(value), shareResetKey, shareLeaseKey, minimum, limit)
 		}
 	}
 	return settings, nil
 }
 
 func (p *plan) alterGroupConfigs(group string, changes []configChange, validateOnly bool,
-	done outcome) {
+	done resultFunc) {
 	settings, e := shareChanges(changes)
 	if p.session.reactor.View().Level() < core.LevelCluster {
 		e = proto.CodeInvalidRequest.Errorf("cannot change group settings until the upgrade from 0.1 is finalized: run pulsectl upgrade finalize")

@@ -13,11 +13,11 @@ import (
 // describeShareOffsets returns the offset of a group's oldest unsettled record in each partition.
 func (s *session) describeShareOffsets(m *kmsg.DescribeShareGroupOffsetsRequest) {
 	p := &plan{session: s}
-	asked := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
+	requested := distinct(m.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string {
 		return g.GroupID
 	})
-	found := make([]kmsg.OffsetFetchResponseGroup, len(asked))
-	for i, g := range asked {
+	found := make([]kmsg.OffsetFetchResponseGroup, len(requested))
+	for i, g := range requested {
 		var topics []kmsg.OffsetFetchRequestGroupTopic
 		for _, t := range g.Topics {
 			topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic,
@@ -59,17 +59,17 @@ func (s *session) alterShareOffsets(m *kmsg.AlterShareGroupOffsetsRequest) {
 		result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic,
 			Partitions: make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition,
 				len(t.Partitions))}
-		for i, asked := range t.Partitions {
+		for i, requested := range t.Partitions {
 			r := &result.Partitions[i]
-			switch r.Partition = asked.Partition; {
-			case !hasOffsets(topic, asked.Partition):
+			switch r.Partition = requested.Partition; {
+			case !hasOffsets(topic, requested.Partition):
 				r.ErrorCode, r.ErrorMessage = errorOf(cmp.Or(topic.err, errUnknownPartition))
-			case asked.StartOffset < 0:
+			case requested.StartOffset < 0:
 				r.ErrorCode, r.ErrorMessage = errorOf(errNegativeOffset)
 			default:
 				result.TopicID = topic.ID
-				w.add(mail.GroupOffset{Topic: topic.Topic, Offset: asked.StartOffset, LastEpoch: -1,
-					Number: core.PartitionNumber(asked.Partition)}, &r.ErrorCode)
+				w.add(mail.GroupOffset{Topic: topic.Topic, Offset: requested.StartOffset, LastEpoch: -1,
+					Number: core.PartitionNumber(requested.Partition)}, &r.ErrorCode)
 			}
 		}
 		response.Topics = append(response.Topics, result)
@@ -116,7 +116,7 @@ func (s *session) writeShareOffsets(group string, w *offsetWrites,
 				return
 			}
 			for _, r := range w.results {
-				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.place]))
+				*r.code = cmp.Or(*r.code, offsetCodeOf(&w.Offsets[r.index]))
 			}
 			s.logChange("a group's offsets were changed", "group", group)
 		})

@@ -13,8 +13,8 @@ const (
 	shareIDBit = uint64(1) << 63
 
 	// Epochs with which a request opens and closes its share session.
-	shareOpens  = 0
-	shareCloses = -1
+	shareEpochOpen  = 0
+	shareEpochClose = -1
 
 	// shareRecordsMax limits a session's unacknowledged records. Above it, the session is closed
 	// and the client opens a new one.
@@ -34,17 +34,17 @@ type shareSession struct {
 
 	parts      []*sharePart
 	byID       map[core.PartitionID]*sharePart
-	asked      mail.ShareGroup // the coordinator's last response
+	groupState mail.ShareGroup // the coordinator's last response
 	deliveries []delivery      // leased, and not sent yet
 	records    int             // total entries in the parts' attempts
 	lockMillis int32           // of the last delivery
 	bytesMax   int             // response limit when partitions were last added
 
-	shards uint64       // one bit per shard that was asked to lease
-	ready  uint64       // shards that are leasing; others would drop credit
-	wants  uint64       // ready shards that may have records
-	lender core.ShardID // the current or last holder of the credit
-	lent   uint32
+	shards      uint64       // one bit per shard that was asked to lease
+	ready       uint64       // shards that are leasing; others would drop credit
+	wants       uint64       // ready shards that may have records
+	creditShard core.ShardID // the current or last holder of the credit
+	lent        uint32
 }
 
 // sharePart is one partition of a session.
@@ -76,10 +76,10 @@ func (s *session) shareSessionFor(group, member string, epoch int32) (*shareSess
 	if s.allowGroup(group, proto.RightJoin) != nil {
 		return nil, codeGroupNotAllowed
 	}
-	if epoch == shareOpens || s.share != nil && s.share.records > shareRecordsMax {
+	if epoch == shareEpochOpen || s.share != nil && s.share.records > shareRecordsMax {
 		s.share.close()
 	}
-	if epoch == shareOpens {
+	if epoch == shareEpochOpen {
 		s.shares++
 		s.share = &shareSession{session: s, id: shareIDBit | s.shares, group: group, member: member,
 			byID: make(map[core.PartitionID]*sharePart)}
@@ -87,7 +87,7 @@ func (s *session) shareSessionFor(group, member string, epoch int32) (*shareSess
 	switch h := s.share; {
 	case h == nil || h.group != group || h.member != member:
 		return nil, codeShareSessionNotFound
-	case epoch != h.epoch && epoch != shareCloses:
+	case epoch != h.epoch && epoch != shareEpochClose:
 		return nil, codeInvalidShareEpoch
 	}
 	s.share.epoch = max(1, epoch+1)
@@ -113,7 +113,7 @@ func (h *shareSession) part(id core.TopicID, number int32) (*sharePart, *proto.E
 // forget removes a partition. Its records that were already sent can still be acknowledged.
 func (h *shareSession) forget(p *sharePart) {
 	if p.leasing {
-		h.tell(h.session.reactor.Shard(p.id()),
+		h.submit(h.session.reactor.Shard(p.id()),
 			mail.Request{Kind: mail.RequestUnlease, Partition: p.id()})
 	}
 	p.wanted, p.leasing, p.err = false, false, nil
@@ -124,16 +124,16 @@ func (h *shareSession) lease(p *sharePart, start int64) {
 	shard := h.session.reactor.Shard(p.id())
 	p.leasing = true
 	h.shards |= 1 << shard
-	h.tell(shard, mail.Request{Kind: mail.RequestLease, Partition: p.id(),
-		Body: &mail.Lease{Group: h.group, Member: h.member, Owner: h.asked.Epoch,
+	h.submit(shard, mail.Request{Kind: mail.RequestLease, Partition: p.id(),
+		Body: &mail.Lease{Group: h.group, Member: h.member, Owner: h.groupState.Epoch,
 			Start: core.Offset(start), BytesMax: uint32(h.bytesMax),
-			TimeoutMillis: uint32(max(h.asked.Settings.LeaseMillis, 0))}})
+			TimeoutMillis: uint32(max(h.groupState.Settings.LeaseMillis, 0))}})
 }
 
-func (h *shareSession) tell(shard core.ShardID, q mail.Request) {
+func (h *shareSession) submit(shard core.ShardID, q mail.Request) {
 	r := h.session.reactor
 	q.ID, q.LeaderEpoch, q.Received, q.Wait = h.id, -1, r.Now(), r.settings.RequestTimeout
-	h.session.conn.Tell(shard, &q)
+	h.session.conn.Submit(shard, &q)
 }
 
 // shareAnswer handles a shard's response to a lease subscription.
@@ -159,7 +159,7 @@ func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
 	case !p.wanted:
 	case a.Err == nil:
 		h.ready |= 1 << shard
-	case a.Err.Offsets != nil && h.asked.Settings.Earliest > 0:
+	case a.Err.Offsets != nil && h.groupState.Settings.Earliest > 0:
 		h.lease(p, a.Err.Offsets.Earliest)
 	case a.Err.Offsets != nil:
 		h.lease(p, a.Err.Offsets.Latest)
@@ -167,7 +167,7 @@ func (s *session) shareAnswer(shard core.ShardID, a *mail.Answer) {
 		h.forget(p) // a lease that has timed out may still be there
 		p.wanted, p.err = true, a.Err
 	}
-	s.Room()
+	s.Resume()
 }
 
 // unleased reports whether any partitions still need to be added to the subscription.
@@ -185,7 +185,7 @@ func (h *shareSession) close() {
 	}
 	for shard := range h.session.reactor.Shards() {
 		if h.shards&(1<<shard) != 0 {
-			h.tell(core.ShardID(shard), mail.Request{Kind: mail.RequestUnlease})
+			h.submit(core.ShardID(shard), mail.Request{Kind: mail.RequestUnlease})
 		}
 	}
 	h.session.share = nil

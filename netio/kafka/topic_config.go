@@ -91,7 +91,7 @@ func storedSettings(name, value string, replicas int, level core.Level) ([]proto
 		return nil, proto.CodeInvalidConfig.Errorf("%s: unknown topic setting", core.Quote(name))
 	}
 	if name == minInSyncKey {
-		if e := minInSyncAccepted(value, replicas); e != nil {
+		if e := checkRequestedMinInSync(value, replicas); e != nil {
 			return nil, e
 		}
 	}
@@ -136,12 +136,12 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 	value = strings.TrimSpace(value)
 	key, isNative := nativeKeys[topicKey(name)]
 	n, err := strconv.ParseInt(value, 10, 64)
-	if least, numeric := numberMinimums[name]; numeric {
+	if minimum, numeric := numberMinimums[name]; numeric {
 		switch {
 		case err != nil && isNative:
 			return value, true, "" // such as 7d or 64MiB
-		case err != nil || n < least:
-			return "", false, "must be a whole number of at least " + strconv.FormatInt(least, 10)
+		case err != nil || n < minimum:
+			return "", false, "must be a whole number of at least " + strconv.FormatInt(minimum, 10)
 		case !isNative, name == "flush.ms" && n > time.Duration(key.Max).Milliseconds():
 			return "", false, ""
 		}
@@ -168,14 +168,14 @@ func nativeValue(name, value string) (native string, set bool, problem string) {
 // nearestAllowed fits a number of milliseconds or bytes into the range of a key. A negative number
 // means no limit.
 func nearestAllowed(key core.TopicKey, n int64) string {
-	least, most := key.Min, key.Max
+	minimum, limit := key.Min, key.Max
 	if key.Kind == core.KindDuration {
-		least, most = time.Duration(least).Milliseconds(), time.Duration(most).Milliseconds()
+		minimum, limit = time.Duration(minimum).Milliseconds(), time.Duration(limit).Milliseconds()
 	}
-	if key.Unlimited && (n < 0 || n > most) {
+	if key.Unlimited && (n < 0 || n > limit) {
 		return unlimited
 	}
-	return strconv.FormatInt(min(max(n, least), most), 10)
+	return strconv.FormatInt(min(max(n, minimum), limit), 10)
 }
 
 // inactiveProblem checks a setting that is not a whole number and has no effect in PulseMQ.
@@ -216,19 +216,20 @@ func reportedValue(name, native string) string {
 	return native
 }
 
-// givenValue returns the original spelling of a setting, unless a native client has changed the
+// originalValue returns the original spelling of a setting, unless a native client has changed the
 // setting or the number of replicas since.
-func givenValue(t *core.Topic, name string, replicas int) (string, bool) {
+func originalValue(t *core.Topic, name string, replicas int) (string, bool) {
 	given, ok := t.Overrides[core.KafkaSettingPrefix+name]
-	if !ok || name == minInSyncKey && minInSyncAllowed(given, replicas) != nil {
+	if !ok || name == minInSyncKey && checkMinInSync(given, replicas) != nil {
 		return "", false
 	}
 	native, _, problem := nativeValue(name, given)
 	return given, problem == "" && native == t.Overrides[topicKey(name)]
 }
 
-// warnOfBatchLimit logs a max.message.bytes that is accepted but above what this node can receive.
-func (s *session) warnOfBatchLimit(topic string, settings []proto.TopicConfig) {
+// warnIfAboveBatchLimit logs a max.message.bytes that is accepted but above what this node can
+// receive.
+func (s *session) warnIfAboveBatchLimit(topic string, settings []proto.TopicConfig) {
 	const key = "max.message.bytes"
 	var given int64
 	for _, entry := range settings {

@@ -24,7 +24,7 @@ func topicWith(t *testing.T, name, value string) *core.Topic {
 		topic.Overrides[entry.Key] = entry.Value
 	}
 	defaults := core.DefaultConfig(core.Machine{CPUs: 2, MemoryBytes: 4 * core.GiB})
-	var faults core.Faults
+	var faults core.ConfigErrors
 	if topic.Config, faults = core.ParseTopicConfig(topic.Overrides,
 		defaults.TopicDefaults()); faults != nil {
 		t.Fatalf("%s=%s: %v", name, value, faults)

@@ -10,7 +10,7 @@ import (
 
 // createTopics handles CreateTopics, with one part per topic.
 func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
-	c := &topicsCreated{session: s, request: m, response: kmsg.NewPtrCreateTopicsResponse()}
+	c := &createTopicsParts{session: s, request: m, response: kmsg.NewPtrCreateTopicsResponse()}
 	c.response.Topics = make([]kmsg.CreateTopicsResponseTopic, len(m.Topics))
 	c.settings = make([][]proto.TopicConfig, len(m.Topics))
 	for i := range m.Topics {
@@ -21,50 +21,50 @@ func (s *session) createTopics(m *kmsg.CreateTopicsRequest) {
 	s.scatter(len(m.Topics), c)
 }
 
-type topicsCreated struct {
+type createTopicsParts struct {
 	session  *session
 	request  *kmsg.CreateTopicsRequest
 	response *kmsg.CreateTopicsResponse
 	settings [][]proto.TopicConfig // of each topic, as stored
 }
 
-func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
-	asked := &c.request.Topics[part]
-	if e := c.session.conn.Allow(proto.ResourceTopic, asked.Topic, proto.RightManage); e != nil {
+func (c *createTopicsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+	requested := &c.request.Topics[part]
+	if e := c.session.conn.Allow(proto.ResourceTopic, requested.Topic, proto.RightManage); e != nil {
 		return 0, e
 	}
-	m := &proto.CreateTopicRequest{Name: asked.Topic, ValidateOnly: c.request.ValidateOnly,
+	m := &proto.CreateTopicRequest{Name: requested.Topic, ValidateOnly: c.request.ValidateOnly,
 		TimeoutMs: uint32(max(c.request.TimeoutMillis, 0))}
 	switch {
-	case len(asked.ReplicaAssignment) > 0:
-		for _, assigned := range asked.ReplicaAssignment {
-			if !c.session.everyNode(assigned.Replicas) {
+	case len(requested.ReplicaAssignment) > 0:
+		for _, assigned := range requested.ReplicaAssignment {
+			if !c.session.listsAllNodes(assigned.Replicas) {
 				return 0, errReplicaAssignment
 			}
 		}
-		asked.NumPartitions = int32(len(asked.ReplicaAssignment))
-		asked.ReplicationFactor = int16(len(asked.ReplicaAssignment[0].Replicas))
-	case asked.NumPartitions == 0 || asked.NumPartitions < -1:
+		requested.NumPartitions = int32(len(requested.ReplicaAssignment))
+		requested.ReplicationFactor = int16(len(requested.ReplicaAssignment[0].Replicas))
+	case requested.NumPartitions == 0 || requested.NumPartitions < -1:
 		return 0, proto.CodeInvalidPartitionCount.Errorf(
 			"invalid number of partitions %d: must be at least 1, or -1 for the broker's default",
-			asked.NumPartitions)
-	case asked.ReplicationFactor == 0 || asked.ReplicationFactor < -1:
+			requested.NumPartitions)
+	case requested.ReplicationFactor == 0 || requested.ReplicationFactor < -1:
 		return 0, proto.CodeInvalidReplicationFactor.Errorf(
 			"invalid replication factor %d: must be at least 1, or -1 for the broker's default",
-			asked.ReplicationFactor)
+			requested.ReplicationFactor)
 	}
-	factor := int(max(asked.ReplicationFactor, 0))
-	if len(asked.ReplicaAssignment) == 0 {
+	factor := int(max(requested.ReplicationFactor, 0))
+	if len(requested.ReplicaAssignment) == 0 {
 		factor = c.session.promotedFactor(factor)
 	}
-	m.Partitions, m.Replicas = uint32(max(asked.NumPartitions, 0)), uint16(factor)
+	m.Partitions, m.Replicas = uint32(max(requested.NumPartitions, 0)), uint16(factor)
 	if factor == 0 {
 		factor = c.session.replicasOf(&core.Topic{Replicas: c.session.reactor.settings.ReplicasDefault})
 	}
-	if len(asked.Configs) > settingsPerTopicMax {
+	if len(requested.Configs) > settingsPerTopicMax {
 		return 0, errTooManySettings
 	}
-	for _, config := range asked.Configs {
+	for _, config := range requested.Configs {
 		if config.Value == nil {
 			continue // the default
 		}
@@ -82,19 +82,19 @@ func (c *topicsCreated) build(part int, q *mail.Request) (core.ShardID, *proto.E
 	return c.session.admin(q, m)
 }
 
-func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
+func (c *createTopicsParts) done(part int, a *mail.Answer, e *proto.Error) {
 	t := &c.response.Topics[part]
 	if e != nil {
 		t.ErrorCode, t.ErrorMessage = int16(codeOf(e)), &e.Text
 		t.NumPartitions, t.ReplicationFactor = -1, -1
 		return
 	}
-	made, ok := a.Body.(*proto.CreateTopicResponse)
+	created, ok := a.Body.(*proto.CreateTopicResponse)
 	core.Assert(ok, "the response to creating a topic must describe the topic")
-	t.TopicID, t.NumPartitions, t.ReplicationFactor = made.TopicID, int32(made.Partitions),
-		int16(made.Replicas)
+	t.TopicID, t.NumPartitions, t.ReplicationFactor = created.TopicID, int32(created.Partitions),
+		int16(created.Replicas)
 	c.session.reactor.Refresh()
-	if topic := c.session.reactor.View().TopicByID(made.TopicID); topic != nil {
+	if topic := c.session.reactor.View().TopicByID(created.TopicID); topic != nil {
 		for _, config := range topicConfigs(topic, c.session.replicasOf(topic)) {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: config.Name,
 				Value: config.Value, ReadOnly: config.ReadOnly, Source: int8(config.Source)})
@@ -102,17 +102,17 @@ func (c *topicsCreated) done(part int, a *mail.Answer, e *proto.Error) {
 	}
 	if !c.request.ValidateOnly {
 		c.session.logChange("a topic was created", "topic", t.Topic, "partitions",
-			made.Partitions, "replicas", made.Replicas)
-		c.session.warnOfTwoReplicas(t.Topic, int(made.Replicas))
-		c.session.warnOfBatchLimit(t.Topic, c.settings[part])
+			created.Partitions, "replicas", created.Replicas)
+		c.session.warnIfTwoReplicas(t.Topic, int(created.Replicas))
+		c.session.warnIfAboveBatchLimit(t.Topic, c.settings[part])
 	}
 }
 
-func (c *topicsCreated) finish() kmsg.Response { return c.response }
+func (c *createTopicsParts) finish() kmsg.Response { return c.response }
 
 // deleteTopics handles DeleteTopics, with one part per topic.
 func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
-	d := &topicsDeleted{session: s, timeout: m.TimeoutMillis,
+	d := &deleteTopicsParts{session: s, timeout: m.TimeoutMillis,
 		response: kmsg.NewPtrDeleteTopicsResponse()}
 	d.response.Topics = []kmsg.DeleteTopicsResponseTopic{}
 	add := func(name *string, id core.TopicID) {
@@ -129,15 +129,15 @@ func (s *session) deleteTopics(m *kmsg.DeleteTopicsRequest) {
 	s.scatter(len(d.response.Topics), d)
 }
 
-type topicsDeleted struct {
+type deleteTopicsParts struct {
 	session  *session
 	timeout  int32
 	response *kmsg.DeleteTopicsResponse
 }
 
-func (d *topicsDeleted) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
+func (d *deleteTopicsParts) build(part int, q *mail.Request) (core.ShardID, *proto.Error) {
 	t := &d.response.Topics[part]
-	var topic judged
+	var topic authorizedTopic
 	if t.TopicID != (core.TopicID{}) {
 		topic = d.session.topicByID(t.TopicID, proto.RightManage)
 	} else {
@@ -151,7 +151,7 @@ func (d *topicsDeleted) build(part int, q *mail.Request) (core.ShardID, *proto.E
 		&proto.DeleteTopicRequest{TopicID: topic.ID, TimeoutMs: uint32(max(d.timeout, 0))})
 }
 
-func (d *topicsDeleted) done(part int, a *mail.Answer, e *proto.Error) {
+func (d *deleteTopicsParts) done(part int, a *mail.Answer, e *proto.Error) {
 	t := &d.response.Topics[part]
 	if e != nil {
 		t.ErrorCode, t.ErrorMessage = int16(codeOf(e)), &e.Text
@@ -163,4 +163,4 @@ func (d *topicsDeleted) done(part int, a *mail.Answer, e *proto.Error) {
 	d.session.logChange("a topic was deleted", "topic", *t.Topic)
 }
 
-func (d *topicsDeleted) finish() kmsg.Response { return d.response }
+func (d *deleteTopicsParts) finish() kmsg.Response { return d.response }

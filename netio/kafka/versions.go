@@ -11,7 +11,7 @@ import (
 func (s *session) versions(x *exchange) {
 	m := kmsg.NewPtrApiVersionsResponse()
 	m.Version = x.version
-	if known := servedOf(apiVersions); x.version < known.min || x.version > known.max {
+	if known := specOf(apiVersions); x.version < known.min || x.version > known.max {
 		m.Version, m.ErrorCode = 0, int16(codeUnsupportedVersion)
 	} else if q := (kmsg.ApiVersionsRequest{Version: x.version}); q.ReadFrom(x.body) == nil {
 		s.exactTimes = writesExactTimes(q.ClientSoftwareName)

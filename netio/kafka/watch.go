@@ -23,7 +23,7 @@ const (
 type watches struct {
 	session     *session
 	byPartition map[core.PartitionID]watch
-	out         int
+	inFlight    int
 	last        uint64
 }
 
@@ -47,20 +47,20 @@ func (w *watches) covers(p *fetchPart) bool {
 // watch starts watching an empty part's partition. It returns false if a limit prevents that.
 func (w *watches) watch(p *fetchPart) bool {
 	s := w.session
-	if w.out >= watchesMax {
+	if w.inFlight >= watchesMax {
 		return false
 	}
 	w.last++
 	q := fetchRequest(s, p)
 	q.ID, q.BytesMin, q.Wait = watchIDBit|w.last, 1, s.reactor.settings.FetchWaitMax
 	q.BytesMax = uint32(min(p.bytesMax, core.AnswerChunkBytesMax))
-	if !s.conn.Ask(s.reactor.Shard(p.partition.ID), &q) {
+	if !s.conn.TrySubmit(s.reactor.Shard(p.partition.ID), &q) {
 		return false
 	}
 	if w.byPartition == nil {
 		w.byPartition = make(map[core.PartitionID]watch)
 	}
-	w.out++
+	w.inFlight++
 	w.byPartition[p.partition.ID] = watch{q.ID, p.offset, p.highWatermark, p.logStartOffset}
 	p.state = partWatched
 	return true
@@ -69,13 +69,13 @@ func (w *watches) watch(p *fetchPart) bool {
 // answer handles the result of a watch: records, an error or a timeout.
 func (w *watches) answer(shard core.ShardID, a *mail.Answer) {
 	s := w.session
-	w.out--
+	w.inFlight--
 	known, ok := w.byPartition[a.Partition]
 	newest := ok && known.id == a.ID
 	if newest {
 		delete(w.byPartition, a.Partition)
 	}
-	if !newest || s.call != call(&s.fetch) || !s.fetch.woken(shard, a) {
+	if !newest || s.call != call(&s.fetch) || !s.fetch.handleWatch(shard, a) {
 		s.reactor.Return(shard, a.Batches) // the next FETCH reads it
 		return
 	}

@@ -45,7 +45,7 @@ func TestAMissingKeyIsRetriableUntilTheIssuerHasBeenAsked(t *testing.T) {
 	if !a.KeysFailing() {
 		t.Error("the failed fetch is not reported")
 	}
-	a.issuers[0].keys.oidc.KeysURL, now = "", now.Add(retryPause)
+	a.issuers[0].keys.oidc.KeysURL, now = "", now.Add(retryBackoffMin)
 	expect("the issuer is back", first, "accepted")
 	if a.KeysFailing() {
 		t.Error("the failure is still reported")
@@ -54,9 +54,9 @@ func TestAMissingKeyIsRetriableUntilTheIssuerHasBeenAsked(t *testing.T) {
 	issuer.Rotate()
 	second := issuer.Token("a", time.Hour)
 	expect("the key changed just after a fetch", second, "retriable")
-	now = now.Add(fetchPause)
+	now = now.Add(fetchIntervalMin)
 	expect("the new key was fetched", second, "accepted")
-	now = now.Add(fetchPause)
+	now = now.Add(fetchIntervalMin)
 	expect("the issuer no longer has the key", first, "rejected")
 }
 

@@ -29,15 +29,15 @@ func (a *Authenticator) AddIssuer(name string, c core.OIDCConfig, issuerCAs *x50
 	if a.issuer(c.Issuer) != nil {
 		return fmt.Errorf("the issuer %s is configured twice", c.Issuer)
 	}
-	added := &tokens{oidc: c, keys: newKeys(c, issuerCAs, log), prefix: name + ":"}
+	added := &tokenVerifier{oidc: c, keys: newKeyCache(c, issuerCAs, log), prefix: name + ":"}
 	a.issuers[0].reserved = append(a.issuers[0].reserved, added.prefix)
 	a.issuers = append(a.issuers, added)
 	return nil
 }
 
 // issuer returns the issuer that an iss claim names, or nil.
-func (a *Authenticator) issuer(iss any) *tokens {
-	if i := slices.IndexFunc(a.issuers, func(t *tokens) bool { return iss == t.oidc.Issuer }); i >= 0 {
+func (a *Authenticator) issuer(iss any) *tokenVerifier {
+	if i := slices.IndexFunc(a.issuers, func(t *tokenVerifier) bool { return iss == t.oidc.Issuer }); i >= 0 {
 		return a.issuers[i]
 	}
 	return nil
@@ -72,5 +72,5 @@ func (a *Authenticator) WatchKeys(ctx context.Context) {
 
 // KeysFailing reports whether the latest attempt to load some issuer's signing keys failed.
 func (a *Authenticator) KeysFailing() bool {
-	return slices.ContainsFunc(a.issuers, func(t *tokens) bool { return t.keys.failing() })
+	return slices.ContainsFunc(a.issuers, func(t *tokenVerifier) bool { return t.keys.failing() })
 }

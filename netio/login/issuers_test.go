@@ -49,7 +49,7 @@ func TestIssuersCannotNameEachOthersPrincipals(t *testing.T) {
 
 	second.Close()
 	second.Rotate()
-	a.now = func() time.Time { return time.Now().Add(fetchPause) }
+	a.now = func() time.Time { return time.Now().Add(fetchIntervalMin) }
 	if got := outcome(a, second.Token("a", time.Hour)); got != "retriable" || !a.KeysFailing() {
 		t.Errorf("with the second issuer down, its token is %s; failing: %v", got, a.KeysFailing())
 	}

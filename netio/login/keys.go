@@ -24,18 +24,18 @@ import (
 )
 
 const (
-	// fetchPause is the minimum time between fetches, because anyone can send a token with a new
-	// key ID. retryPause applies instead after a failed fetch.
-	fetchPause = 5 * time.Second
-	retryPause = time.Second
-	// retryPauseMax limits the backoff of background fetches.
-	retryPauseMax = 30 * time.Second
-	fetchTimeout  = 5 * time.Second
-	fetchBytesMax = 1 << 20
-	// keysFresh is how often keys are refetched, so that a withdrawn key stops working. keysKept is
-	// how long they stay valid while the issuer is down.
-	keysFresh = 10 * time.Minute
-	keysKept  = 24 * time.Hour
+	// fetchIntervalMin is the minimum time between fetches, because anyone can send a token with a
+	// new key ID. retryBackoffMin applies instead after a failed fetch.
+	fetchIntervalMin = 5 * time.Second
+	retryBackoffMin  = time.Second
+	// retryBackoffMax limits the backoff of background fetches.
+	retryBackoffMax = 30 * time.Second
+	fetchTimeout    = 5 * time.Second
+	fetchBytesMax   = 1 << 20
+	// keysRefreshInterval is how often keys are refetched, so that a withdrawn key stops working.
+	// keysTTL is how long they stay valid while the issuer is down.
+	keysRefreshInterval = 10 * time.Minute
+	keysTTL             = 24 * time.Hour
 	// refreshWait is how long a token waits for a fetch that it doesn't need, or that is likely to
 	// fail.
 	refreshWait = time.Second
@@ -49,8 +49,8 @@ var (
 	errNoKeys = errors.New("the key set contains no usable signing key")
 )
 
-// keys caches the issuer's public keys.
-type keys struct {
+// keyCache caches the issuer's public keys.
+type keyCache struct {
 	oidc   core.OIDCConfig
 	client *http.Client
 	log    *slog.Logger
@@ -65,22 +65,22 @@ type keys struct {
 	skipped map[string]bool // the unusable keys in the last set; only the running fetch uses it
 }
 
-func newKeys(c core.OIDCConfig, authorities *x509.CertPool, log *slog.Logger) *keys {
-	return &keys{oidc: c, log: log, client: &http.Client{
+func newKeyCache(c core.OIDCConfig, roots *x509.CertPool, log *slog.Logger) *keyCache {
+	return &keyCache{oidc: c, log: log, client: &http.Client{
 		Timeout: fetchTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 			MaxResponseHeaderBytes: fetchBytesMax,
-			TLSClientConfig:        &tls.Config{RootCAs: authorities}},
+			TLSClientConfig:        &tls.Config{RootCAs: roots}},
 	}}
 }
 
 // check returns nil if one of the issuer's keys has signed a token. id is the token's key ID, if it
 // has one. A key counts as unknown only if a fetch that began after the token arrived did not
 // return it. Until then, the error is ErrUnavailable.
-func (k *keys) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bool) error {
+func (k *keyCache) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bool) error {
 	found, fresh := k.cached(id, now)
 	signed := slices.ContainsFunc(found, signedBy)
 	switch {
@@ -113,15 +113,15 @@ func (k *keys) check(id string, now time.Time, signedBy func(jose.JSONWebKey) bo
 }
 
 // failing reports whether the latest fetch failed.
-func (k *keys) failing() bool {
+func (k *keyCache) failing() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.failure != ""
 }
 
 // watch fetches the keys now and keeps them fresh until ctx is canceled.
-func (k *keys) watch(ctx context.Context) {
-	for backoff := retryPause; ; {
+func (k *keyCache) watch(ctx context.Context) {
+	for backoff := retryBackoffMin; ; {
 		if _, fresh := k.cached("", time.Now()); !fresh || k.failing() {
 			done, _ := k.refresh(time.Now())
 			select {
@@ -131,8 +131,8 @@ func (k *keys) watch(ctx context.Context) {
 			}
 		}
 		pause := backoff
-		if backoff = min(2*backoff, retryPauseMax); !k.failing() {
-			pause, backoff = retryPauseMax, retryPause
+		if backoff = min(2*backoff, retryBackoffMax); !k.failing() {
+			pause, backoff = retryBackoffMax, retryBackoffMin
 		}
 		select {
 		case <-time.After(pause):
@@ -143,26 +143,26 @@ func (k *keys) watch(ctx context.Context) {
 }
 
 // cached returns the keys with an ID, or all keys if the ID is empty.
-func (k *keys) cached(id string, now time.Time) (found []jose.JSONWebKey, fresh bool) {
+func (k *keyCache) cached(id string, now time.Time) (found []jose.JSONWebKey, fresh bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	age := now.Sub(k.fetched)
 	for _, key := range k.known {
-		if age < keysKept && (id == "" || key.KeyID == id) {
+		if age < keysTTL && (id == "" || key.KeyID == id) {
 			found = append(found, key)
 		}
 	}
-	return found, age < keysFresh
+	return found, age < keysRefreshInterval
 }
 
 // refresh starts a fetch unless one is running or was tried recently. The channel is closed when
 // the latest fetch has finished.
-func (k *keys) refresh(now time.Time) (_ <-chan struct{}, started bool) {
+func (k *keyCache) refresh(now time.Time) (_ <-chan struct{}, started bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	pause := fetchPause
+	pause := fetchIntervalMin
 	if k.failure != "" {
-		pause = retryPause
+		pause = retryBackoffMin
 	}
 	if k.fetching || now.Sub(k.tried) < pause {
 		return k.done, false
@@ -190,7 +190,7 @@ func (k *keys) refresh(now time.Time) (_ <-chan struct{}, started bool) {
 	return done, true
 }
 
-func (k *keys) fetch() (usable []jose.JSONWebKey, err error) {
+func (k *keyCache) fetch() (usable []jose.JSONWebKey, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if err := k.load(&set); err != nil {
 		return nil, err
@@ -238,7 +238,7 @@ func parseKey(raw json.RawMessage) (key jose.JSONWebKey, err error) {
 }
 
 // load reads the key set from the configured source.
-func (k *keys) load(set any) (err error) {
+func (k *keyCache) load(set any) (err error) {
 	if file := k.oidc.KeysFile; file != "" {
 		text, err := os.ReadFile(file)
 		if err == nil {
@@ -259,7 +259,7 @@ func (k *keys) load(set any) (err error) {
 }
 
 // discover gets the key set's URL from the issuer. The URL must be on the issuer's own host.
-func (k *keys) discover() (string, error) {
+func (k *keyCache) discover() (string, error) {
 	var document struct {
 		Issuer string `json:"issuer"`
 		Keys   string `json:"jwks_uri"`
@@ -281,21 +281,21 @@ func (k *keys) discover() (string, error) {
 	return document.Keys, nil
 }
 
-func (k *keys) get(where string, into any) error {
-	answer, err := k.client.Get(where)
+func (k *keyCache) get(where string, into any) error {
+	response, err := k.client.Get(where)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	switch answer.StatusCode {
+	defer response.Body.Close()
+	switch response.StatusCode {
 	case http.StatusOK:
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%s returned HTTP status %d: allow anonymous access to it, or set oidc.keys-file",
-			where, answer.StatusCode)
+			where, response.StatusCode)
 	default:
-		return fmt.Errorf("%s returned HTTP status %d", where, answer.StatusCode)
+		return fmt.Errorf("%s returned HTTP status %d", where, response.StatusCode)
 	}
-	if err := json.NewDecoder(io.LimitReader(answer.Body, fetchBytesMax)).Decode(into); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, fetchBytesMax)).Decode(into); err != nil {
 		return fmt.Errorf("the response from %s is not valid JSON or exceeds 1 MiB: %w", where, err)
 	}
 	return nil

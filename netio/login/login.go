@@ -39,7 +39,7 @@ var ErrStale = errors.New("this node has lost contact with the cluster and canno
 type Authenticator struct {
 	mode       core.LoginMode
 	mechanisms []string
-	issuers    []*tokens // oidc.issuer comes first
+	issuers    []*tokenVerifier // oidc.issuer comes first
 	// deriving is held while a key is derived from a password, which limits guessing to one CPU.
 	deriving chan struct{}
 
@@ -58,7 +58,7 @@ func New(c *core.Config, issuerCAs *x509.CertPool, log *slog.Logger) *Authentica
 		a.mechanisms = append(a.mechanisms, proto.MechanismPlain)
 	}
 	if c.OIDC.Issuer != "" {
-		a.issuers = []*tokens{{oidc: c.OIDC, keys: newKeys(c.OIDC, issuerCAs, log)}}
+		a.issuers = []*tokenVerifier{{oidc: c.OIDC, keys: newKeyCache(c.OIDC, issuerCAs, log)}}
 		a.mechanisms = append(a.mechanisms, proto.MechanismBearer, proto.MechanismOAuthBearer)
 	}
 	return a
@@ -78,23 +78,23 @@ type Exchange struct {
 	// kept, because people sometimes type their password as the name.
 	Claimed string
 
-	authenticator *Authenticator
-	mechanism     string
-	served        bool
-	lacking       string         // the SCRAM mechanism, if the claimed user has no password for it
-	scram         *scramExchange // after its first step
+	authenticator    *Authenticator
+	mechanism        string
+	supported        bool
+	missingMechanism string         // the SCRAM mechanism, if the claimed user has no password for it
+	scram            *scramExchange // after its first step
 }
 
 // Begin starts an exchange. An unsupported mechanism fails at the first step.
 func (a *Authenticator) Begin(mechanism string) *Exchange {
 	return &Exchange{authenticator: a, mechanism: mechanism,
-		served: slices.Contains(a.mechanisms, mechanism)}
+		supported: slices.Contains(a.mechanisms, mechanism)}
 }
 
 // BeginBasic starts a PLAIN exchange for HTTP Basic credentials. Unlike Begin, it works without
 // TLS: HTTP sends the password unasked, so refusing it would protect nothing.
 func (a *Authenticator) BeginBasic() *Exchange {
-	return &Exchange{authenticator: a, mechanism: proto.MechanismPlain, served: true}
+	return &Exchange{authenticator: a, mechanism: proto.MechanismPlain, supported: true}
 }
 
 var errMalformed = errors.New("malformed SASL message")
@@ -104,7 +104,7 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	err error) {
 	a := x.authenticator
 	switch {
-	case !x.served:
+	case !x.supported:
 		err = errors.New("unsupported SASL mechanism")
 	case len(data) > DataBytesMax:
 		err = errors.New("the SASL message is too long")
@@ -121,7 +121,7 @@ func (x *Exchange) Step(p *access.Policy, data []byte) (reply []byte, id *access
 	}
 	if id != nil {
 		x.Claimed = id.Name
-		if why := p.Ended(id, a.now()); why != "" {
+		if why := p.InvalidReason(id, a.now()); why != "" {
 			return nil, nil, errors.New(why)
 		}
 	}

@@ -31,7 +31,7 @@ func (x *Exchange) lookUp(p *access.Policy, name, mechanism string) *verifiers {
 		Iters: proto.ScramIterations}
 	var secrets []proto.AccessSecret
 	if e := p.Entry(access.User + name); e != nil {
-		x.Claimed, x.lacking, secrets = e.Name, mechanism, e.Secrets
+		x.Claimed, x.missingMechanism, secrets = e.Name, mechanism, e.Secrets
 	}
 	if len(secrets) > 0 { // a user without this mechanism must not stand out by a second salt
 		factors = factorsOf(&secrets[0].AllVerifiers()[0])
@@ -46,7 +46,7 @@ func (x *Exchange) lookUp(p *access.Policy, name, mechanism string) *verifiers {
 		}
 		if found := secrets[i].Verifier(mechanism); found != nil {
 			v[i].StoredKey, v[i].ServerKey = found.StoredKey, found.ServerKey
-			factors, x.lacking = factorsOf(found), ""
+			factors, x.missingMechanism = factorsOf(found), ""
 		}
 	}
 	for i := range v {
@@ -137,7 +137,7 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	if len(parts) != 3 {
 		return nil, errMalformed
 	}
-	onBehalf, name, secret := parts[0], parts[1], parts[2]
+	onBehalf, name, password := parts[0], parts[1], parts[2]
 	if onBehalf != "" && onBehalf != name {
 		return nil, errOnBehalf
 	}
@@ -149,7 +149,7 @@ func (x *Exchange) plain(p *access.Policy, message string) (id *access.Identity,
 	}
 	mechanism := plainMechanism(p, name)
 	known := x.lookUp(p, name, mechanism)
-	client, err := scram.HashGeneratorFcn(a.hash(mechanism)).NewClientUnprepped(name, secret, "")
+	client, err := scram.HashGeneratorFcn(a.hash(mechanism)).NewClientUnprepped(name, password, "")
 	if err != nil {
 		return nil, errMalformed
 	}
@@ -172,9 +172,9 @@ func (x *Exchange) mismatch() error {
 	if x.Claimed == "" {
 		return errors.New("there is no such user")
 	}
-	if x.lacking != "" {
+	if x.missingMechanism != "" {
 		return fmt.Errorf("the user has no %s password: set the password again with pulsectl user rotate",
-			x.lacking)
+			x.missingMechanism)
 	}
 	return errors.New("the password is wrong")
 }

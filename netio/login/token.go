@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// earlyMax is how far the issuer's clock may be ahead of ours.
-	earlyMax = 30 * time.Second
+	// clockSkewMax is how far the issuer's clock may be ahead of ours.
+	clockSkewMax = 30 * time.Second
 	// groupsMax bounds the groups of a token.
 	groupsMax = 256
 )
@@ -27,10 +27,11 @@ const (
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256,
 	jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
-// tokens verifies one issuer's JSON Web Tokens. A token never determines where keys come from.
-type tokens struct {
+// tokenVerifier verifies one issuer's JSON Web Tokens. A token never determines where keys come
+// from.
+type tokenVerifier struct {
 	oidc core.OIDCConfig
-	keys *keys
+	keys *keyCache
 
 	// prefix begins the names of this issuer's principals. It is empty for oidc.issuer, whose names
 	// must not begin with one of the reserved prefixes instead.
@@ -40,7 +41,7 @@ type tokens struct {
 
 // verify returns the identity that a token proves. If it rejects a correctly signed token, it still
 // returns the principal's name, for the audit log.
-func (t *tokens) verify(token *jwt.JSONWebToken, now time.Time) (id *access.Identity, name string,
+func (t *tokenVerifier) verify(token *jwt.JSONWebToken, now time.Time) (id *access.Identity, name string,
 	err error) {
 	header := token.Headers[0]
 	signatureErr := t.keys.check(header.KeyID, now, func(key jose.JSONWebKey) bool {
@@ -62,7 +63,7 @@ func (t *tokens) verify(token *jwt.JSONWebToken, now time.Time) (id *access.Iden
 		err = fmt.Errorf("the token's %s claim does not contain oidc.audience", t.oidc.AudienceClaim)
 	case !now.Before(times.Expiry.Time()):
 		err = errors.New("the token has expired or has no exp claim")
-	case times.NotBefore.Time().After(now.Add(earlyMax)):
+	case times.NotBefore.Time().After(now.Add(clockSkewMax)):
 		err = errors.New("the token is not valid yet")
 	default:
 		err = t.checkRequired(claims)
@@ -82,13 +83,13 @@ func (t *tokens) verify(token *jwt.JSONWebToken, now time.Time) (id *access.Iden
 		name, nil
 }
 
-func (t *tokens) isAudience(value any) bool {
+func (t *tokenVerifier) isAudience(value any) bool {
 	audience, _ := value.(string)
 	return core.ListsAudience(t.oidc.Audience, audience)
 }
 
 // checkRequired enforces oidc.required-claims.
-func (t *tokens) checkRequired(claims map[string]any) error {
+func (t *tokenVerifier) checkRequired(claims map[string]any) error {
 	for pair := range strings.SplitSeq(t.oidc.RequiredClaims, ",") {
 		name, want, _ := strings.Cut(strings.TrimSpace(pair), "=")
 		matches := func(value any) bool {
@@ -105,7 +106,7 @@ func (t *tokens) checkRequired(claims map[string]any) error {
 }
 
 // checkReserved keeps oidc.issuer from naming another issuer's principals.
-func (t *tokens) checkReserved(claimName, value string) error {
+func (t *tokenVerifier) checkReserved(claimName, value string) error {
 	for _, prefix := range t.reserved {
 		if strings.HasPrefix(value, prefix) {
 			return fmt.Errorf("the token's %s claim begins with %q, which is reserved for an issuer in oidc.extra-issuers-file",
@@ -115,7 +116,7 @@ func (t *tokens) checkReserved(claimName, value string) error {
 	return nil
 }
 
-func (t *tokens) principal(claims map[string]any) (string, error) {
+func (t *tokenVerifier) principal(claims map[string]any) (string, error) {
 	name, isString := claim(claims, t.oidc.NameClaim).(string)
 	if !isString || name == "" {
 		return "", fmt.Errorf("the token's %s claim is missing or is not a string", t.oidc.NameClaim)
@@ -135,7 +136,7 @@ func (t *tokens) principal(claims map[string]any) (string, error) {
 }
 
 // groups returns the token's groups as sorted principals.
-func (t *tokens) groups(claims map[string]any) (groups []string, err error) {
+func (t *tokenVerifier) groups(claims map[string]any) (groups []string, err error) {
 	list := claimValues(claims, t.oidc.GroupsClaim)
 	if len(list) > groupsMax {
 		return nil, fmt.Errorf("the token has %d groups; the limit is %d", len(list), groupsMax)

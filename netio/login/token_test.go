@@ -92,16 +92,16 @@ func TestKeysChangeAndOutliveTheIssuer(t *testing.T) {
 	token := ""
 	for algorithm, key := range map[string]any{"RS256": large, "RS384": large, "RS512": large,
 		"PS256": large, "PS512": large, "ES384": curve, "EdDSA": edwards} {
-		now = now.Add(fetchPause)
+		now = now.Add(fetchIntervalMin)
 		issuer.Key.Store(&jose.JSONWebKey{Key: key, KeyID: algorithm, Algorithm: algorithm})
 		withdrawn := token
-		if token = issuer.Token("a", 2*keysKept); bearer(a, token) == nil ||
+		if token = issuer.Token("a", 2*keysTTL); bearer(a, token) == nil ||
 			bearer(a, withdrawn) != nil {
 			t.Errorf("%s has not replaced the key before", algorithm)
 		}
 	}
 	a.issuers[0].keys.oidc.KeysURL = issuer.URL + "/broken"
-	if now = now.Add(keysKept - time.Second); bearer(a, token) == nil {
+	if now = now.Add(keysTTL - time.Second); bearer(a, token) == nil {
 		t.Error("the keys are gone with the issuer")
 	}
 	if now = now.Add(time.Second); bearer(a, token) != nil {
@@ -127,7 +127,7 @@ func TestDiscoveryLeadsNowhereElse(t *testing.T) {
 		"Timeout": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		server := httptest.NewServer(serve)
-		k := newKeys(core.OIDCConfig{Issuer: server.URL}, nil, nil)
+		k := newKeyCache(core.OIDCConfig{Issuer: server.URL}, nil, nil)
 		if want == "Timeout" {
 			k.client.Timeout /= 100
 			want = "exceeded"

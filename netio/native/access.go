@@ -30,14 +30,14 @@ func (s *session) alterAccess(id uint64, p []byte) {
 	}
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
-		Wait: s.wait(m.TimeoutMs), Received: r.Now(), Body: a,
+		Wait: s.timeout(m.TimeoutMs), Received: r.Now(), Body: a,
 	}
 	if !s.send(r.Shard(core.MetadataPartition), &request) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
 	}
-	s.conn.AltersAccess()
-	s.remember(id, &change{"users or grants were changed",
+	s.conn.BeginAccessChange()
+	s.trackChange(id, &change{"users or grants were changed",
 		[]any{"changes", accessChanges(m.Changes)}})
 }
 

@@ -80,7 +80,7 @@ func (s *session) Answer(shard core.ShardID, a *mail.Answer) {
 			s.hideTopics(group)
 		}
 		if list, ok := m.(*proto.ListGroupsResponse); ok {
-			s.listed(a.ID, list)
+			s.convertGroupCursor(a.ID, list)
 		}
 		s.push(a.ID, m)
 	default:

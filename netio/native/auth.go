@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-var _ netio.Guarded = (*session)(nil)
+var _ netio.AuthSession = (*session)(nil)
 
 // auth handles one authentication step.
 func (s *session) auth(id uint64, p []byte) {

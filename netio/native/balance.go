@@ -4,9 +4,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// widen enlarges the window if more than half of it is needed. That is true of any client that is
-// blocked on its window, because of either its requests in flight or its next request alone.
-func (s *session) widen(needed int64) {
+// growWindow enlarges the window if more than half of it is needed. That is true of any client that
+// is blocked on its window, because of either its requests in flight or its next request alone.
+func (s *session) growWindow(needed int64) {
 	w := &s.window
 	if needed <= w.granted/2 || w.barrier != 0 {
 		return
@@ -22,14 +22,14 @@ func (s *session) widen(needed int64) {
 	s.pushWindow()
 }
 
-// widenBesidePoll makes room for a maximum-size batch alongside a long poll. A batch larger than
+// growWindowForPoll makes room for a maximum-size batch alongside a long poll. A batch larger than
 // the window must be sent alone, so it and all later requests would wait seconds for the poll.
 // Group members may never send such a batch, so this uses at most half of the budget.
-func (s *session) widenBesidePoll() {
+func (s *session) growWindowForPoll() {
 	r := s.reactor
 	if want := int64(r.settings.BatchBytesMax) + windowBytesMin; s.window.granted < want &&
 		r.windows.granted < r.windows.total/2 {
-		s.widen(max(want/windowGrowth, s.window.granted/2) + 1)
+		s.growWindow(max(want/windowGrowth, s.window.granted/2) + 1)
 	}
 }
 
@@ -40,7 +40,7 @@ func (s *session) balanceWindow() {
 	if w.barrier != 0 {
 		// Enforce the smaller window even if the client never confirms it. Otherwise, a few such
 		// clients would leave only small windows for the others.
-		if r.Awake()-w.shrunk >= r.settings.HandshakeTimeout {
+		if r.Uptime()-w.shrunk >= r.settings.HandshakeTimeout {
 			s.enforceWindow()
 		}
 		return
@@ -49,20 +49,20 @@ func (s *session) balanceWindow() {
 		return
 	}
 	keep := r.windows.fair(r.settings.WindowBytes)
-	if w.bytes == 0 && s.conn.Silence() >= restTime {
+	if w.bytes == 0 && s.conn.IdleTime() >= shrinkIdleTime {
 		keep = windowBytesMin
 	}
-	if unfair(w.granted, keep) {
-		s.narrow(keep)
+	if worthResizing(w.granted, keep) {
+		s.shrinkWindow(keep)
 	}
 }
 
-// narrow shrinks the window. Requests sent under the larger window may still be in transit, so a
-// PING follows the CREDIT, and its response confirms that the client has seen the new size.
-func (s *session) narrow(bytes int64) {
+// shrinkWindow shrinks the window. Requests sent under the larger window may still be in transit,
+// so a PING follows the CREDIT, and its response confirms that the client has seen the new size.
+func (s *session) shrinkWindow(bytes int64) {
 	s.window.granted = bytes
 	s.pushWindow()
-	s.window.barrier, s.window.shrunk = s.nextServerID(), s.reactor.Awake()
+	s.window.barrier, s.window.shrunk = s.nextServerID(), s.reactor.Uptime()
 	s.reactor.encode.ping = proto.PingRequest{}
 	s.push(s.window.barrier, &s.reactor.encode.ping)
 }

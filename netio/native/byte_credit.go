@@ -30,7 +30,7 @@ type byteCredit struct {
 type heldPush struct {
 	answer mail.Answer
 	shard  core.ShardID
-	at     subscribed
+	at     subscribedPartition
 }
 
 func newByteCredit(sub *subscription) credit {
@@ -52,7 +52,7 @@ func (c *byteCredit) add(bytes uint64) {
 		push := c.held.Pop()
 		c.deliver(push.shard, &push.answer, &push.at)
 	}
-	c.held.Rest()
+	c.held.Shrink()
 	c.lend()
 }
 
@@ -73,11 +73,11 @@ func (c *byteCredit) lendTo(shard core.ShardID) {
 	}
 	more := min(piece-c.lent[shard], math.MaxUint32) // lent is below 0 after an overdraft
 	c.lent[shard] += more
-	c.sub.tell(shard, mail.Request{Kind: mail.RequestCredit, Bytes: uint32(more)})
+	c.sub.submit(shard, mail.Request{Kind: mail.RequestCredit, Bytes: uint32(more)})
 }
 
 // answer handles a push from a shard.
-func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed) {
+func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
 	bytes := int64(0)
 	if a.Batches != nil {
 		bytes = int64(a.Batches.Bytes)
@@ -100,7 +100,7 @@ func (c *byteCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed) 
 }
 
 // deliver sends a push.
-func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribed) {
+func (c *byteCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
 	if a.Batches != nil {
 		c.bytes -= int64(a.Batches.Bytes)
 	}
@@ -131,7 +131,7 @@ func (c *byteCredit) removed(id core.PartitionID) {
 // idle ends the subscription on a shard, so that its unused credit is not lent a second time.
 func (c *byteCredit) idle(shard core.ShardID) {
 	c.lent[shard] = 0
-	c.sub.tellEnd(shard, 0)
+	c.sub.unsubscribe(shard, 0)
 }
 
 func (c *byteCredit) drop() {
@@ -139,5 +139,5 @@ func (c *byteCredit) drop() {
 		push := c.held.Pop()
 		c.sub.session.reactor.Return(push.shard, push.answer.Batches)
 	}
-	c.held.Rest()
+	c.held.Shrink()
 }

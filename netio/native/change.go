@@ -23,12 +23,12 @@ func (s *session) topicChange(m proto.Message) *change {
 	switch m := m.(type) {
 	case *proto.CreateTopicRequest:
 		if !m.ValidateOnly {
-			return &change{"a topic was created", shapeOf(m.Name, m.Partitions, m.Configs, nil)}
+			return &change{"a topic was created", topicAttrs(m.Name, m.Partitions, m.Configs, nil)}
 		}
 	case *proto.AlterTopicRequest:
 		if !m.ValidateOnly {
 			return &change{"a topic was altered",
-				shapeOf(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
+				topicAttrs(s.topicText(m.Name, m.TopicID), m.Partitions, m.Set, m.Unset)}
 		}
 	case *proto.AlterQueueRequest:
 		if !m.ValidateOnly {
@@ -59,10 +59,10 @@ func (s *session) topicText(name string, id core.TopicID) string {
 	return hex.EncodeToString(id[:])
 }
 
-// shapeOf returns the log attributes for a topic request: the number of partitions, if specified,
-// and the settings in command-line form, such as retention.ms=1d. A key that is reset to its
-// default has no value.
-func shapeOf(topic string, partitions uint32, set []proto.TopicConfig, unset []string) []any {
+// topicAttrs returns the log attributes for a topic request: the number of partitions, if
+// specified, and the settings in command-line form, such as retention.ms=1d. A key that is reset to
+// its default has no value.
+func topicAttrs(topic string, partitions uint32, set []proto.TopicConfig, unset []string) []any {
 	attrs := []any{"topic", topic}
 	if partitions > 0 {
 		attrs = append(attrs, "partitions", partitions)
@@ -81,8 +81,8 @@ func appendSettings(attrs []any, set []proto.TopicConfig, unset []string) []any 
 	return attrs
 }
 
-// remember keeps a change until its request is answered.
-func (s *session) remember(id uint64, c *change) {
+// trackChange keeps a change until its request is answered.
+func (s *session) trackChange(id uint64, c *change) {
 	if c == nil {
 		return
 	}
@@ -100,7 +100,7 @@ func (s *session) logChange(id uint64, err *proto.Error) {
 		return
 	}
 	if delete(s.changes, id); len(s.changes) == 0 {
-		s.conn.AlteredAccess()
+		s.conn.EndAccessChange()
 	}
 	switch {
 	case err == nil:
@@ -135,9 +135,9 @@ func (s *session) log(level slog.Level, message string, attrs []any) {
 // missingTopicsMax is how many topics a warning names.
 const missingTopicsMax = 5
 
-// warnOfMissing logs a member that subscribes to topics that do not exist. The usual cause is a
-// typo, and the member would otherwise wait silently forever.
-func (s *session) warnOfMissing(m *proto.JoinGroupRequest) {
+// warnIfTopicsMissing logs a member that subscribes to topics that do not exist. The usual cause is
+// a typo, and the member would otherwise wait silently forever.
+func (s *session) warnIfTopicsMissing(m *proto.JoinGroupRequest) {
 	var missing []string
 	for _, name := range m.Topics {
 		if s.reactor.View().TopicByName(name) == nil && len(missing) < missingTopicsMax {

@@ -69,7 +69,7 @@ func TestChangesAreLogged(t *testing.T) {
 	}
 	// A client that goes before the answer has changed as much.
 	b.receive(s, proto.AppendFrame(nil, 50, &proto.DeleteTopicRequest{Name: "beta"}))
-	s.conn.Lost()
+	s.conn.OnClose()
 	if got := log(); len(got) != 1 || got[0]["change"] != "a topic was deleted" ||
 		got[0]["topic"] != "beta" {
 		t.Errorf("of a client that has gone the log says %v", got)

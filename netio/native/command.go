@@ -32,9 +32,9 @@ func (s *session) handle(p []byte) {
 	case proto.CommandVerifyTopic:
 		s.verifyTopic(h.RequestID, p)
 	case proto.CommandDescribeBroker:
-		s.operate(h.RequestID, &proto.DescribeBrokerRequest{}, p)
+		s.callOperator(h.RequestID, &proto.DescribeBrokerRequest{}, p)
 	case proto.CommandCloseConnection:
-		s.operate(h.RequestID, &proto.CloseConnectionRequest{}, p)
+		s.callOperator(h.RequestID, &proto.CloseConnectionRequest{}, p)
 	case proto.CommandDescribeReplicas:
 		s.describeReplicas(h.RequestID, p)
 	case proto.CommandDescribeCluster, proto.CommandAlterCluster:

@@ -21,7 +21,7 @@ func (s *session) describeTopic(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
-	parts := &describeParts{reactor: s.scope(), version: s.in.header.Version, topic: topic}
+	parts := &describeParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
 		return
@@ -36,33 +36,33 @@ func (s *session) describeTopic(id uint64, p []byte) {
 	sc.advance()
 }
 
-// describedDamagesMax limits the corrupt ranges listed in one response, across all partitions. Each
+// corruptRangesMax limits the corrupt ranges listed in one response, across all partitions. Each
 // partition still reports its total count.
-const describedDamagesMax = 1_000
+const corruptRangesMax = 1_000
 
 type describeParts struct {
-	reactor  scope
-	version  uint8
-	topic    *core.Topic
-	damages  int // listed so far
-	response proto.DescribeTopicResponse
+	scope         scope
+	version       uint8
+	topic         *core.Topic
+	corruptRanges int // listed so far
+	response      proto.DescribeTopicResponse
 }
 
 func (d *describeParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	partition := &d.topic.Partitions[i]
-	if e := d.reactor.Leads(partition); e != nil {
+	if e := d.scope.CheckLeader(partition); e != nil {
 		return 0, e
 	}
 	q.Kind = mail.RequestDescribe
 	q.Version = d.version
 	q.Partition = partition.ID
 	q.LeaderEpoch = -1
-	q.Wait = d.reactor.settings.RequestTimeout
-	return d.reactor.Shard(partition.ID), nil
+	q.Wait = d.scope.settings.RequestTimeout
+	return d.scope.Shard(partition.ID), nil
 }
 
 func (d *describeParts) failed(i int, e *proto.Error) {
-	d.reactor.Stats.Fail(e.Code)
+	d.scope.Stats.Fail(e.Code)
 	leader := &d.topic.Partitions[i]
 	d.response.Partitions[i] = proto.PartitionDescription{
 		Error:          *e,
@@ -95,8 +95,8 @@ func (d *describeParts) storage(a *mail.Answer) *proto.PartitionStorage {
 	if s == nil {
 		return nil
 	}
-	s.Damages = s.Damages[:min(len(s.Damages), describedDamagesMax-d.damages)]
-	d.damages += len(s.Damages)
+	s.Damages = s.Damages[:min(len(s.Damages), corruptRangesMax-d.corruptRanges)]
+	d.corruptRanges += len(s.Damages)
 	return s
 }
 

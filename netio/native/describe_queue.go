@@ -27,13 +27,13 @@ func (s *session) describeQueue(id uint64, p []byte) {
 					len(m.Items)))
 			return
 		}
-		parts := &allQueueParts{reactor: topics, request: m}
+		parts := &allQueueParts{scope: topics, request: m}
 		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
 			sc.advance()
 		}
 		return
 	}
-	parts := &queueParts{reactor: topics, request: m}
+	parts := &queueParts{scope: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.QueuePartition, len(m.Items))
 		sc.advance()
@@ -41,25 +41,25 @@ func (s *session) describeQueue(id uint64, p []byte) {
 }
 
 type queueParts struct {
-	reactor  scope
+	scope    scope
 	request  proto.DescribeQueueRequest
 	response proto.DescribeQueueResponse
 }
 
 func (d *queueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	item := &d.request.Items[i]
-	_, partition, e := d.reactor.Partition(item.TopicID, item.Partition)
+	_, partition, e := d.scope.Partition(item.TopicID, item.Partition)
 	if e != nil {
 		return 0, e
 	}
 	q.Kind, q.Version, q.Partition, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueue, 1,
-		partition.ID, -1, d.reactor.settings.RequestTimeout, d.request.Group
+		partition.ID, -1, d.scope.settings.RequestTimeout, d.request.Group
 	q.Offset, q.RecordsMax = core.Offset(d.request.RetryingFrom), d.request.RetryingMax
-	return d.reactor.Shard(partition.ID), nil
+	return d.scope.Shard(partition.ID), nil
 }
 
 func (d *queueParts) failed(i int, e *proto.Error) {
-	d.reactor.Stats.Fail(e.Code)
+	d.scope.Stats.Fail(e.Code)
 	item := &d.request.Items[i]
 	d.response.Items[i] = proto.QueuePartition{TopicID: item.TopicID, Partition: item.Partition,
 		Error: *e, LowOffset: -1, HighOffset: -1, HighWatermark: -1}
@@ -80,10 +80,10 @@ const blockersBytesMax = 512 << 10
 // boundBlockers cuts a partition's lists to its share of a response with the given number of
 // partitions. The shortened lists are copies, so that the rest can be freed.
 func boundBlockers(p *proto.QueuePartition, partitions int) {
-	room := blockersBytesMax / partitions
-	p.Blockers, p.Retrying = fitting(p.Blockers, room), fitting(p.Retrying, room)
+	remaining := blockersBytesMax / partitions
+	p.Blockers, p.Retrying = fitting(p.Blockers, remaining), fitting(p.Retrying, remaining)
 	for i := range p.DeadPlaces {
-		if room -= blockerBytes + len(p.DeadPlaces[i].Reason); room < 0 {
+		if remaining -= blockerBytes + len(p.DeadPlaces[i].Reason); remaining < 0 {
 			p.DeadPlaces = slices.Clone(p.DeadPlaces[:i])
 			break
 		}
@@ -91,9 +91,9 @@ func boundBlockers(p *proto.QueuePartition, partitions int) {
 }
 
 // fitting returns the start of a list that fits into room bytes.
-func fitting(list []proto.QueueBlocker, room int) []proto.QueueBlocker {
+func fitting(list []proto.QueueBlocker, remaining int) []proto.QueueBlocker {
 	for i := range list {
-		if room -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); room < 0 {
+		if remaining -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); remaining < 0 {
 			return slices.Clone(list[:i])
 		}
 	}
@@ -105,7 +105,7 @@ const blockerBytes = 64
 
 // allQueueParts collects a queue group's state from every shard.
 type allQueueParts struct {
-	reactor scope
+	scope   scope
 	request proto.DescribeQueueRequest
 	refusal *proto.Error
 	found   []proto.QueuePartition
@@ -113,13 +113,13 @@ type allQueueParts struct {
 
 func (o *allQueueParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	q.Kind, q.Version, q.LeaderEpoch, q.Wait, q.Body = mail.RequestQueues, 1, -1,
-		o.reactor.settings.RequestTimeout, o.request.Group
+		o.scope.settings.RequestTimeout, o.request.Group
 	q.Offset, q.RecordsMax = core.Offset(o.request.RetryingFrom), o.request.RetryingMax
 	return core.ShardID(i), nil
 }
 
 func (o *allQueueParts) failed(_ int, e *proto.Error) {
-	o.reactor.Stats.Fail(e.Code)
+	o.scope.Stats.Fail(e.Code)
 	o.refusal = e
 }
 
@@ -132,7 +132,7 @@ func (o *allQueueParts) finish() proto.Message {
 		return o.refusal
 	}
 	o.found = slices.DeleteFunc(o.found, func(p proto.QueuePartition) bool {
-		return o.reactor.hides(p.TopicID)
+		return o.scope.hides(p.TopicID)
 	})
 	slices.SortFunc(o.found, func(a, b proto.QueuePartition) int {
 		if c := slices.Compare(a.TopicID[:], b.TopicID[:]); c != 0 {

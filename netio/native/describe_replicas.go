@@ -62,10 +62,10 @@ func (d *replicaParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error
 func (d *replicaParts) failed(int, *proto.Error) {}
 
 func (d *replicaParts) answered(i int, a *mail.Answer) {
-	told, ok := a.Body.(*proto.PartitionReplicas)
+	described, ok := a.Body.(*proto.PartitionReplicas)
 	core.Assert(ok, "a leader describes its replicas")
-	told.Replicas = d.led[i].entry.Replicas
-	*d.led[i].entry = *told
+	described.Replicas = d.led[i].entry.Replicas
+	*d.led[i].entry = *described
 }
 
 func (d *replicaParts) finish() proto.Message { return &d.response }

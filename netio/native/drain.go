@@ -10,15 +10,15 @@ import (
 var errShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 	Text: "the broker is shutting down; connect to another broker, or try again later"}
 
-// waits reports whether a command is a long poll, which waits for an event.
-func waits(c proto.Command) bool { return c == proto.CommandFetch || c == proto.CommandHeartbeat }
+// isLongPoll reports whether a command is a long poll, which waits for an event.
+func isLongPoll(c proto.Command) bool { return c == proto.CommandFetch || c == proto.CommandHeartbeat }
 
 // drain rejects long polls, because the events that they wait for may never happen.
 func (s *session) drain() {
 	s.drained = true
 	var ids []uint64
-	for _, entry := range s.pendings.slots {
-		if entry.used && waits(entry.command) {
+	for _, entry := range s.inFlight.slots {
+		if entry.used && isLongPoll(entry.command) {
 			ids = append(ids, entry.id)
 		}
 	}
@@ -34,4 +34,4 @@ func (s *session) drain() {
 }
 
 // Busy reports whether a response is outstanding.
-func (s *session) Busy() bool { return s.pendings.count > 0 }
+func (s *session) Busy() bool { return s.inFlight.count > 0 }

@@ -77,7 +77,7 @@ func (c *testConn) CloseWrite()    { c.half = true }
 func (c *testConn) Close() {
 	if !c.closed {
 		c.closed = true
-		c.conn.Lost()
+		c.conn.OnClose()
 	}
 }
 

@@ -60,11 +60,11 @@ func (s *session) fetch(id uint64, p []byte) {
 }
 
 // bounded caps a requested limit at the broker's. A request of 0 selects the broker's limit.
-func bounded(asked uint32, limit int) uint32 {
-	if asked == 0 || int64(asked) > int64(limit) {
+func bounded(requested uint32, limit int) uint32 {
+	if requested == 0 || int64(requested) > int64(limit) {
 		return uint32(limit)
 	}
-	return asked
+	return requested
 }
 
 // sendDelayed sends the delayed fetches while the connection has room for output.
@@ -99,7 +99,7 @@ func (s *session) answerFetch(shard core.ShardID, a *mail.Answer) {
 		}
 		return
 	}
-	waited := s.pendings.find(a.ID) != nil
+	waited := s.inFlight.find(a.ID) != nil
 	if !a.More {
 		waited = s.endPending(a.ID)
 	}

@@ -38,7 +38,7 @@ func (s *session) parseHeader(b []byte) []byte {
 	in := &s.in
 	at := b
 	if in.held == 0 {
-		in.begun = s.reactor.Awake()
+		in.begun = s.reactor.Uptime()
 	}
 	if in.held > 0 || len(b) < proto.FrameHeaderBytes {
 		n := copy(in.partial[in.held:], b)
@@ -201,18 +201,18 @@ func requestTooLarge(h *proto.FrameHeader) *proto.Error {
 // charge counts a request against the window and records it as pending.
 func (s *session) charge(h *proto.FrameHeader) bool {
 	bytes := int64(h.PayloadBytes())
-	s.widen(s.window.bytes + bytes)
+	s.growWindow(s.window.bytes + bytes)
 	if h.Command == proto.CommandHeartbeat {
-		s.widenBesidePoll()
+		s.growWindowForPoll()
 	}
 	switch {
-	case s.pendings.find(h.RequestID) != nil:
+	case s.inFlight.find(h.RequestID) != nil:
 		s.fail(h.RequestID,
 			proto.CodeInvalidRequest.Errorf("request ID %d is already in use by a request in flight",
 				h.RequestID))
 		s.in.skip()
 		return false
-	case s.pendings.count >= s.reactor.settings.WindowRequests:
+	case s.inFlight.count >= s.reactor.settings.WindowRequests:
 		s.end(h.RequestID, &proto.Error{
 			Code: proto.CodeWindowExceeded,
 			Text: fmt.Sprintf("more than %d requests are in flight; wait for responses (HELLO and CREDIT announce the limit)",
@@ -230,7 +230,7 @@ func (s *session) charge(h *proto.FrameHeader) bool {
 		return false
 	}
 	s.window.bytes += bytes
-	s.pendings.add(pending{id: h.RequestID, bytes: uint32(bytes), command: h.Command,
+	s.inFlight.add(pending{id: h.RequestID, bytes: uint32(bytes), command: h.Command,
 		received: s.reactor.Now()})
 	return true
 }
@@ -261,7 +261,7 @@ func (s *session) parseBody(b []byte) []byte {
 		return b[n:]
 	}
 	if in.body == nil {
-		in.body = s.reactor.LendBuffer()
+		in.body = s.reactor.GetBuffer()
 	}
 	in.body = append(in.body, b[:n]...) // grows with the received size, not the announced one
 	in.left -= n
@@ -270,7 +270,7 @@ func (s *session) parseBody(b []byte) []byte {
 		in.body = nil
 		in.phase = phaseHeader
 		s.serve(body)
-		s.reactor.TakeBuffer(body)
+		s.reactor.PutBuffer(body)
 	}
 	return b[n:]
 }

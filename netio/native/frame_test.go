@@ -192,8 +192,8 @@ func TestWrongRequestsKeepTheConnection(t *testing.T) {
 			t.Errorf("%s: %+v does not say which versions are served", x.name, e)
 		}
 		b.ping(s, c)
-		if s.pendings.count != 0 || s.window.bytes != 0 {
-			t.Fatalf("%s: %d requests and %d bytes stay unanswered", x.name, s.pendings.count,
+		if s.inFlight.count != 0 || s.window.bytes != 0 {
+			t.Fatalf("%s: %d requests and %d bytes stay unanswered", x.name, s.inFlight.count,
 				s.window.bytes)
 		}
 	}
@@ -248,7 +248,7 @@ func TestTruncatedAtEveryByte(t *testing.T) {
 				continue // a HELLO that cannot be read ends the connection
 			}
 			b.ping(s, c)
-			if s.pendings.count != 0 || s.window.bytes != 0 ||
+			if s.inFlight.count != 0 || s.window.bytes != 0 ||
 				b.arenas[0].out.Load()+b.arenas[1].out.Load() != 0 {
 				t.Fatalf("request %d (%v) cut to %d of %d bytes left something behind", i,
 					m.Command(), cut, len(whole))
@@ -263,7 +263,7 @@ func TestTruncatedAtEveryByte(t *testing.T) {
 				t.Fatalf("request %d (%v) was answered after %d of %d bytes", i, m.Command(), cut,
 					len(whole))
 			}
-			s.conn.Lost()
+			s.conn.OnClose()
 			b.reactor.Flush()
 			if n := b.arenas[0].out.Load() + b.arenas[1].out.Load(); n != 0 {
 				t.Fatalf("%d slabs are lost after %d of %d bytes", n, cut, len(whole))
@@ -350,7 +350,7 @@ func FuzzSession(f *testing.F) {
 			stream = stream[n:]
 		}
 		frames(t, c.sent)
-		s.conn.Lost()
+		s.conn.OnClose()
 		b.run()
 		for i, arena := range b.arenas {
 			if arena.out.Load() != 0 || b.shards[i].unreturned != 0 {

@@ -22,7 +22,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		s.listGroups(id, list)
 		return
 	}
-	name, makes := groupOf(m)
+	name, creates := groupOf(m)
 	if problem := core.GroupNameProblem(name); problem != "" {
 		s.refuse(id, proto.CodeInvalidName.Errorf("%s", problem))
 		return
@@ -35,7 +35,7 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 		if join.ClientName == "" { // shown to operators
 			join.ClientName = s.clientName
 		}
-		s.warnOfMissing(join)
+		s.warnIfTopicsMissing(join)
 	}
 	topic := s.reactor.View().TopicByName(core.GroupsTopic)
 	switch {
@@ -44,15 +44,15 @@ func (s *session) groupCommand(id uint64, command proto.Command, p []byte) {
 			uint32(len(topic.Partitions)))])
 	// A heartbeat implies that the group exists, so this node's metadata may be lagging. Trying to
 	// create the topic settles that.
-	case makes, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
-		s.createGroups(id, m)
+	case creates, m.Command() == proto.CommandHeartbeat && len(s.reactor.View().Brokers()) > 1:
+		s.createGroupsTopic(id, m)
 	default:
 		s.refuse(id, proto.CodeUnknownGroup.Errorf("group %s does not exist", core.Quote(name)))
 	}
 }
 
 // groupOf returns a command's group, and whether the command can create it.
-func groupOf(m proto.Message) (name string, makes bool) {
+func groupOf(m proto.Message) (name string, creates bool) {
 	switch m := m.(type) {
 	case *proto.JoinGroupRequest:
 		return m.Group, true
@@ -73,7 +73,7 @@ func groupOf(m proto.Message) (name string, makes bool) {
 
 func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPartition) {
 	r := s.reactor
-	if e := r.Leads(partition); e != nil {
+	if e := r.CheckLeader(partition); e != nil {
 		s.refuse(id, e)
 		return
 	}
@@ -91,20 +91,20 @@ func (s *session) sendGroup(id uint64, m proto.Message, partition *core.TopicPar
 		return
 	}
 	if m, ok := m.(*proto.FenceGroupRequest); ok {
-		s.remember(id, &change{"a group was fenced so that its offsets can be reset",
+		s.trackChange(id, &change{"a group was fenced so that its offsets can be reset",
 			[]any{"group", m.Group}})
 	}
 	if m, ok := m.(*proto.DeleteGroupRequest); ok {
-		s.remember(id, &change{"a group was deleted", []any{"group", m.Group}})
+		s.trackChange(id, &change{"a group was deleted", []any{"group", m.Group}})
 	}
 }
 
-// createGroups creates core.GroupsTopic for the first group. The command resumes afterward.
-func (s *session) createGroups(id uint64, m proto.Message) {
+// createGroupsTopic creates core.GroupsTopic for the first group. The command resumes afterward.
+func (s *session) createGroupsTopic(id uint64, m proto.Message) {
 	request := mail.Request{
 		Kind: mail.RequestAdmin, Version: 1, ID: id, Partition: core.MetadataPartition,
 		Wait: s.reactor.settings.RequestTimeout, Received: s.reactor.Now(),
-		Body: &mail.GroupsTopicWanted{},
+		Body: &mail.CreateGroupsTopic{},
 	}
 	if !s.send(s.reactor.Shard(core.MetadataPartition), &request) {
 		s.refuse(id, netio.ErrOverloaded)
@@ -129,7 +129,7 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 		m.Cursor = m.Cursor[2:]
 	}
 	for topic != nil && number < len(topic.Partitions) &&
-		s.reactor.Leads(&topic.Partitions[number]) != nil {
+		s.reactor.CheckLeader(&topic.Partitions[number]) != nil {
 		number++
 		m.Cursor = nil
 	}
@@ -148,8 +148,8 @@ func (s *session) listGroups(id uint64, m *proto.ListGroupsRequest) {
 // groupPage is the partition that a LIST_GROUPS is reading, and the number of partitions.
 type groupPage struct{ number, partitions int }
 
-// listed converts the cursor in a coordinator's page to the client's format.
-func (s *session) listed(id uint64, m *proto.ListGroupsResponse) {
+// convertGroupCursor converts the cursor in a coordinator's page to the client's format.
+func (s *session) convertGroupCursor(id uint64, m *proto.ListGroupsResponse) {
 	page := s.listing[id]
 	delete(s.listing, id)
 	next := []byte{byte(page.number >> 8), byte(page.number)}

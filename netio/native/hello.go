@@ -33,7 +33,7 @@ func (s *session) hello(id uint64, p []byte) {
 			s.end(id, errShuttingDown)
 			return
 		}
-		s.window.granted = r.windows.enter()
+		s.window.granted = r.windows.acquire()
 		s.window.enforced = s.window.granted
 		r.countWindows()
 		s.conn.Client.Name, s.conn.Client.Version = m.ClientName, m.ClientVersion
@@ -47,7 +47,7 @@ func (s *session) hello(id uint64, p []byte) {
 		ClusterID:     r.View().ClusterID(),
 		NodeID:        uint32(settings.NodeID),
 		BrokerVersion: core.Version,
-		Commands:      served,
+		Commands:      supportedCommands,
 		Features:      []string{proto.FeatureAttributes},
 		Limits: proto.Limits{
 			FrameBytesMax:              lengthMax,
@@ -76,8 +76,8 @@ func (s *session) endHello(id uint64, e *proto.Error) {
 	s.fail(id, e)
 }
 
-// served lists every command with its versions.
-var served = func() []proto.CommandRange {
+// supportedCommands lists every command with its versions.
+var supportedCommands = func() []proto.CommandRange {
 	var list []proto.CommandRange
 	for _, info := range proto.Commands() {
 		list = append(list, proto.CommandRange{Command: info.Command, VersionMin: info.VersionMin,

@@ -14,7 +14,7 @@ func (s *session) lease(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	e := leaseAllowed(m)
+	e := validateLease(m)
 	if e == nil && m.Group != "" { // later changes apply to the same group
 		_, e = s.groupScope(proto.CommandLease, m.Group)
 	}
@@ -68,12 +68,12 @@ func (a *leaseAdditions) response(subscription uint64,
 	return &proto.LeaseResponse{Subscription: subscription, Errors: errors}
 }
 
-// leaseAllowed validates the fields that are specific to LEASE.
-func leaseAllowed(m *proto.LeaseRequest) *proto.Error {
+// validateLease validates the fields that are specific to LEASE.
+func validateLease(m *proto.LeaseRequest) *proto.Error {
 	invalid := proto.CodeInvalidRequest.Errorf
 	switch {
-	case m.AckTimeoutMs != 0 && !leaseTimeoutAllowed(m.AckTimeoutMs):
-		return leaseTimeout("ack_timeout_ms", m.AckTimeoutMs)
+	case m.AckTimeoutMs != 0 && !validLeaseTimeout(m.AckTimeoutMs):
+		return invalidLeaseTimeout("ack_timeout_ms", m.AckTimeoutMs)
 	case m.Subscription != 0 && (m.Group != "" || m.MemberID != ""):
 		return invalid("group and member_id must be empty for an existing subscription; set them only in the LEASE that creates it")
 	case m.Release && !m.Close:
@@ -97,9 +97,9 @@ const (
 	nackMillisMax  = uint32(proto.NackDelayMsMax)
 )
 
-func leaseTimeoutAllowed(ms uint32) bool { return ms >= leaseMillisMin && ms <= leaseMillisMax }
+func validLeaseTimeout(ms uint32) bool { return ms >= leaseMillisMin && ms <= leaseMillisMax }
 
-func leaseTimeout(field string, ms uint32) *proto.Error {
+func invalidLeaseTimeout(field string, ms uint32) *proto.Error {
 	e := proto.CodeInvalidTimeout.Errorf("%s is %s, but it must be %s to %s", field,
 		core.FormatMillis(int64(ms)), core.FormatMillis(int64(leaseMillisMin)),
 		core.FormatMillis(int64(leaseMillisMax)))

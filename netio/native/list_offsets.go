@@ -8,7 +8,7 @@ import (
 
 // listOffsets handles LIST_OFFSETS, with one part per item.
 func (s *session) listOffsets(id uint64, p []byte) {
-	parts := &offsetParts{reactor: s.scope(), version: s.in.header.Version}
+	parts := &offsetParts{scope: s.scope(), version: s.in.header.Version}
 	if err := parts.request.Decode(p); err != nil {
 		s.refuse(id, proto.AsError(err))
 		return
@@ -27,7 +27,7 @@ func (s *session) listOffsets(id uint64, p []byte) {
 }
 
 type offsetParts struct {
-	reactor  scope
+	scope    scope
 	version  uint8
 	request  proto.ListOffsetsRequest
 	response proto.ListOffsetsResponse
@@ -39,7 +39,7 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 		return 0, proto.CodeInvalidRequest.Errorf("invalid kind %d: must be 0 (earliest), 1 (latest), 2 (timestamp) or 3 (max timestamp)",
 			uint8(item.Kind))
 	}
-	_, partition, e := o.reactor.Partition(item.TopicID, item.Partition)
+	_, partition, e := o.scope.Partition(item.TopicID, item.Partition)
 	if e != nil {
 		return 0, e
 	}
@@ -47,7 +47,7 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	q.Version = o.version
 	q.Partition = partition.ID
 	q.LeaderEpoch = core.LeaderEpoch(item.LeaderEpoch)
-	q.Wait = o.reactor.settings.RequestTimeout
+	q.Wait = o.scope.settings.RequestTimeout
 	switch item.Kind {
 	case proto.OffsetKindEarliest:
 		q.Lookup = mail.LookupEarliest
@@ -59,11 +59,11 @@ func (o *offsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	case proto.OffsetKindMaxTimestamp:
 		q.Lookup = mail.LookupMaxTimestamp
 	}
-	return o.reactor.Shard(partition.ID), nil
+	return o.scope.Shard(partition.ID), nil
 }
 
 func (o *offsetParts) failed(i int, e *proto.Error) {
-	o.reactor.Stats.Fail(e.Code)
+	o.scope.Stats.Fail(e.Code)
 	o.response.Items[i] = proto.ListOffsetsResult{Error: *e, Offset: -1, TimestampMs: -1,
 		LeaderEpoch: -1}
 }

@@ -16,14 +16,14 @@ func NewListener(c *core.Config, windowBudgetBytes int64, log *slog.Logger) neti
 		Host: c.Network.Host, Port: c.Network.Port,
 		Settings: "(network.host, network.port)", Flag: "--listen HOST:PORT",
 		Advertised: netio.Address{Host: c.Network.AdvertisedHost, Port: c.Network.AdvertisedPort},
-		Kind:       func(r *netio.Reactor) netio.Kind { return NewKind(r, settings, log) },
+		NewFactory: func(r *netio.Reactor) netio.SessionFactory { return NewFactory(r, settings, log) },
 		Refuse:     func(e *proto.Error) []byte { return proto.AppendFrame(nil, 0, e) },
 	}
 }
 
-// NewKind returns a reactor's factory for native sessions. Changes made by clients are logged to
+// NewFactory returns a reactor's factory for native sessions. Changes made by clients are logged to
 // log, which may be nil.
-func NewKind(r *netio.Reactor, settings Settings, log *slog.Logger) netio.Kind {
+func NewFactory(r *netio.Reactor, settings Settings, log *slog.Logger) netio.SessionFactory {
 	return newReactor(r, settings, log)
 }
 

@@ -82,7 +82,7 @@ func (s *session) serve(p []byte) {
 		return
 	}
 	s.handle(p)
-	if s.state == stateEnded || !rules[h.Command&0x7f].window || s.pendings.find(h.RequestID) == nil {
+	if s.state == stateEnded || !rules[h.Command&0x7f].window || s.inFlight.find(h.RequestID) == nil {
 		s.reactor.Release(&in.memory)
 		return
 	}
@@ -95,7 +95,7 @@ func (s *session) serve(p []byte) {
 // reserveSmall returns false if it has refused the request.
 func (s *session) reserveSmall(p []byte) bool {
 	h := &s.in.header
-	entry := s.pendings.find(h.RequestID)
+	entry := s.inFlight.find(h.RequestID)
 	if entry == nil || !rules[h.Command&0x7f].window || len(p) > smallPayloadBytesMax {
 		return true
 	}

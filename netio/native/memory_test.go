@@ -105,7 +105,7 @@ func checkMemory(t *testing.T, name string, frame []byte) {
 		b.receive(s, frame[100:])
 		c.sent, c.buffered = nil, nil
 		for range 4 { // spare buffers have a limit of their own
-			b.reactor.LendBuffer()
+			b.reactor.GetBuffer()
 		}
 	})
 	if used.Allocated > testMemoryLimit/3 {
@@ -172,7 +172,7 @@ func TestLargeRequestsShareABudget(t *testing.T) {
 	if e := wantError(t, b.ask(s, c, 5, large), 5, proto.CodeInvalidRequest); e.Limit == 0 {
 		t.Errorf("the error has no limit: %v", e)
 	}
-	if b.reactor.Reserved() != 0 || s.pendings.count != 0 {
-		t.Errorf("%d bytes and %d requests are left", b.reactor.Reserved(), s.pendings.count)
+	if b.reactor.Reserved() != 0 || s.inFlight.count != 0 {
+		t.Errorf("%d bytes and %d requests are left", b.reactor.Reserved(), s.inFlight.count)
 	}
 }

@@ -50,7 +50,7 @@ func (s *session) autoCreate(id uint64, m *proto.MetadataRequest) bool {
 		if s.reactor.View().TopicByName(name) != nil {
 			continue
 		}
-		if target, ok := proto.ScheduledFor(name); ok && s.noScheduleTopic(target) == nil {
+		if target, ok := proto.ScheduledFor(name); ok && s.checkScheduleTopic(target) == nil {
 			missing.Names = append(missing.Names, name)
 		} else if s.reactor.settings.AutoCreate && core.TopicNameProblem(name) == "" &&
 			s.conn.May(proto.ResourceTopic, name, proto.CommandCreateTopic.Need().Topic) {
@@ -149,7 +149,7 @@ func (s *session) metadataPage(id uint64, m *proto.MetadataRequest) {
 			} else if target, ok := proto.ScheduledFor(m.Names[i]); ok {
 				// If nothing prevents its creation, another request is creating it.
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
-					Error: *cmp.Or(s.noScheduleTopic(target), netio.ErrOverloaded)})
+					Error: *cmp.Or(s.checkScheduleTopic(target), netio.ErrOverloaded)})
 			} else {
 				page.unknown(proto.MetadataTopic{Name: m.Names[i],
 					Error: *s.reactor.UnlessStale(netio.UnknownTopicName(m.Names[i]))})

@@ -118,9 +118,9 @@ func TestMetadataPages(t *testing.T) {
 
 func TestAutoCreate(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.AutoCreate = true }})
-	var asked []string
+	var requested []string
 	b.shards[0].create = func(m *proto.MetadataRequest) {
-		asked = append(asked, m.Names...)
+		requested = append(requested, m.Names...)
 		view := *b.view
 		view.epoch++
 		view.topics = append(view.topics[:2:2], testTopic(core.TopicID{0xc}, "gamma", 1, 200))
@@ -129,33 +129,33 @@ func TestAutoCreate(t *testing.T) {
 	s, c := b.connect()
 	m := decode(t, b.ask(s, c, 5, &proto.MetadataRequest{Selection: proto.TopicSelectionNames,
 		Names: []string{"alpha", "gamma", "a/b"}}), &proto.MetadataResponse{})
-	if len(asked) != 1 || asked[0] != "gamma" {
-		t.Fatalf("asked to create %q", asked)
+	if len(requested) != 1 || requested[0] != "gamma" {
+		t.Fatalf("asked to create %q", requested)
 	}
 	if len(m.Topics) != 3 || m.Topics[1].Error.Failed() ||
 		m.Topics[2].Error.Code != proto.CodeInvalidName || m.MetadataEpoch != 6 {
 		t.Fatalf("%+v", m)
 	}
-	if s.pendings.count != 0 || len(s.creating) != 0 {
+	if s.inFlight.count != 0 || len(s.creating) != 0 {
 		t.Fatal("the request is still under way")
 	}
 	// What lies behind the page is left to the request that asks for that page.
-	asked = nil
+	requested = nil
 	list := &proto.MetadataRequest{Selection: proto.TopicSelectionNames, PageTopicsMax: 2,
 		Names: []string{"m1", "m2", "m3", "m4", "m5"}}
 	list.Cursor = decode(t, b.ask(s, c, 7, list), &proto.MetadataResponse{}).Cursor
-	if strings.Join(asked, " ") != "m1 m2" {
-		t.Fatalf("asked to create %q", asked)
+	if strings.Join(requested, " ") != "m1 m2" {
+		t.Fatalf("asked to create %q", requested)
 	}
-	if b.ask(s, c, 8, list); strings.Join(asked, " ") != "m1 m2 m3 m4" {
-		t.Fatalf("asked to create %q", asked)
+	if b.ask(s, c, 8, list); strings.Join(requested, " ") != "m1 m2 m3 m4" {
+		t.Fatalf("asked to create %q", requested)
 	}
 	// Nothing missing, nothing asked.
-	asked = []string{"gamma"}
+	requested = []string{"gamma"}
 	b.ask(s, c, 6, &proto.MetadataRequest{Selection: proto.TopicSelectionNames,
 		Names: []string{"gamma"}})
-	if len(asked) != 1 {
-		t.Fatalf("asked to create %q", asked)
+	if len(requested) != 1 {
+		t.Fatalf("asked to create %q", requested)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestScatterIsBounded(t *testing.T) {
 			t.Fatalf("settings are not in the order of their keys: %+v", m.Configs)
 		}
 	}
-	if len(s.scatters) != 0 || s.pendings.count != 0 {
+	if len(s.scatters) != 0 || s.inFlight.count != 0 {
 		t.Fatal("the request is still under way")
 	}
 }
@@ -294,7 +294,7 @@ func TestAdminCommands(t *testing.T) {
 		proto.CodeInvalidPartition)
 	wantError(t, b.ask(s, c, 12, &proto.DeleteRecordsRequest{TopicID: topicA, BeforeOffset: -2}),
 		12, proto.CodeInvalidRequest)
-	if s.pendings.count != 0 {
+	if s.inFlight.count != 0 {
 		t.Fatal("requests are still under way")
 	}
 }
@@ -318,7 +318,7 @@ func TestDescriptionsAreBounded(t *testing.T) {
 	if refused != 100-scatterResultsMax/core.PartitionsPerTopicMax {
 		t.Errorf("%d of 100 were refused", refused)
 	}
-	s.conn.Lost()
+	s.conn.OnClose()
 	if b.reactor.results != 0 {
 		t.Errorf("%d results are kept for nobody", b.reactor.results)
 	}

@@ -21,7 +21,7 @@ func (s *session) commitOffset(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
-	parts.reactor = topics
+	parts.scope = topics
 	if sc := s.gather(id, len(parts.request.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.CommitOffsetResult, len(parts.request.Items))
 		sc.advance()
@@ -42,7 +42,7 @@ func (s *session) cursorScope(as proto.Command, group string, items int) (scope,
 }
 
 type commitParts struct {
-	reactor  scope
+	scope    scope
 	request  proto.CommitOffsetRequest
 	response proto.CommitOffsetResponse
 }
@@ -64,7 +64,7 @@ func (c *commitParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error)
 	if c.request.Seek {
 		op = mail.CursorSeek
 	}
-	return c.reactor.cursorRequest(q, item.TopicID, item.Partition, &mail.Cursor{
+	return c.scope.cursorRequest(q, item.TopicID, item.Partition, &mail.Cursor{
 		Op: op, Group: c.request.Group, Owner: item.OwnerEpoch, Offset: item.Offset,
 		LastEpoch: item.LastEpoch, Metadata: item.Metadata,
 	})
@@ -83,7 +83,7 @@ func (r scope) cursorRequest(q *mail.Request, topic [16]byte, number uint32,
 }
 
 func (c *commitParts) failed(i int, e *proto.Error) {
-	c.reactor.Stats.Fail(e.Code)
+	c.scope.Stats.Fail(e.Code)
 	c.response.Items[i] = proto.CommitOffsetResult{Error: *e, Committed: -1}
 }
 
@@ -118,13 +118,13 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 					len(m.Items)))
 			return
 		}
-		parts := &allOffsetParts{reactor: topics, group: m.Group}
+		parts := &allOffsetParts{scope: topics, group: m.Group}
 		if sc := s.gather(id, s.reactor.Shards(), parts); sc != nil {
 			sc.advance()
 		}
 		return
 	}
-	parts := &fetchOffsetParts{reactor: topics, request: m}
+	parts := &fetchOffsetParts{scope: topics, request: m}
 	if sc := s.gather(id, len(m.Items), parts); sc != nil {
 		parts.response.Items = make([]proto.FetchOffsetsResult, len(m.Items))
 		sc.advance()
@@ -132,7 +132,7 @@ func (s *session) fetchOffsets(id uint64, p []byte) {
 }
 
 type fetchOffsetParts struct {
-	reactor  scope
+	scope    scope
 	request  proto.FetchOffsetsRequest
 	response proto.FetchOffsetsResponse
 }
@@ -145,14 +145,14 @@ func (f *fetchOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.E
 	}
 	op := mail.CursorOwn
 	if item.OwnerEpoch < 0 {
-		op = mail.CursorAsk
+		op = mail.CursorRead
 	}
-	return f.reactor.cursorRequest(q, item.TopicID, item.Partition,
+	return f.scope.cursorRequest(q, item.TopicID, item.Partition,
 		&mail.Cursor{Op: op, Group: f.request.Group, Owner: item.OwnerEpoch})
 }
 
 func (f *fetchOffsetParts) failed(i int, e *proto.Error) {
-	f.reactor.Stats.Fail(e.Code)
+	f.scope.Stats.Fail(e.Code)
 	item := &f.request.Items[i]
 	f.response.Items[i] = proto.FetchOffsetsResult{
 		TopicID: item.TopicID, Partition: item.Partition, Error: *e, Committed: -1, LastEpoch: -1,
@@ -163,7 +163,7 @@ func (f *fetchOffsetParts) failed(i int, e *proto.Error) {
 func (f *fetchOffsetParts) answered(i int, a *mail.Answer) {
 	f.response.Items[i] = offsetsOf(a.Body.(*mail.CursorState))
 	if e := f.response.Items[i].Error.Code; e != proto.CodeNone {
-		f.reactor.Stats.Fail(e)
+		f.scope.Stats.Fail(e)
 	}
 }
 
@@ -184,7 +184,7 @@ func offsetsOf(c *mail.CursorState) proto.FetchOffsetsResult {
 
 // allOffsetParts collects a group's committed offsets from every shard.
 type allOffsetParts struct {
-	reactor scope
+	scope   scope
 	group   string
 	refusal *proto.Error
 	found   []mail.CursorState
@@ -192,12 +192,12 @@ type allOffsetParts struct {
 
 func (o *allOffsetParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	q.Kind, q.Version, q.LeaderEpoch, q.Wait, q.Body = mail.RequestCursors, 1, -1,
-		o.reactor.settings.RequestTimeout, o.group
+		o.scope.settings.RequestTimeout, o.group
 	return core.ShardID(i), nil
 }
 
 func (o *allOffsetParts) failed(_ int, e *proto.Error) {
-	o.reactor.Stats.Fail(e.Code)
+	o.scope.Stats.Fail(e.Code)
 	o.refusal = e
 }
 
@@ -210,7 +210,7 @@ func (o *allOffsetParts) finish() proto.Message {
 		return o.refusal
 	}
 	o.found = slices.DeleteFunc(o.found, func(c mail.CursorState) bool {
-		return o.reactor.hides(c.Topic)
+		return o.scope.hides(c.Topic)
 	})
 	slices.SortFunc(o.found, func(a, b mail.CursorState) int {
 		if c := slices.Compare(a.Topic[:], b.Topic[:]); c != 0 {

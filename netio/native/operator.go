@@ -22,8 +22,8 @@ const operationsMax = 64
 
 // WithOperator makes a native listener serve DESCRIBE_BROKER and CLOSE_CONNECTION.
 func WithOperator(l netio.Listener, o Operator) netio.Listener {
-	plain := l.Kind
-	l.Kind = func(r *netio.Reactor) netio.Kind {
+	plain := l.NewFactory
+	l.NewFactory = func(r *netio.Reactor) netio.SessionFactory {
 		kind := plain(r).(*reactor)
 		kind.operator = o
 		return kind
@@ -31,8 +31,8 @@ func WithOperator(l netio.Listener, o Operator) netio.Listener {
 	return l
 }
 
-// operate passes a request to the Operator.
-func (s *session) operate(id uint64, m proto.Message, p []byte) {
+// callOperator passes a request to the Operator.
+func (s *session) callOperator(id uint64, m proto.Message, p []byte) {
 	r := s.reactor
 	switch err := m.Decode(bytes.Clone(p)); {
 	case err != nil:
@@ -49,15 +49,15 @@ func (s *session) operate(id uint64, m proto.Message, p []byte) {
 	}
 	r.operations++
 	go func() {
-		answer, done, err := ask(r.operator, m)
-		for !r.Post(func() { s.operated(id, answer, done, err) }) {
+		answer, done, err := runOperator(r.operator, m)
+		for !r.Post(func() { s.finishOperatorCall(id, answer, done, err) }) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}()
 }
 
-// ask returns the Operator's response, and the change that it made, if any.
-func ask(o Operator, m proto.Message) (proto.Message, *change, error) {
+// runOperator returns the Operator's response, and the change that it made, if any.
+func runOperator(o Operator, m proto.Message) (proto.Message, *change, error) {
 	r, closing := m.(*proto.CloseConnectionRequest)
 	if !closing {
 		answer, err := o.DescribeBroker(m.(*proto.DescribeBrokerRequest))
@@ -74,8 +74,8 @@ func ask(o Operator, m proto.Message) (proto.Message, *change, error) {
 			fmt.Sprintf("%.64s", closed.Name)}}, nil
 }
 
-// operated sends the Operator's response.
-func (s *session) operated(id uint64, answer proto.Message, done *change, err error) {
+// finishOperatorCall sends the Operator's response.
+func (s *session) finishOperatorCall(id uint64, answer proto.Message, done *change, err error) {
 	s.reactor.operations--
 	if done != nil {
 		s.logDone(done)

@@ -63,7 +63,7 @@ func (p *parser) frameBytes() int64 {
 
 // drop releases the resources of an unfinished frame.
 func (p *parser) drop(r *reactor) {
-	r.TakeBuffer(p.body)
+	r.PutBuffer(p.body)
 	p.body = nil
 	r.Release(&p.memory)
 	p.batch.Drop()

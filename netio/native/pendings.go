@@ -16,12 +16,12 @@ type pending struct {
 	received int64 // monotonic time when the header arrived
 }
 
-// pendings is a hash table with linear probing that holds a connection's requests in flight, by ID.
-// A Go map would occasionally allocate under steady insertion and removal, and would use more
+// pendingTable is a hash table with linear probing that holds a connection's requests in flight, by
+// ID. A Go map would occasionally allocate under steady insertion and removal, and would use more
 // memory for an idle connection.
 //
 // Invariant: count <= len(slots)/2; len(slots) is 0 or a power of two.
-type pendings struct {
+type pendingTable struct {
 	slots []pending
 	count int
 }
@@ -31,12 +31,12 @@ const pendingSlotsMin = 8
 
 // home returns an ID's preferred slot. IDs are usually consecutive, so the multiplication only
 // needs to keep sequences with a fixed stride from colliding.
-func (p *pendings) home(id uint64) int {
+func (p *pendingTable) home(id uint64) int {
 	return int(id * 0x9e3779b97f4a7c15 >> (64 - bits.TrailingZeros(uint(len(p.slots)))))
 }
 
 // find returns the entry of id, or nil.
-func (p *pendings) find(id uint64) *pending {
+func (p *pendingTable) find(id uint64) *pending {
 	if p.count == 0 {
 		return nil
 	}
@@ -50,15 +50,15 @@ func (p *pendings) find(id uint64) *pending {
 }
 
 // add stores a request. Its ID must not be in the table.
-func (p *pendings) add(entry pending) {
+func (p *pendingTable) add(entry pending) {
 	if 2*(p.count+1) > len(p.slots) {
 		p.grow()
 	}
-	p.place(entry)
+	p.insert(entry)
 	p.count++
 }
 
-func (p *pendings) place(entry pending) {
+func (p *pendingTable) insert(entry pending) {
 	entry.used = true
 	mask := len(p.slots) - 1
 	i := p.home(entry.id)
@@ -68,12 +68,12 @@ func (p *pendings) place(entry pending) {
 	p.slots[i] = entry
 }
 
-func (p *pendings) grow() {
+func (p *pendingTable) grow() {
 	old := p.slots
 	p.slots = make([]pending, max(pendingSlotsMin, 2*len(old)))
 	for _, entry := range old {
 		if entry.used {
-			p.place(entry)
+			p.insert(entry)
 		}
 	}
 }
@@ -81,15 +81,15 @@ func (p *pendings) grow() {
 // pendingSlotsKeep is the largest table that is kept while empty.
 const pendingSlotsKeep = 64
 
-// rest frees a table that a burst has enlarged.
-func (p *pendings) rest() {
+// shrink frees a table that a burst has enlarged.
+func (p *pendingTable) shrink() {
 	if p.count == 0 && len(p.slots) > pendingSlotsKeep {
 		p.slots = nil
 	}
 }
 
 // remove deletes an entry and closes the gap, so no tombstones are needed.
-func (p *pendings) remove(id uint64) (pending, bool) {
+func (p *pendingTable) remove(id uint64) (pending, bool) {
 	found := p.find(id)
 	if found == nil {
 		return pending{}, false

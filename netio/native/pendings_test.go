@@ -9,7 +9,7 @@ import (
 // The table against a Go map, with ids that meet in their homes.
 func TestPendingsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var table pendings
+		var table pendingTable
 		model := make(map[uint64]uint32)
 		id := rapid.OneOf(rapid.Uint64Range(0, 20), rapid.Uint64())
 		t.Repeat(map[string]func(*rapid.T){
@@ -44,7 +44,7 @@ func TestPendingsModel(t *testing.T) {
 }
 
 func TestPendingsAllocatesNothing(t *testing.T) {
-	var table pendings
+	var table pendingTable
 	next := uint64(0)
 	for range 16 {
 		table.add(pending{id: next})
@@ -64,21 +64,21 @@ func TestQuietSessionRests(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
 	for id := range uint64(1000) {
-		s.pendings.add(pending{id: id})
+		s.inFlight.add(pending{id: id})
 	}
 	for id := range uint64(1000) {
-		s.pendings.remove(id)
+		s.inFlight.remove(id)
 	}
 	b.reactor.Tick()
-	if len(s.pendings.slots) < 1000 {
+	if len(s.inFlight.slots) < 1000 {
 		t.Fatal("a busy session gave its memory up")
 	}
-	b.clock.now.Add(restTime)
+	b.clock.now.Add(shrinkIdleTime)
 	b.reactor.Tick()
-	if n := len(s.pendings.slots); n > pendingSlotsKeep {
+	if n := len(s.inFlight.slots); n > pendingSlotsKeep {
 		t.Fatalf("%d places for requests are kept", n)
 	}
-	if s.pendings.add(pending{id: 5}); s.pendings.find(5) == nil {
+	if s.inFlight.add(pending{id: 5}); s.inFlight.find(5) == nil {
 		t.Fatal("a request is not found")
 	}
 }

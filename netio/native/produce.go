@@ -33,7 +33,7 @@ func (s *session) parseProduce(b []byte) []byte {
 	}
 	// The fields are split across reads.
 	if in.body == nil {
-		in.body = s.reactor.LendBuffer()
+		in.body = s.reactor.GetBuffer()
 	}
 	n := min(len(b), in.left, produceHeadBytesMax-len(in.body))
 	in.body = append(in.body, b[:n]...)
@@ -56,7 +56,7 @@ func (s *session) parseProduce(b []byte) []byte {
 		in.left += len(body) - used
 		s.beginBatch(head, body[used:])
 	}
-	s.reactor.TakeBuffer(body)
+	s.reactor.PutBuffer(body)
 	return b
 }
 
@@ -95,7 +95,7 @@ func (s *session) destination(to *netio.Destination, head *proto.ProduceRequest)
 	to.Topic, to.Partition = topic, partition
 	to.Request, to.Version = s.in.header.RequestID, s.in.header.Version
 	to.LeaderEpoch, to.Acks = core.LeaderEpoch(head.LeaderEpoch), head.Acks
-	to.Wait = s.wait(head.TimeoutMs)
+	to.Wait = s.timeout(head.TimeoutMs)
 	s.conn.Client.Produced(topic.Name)
 	return nil
 }

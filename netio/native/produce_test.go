@@ -105,9 +105,9 @@ func TestProduceRefused(t *testing.T) {
 				}
 				b.ping(s, c)
 				if n := b.arenas[0].out.Load() + b.arenas[1].out.Load(); n != 0 ||
-					s.window.bytes != 0 || s.pendings.count != 0 {
+					s.window.bytes != 0 || s.inFlight.count != 0 {
 					t.Fatalf("%d slabs, %d bytes, %d requests stay behind", n, s.window.bytes,
-						s.pendings.count)
+						s.inFlight.count)
 				}
 				if b.reactor.Stats.Failures[x.code] != 1 {
 					t.Error("the failure was not counted")
@@ -162,17 +162,17 @@ func TestProduceReadDirectly(t *testing.T) {
 	batch := testBatch(t, 4, 200<<10)
 	stream := proto.AppendFrame(nil, 5, produce(0, batch))
 	stream = proto.AppendFrame(stream, 6, &proto.PingRequest{})
-	if s.conn.Room() != nil {
+	if s.conn.ReadBuffer() != nil {
 		t.Fatal("there is room without a batch")
 	}
 	b.receive(s, stream[:1000])
 	stream = stream[1000:]
 	direct := 0
-	for room := s.conn.Room(); len(room) > 0; room = s.conn.Room() {
-		n := copy(room[:max(1, len(room)/3)], stream)
+	for remaining := s.conn.ReadBuffer(); len(remaining) > 0; remaining = s.conn.ReadBuffer() {
+		n := copy(remaining[:max(1, len(remaining)/3)], stream)
 		stream = stream[n:]
 		direct += n
-		s.conn.Receive(room[:n])
+		s.conn.Receive(remaining[:n])
 	}
 	if direct < 700<<10 {
 		t.Fatalf("only %d bytes were read directly", direct)
@@ -198,12 +198,12 @@ func TestProduceDirectlyRefused(t *testing.T) {
 	stream := proto.AppendFrame(nil, 5, produce(0, batch))
 	stream = proto.AppendFrame(stream, 6, &proto.PingRequest{})
 	b.receive(s, stream[:proto.FrameHeaderBytes+50])
-	room := s.conn.Room()
-	n := copy(room, stream[proto.FrameHeaderBytes+50:])
-	s.conn.Receive(room[:n])
+	remaining := s.conn.ReadBuffer()
+	n := copy(remaining, stream[proto.FrameHeaderBytes+50:])
+	s.conn.Receive(remaining[:n])
 	b.reactor.Flush()
 	wantError(t, frames(t, c.sent), 5, proto.CodeCorruptBatch)
-	if s.conn.Room() != nil {
+	if s.conn.ReadBuffer() != nil {
 		t.Fatal("a refused batch is still read into a slab")
 	}
 	c.sent = nil
@@ -222,7 +222,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	if len(b.shards[0].logs[16].batches) != 1 {
 		t.Fatal("the batch was not stored")
 	}
-	if s.window.bytes != 0 || s.pendings.count != 0 {
+	if s.window.bytes != 0 || s.inFlight.count != 0 {
 		t.Fatal("it still counts as unanswered")
 	}
 	// A refusal by the shard, long after the reactor has let it go.

@@ -42,7 +42,7 @@ func (c *recordCredit) add(records uint64) {
 }
 
 // answer handles leased records, returned credit, or a request for credit.
-func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed) {
+func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
 	loan := &c.shards[shard]
 	loan.wants = loan.wants || a.More
 	if a.Kind == mail.AnswerLeaseCredit {
@@ -56,7 +56,7 @@ func (c *recordCredit) answer(shard core.ShardID, a *mail.Answer, at *subscribed
 }
 
 // deliver sends a push. Leased records go to the member even if it has since removed the partition.
-func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribed) {
+func (c *recordCredit) deliver(shard core.ShardID, a *mail.Answer, at *subscribedPartition) {
 	m := &c.sub.session.reactor.encode.leasedPush
 	if a.Err != nil {
 		if at == nil { // stale error from before the partition was removed
@@ -98,7 +98,7 @@ func (c *recordCredit) lend() {
 		if c.sub.perShard[i] > 0 && c.shards[i].lent == 0 {
 			without++
 		}
-		wanting = wanting || c.waits(i)
+		wanting = wanting || c.needsCredit(i)
 	}
 	if !wanting {
 		return
@@ -107,7 +107,7 @@ func (c *recordCredit) lend() {
 	for n := range c.shards {
 		i := (first + n) % len(c.shards)
 		loan := &c.shards[i]
-		if !c.waits(i) || free == 0 {
+		if !c.needsCredit(i) || free == 0 {
 			continue
 		}
 		part := min((free+without-1)/without, math.MaxUint32)
@@ -115,19 +115,19 @@ func (c *recordCredit) lend() {
 		free -= part
 		without--
 		c.turn = (i + 1) % len(c.shards) // or one busy shard would take all the credit
-		c.sub.tell(core.ShardID(i),
+		c.sub.submit(core.ShardID(i),
 			mail.Request{Kind: mail.RequestLeaseCredit, Records: uint32(part)})
 	}
 	for i := range c.shards {
-		if c.waits(i) { // no credit is left
+		if c.needsCredit(i) { // no credit is left
 			c.recallOthers(i)
 			return
 		}
 	}
 }
 
-// waits reports whether a shard has records to lease but no credit.
-func (c *recordCredit) waits(shard int) bool {
+// needsCredit reports whether a shard has records to lease but no credit.
+func (c *recordCredit) needsCredit(shard int) bool {
 	loan := &c.shards[shard]
 	return loan.wants && c.sub.perShard[shard] > 0 && loan.lent == 0
 }
@@ -146,7 +146,7 @@ func (c *recordCredit) idle(shard core.ShardID) {
 	loan := &c.shards[shard]
 	if loan.lent > 0 && !loan.recalled {
 		loan.recalled = true
-		c.sub.tell(shard, mail.Request{Kind: mail.RequestLeaseRecall})
+		c.sub.submit(shard, mail.Request{Kind: mail.RequestLeaseRecall})
 	}
 }
 

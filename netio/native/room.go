@@ -1,7 +1,7 @@
 package native
 
-// Room resumes blocked scatters, delayed fetches and subscriptions.
-func (s *session) Room() {
+// Resume resumes blocked scatters, delayed fetches and subscriptions.
+func (s *session) Resume() {
 	blocked := s.blocked
 	s.blocked = nil
 	for _, sc := range blocked {

@@ -55,17 +55,17 @@ func (s *session) schedule(id uint64, m proto.Message, p []byte) {
 			[]any{"topic", target, "schedule", core.Quote(m.Schedule.Name), "removed", m.Remove}}
 	}
 	request := mail.Request{Kind: mail.RequestSchedule, Version: s.in.header.Version, ID: id,
-		Partition: partition.ID, LeaderEpoch: -1, Wait: s.wait(timeoutMs),
+		Partition: partition.ID, LeaderEpoch: -1, Wait: s.timeout(timeoutMs),
 		Received: s.reactor.Now(), Body: m}
 	if !s.send(s.reactor.Shard(partition.ID), &request) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
 	}
-	s.remember(id, done)
+	s.trackChange(id, done)
 }
 
-// noScheduleTopic returns why this connection cannot create target's schedule topic, or nil.
-func (s *session) noScheduleTopic(target string) *proto.Error {
+// checkScheduleTopic returns why this connection cannot create target's schedule topic, or nil.
+func (s *session) checkScheduleTopic(target string) *proto.Error {
 	view := s.reactor.View()
 	switch over := len(proto.ScheduleTopic(target)) - core.TopicNameBytesMax; {
 	case view.TopicByName(target) == nil || core.TopicReserved(target):

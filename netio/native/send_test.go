@@ -65,12 +65,12 @@ func TestManySlices(t *testing.T) {
 			t.Fatalf("batch %d: %v", i, err)
 		}
 	}
-	most := 0
+	limit := 0
 	for _, n := range c.slices {
-		most = max(most, n)
+		limit = max(limit, n)
 	}
-	if most > core.AnswerSlicesMax || most < core.AnswerSlicesMax/2 {
-		t.Fatalf("a write had %d slices", most)
+	if limit > core.AnswerSlicesMax || limit < core.AnswerSlicesMax/2 {
+		t.Fatalf("a write had %d slices", limit)
 	}
 }
 
@@ -114,8 +114,8 @@ func TestChunksWaitForTheSocket(t *testing.T) {
 			t.Errorf("chunk %d: more is %v", i, m.More)
 		}
 	}
-	if b.shards[0].unreturned != 0 || s.pendings.count != 0 {
-		t.Fatalf("%d answers, %d requests are left", b.shards[0].unreturned, s.pendings.count)
+	if b.shards[0].unreturned != 0 || s.inFlight.count != 0 {
+		t.Fatalf("%d answers, %d requests are left", b.shards[0].unreturned, s.inFlight.count)
 	}
 }
 
@@ -284,23 +284,23 @@ func TestDisconnectTellsTheShards(t *testing.T) {
 	c.Close()
 	b.reactor.Flush()
 	b.run()
-	told := 0
+	described := 0
 	for i, f := range b.shards {
-		asked, disconnected := false, false
+		requested, disconnected := false, false
 		for _, q := range f.seen {
-			asked = asked || q.Kind == mail.RequestFetch
+			requested = requested || q.Kind == mail.RequestFetch
 			disconnected = disconnected || q.Kind == mail.RequestDisconnect &&
 				q.Conn == s.conn.Ref()
 		}
-		if asked != disconnected {
-			t.Errorf("shard %d: asked %v, told of the end %v", i, asked, disconnected)
+		if requested != disconnected {
+			t.Errorf("shard %d: asked %v, told of the end %v", i, requested, disconnected)
 		}
 		if disconnected {
-			told++
+			described++
 		}
 	}
-	if told != 1 {
-		t.Errorf("%d shards were told, want 1", told)
+	if described != 1 {
+		t.Errorf("%d shards were told, want 1", described)
 	}
 }
 
@@ -392,7 +392,7 @@ func TestPauseIsNobodysSilence(t *testing.T) {
 	fresh, _ := b.open()
 	pause := 10 * (testSettings().HandshakeTimeout + testSettings().IdleTimeout)
 	b.clock.now.Add(pause)
-	b.reactor.Paused(pause)
+	b.reactor.RecordSuspend(pause)
 	b.reactor.Tick()
 	for _, s := range []*session{half, quiet, fresh} {
 		if s.state == stateEnded {
@@ -444,7 +444,7 @@ func TestDrain(t *testing.T) {
 func TestDrainWithHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
-	s.pendings.add(pending{id: 7, command: proto.CommandHeartbeat, received: b.reactor.Now()})
+	s.inFlight.add(pending{id: 7, command: proto.CommandHeartbeat, received: b.reactor.Now()})
 	b.clock.now.Add(10e9)
 	b.reactor.Drain()
 	wantError(t, frames(t, c.sent), 7, proto.CodeShuttingDown)
@@ -552,7 +552,7 @@ func TestFetchFails(t *testing.T) {
 	c.sent = nil
 	b.run()
 	got := frames(t, c.sent)
-	if len(got) != 1 || s.pendings.count != 0 || b.shards[0].unreturned != 0 {
-		t.Fatalf("%v; %d unanswered, %d answers", got, s.pendings.count, b.shards[0].unreturned)
+	if len(got) != 1 || s.inFlight.count != 0 || b.shards[0].unreturned != 0 {
+		t.Fatalf("%v; %d unanswered, %d answers", got, s.inFlight.count, b.shards[0].unreturned)
 	}
 }

@@ -23,8 +23,8 @@ const (
 	stateEnded
 )
 
-// restTime is the idle time after which a session frees the memory that a burst needed.
-const restTime = int64(time.Second)
+// shrinkIdleTime is the idle time after which a session frees the memory that a burst needed.
+const shrinkIdleTime = int64(time.Second)
 
 // session implements the native protocol on one connection, and tracks its requests in flight.
 type session struct {
@@ -41,7 +41,7 @@ type session struct {
 	opened     int64  // Awake
 
 	in       parser
-	pendings pendings
+	inFlight pendingTable
 	window   sessionWindow
 
 	// reserved holds the memory reservations of large pending requests. It is usually nil.
@@ -71,7 +71,7 @@ type session struct {
 }
 
 func newSession(r *reactor, c *netio.Conn) *session {
-	return &session{reactor: r, conn: c, opened: r.Awake(),
+	return &session{reactor: r, conn: c, opened: r.Uptime(),
 		in: parser{batch: netio.NewIngest(c)}}
 }
 
@@ -82,14 +82,14 @@ func (s *session) push(id uint64, m proto.Message) {
 	}
 }
 
-// headed is a message whose other fields are followed by record batches.
-type headed interface {
+// recordsMessage is a message whose other fields are followed by record batches.
+type recordsMessage interface {
 	proto.Message
 	AppendHead(b []byte) []byte
 }
 
 // sendRecords sends a message with the record batches that belong to it.
-func (s *session) sendRecords(id uint64, m headed, records netio.Records) {
+func (s *session) sendRecords(id uint64, m recordsMessage, records netio.Records) {
 	bytes := 0
 	if records.Batches != nil {
 		bytes = records.Batches.Bytes
@@ -119,15 +119,15 @@ func (s *session) end(id uint64, e *proto.Error) {
 	}
 }
 
-// Lost releases the session's resources.
-func (s *session) Lost() {
+// OnClose releases the session's resources.
+func (s *session) OnClose() {
 	r := s.reactor
 	s.state = stateEnded
 	s.in.drop(r)
 	for _, sub := range s.subscriptions {
 		sub.credit.drop()
 	}
-	r.windows.leave(s.window.enforced)
+	r.windows.release(s.window.enforced)
 	r.countWindows()
 	r.Stats.Subscriptions -= int64(len(s.subscriptions))
 	if s.producing {
@@ -169,7 +169,7 @@ func (s *session) failAnswer(id uint64, e *proto.Error) {
 // endPending removes a pending request. It returns false if the request was not pending, which
 // means that no response is expected.
 func (s *session) endPending(id uint64) bool {
-	entry, ok := s.pendings.remove(id)
+	entry, ok := s.inFlight.remove(id)
 	if ok {
 		s.window.bytes -= int64(entry.bytes)
 		s.reactor.Stats.Answered(entry.command, s.reactor.Now()-entry.received)
@@ -183,11 +183,11 @@ func (s *session) endPending(id uint64) bool {
 
 // send passes a request to the owner of its partition.
 func (s *session) send(shard core.ShardID, request *mail.Request) bool {
-	return s.conn.Ask(shard, request)
+	return s.conn.TrySubmit(shard, request)
 }
 
-// wait returns a request's timeout in nanoseconds.
-func (s *session) wait(timeoutMs uint32) int64 {
+// timeout returns a request's timeout in nanoseconds.
+func (s *session) timeout(timeoutMs uint32) int64 {
 	if timeoutMs == 0 {
 		return s.reactor.settings.RequestTimeout
 	}

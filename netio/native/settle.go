@@ -14,7 +14,7 @@ func (s *session) settleLeases(id uint64, p []byte) {
 		s.refuse(id, proto.AsError(err))
 		return
 	}
-	if e := settleAllowed(&m); e != nil {
+	if e := validateSettle(&m); e != nil {
 		s.refuse(id, e)
 		return
 	}
@@ -38,8 +38,8 @@ func (s *session) settleLeases(id uint64, p []byte) {
 	}
 }
 
-// settleAllowed validates a SETTLE request.
-func settleAllowed(m *proto.SettleRequest) *proto.Error {
+// validateSettle validates a SETTLE request.
+func validateSettle(m *proto.SettleRequest) *proto.Error {
 	invalid := proto.CodeInvalidRequest.Errorf
 	if problem := core.GroupNameProblem(m.Group); problem != "" {
 		return proto.CodeInvalidName.Errorf("%s", problem)
@@ -77,8 +77,8 @@ func settleAllowed(m *proto.SettleRequest) *proto.Error {
 			e.Limit = uint64(nackMillisMax)
 			return e
 		case r.Outcome == proto.SettlementExtend && r.DelayMs != 0 &&
-			!leaseTimeoutAllowed(r.DelayMs):
-			return leaseTimeout("delay_ms for a lease extension", r.DelayMs)
+			!validLeaseTimeout(r.DelayMs):
+			return invalidLeaseTimeout("delay_ms for a lease extension", r.DelayMs)
 		case r.Reason != "" && r.Outcome != proto.SettlementNack &&
 			r.Outcome != proto.SettlementReject:
 			return invalid("range %d: %s cannot have a reason; only nack and reject can", i,

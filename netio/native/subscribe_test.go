@@ -251,7 +251,7 @@ func TestSubscribeChangesInOrder(t *testing.T) {
 		}
 	}
 	wantError(t, got[4:], 54, proto.CodeUnknownSubscription)
-	if s.pendings.count != 0 || len(s.scatters) != 0 ||
+	if s.inFlight.count != 0 || len(s.scatters) != 0 ||
 		b.shards[0].order != nil && len(b.shards[0].order)+len(b.shards[1].order) != 0 {
 		t.Fatal("something is left")
 	}
@@ -408,18 +408,18 @@ func TestLostSubscriptionThatFoundNoRoom(t *testing.T) {
 		&proto.SubscribeRequest{Add: []proto.SubscribePartition{subscribe(0, 0, 0)},
 			CreditBytes: 1000}))
 	b.receive(s, proto.AppendFrame(nil, 51, &proto.CreditRequest{Subscription: 50, Bytes: 1000}))
-	s.conn.Lost()
-	told, ended := false, false
+	s.conn.OnClose()
+	described, ended := false, false
 	for range 100 {
 		b.reactor.Turn()
 		for r, ok := b.links[0].Requests.Pop(); ok; r, ok = b.links[0].Requests.Pop() {
 			if r.Conn == s.conn.Ref() {
-				told = told || r.Kind == mail.RequestCredit
+				described = described || r.Kind == mail.RequestCredit
 				ended = r.Kind == mail.RequestDisconnect
 			}
 		}
 	}
-	if told && !ended {
+	if described && !ended {
 		t.Error("told of credit and not of the end after it")
 	}
 }

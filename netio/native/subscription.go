@@ -25,7 +25,7 @@ type subscription struct {
 	// key identifies the subscription to shards. Unlike id, it is never reused, so a late response
 	// cannot reach a different subscription.
 	key        uint64
-	partitions map[core.PartitionID]*subscribed
+	partitions map[core.PartitionID]*subscribedPartition
 	perShard   []int // number of partitions, by shard
 	credit     credit
 
@@ -44,7 +44,7 @@ type credit interface {
 	lend()
 	// answer handles a push or a credit message from a shard. at is nil if the partition is not in
 	// the subscription, or is still being added.
-	answer(shard core.ShardID, a *mail.Answer, at *subscribed)
+	answer(shard core.ShardID, a *mail.Answer, at *subscribedPartition)
 	// removed is called when the client removes a partition.
 	removed(id core.PartitionID)
 	// idle is called when a shard has no partitions left in the subscription.
@@ -53,8 +53,8 @@ type credit interface {
 	drop()
 }
 
-// subscribed is one partition of a subscription.
-type subscribed struct {
+// subscribedPartition is one partition of a subscription.
+type subscribedPartition struct {
 	topic   core.TopicID
 	number  uint32
 	cookie  uint32 // SUBSCRIBE only
@@ -78,7 +78,7 @@ func unknownSubscription(id uint64) *proto.Error {
 }
 
 // find looks a partition up by its topic, which may have been deleted meanwhile.
-func (sub *subscription) find(topic core.TopicID, number uint32) (core.PartitionID, *subscribed) {
+func (sub *subscription) find(topic core.TopicID, number uint32) (core.PartitionID, *subscribedPartition) {
 	if t := sub.session.reactor.View().TopicByID(topic); t != nil {
 		if uint64(number) < uint64(len(t.Partitions)) {
 			id := t.Partitions[number].ID
@@ -95,14 +95,14 @@ func (sub *subscription) find(topic core.TopicID, number uint32) (core.Partition
 }
 
 // remove stops pushing a partition.
-func (sub *subscription) remove(id core.PartitionID, at *subscribed) {
-	sub.tellEnd(at.shard, id)
+func (sub *subscription) remove(id core.PartitionID, at *subscribedPartition) {
+	sub.unsubscribe(at.shard, id)
 	sub.forget(id, at)
 	sub.credit.removed(id)
 }
 
 // forget drops a partition that the shard no longer pushes.
-func (sub *subscription) forget(id core.PartitionID, at *subscribed) {
+func (sub *subscription) forget(id core.PartitionID, at *subscribedPartition) {
 	delete(sub.partitions, id)
 	sub.perShard[at.shard]--
 	if sub.perShard[at.shard] == 0 {
@@ -110,14 +110,14 @@ func (sub *subscription) forget(id core.PartitionID, at *subscribed) {
 	}
 }
 
-// tell sends a shard a request for the subscription that cannot be rejected.
-func (sub *subscription) tell(shard core.ShardID, request mail.Request) {
+// submit sends a shard a request for the subscription that cannot be rejected.
+func (sub *subscription) submit(shard core.ShardID, request mail.Request) {
 	request.ID = sub.key
-	sub.session.conn.Tell(shard, &request)
+	sub.session.conn.Submit(shard, &request)
 }
 
-// tellEnd makes a shard stop pushing a partition, or the whole subscription if id is 0.
-func (sub *subscription) tellEnd(shard core.ShardID, id core.PartitionID) {
+// unsubscribe makes a shard stop pushing a partition, or the whole subscription if id is 0.
+func (sub *subscription) unsubscribe(shard core.ShardID, id core.PartitionID) {
 	request := mail.Request{Kind: mail.RequestUnsubscribe, Partition: id}
 	if sub.leases {
 		request.Kind = mail.RequestUnlease
@@ -125,13 +125,13 @@ func (sub *subscription) tellEnd(shard core.ShardID, id core.PartitionID) {
 	if sub.release {
 		request.Body = mail.ReleaseLeases{}
 	}
-	sub.tell(shard, request)
+	sub.submit(shard, request)
 }
 
 // close ends the subscription.
 func (sub *subscription) close() {
 	for shard := range sub.perShard {
-		sub.tellEnd(core.ShardID(shard), 0) // even a shard without partitions may have leases
+		sub.unsubscribe(core.ShardID(shard), 0) // even a shard without partitions may have leases
 	}
 	sub.credit.drop()
 	s := sub.session
@@ -174,7 +174,7 @@ func (s *session) answerSubscription(shard core.ShardID, a *mail.Answer) {
 }
 
 // added completes one part of the change in progress.
-func (sub *subscription) added(at *subscribed, a *mail.Answer) {
+func (sub *subscription) added(at *subscribedPartition, a *mail.Answer) {
 	if at == nil || !at.waiting || sub.change == nil {
 		return
 	}
@@ -187,12 +187,12 @@ func (sub *subscription) added(at *subscribed, a *mail.Answer) {
 }
 
 // drop removes a partition that its shard has stopped pushing because of an error.
-func (sub *subscription) drop(id core.PartitionID, at *subscribed, e *proto.Error) {
+func (sub *subscription) drop(id core.PartitionID, at *subscribedPartition, e *proto.Error) {
 	sub.forget(id, at)
 	sub.session.reactor.Stats.Fail(e.Code)
 }
 
 // send sends a push with its records.
-func (sub *subscription) send(m headed, shard core.ShardID, batches *mail.Batches) {
+func (sub *subscription) send(m recordsMessage, shard core.ShardID, batches *mail.Batches) {
 	sub.session.sendRecords(sub.id, m, netio.Records{Shard: shard, Batches: batches, Push: true})
 }

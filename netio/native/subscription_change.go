@@ -80,7 +80,7 @@ func (c *subscriptionChange) find(s *session, leases bool,
 	s.lastKey++
 	c.sub = &subscription{
 		session: s, leases: leases, id: c.id, key: s.lastKey,
-		partitions: make(map[core.PartitionID]*subscribed),
+		partitions: make(map[core.PartitionID]*subscribedPartition),
 		perShard:   make([]int, s.reactor.Shards()),
 	}
 	c.sub.credit = newCredit(c.sub)
@@ -142,7 +142,7 @@ func (c *subscriptionChange) build(i int, q *mail.Request) (core.ShardID, *proto
 
 func (c *subscriptionChange) sent(i int, q *mail.Request, shard core.ShardID) {
 	topic, number, cookie := c.additions.partition(i)
-	c.sub.partitions[q.Partition] = &subscribed{topic: core.TopicID(topic), number: number,
+	c.sub.partitions[q.Partition] = &subscribedPartition{topic: core.TopicID(topic), number: number,
 		cookie: cookie, shard: shard, part: i, waiting: true}
 	c.sub.perShard[shard]++
 }

@@ -31,14 +31,14 @@ func (s *session) Tick() {
 		s.balanceWindow()
 		s.expireDelayed()
 	}
-	if s.conn.Silence() >= restTime {
-		s.rest()
+	if s.conn.IdleTime() >= shrinkIdleTime {
+		s.shrink()
 	}
 }
 
 func (s *session) tickHandshake() {
 	timeout := s.reactor.settings.HandshakeTimeout
-	if s.reactor.Awake()-s.opened >= timeout {
+	if s.reactor.Uptime()-s.opened >= timeout {
 		s.end(0,
 			proto.CodeHandshakeRequired.Errorf("the client did not send HELLO within %v", time.Duration(timeout)))
 	}
@@ -47,22 +47,22 @@ func (s *session) tickHandshake() {
 func (s *session) tickOpen() {
 	r := s.reactor
 	settings := &r.settings
-	silence := s.conn.Silence()
+	idle := s.conn.IdleTime()
 	switch {
-	case s.in.midFrame() && silence >= settings.HandshakeTimeout:
+	case s.in.midFrame() && idle >= settings.HandshakeTimeout:
 		// An unfinished request holds memory that others could use.
 		s.end(0,
 			proto.CodeConnectionIdle.Errorf("the client sent part of a request and then nothing for %v",
-				time.Duration(silence)))
-	case s.in.midFrame() && r.Awake()-s.in.begun >= s.frameTime():
+				time.Duration(idle)))
+	case s.in.midFrame() && r.Uptime()-s.in.begun >= s.frameTimeout():
 		// A client that trickles bytes is never silent, but holds the same memory.
 		s.end(0,
 			proto.CodeConnectionIdle.Errorf("a request of %d bytes did not arrive completely within %v: send at least %d bytes per second",
-				s.in.frameBytes(), time.Duration(s.frameTime()), frameBytesPerSecondMin))
-	case silence >= settings.IdleTimeout:
+				s.in.frameBytes(), time.Duration(s.frameTimeout()), frameBytesPerSecondMin))
+	case idle >= settings.IdleTimeout:
 		s.end(0, proto.CodeConnectionIdle.Errorf("nothing was received for %v",
-			time.Duration(silence)))
-	case silence >= settings.Keepalive && !s.pinged && !s.in.midFrame():
+			time.Duration(idle)))
+	case idle >= settings.Keepalive && !s.pinged && !s.in.midFrame():
 		s.pinged = true
 		r.encode.ping = proto.PingRequest{Opaque: uint64(r.Now())}
 		s.push(s.nextServerID(), &r.encode.ping)
@@ -72,8 +72,8 @@ func (s *session) tickOpen() {
 // frameBytesPerSecondMin is the minimum average rate at which a request must arrive.
 const frameBytesPerSecondMin = 4 << 10
 
-// frameTime returns how long the current request may take to arrive completely.
-func (s *session) frameTime() int64 {
+// frameTimeout returns how long the current request may take to arrive completely.
+func (s *session) frameTimeout() int64 {
 	return s.reactor.settings.HandshakeTimeout +
 		s.in.frameBytes()*int64(time.Second)/frameBytesPerSecondMin
 }
@@ -85,8 +85,8 @@ func slowConsumer(waiting int, settings *Settings) *proto.Error {
 	return e
 }
 
-// rest frees an idle session's spare memory. Most connections are idle most of the time.
-func (s *session) rest() {
-	s.pendings.rest()
-	s.delayed.Rest()
+// shrink frees an idle session's spare memory. Most connections are idle most of the time.
+func (s *session) shrink() {
+	s.inFlight.shrink()
+	s.delayed.Shrink()
 }

@@ -48,7 +48,7 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		Version:   s.in.header.Version,
 		ID:        id,
 		Partition: core.MetadataPartition,
-		Wait:      s.wait(*timeout),
+		Wait:      s.timeout(*timeout),
 		Received:  r.Now(),
 		Body:      m,
 	}
@@ -56,7 +56,7 @@ func (s *session) admin(id uint64, command proto.Command, p []byte) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
 	}
-	s.remember(id, s.topicChange(m))
+	s.trackChange(id, s.topicChange(m))
 }
 
 // deleteRecords passes DELETE_RECORDS to the owner of the partition.
@@ -83,13 +83,13 @@ func (s *session) deleteRecords(id uint64, p []byte) {
 		Partition:   partition.ID,
 		LeaderEpoch: core.LeaderEpoch(m.LeaderEpoch),
 		Offset:      core.Offset(m.BeforeOffset),
-		Wait:        s.wait(m.TimeoutMs),
+		Wait:        s.timeout(m.TimeoutMs),
 		Received:    r.Now(),
 	}
 	if !s.send(r.Shard(partition.ID), &request) {
 		s.refuse(id, netio.ErrOverloaded)
 		return
 	}
-	s.remember(id, &change{"records were deleted",
+	s.trackChange(id, &change{"records were deleted",
 		[]any{"topic", topic.Name, "partition", m.Partition, "before_offset", m.BeforeOffset}})
 }

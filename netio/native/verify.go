@@ -18,7 +18,7 @@ func (s *session) verifyTopic(id uint64, p []byte) {
 		s.refuse(id, e)
 		return
 	}
-	parts := &verifyParts{reactor: s.scope(), version: s.in.header.Version, topic: topic}
+	parts := &verifyParts{scope: s.scope(), version: s.in.header.Version, topic: topic}
 	sc := s.gather(id, len(topic.Partitions), parts)
 	if sc == nil {
 		return
@@ -29,7 +29,7 @@ func (s *session) verifyTopic(id uint64, p []byte) {
 }
 
 type verifyParts struct {
-	reactor  scope
+	scope    scope
 	version  uint8
 	topic    *core.Topic
 	response proto.VerifyTopicResponse
@@ -37,19 +37,19 @@ type verifyParts struct {
 
 func (v *verifyParts) build(i int, q *mail.Request) (core.ShardID, *proto.Error) {
 	partition := &v.topic.Partitions[i]
-	if e := v.reactor.Leads(partition); e != nil {
+	if e := v.scope.CheckLeader(partition); e != nil {
 		return 0, e
 	}
 	q.Kind = mail.RequestVerify
 	q.Version = v.version
 	q.Partition = partition.ID
 	q.LeaderEpoch = -1
-	q.Wait = v.reactor.settings.RequestTimeout
-	return v.reactor.Shard(partition.ID), nil
+	q.Wait = v.scope.settings.RequestTimeout
+	return v.scope.Shard(partition.ID), nil
 }
 
 func (v *verifyParts) failed(i int, e *proto.Error) {
-	v.reactor.Stats.Fail(e.Code)
+	v.scope.Stats.Fail(e.Code)
 	v.response.Partitions[i] = proto.VerifyPartition{Error: *e}
 }
 

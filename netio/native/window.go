@@ -48,20 +48,20 @@ type windowBudget struct {
 	holders int64 // those with more than the minimum
 }
 
-// beyond returns how much of the budget a window uses.
-func beyond(window int64) int64 { return max(0, window-windowBytesMin) }
+// aboveMinimum returns how much of the budget a window uses.
+func aboveMinimum(window int64) int64 { return max(0, window-windowBytesMin) }
 
 // bytes is the sum of all windows.
 func (b *windowBudget) bytes() int64 { return b.granted + b.open*windowBytesMin }
 
-// enter gives a new connection the minimum window.
-func (b *windowBudget) enter() int64 {
+// acquire gives a new connection the minimum window.
+func (b *windowBudget) acquire() int64 {
 	b.open++
 	return windowBytesMin
 }
 
-// leave releases a closed connection's window, which is 0 if it never had one.
-func (b *windowBudget) leave(window int64) {
+// release releases a closed connection's window, which is 0 if it never had one.
+func (b *windowBudget) release(window int64) {
 	if window > 0 {
 		b.change(window, windowBytesMin)
 		b.open--
@@ -70,11 +70,11 @@ func (b *windowBudget) leave(window int64) {
 
 // change accounts for a resized window.
 func (b *windowBudget) change(from, to int64) {
-	b.granted += beyond(to) - beyond(from)
-	if beyond(from) > 0 {
+	b.granted += aboveMinimum(to) - aboveMinimum(from)
+	if aboveMinimum(from) > 0 {
 		b.holders--
 	}
-	if beyond(to) > 0 {
+	if aboveMinimum(to) > 0 {
 		b.holders++
 	}
 }
@@ -82,12 +82,12 @@ func (b *windowBudget) change(from, to int64) {
 // larger returns the new window, at most want, for a connection that needs needed bytes. It returns
 // the current window if there is no room to grow.
 func (b *windowBudget) larger(window, needed, want int64) int64 {
-	most := min(want, b.total/windowShare, window+(b.total-b.granted)/2)
+	limit := min(want, b.total/windowShare, window+(b.total-b.granted)/2)
 	if b.scarce() {
-		most = min(most, b.fair(want))
+		limit = min(limit, b.fair(want))
 	}
-	larger := min(most, windowGrowth*max(window, needed))
-	if !unfair(larger, window) {
+	larger := min(limit, windowGrowth*max(window, needed))
+	if !worthResizing(larger, window) {
 		return window
 	}
 	return larger
@@ -103,5 +103,5 @@ func (b *windowBudget) fair(want int64) int64 {
 // scarce reports whether windows must shrink.
 func (b *windowBudget) scarce() bool { return b.total-b.granted < b.total/windowScarceShare }
 
-// unfair reports whether window exceeds fair by enough to be worth resizing.
-func unfair(window, fair int64) bool { return window > fair+fair/windowSlackShare }
+// worthResizing reports whether window exceeds fair by enough to be worth resizing.
+func worthResizing(window, fair int64) bool { return window > fair+fair/windowSlackShare }

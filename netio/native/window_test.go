@@ -291,7 +291,7 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 		budget := windowBudget{total: rapid.Int64Range(0, 8<<20).Draw(t, "total")}
 		var held []int64
 		t.Repeat(map[string]func(*rapid.T){
-			"enter": func(t *rapid.T) { held = append(held, budget.enter()) },
+			"enter": func(t *rapid.T) { held = append(held, budget.acquire()) },
 			"grow": func(t *rapid.T) {
 				if len(held) > 0 {
 					i := rapid.IntRange(0, len(held)-1).Draw(t, "i")
@@ -306,7 +306,7 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 			},
 			"leave": func(t *rapid.T) {
 				if len(held) > 0 {
-					budget.leave(held[0])
+					budget.release(held[0])
 					held = held[1:]
 				}
 			},

@@ -36,7 +36,7 @@ func (c *conn) opened(socket gnet.Conn) bool {
 		c.session = c.loop.peers.Accept(c)
 	}
 	if c.session != nil && c.tls != nil {
-		c.session.Certify(c.tls.node)
+		c.session.SetCertNode(c.tls.node)
 	}
 	return c.session != nil
 }
@@ -56,7 +56,7 @@ func (c *conn) onTraffic() {
 // readDirect reads the rest of a large frame from the socket into its memory.
 func (c *conn) readDirect() {
 	for total := 0; total < directBytesPerEvent && !c.closed; {
-		room := c.session.Room()
+		room := c.session.ReadBuffer()
 		if len(room) == 0 {
 			return
 		}

@@ -117,14 +117,14 @@ func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 		// A cluster keeps a connection to this empty node, so it expects a member at this address.
 		r.notifyMetadata(&mail.Message{Kind: mail.MessageJoin})
 	}
-	if !s.Pulse() || s.Peer().Recovering { // it serves nothing, so it counts as down
+	if !s.IsHeartbeat() || s.Peer().Recovering { // it serves nothing, so it counts as down
 		return
 	}
 	heard := make([]byte, 0, 4*len(p.Heard))
 	for _, node := range p.Heard {
 		heard = binary.BigEndian.AppendUint32(heard, uint32(node))
 	}
-	r.notifyMetadata(&mail.Message{Kind: mail.MessageHeard, From: mail.Address{Node: s.Peer().Node},
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageAlive, From: mail.Address{Node: s.Peer().Node},
 		Body: heard})
 	if slices.Contains(p.Heard, r.options.Node) && r.isMember(s.Peer()) {
 		r.notifyAlive(s.Peer().Node)
@@ -132,5 +132,5 @@ func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 }
 
 func (r *Router) peerDisconnected(node core.NodeID) {
-	r.notifyMetadata(&mail.Message{Kind: mail.MessageEnded, From: mail.Address{Node: node}})
+	r.notifyMetadata(&mail.Message{Kind: mail.MessageNodeExited, From: mail.Address{Node: node}})
 }

@@ -33,7 +33,7 @@ type Options struct {
 	TLS *secure.Store
 	// The loop's thread calls these with each tick, after a Kick, and at the end of every event.
 	// They may be nil.
-	Ticked, Kicked, Flush func()
+	OnTick, OnKick, Flush func()
 }
 
 // Loop is the thread that runs this node's connections to other nodes.
@@ -46,7 +46,7 @@ type Loop struct {
 	listener *net.TCPListener
 	tls      loopTLS
 
-	wake         *wake.Wake
+	wake         *wake.Waker
 	tickDue      atomic.Bool
 	tasks        atomic.Int32 // submitted to gnet and not yet run
 	busy         atomic.Int64 // nanoseconds spent handling events
@@ -143,7 +143,7 @@ func call(f func()) {
 func (l *Loop) Stop() error {
 	done := make(chan struct{})
 	if l.run(func() {
-		call(l.options.Kicked)
+		call(l.options.OnKick)
 		l.stop() // on this thread, so that no dial begins after it
 		close(done)
 	}) == nil {
@@ -174,10 +174,10 @@ func (l *Loop) tick() {
 // kicked handles the event that Kick triggers.
 func (l *Loop) kicked() {
 	defer l.busySince(l.options.Clock.Monotonic())
-	call(l.options.Kicked)
+	call(l.options.OnKick)
 	if l.tickDue.Swap(false) {
 		l.recentEvents /= 2
-		call(l.options.Ticked)
+		call(l.options.OnTick)
 		l.peers.Tick(l.options.Clock.Monotonic(), l.dial)
 	}
 	l.flush()
@@ -196,7 +196,7 @@ func (l *Loop) wait() {
 }
 
 // dialTimeout limits one connection attempt. A slower node would be considered down anyway.
-const dialTimeout = link.SilenceMax
+const dialTimeout = link.HeartbeatTimeout
 
 // dial connects a link in a separate goroutine. The host name is resolved on every attempt.
 func (l *Loop) dial(k *link.Link) {
@@ -289,7 +289,7 @@ func (e *eventHandler) OnOpen(socket gnet.Conn) ([]byte, gnet.Action) {
 func (e *eventHandler) OnTraffic(socket gnet.Conn) gnet.Action {
 	c, ok := socket.Context().(*conn)
 	if !ok {
-		e.loop.wake.Taken(socket)
+		e.loop.wake.Consume(socket)
 		e.loop.kicked()
 		e.loop.wait()
 		return gnet.None

@@ -79,7 +79,7 @@ type benchNode struct {
 	done   chan struct{}
 }
 
-func (n *benchNode) Memory(_ *link.Session, _ core.ShardID, head, body int) []byte {
+func (n *benchNode) Allocate(_ *link.Session, _ core.ShardID, head, body int) []byte {
 	return n.memory[:head+body]
 }
 func (n *benchNode) Batch(s *link.Session, b *link.Batch) { s.Ack(b.Sequence, b.Cost) }

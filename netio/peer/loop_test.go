@@ -44,7 +44,7 @@ func (n *testNode) start(count uint64) {
 	n.links, n.acked, n.closed = nil, make(map[core.NodeID]int), nil
 	self := link.Self{
 		Hello: link.Hello{Cluster: link.ClusterID{1}, Node: n.id,
-			Incarnation: link.Incarnation{byte(n.id)}, Start: count, Shards: testShards,
+			DirectoryID: link.DirectoryID{byte(n.id)}, Start: count, Shards: testShards,
 			Credit: 32 << 20},
 		Registered: func(core.NodeID) (link.Registration, bool) {
 			return link.Registration{}, false
@@ -110,7 +110,7 @@ func (n *testNode) Opened(s *link.Session) {
 	}
 }
 func (n *testNode) Pinged(*link.Session, *link.Ping) {}
-func (n *testNode) Memory(_ *link.Session, _ core.ShardID, head, body int) []byte {
+func (n *testNode) Allocate(_ *link.Session, _ core.ShardID, head, body int) []byte {
 	return make([]byte, head+body)
 }
 func (n *testNode) Batch(s *link.Session, b *link.Batch) {

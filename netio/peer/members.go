@@ -77,7 +77,7 @@ func (r *Router) connect(shard core.ShardID, node core.NodeID) {
 	}
 	l.Node, l.Address = node, func() string { return r.address(node) }
 	r.links = append(r.links, l)
-	r.Peers.Hurry(node)
+	r.Peers.RequestRedial(node)
 }
 
 // broker returns a node's metadata entry, or nil.
@@ -104,14 +104,14 @@ func (r *Router) registered(node core.NodeID) (link.Registration, bool) {
 	if b == nil || b.Vacant {
 		return link.Registration{}, false
 	}
-	return link.Registration{Incarnation: b.Incarnation, Start: b.Start, Token: b.Token,
+	return link.Registration{DirectoryID: b.DirectoryID, Start: b.Start, Token: b.Token,
 		Epoch: r.view.Epoch()}, true
 }
 
 // isMember reports whether the metadata lists the node with this data directory.
 func (r *Router) isMember(node *link.Hello) bool {
 	b := r.broker(node.Node)
-	return b != nil && b.Incarnation == node.Incarnation
+	return b != nil && b.DirectoryID == node.DirectoryID
 }
 
 // checkPeer allows replication only between data directories that are in this node's metadata. A
@@ -119,17 +119,17 @@ func (r *Router) isMember(node *link.Hello) bool {
 // previous one's promises. A node whose directory was retired while it was down finds out here,
 // because Raft no longer sends it anything.
 func (r *Router) checkPeer(peer *link.Hello) *link.Refusal {
-	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.Incarnation) {
+	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
 		reason := link.ReasonRetired
 		if peer.Levels.Newest < core.LevelSafeguards {
-			reason = link.ReasonIncarnation
+			reason = link.ReasonDirectoryID
 		}
 		return &link.Refusal{Reason: reason, Text: fmt.Sprintf(
 			"node %d was decommissioned or replaced, so its data directory can no longer be used: to rejoin, start the node with an empty directory",
 			peer.Node)}
 	}
 	if r.isStaleCopy(peer) {
-		return &link.Refusal{Reason: link.ReasonStart, Text: core.OldCopyText(peer.Node)}
+		return &link.Refusal{Reason: link.ReasonOldCopy, Text: core.OldCopyText(peer.Node)}
 	}
 	if peer.Link == link.Control || r.isMember(peer) && r.isMember(&r.Peers.Self.Hello) {
 		return nil

@@ -12,7 +12,7 @@ import (
 // NodesOptions configures a node's connections to the rest of its cluster.
 type NodesOptions struct {
 	Node        core.NodeID
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Start       uint64 // the data directory's start number
 	History     *core.History
 	ClusterName string
@@ -32,7 +32,7 @@ type Nodes struct{ loop *Loop }
 func ConnectNodes(o NodesOptions) (*Nodes, error) {
 	r := NewRouter(o)
 	loop, err := Start(Options{Peers: r.Peers, Clock: o.Clock, Log: o.Log, Listen: o.Listen,
-		TLS: o.TLS, Ticked: r.Tick, Kicked: r.Send, Flush: r.Flush})
+		TLS: o.TLS, OnTick: r.Tick, OnKick: r.Send, Flush: r.Flush})
 	if err != nil {
 		return nil, err
 	}

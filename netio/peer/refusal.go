@@ -23,25 +23,25 @@ func (r *Router) handleRefusal(refusal *link.Refusal) {
 	var verdict mail.MessageKind
 	switch refusal.Reason {
 	case link.ReasonCluster:
-	case link.ReasonNumber, link.ReasonLevels:
+	case link.ReasonDuplicateID, link.ReasonLevels:
 		if r.cluster == (link.ClusterID{}) {
 			verdict = mail.MessageRefused
 		}
-	case link.ReasonIncarnation:
-		if refusal.Theirs && r.mayBeReplacement() {
+	case link.ReasonDirectoryID:
+		if refusal.Remote && r.mayBeReplacement() {
 			return
 		}
 		verdict = mail.MessageRefused
-	case link.ReasonStart, link.ReasonRetired:
+	case link.ReasonOldCopy, link.ReasonRetired:
 		verdict = mail.MessageExpelled
 	default:
 		return
 	}
 	switch {
-	case refusal.Theirs && verdict != 0:
+	case refusal.Remote && verdict != 0:
 		r.notifyMetadata(&mail.Message{Kind: verdict, Body: []byte(refusal.Text)})
 	case r.warned[refusal.Text] || len(r.warned) >= link.NodesMax:
-	case refusal.Theirs:
+	case refusal.Remote:
 		r.warned[refusal.Text] = true
 		r.log.Warn("another node refused a connection", "reason", refusal.Text)
 	default:

@@ -39,7 +39,7 @@ func (r *Router) sendPackets(from core.ShardID) {
 		if c := r.byID[p.Connection]; c != nil {
 			r.sendPacket(c, from, p)
 		}
-		shard.Sent.Drop()
+		shard.Sent.Advance()
 	}
 	if shard.Sent.Done() {
 		shard.Shard.Kick()
@@ -64,9 +64,9 @@ func (r *Router) sendPacket(c *connection, from core.ShardID, p *mail.Packet) {
 	}
 }
 
-// Memory returns a buffer for an incoming frame. Control link messages are allocated on the heap,
+// Allocate returns a buffer for an incoming frame. Control link messages are allocated on the heap,
 // because shards may keep them indefinitely.
-func (r *Router) Memory(s *link.Session, to core.ShardID, headBytes, bodyBytes int) (b []byte) {
+func (r *Router) Allocate(s *link.Session, to core.ShardID, headBytes, bodyBytes int) (b []byte) {
 	if s.Shard() == link.Control {
 		return make([]byte, headBytes+bodyBytes)
 	}
@@ -116,7 +116,7 @@ func (r *Router) Acked(s *link.Session, a *link.Ack) {
 func (r *Router) notifyAlive(node core.NodeID) {
 	for i := range r.shards {
 		if in := r.shards[i].Received; in.Backlog() == 0 {
-			in.Put(mail.Packet{Kind: mail.PacketHeard, Peer: link.Address{Node: node}})
+			in.Put(mail.Packet{Kind: mail.PacketAlive, Peer: link.Address{Node: node}})
 		}
 	}
 }

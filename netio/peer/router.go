@@ -68,13 +68,13 @@ func NewRouter(o NodesOptions) *Router {
 		r.seeds = append(r.seeds, &seed{address: address})
 	}
 	r.Peers = link.NewPeers(link.Self{
-		Hello: link.Hello{Node: o.Node, Incarnation: o.Incarnation, Start: o.Start,
+		Hello: link.Hello{Node: o.Node, DirectoryID: o.DirectoryID, Start: o.Start,
 			History: o.History, Recovering: o.Mail.Recovering, Name: o.ClusterName,
 			Levels: link.Levels{Oldest: core.LevelCluster, Newest: core.LevelNewest},
 			Shards: shards, Credit: o.Mail.Credit},
 		Registered: r.registered, Refuse: r.checkPeer, Clocks: &r.clocks,
 	}, r)
-	r.Peers.Ended = r.peerDisconnected
+	r.Peers.OnExit = r.peerDisconnected
 	r.syncLinks()
 	r.clocks.newNode = r.cluster == (link.ClusterID{})
 	return r

@@ -52,7 +52,7 @@ type clusterView struct {
 func viewOf(id string, addresses ...string) *clusterView {
 	v := &clusterView{id: strings.Repeat(id, 32)}
 	for i, address := range addresses {
-		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(i + 1), Incarnation: [16]byte{byte(i + 1)},
+		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(i + 1), DirectoryID: [16]byte{byte(i + 1)},
 			Listeners: []core.Listener{{Name: core.ListenerNodes, Address: address}}})
 	}
 	return v
@@ -70,7 +70,7 @@ func (w *routerNet) start(id core.NodeID, address string, view core.View, seeds 
 	n.mail.Shards = []mail.NodesLink{{Out: ring.NewSPSC[mail.Message](64),
 		In: ring.NewSPSC[mail.Message](64), Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Shard: n}}
 	n.mail.Members.Publish(view)
-	n.Router = NewRouter(NodesOptions{Node: id, Incarnation: [16]byte{byte(id)}, Seeds: seeds,
+	n.Router = NewRouter(NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)}, Seeds: seeds,
 		Mail: &n.mail, Log: slog.New(slog.DiscardHandler)})
 	if w.at == nil {
 		w.at = map[string]*routerNode{}
@@ -149,18 +149,18 @@ func TestStrangerDoesNotStopAMember(t *testing.T) {
 }
 
 func TestEmptyNodeWithoutSeedsJoinsTheClusterThatExpectsIt(t *testing.T) {
-	for id, want := range map[core.NodeID]mail.MessageKind{1: mail.MessageJoin, 7: mail.MessageFound} {
+	for id, want := range map[core.NodeID]mail.MessageKind{1: mail.MessageJoin, 7: mail.MessageBootstrap} {
 		var w routerNet
 		view := viewOf("1", "a", "b")
 		view.brokers[0].Vacant = true
 		w.start(2, "b", view, "a")
 		empty := w.start(id, "a", viewOf(""))
 		for range 2 * bootstrapAloneTicks {
-			if w.pass(1); empty.told[mail.MessageJoin] || empty.told[mail.MessageFound] {
+			if w.pass(1); empty.told[mail.MessageJoin] || empty.told[mail.MessageBootstrap] {
 				break
 			}
 		}
-		if !empty.told[want] || empty.told[mail.MessageJoin] && empty.told[mail.MessageFound] {
+		if !empty.told[want] || empty.told[mail.MessageJoin] && empty.told[mail.MessageBootstrap] {
 			t.Errorf("node %d at the address of node 1 was told %v, want %v", id, empty.told, want)
 		}
 	}

@@ -88,7 +88,7 @@ func (r *Router) findCluster() {
 		return
 	}
 	if here && all && lowest {
-		r.notifyMetadata(&mail.Message{Kind: mail.MessageFound, Body: others})
+		r.notifyMetadata(&mail.Message{Kind: mail.MessageBootstrap, Body: others})
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 // announcedToken is the newest token that a member has announced. A node renews its token after it
 // has written, so this is newer than the token in the metadata. It is kept in memory only.
 type announcedToken struct {
-	incarnation link.Incarnation
+	incarnation link.DirectoryID
 	token       core.StartToken
 }
 
@@ -19,7 +19,7 @@ func (r *Router) recordToken(peer *link.Hello, body []byte) {
 	}
 	w, token := r.tokens[peer.Node], core.ParseStartToken(body)
 	if token.Value != w.token.Value || token.Renewals > w.token.Renewals {
-		r.tokens[peer.Node] = announcedToken{peer.Incarnation, token}
+		r.tokens[peer.Node] = announcedToken{peer.DirectoryID, token}
 	}
 }
 
@@ -27,9 +27,9 @@ func (r *Router) recordToken(peer *link.Hello, body []byte) {
 func (r *Router) isStaleCopy(peer *link.Hello) bool {
 	w := r.tokens[peer.Node]
 	// The process that announced the token may have renewed it since its HELLO.
-	return w.incarnation == peer.Incarnation && !peer.Recovering &&
+	return w.incarnation == peer.DirectoryID && !peer.Recovering &&
 		peer.History.Newest().Value != w.token.Value && !peer.History.Includes(w.token)
 }
 
-// Witnessed returns the newest token that a node has announced to this one.
-func (r *Router) Witnessed(node core.NodeID) core.StartToken { return r.tokens[node].token }
+// AnnouncedToken returns the newest token that a node has announced to this one.
+func (r *Router) AnnouncedToken(node core.NodeID) core.StartToken { return r.tokens[node].token }

@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	authorityLife = 3650 * core.Day
+	caLifetime = 3650 * core.Day
 	// backdating lets machines whose clocks are behind use a new certificate.
 	backdating = time.Hour
 )
 
-// Authority is a certificate authority (CA) for users who do not have one. It is stored in a
+// CA is a certificate authority (CA) for users who do not have one. It is stored in a
 // directory as ca.pem and ca.key.
-type Authority struct {
+type CA struct {
 	Files
 	Pair tls.Certificate
 }
@@ -36,22 +36,22 @@ type Authority struct {
 type Files struct{ Cert, Key string }
 
 // FilesOf returns the paths of NAME.pem and NAME.key in a directory.
-func FilesOf(folder, name string) Files {
-	return Files{filepath.Join(folder, name+".pem"), filepath.Join(folder, name+".key")}
+func FilesOf(dir, name string) Files {
+	return Files{filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key")}
 }
 
-// OpenAuthority loads the CA in a directory, creating it if there is none.
-func OpenAuthority(folder string) (*Authority, error) {
-	a := &Authority{Files: FilesOf(folder, "ca")}
+// OpenCA loads the CA in a directory, creating it if there is none.
+func OpenCA(dir string) (*CA, error) {
+	a := &CA{Files: FilesOf(dir, "ca")}
 	_, noCert := os.Stat(a.Cert)
 	_, noKey := os.Stat(a.Key)
 	if errors.Is(noCert, fs.ErrNotExist) && errors.Is(noKey, fs.ErrNotExist) {
-		if err := os.MkdirAll(folder, 0o755); err != nil {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return nil, err
 		}
 		if err := a.sign(a.Files, &x509.Certificate{
 			Subject:  pkix.Name{CommonName: "PulseMQ authority " + rand.Text()[:8]},
-			NotAfter: time.Now().Add(authorityLife),
+			NotAfter: time.Now().Add(caLifetime),
 			KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 			IsCA:     true, MaxPathLenZero: true,
 		}); err != nil {
@@ -60,14 +60,14 @@ func OpenAuthority(folder string) (*Authority, error) {
 	}
 	var err error
 	if a.Pair, err = tls.LoadX509KeyPair(a.Cert, a.Key); err != nil {
-		return nil, fmt.Errorf("cannot load the CA in %s: %w", folder, err)
+		return nil, fmt.Errorf("cannot load the CA in %s: %w", dir, err)
 	}
 	return a, nil
 }
 
 // Issue writes a certificate for host names and addresses, or for the name of a client. The first
 // name is the common name.
-func (a *Authority) Issue(to Files, names []string, life time.Duration,
+func (a *CA) Issue(to Files, names []string, life time.Duration,
 	uses ...x509.ExtKeyUsage) error {
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: names[0]}, NotAfter: time.Now().Add(life),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: uses}
@@ -82,7 +82,7 @@ func (a *Authority) Issue(to Files, names []string, life time.Duration,
 }
 
 // sign generates a key for a certificate, signs the certificate, and writes both.
-func (a *Authority) sign(to Files, c *x509.Certificate) error {
+func (a *CA) sign(to Files, c *x509.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ func (s *Set) Chain() []*x509.Certificate {
 
 // FirstToExpire returns the certificate that expires first among the chain and the trusted CAs.
 func (s *Set) FirstToExpire() *x509.Certificate {
-	return slices.MinFunc(append(s.Chain(), s.authorities...),
+	return slices.MinFunc(append(s.Chain(), s.cas...),
 		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
@@ -29,7 +29,7 @@ func (s *Set) FirstToExpire() *x509.Certificate {
 // left, so the notice is at most a quarter of the lifetime. A CA never gets less notice than the
 // set's own certificate.
 func (s *Set) Expiring(notice time.Duration, now time.Time) (first *x509.Certificate) {
-	for _, c := range append(s.Chain(), s.authorities...) {
+	for _, c := range append(s.Chain(), s.cas...) {
 		due := c.NotAfter.Sub(now) < min(notice, max(lifetime(c), lifetime(s.Own.Leaf))/4)
 		if due && (first == nil || c.NotAfter.Before(first.NotAfter)) {
 			first = c

@@ -21,8 +21,8 @@ type Buffers struct {
 
 // Receiver receives decrypted data.
 type Receiver interface {
-	// Room returns the preferred buffer for the next bytes, or nil if any will do.
-	Room() []byte
+	// ReadBuffer returns the preferred buffer for the next bytes, or nil if any will do.
+	ReadBuffer() []byte
 	Receive(b []byte)
 }
 
@@ -39,7 +39,7 @@ func (c *Conn) Decrypt(b []byte, to Receiver) (err error) {
 		c.buffers.plain = make([]byte, plainBytesMax)
 	}
 	for c.wire.in = b; err == nil; {
-		into, filled := to.Room(), 0
+		into, filled := to.ReadBuffer(), 0
 		if len(into) == 0 {
 			into = c.buffers.plain
 		}
@@ -49,15 +49,15 @@ func (c *Conn) Decrypt(b []byte, to Receiver) (err error) {
 		to.Receive(into[:filled]) // even if empty: a partial record counts as activity
 	}
 	c.wire.in = nil
-	c.writeOwn()
+	c.flushControl()
 	if err == os.ErrDeadlineExceeded {
 		return nil
 	}
 	return err
 }
 
-// writeOwn sends the messages that TLS generates itself: alerts and replies to key updates.
-func (c *Conn) writeOwn() {
+// flushControl sends the messages that TLS generates itself: alerts and replies to key updates.
+func (c *Conn) flushControl() {
 	if own := c.wire.out; len(own) > 0 {
 		c.wire.out = nil
 		_ = c.write(own) // the loop detects a broken socket
@@ -66,7 +66,7 @@ func (c *Conn) writeOwn() {
 
 // Encrypt sends the slices as TLS records. All records but the last are full.
 func (c *Conn) Encrypt(ps ...[]byte) error {
-	c.writeOwn()
+	c.flushControl()
 	record := c.buffers.record[:0]
 	for _, p := range ps {
 		for len(p) > 0 {
@@ -107,5 +107,5 @@ func (c *Conn) seal(p []byte, writeFrom int) error {
 // CloseWrite sends the close_notify alert.
 func (c *Conn) CloseWrite() {
 	_ = c.tls.CloseWrite() // into memory
-	c.writeOwn()
+	c.flushControl()
 }

@@ -19,13 +19,13 @@ type pipe struct {
 	keyLog            bytes.Buffer
 }
 
-func (p *pipe) Room() []byte     { return p.room }
-func (p *pipe) Receive(b []byte) { p.got = append(p.got, b...) }
+func (p *pipe) ReadBuffer() []byte { return p.room }
+func (p *pipe) Receive(b []byte)   { p.got = append(p.got, b...) }
 
 func newPipe(t *testing.T, version uint16) *pipe {
-	folder := t.TempDir()
-	files := FilesOf(folder, "host")
-	authority, err := OpenAuthority(folder)
+	dir := t.TempDir()
+	files := FilesOf(dir, "host")
+	authority, err := OpenCA(dir)
 	if err != nil || authority.Issue(files, []string{"host"}, time.Hour) != nil {
 		t.Fatal(err)
 	}

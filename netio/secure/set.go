@@ -18,9 +18,9 @@ type Set struct {
 	Own    tls.Certificate
 	Server *tls.Config
 
-	name        core.CertificateName
-	authorities []*x509.Certificate
-	revoked     map[serial]bool
+	name    core.CertificateName
+	cas     []*x509.Certificate
+	revoked map[serial]bool
 }
 
 // serial uniquely identifies a certificate.
@@ -47,8 +47,8 @@ func parseAll[T any](text []byte, kind string, parse func([]byte) (T, error)) ([
 	return all, nil
 }
 
-func (s *Set) readAuthorities(text []byte) (err error) {
-	s.authorities, err = parseAll(text, "CERTIFICATE", x509.ParseCertificate)
+func (s *Set) readCAs(text []byte) (err error) {
+	s.cas, err = parseAll(text, "CERTIFICATE", x509.ParseCertificate)
 	return err
 }
 
@@ -60,14 +60,14 @@ func (s *Set) readRevocations(text []byte) error {
 	}
 	s.revoked = make(map[serial]bool)
 	for _, list := range lists {
-		i := slices.IndexFunc(s.authorities, func(ca *x509.Certificate) bool {
+		i := slices.IndexFunc(s.cas, func(ca *x509.Certificate) bool {
 			return list.CheckSignatureFrom(ca) == nil
 		})
 		if i < 0 {
 			return fmt.Errorf("the revocation list from %s is not signed by any of the configured CAs",
 				list.Issuer)
 		}
-		issuer := string(s.authorities[i].RawSubject)
+		issuer := string(s.cas[i].RawSubject)
 		for _, entry := range list.RevokedCertificateEntries {
 			s.revoked[serial{issuer, entry.SerialNumber.String()}] = true
 		}
@@ -85,11 +85,11 @@ func (s *Set) configure(o *Options) {
 	if o.MinVersion == core.TLS13 {
 		s.Server.MinVersion = tls.VersionTLS13
 	}
-	if len(s.authorities) == 0 {
+	if len(s.cas) == 0 {
 		return
 	}
 	s.Server.ClientCAs = x509.NewCertPool()
-	for _, ca := range s.authorities {
+	for _, ca := range s.cas {
 		s.Server.ClientCAs.AddCert(ca)
 	}
 	s.Server.ClientAuth = tls.VerifyClientCertIfGiven
@@ -114,15 +114,15 @@ func (s *Set) Trusts(chains Chains) bool {
 				return false
 			}
 		}
-		rooted = rooted || slices.ContainsFunc(s.authorities, chain[len(chain)-1].Equal)
+		rooted = rooted || slices.ContainsFunc(s.cas, chain[len(chain)-1].Equal)
 	}
 	return rooted
 }
 
-// SharesAuthority reports whether two sets trust a CA with the same key.
-func (s *Set) SharesAuthority(other *Set) bool {
-	for _, ours := range s.authorities {
-		for _, theirs := range other.authorities {
+// SharesCA reports whether two sets trust a CA with the same key.
+func (s *Set) SharesCA(other *Set) bool {
+	for _, ours := range s.cas {
+		for _, theirs := range other.cas {
 			if slices.Equal(ours.RawSubjectPublicKeyInfo, theirs.RawSubjectPublicKeyInfo) {
 				return true
 			}

@@ -17,7 +17,7 @@ import (
 func issued(t *testing.T, life time.Duration) Files {
 	dir := t.TempDir()
 	files := FilesOf(dir, "broker")
-	ca, err := OpenAuthority(dir)
+	ca, err := OpenCA(dir)
 	if err == nil {
 		err = ca.Issue(files, []string{"broker"}, life, x509.ExtKeyUsageServerAuth)
 	}
@@ -73,7 +73,7 @@ func TestALongLivedCAGetsFullNoticeWithAShortLivedCertificate(t *testing.T) {
 	own, now := issued(t, core.Day), time.Now()
 	set := openSet(t, Options{CertFile: own.Cert, KeyFile: own.Key})
 	ca := &x509.Certificate{NotBefore: now.Add(-365 * core.Day), NotAfter: now.Add(5 * core.Day)}
-	set.authorities = append(set.authorities, ca)
+	set.cas = append(set.cas, ca)
 	if set.Expiring(7*core.Day, now) != ca {
 		t.Error("a CA with 5 days left is not reported")
 	}

@@ -41,7 +41,7 @@ func checkEpoll(loop any, socket int) error {
 }
 
 // Epoll returns the loop's epoll descriptor. Enroll has verified it.
-func (w *Wake) Epoll(loop gnet.EventLoop) int {
+func (w *Waker) Epoll(loop gnet.EventLoop) int {
 	if w.epoll == 0 {
 		w.epoll = epollOf(loop)
 	}
@@ -49,7 +49,7 @@ func (w *Wake) Epoll(loop gnet.EventLoop) int {
 }
 
 // poll reports whether the loop gets an event within wait. It does not consume the event.
-func (w *Wake) poll(loop gnet.EventLoop, wait time.Duration) bool {
+func (w *Waker) poll(loop gnet.EventLoop, wait time.Duration) bool {
 	fds := [1]unix.PollFd{{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}}
 	n, _ := unix.Poll(fds[:], int(wait.Milliseconds())) // if interrupted, gnet's own wait follows
 	return n > 0
@@ -57,7 +57,7 @@ func (w *Wake) poll(loop gnet.EventLoop, wait time.Duration) bool {
 
 // Sleep is Wait for an idle loop, for which it is cheaper than gnet's own wait. It has no timeout,
 // so a task that gnet has already noticed does not run until the next event.
-func (w *Wake) Sleep(loop gnet.EventLoop) {
+func (w *Waker) Sleep(loop gnet.EventLoop) {
 	w.pollFD = unix.PollFd{Fd: int32(w.Epoll(loop)), Events: unix.POLLIN}
 	_ = blocking.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&w.pollFD)), 1, 0, 0, 0, 0)
 }

@@ -12,7 +12,7 @@ import (
 func checkEpoll(any, int) error { return nil }
 
 // poll leaves the waiting to gnet.
-func (w *Wake) poll(gnet.EventLoop, time.Duration) bool { return true }
+func (w *Waker) poll(gnet.EventLoop, time.Duration) bool { return true }
 
 // Sleep leaves the waiting to gnet.
-func (w *Wake) Sleep(gnet.EventLoop) {}
+func (w *Waker) Sleep(gnet.EventLoop) {}

@@ -19,9 +19,9 @@ import (
 // run only after Wait returns.
 const waitMax = 5 * time.Millisecond
 
-// Wake is one end of a socket pair whose other end is a connection of the loop: gnet's own ways of
+// Waker is one end of a socket pair whose other end is a connection of the loop: gnet's own ways of
 // waking a loop (Execute, Wake, AsyncWrite) allocate each time.
-type Wake struct {
+type Waker struct {
 	pending atomic.Bool
 	// file's Write is safe against a concurrent Close. It is in blocking mode, because Go's poller
 	// would otherwise watch it and wake a thread for every byte that is read.
@@ -37,7 +37,7 @@ type Wake struct {
 }
 
 // New creates the socket pair.
-func New() (*Wake, error) {
+func New() (*Waker, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a socket pair for an event loop: %w", err)
@@ -50,12 +50,12 @@ func New() (*Wake, error) {
 		file.Close()
 		return nil, fmt.Errorf("cannot configure a socket pair for an event loop: %w", err)
 	}
-	return &Wake{file: file, peer: peer}, nil
+	return &Waker{file: file, peer: peer}, nil
 }
 
 // Enroll registers the other end with the client's next loop, as a connection with that context.
 // It fails if it cannot find that loop's epoll descriptor.
-func (w *Wake) Enroll(client *gnet.Client, context any) error {
+func (w *Waker) Enroll(client *gnet.Client, context any) error {
 	conn, err := client.EnrollContext(w.peer, context)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ var wakeByte = []byte{1}
 
 // Kick triggers an event on the loop's end of the pair. Any thread may call it. While a kick is
 // pending, it costs only an atomic load.
-func (w *Wake) Kick() {
+func (w *Waker) Kick() {
 	if w.pending.Load() || !w.pending.CompareAndSwap(false, true) {
 		return
 	}
@@ -76,9 +76,9 @@ func (w *Wake) Kick() {
 	_, _ = w.file.Write(wakeByte)
 }
 
-// Taken starts handling a kick. The loop must check for work afterward, so that work published
+// Consume starts handling a kick. The loop must check for work afterward, so that work published
 // after that check triggers another kick.
-func (w *Wake) Taken(c gnet.Conn) {
+func (w *Waker) Consume(c gnet.Conn) {
 	_, _ = c.Discard(-1)
 	w.pending.Store(false)
 }
@@ -86,7 +86,7 @@ func (w *Wake) Taken(c gnet.Conn) {
 // Wait finishes an event, and in a busy loop blocks until the next one. Otherwise, gnet would find
 // no event and call runtime.Gosched, which wakes a second thread and makes a pinned one wait for
 // it. A loop with a dedicated CPU may first spin for up to spin.
-func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
+func (w *Waker) Wait(loop gnet.EventLoop, spin time.Duration) {
 	before := w.lastWait
 	if w.lastWait = time.Now(); w.lastWait.Sub(before) > waitMax || w.Pending() {
 		return
@@ -95,7 +95,7 @@ func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
 	w.spin.Limit = cmp.Or(spin, w.spin.Limit)
 	for time.Since(w.lastWait) < min(spin, w.spin.Time()) {
 		if w.Pending() || w.poll(loop, 0) {
-			w.spin.Paid()
+			w.spin.Succeeded()
 			return
 		}
 	}
@@ -104,10 +104,10 @@ func (w *Wake) Wait(loop gnet.EventLoop, spin time.Duration) {
 }
 
 // Pending reports whether a kick is pending.
-func (w *Wake) Pending() bool { return w.pending.Load() }
+func (w *Waker) Pending() bool { return w.pending.Load() }
 
 // Close closes both sockets.
-func (w *Wake) Close() {
+func (w *Waker) Close() {
 	w.file.Close()
 	w.peer.Close() // gnet has already closed it if it was enrolled
 }

@@ -27,8 +27,8 @@ type Arena struct {
 }
 
 var (
-	_ core.SlabSource = (*Arena)(nil)
-	_ core.SlabHome   = (*Arena)(nil)
+	_ core.SlabSource    = (*Arena)(nil)
+	_ core.SlabAllocator = (*Arena)(nil)
 )
 
 // New reserves an arena of budgetBytes, rounded down to whole huge pages.
@@ -135,9 +135,9 @@ func (a *Arena) Close() error {
 	return a.space.close()
 }
 
-// Spoil makes the arena overwrite released slabs, to detect a use after free. Call it before the
+// Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.
-func (a *Arena) Spoil() { a.space.poison = true }
+func (a *Arena) Poison() { a.space.poison = true }
 
 // Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
 // process.

@@ -108,7 +108,7 @@ func TestLargeSlabTakesScatteredBlocks(t *testing.T) {
 	if l.Get(1) != nil {
 		t.Fatal("the budget was given out twice")
 	}
-	if g := l.Gauges(); g.InUseBytes != blocks*blockBytes || g.TouchedBytes != blocks*blockBytes {
+	if g := l.Gauges(); g.InUseBytes != blocks*blockBytes || g.ResidentBytes != blocks*blockBytes {
 		t.Fatalf("gauges %+v", g)
 	}
 	large.Release()
@@ -168,16 +168,16 @@ func TestLocalModel(t *testing.T) {
 				live = append(live[:i], live[i+1:]...)
 			},
 			"trim": func(t *rapid.T) {
-				before := l.Gauges().TouchedBytes
+				before := l.Gauges().ResidentBytes
 				released := l.Trim(rapid.Int64Range(0, 3*blockBytes).Draw(t, "max"))
-				if after := l.Gauges().TouchedBytes; before-after != released {
+				if after := l.Gauges().ResidentBytes; before-after != released {
 					t.Fatalf("touched %d -> %d after %d", before, after, released)
 				}
 			},
 			"": func(t *rapid.T) {
 				g := l.Gauges()
-				if g.InUseBytes != inUse || g.TouchedBytes < inUse ||
-					g.TouchedBytes > g.ReservedBytes {
+				if g.InUseBytes != inUse || g.ResidentBytes < inUse ||
+					g.ResidentBytes > g.ReservedBytes {
 					t.Fatalf("gauges %+v with %d in use", g, inUse)
 				}
 				for _, loan := range live {

@@ -61,7 +61,7 @@ type block struct {
 }
 
 // carve splits a free block into free slabs of the given class.
-func (b *block) carve(class int, bytes []byte, home core.SlabHome) {
+func (b *block) carve(class int, bytes []byte, home core.SlabAllocator) {
 	if b.carved == nil {
 		b.carved = new([classCount][]core.Slab)
 	}

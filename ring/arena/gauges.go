@@ -4,13 +4,13 @@ package arena
 type Gauges struct {
 	ReservedBytes int64 // the budget, in whole blocks
 	InUseBytes    int64 // slabs that are in use, or released but not yet reclaimed
-	TouchedBytes  int64 // blocks whose memory may be resident
+	ResidentBytes int64 // blocks whose memory may be resident
 }
 
 func (s *space) gauges() Gauges {
 	return Gauges{
 		ReservedBytes: int64(len(s.bytes)),
 		InUseBytes:    s.inUse.Load(),
-		TouchedBytes:  s.resident.Load(),
+		ResidentBytes: s.resident.Load(),
 	}
 }

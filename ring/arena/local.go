@@ -6,8 +6,8 @@ import "github.com/pulsemq/pulsemq/core"
 type Local struct{ space *space }
 
 var (
-	_ core.SlabSource = (*Local)(nil)
-	_ core.SlabHome   = (*Local)(nil)
+	_ core.SlabSource    = (*Local)(nil)
+	_ core.SlabAllocator = (*Local)(nil)
 )
 
 // NewLocal reserves an arena of budgetBytes, rounded down to whole huge pages.
@@ -45,9 +45,9 @@ func (l *Local) Gauges() Gauges { return l.space.gauges() }
 // Close unmaps the address space. Every slab must have been released.
 func (l *Local) Close() error { return l.space.close() }
 
-// Spoil makes the arena overwrite released slabs, to detect a use after free. Call it before the
+// Poison makes the arena overwrite released slabs, to detect a use after free. Call it before the
 // first Get.
-func (l *Local) Spoil() { l.space.poison = true }
+func (l *Local) Poison() { l.space.poison = true }
 
 // Abandon leaves the memory to the next arena, even if slabs are in use. It simulates the exit of a
 // process.

@@ -43,7 +43,7 @@ func TestRoomyArena(t *testing.T) {
 	if a.Scarce() {
 		t.Error("the arena is scarce until its owner looks")
 	}
-	if a.Trim(1 << 40); a.Gauges().TouchedBytes != 0 {
+	if a.Trim(1 << 40); a.Gauges().ResidentBytes != 0 {
 		t.Errorf("after a trim: %+v", a.Gauges())
 	}
 	if err := a.Close(); err != nil {

@@ -28,11 +28,11 @@ func TestShrinkFollowsUse(t *testing.T) {
 			use(burst)
 		}
 		a.Shrink(second * 1e9)
-		if g := a.Gauges(); second <= 75 && g.TouchedBytes != burst*blockBytes {
+		if g := a.Gauges(); second <= 75 && g.ResidentBytes != burst*blockBytes {
 			t.Fatalf("between bursts, at %d s: %+v", second, g)
 		}
 	}
-	if g := a.Gauges(); g.TouchedBytes != shrinkSpareBytes+blockBytes {
+	if g := a.Gauges(); g.ResidentBytes != shrinkSpareBytes+blockBytes {
 		t.Errorf("a minute after the last burst: %+v", g)
 	}
 }

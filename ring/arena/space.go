@@ -40,7 +40,7 @@ type space struct {
 
 // releaser receives released slabs, on the thread that releases them.
 type releaser interface {
-	core.SlabHome
+	core.SlabAllocator
 	// releasePage accepts a released slab, identified by the number of its first page.
 	releasePage(page uint32)
 }

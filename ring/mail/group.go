@@ -22,15 +22,15 @@ type GroupCommand struct {
 	Quota *Quota
 }
 
-// GroupsTopicWanted asks the metadata shard to create core.GroupsTopic.
-type GroupsTopicWanted struct{}
+// CreateGroupsTopic asks the metadata shard to create core.GroupsTopic.
+type CreateGroupsTopic struct{}
 
 // CursorOp is the operation that a Cursor requests.
 type CursorOp uint8
 
 const (
-	// CursorAsk reads the committed offset.
-	CursorAsk CursorOp = iota
+	// CursorRead reads the committed offset.
+	CursorRead CursorOp = iota
 	// CursorOwn takes ownership of the partition with the given owner epoch.
 	CursorOwn
 	// CursorCommit commits an offset, CursorSeek sets it.

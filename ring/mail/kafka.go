@@ -54,9 +54,9 @@ type GroupOffset struct {
 	LastEpoch int32
 	Metadata  string
 
-	// Refused is a Kafka error code if the coordinator rejected the item without asking the
+	// RejectCode is a Kafka error code if the coordinator rejected the item without asking the
 	// partition.
-	Refused int16
+	RejectCode int16
 	// Code is the partition's response code.
 	Code proto.Code
 }

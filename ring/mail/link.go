@@ -45,9 +45,9 @@ type Link struct {
 // Views holds the newest View. The metadata shard publishes it, and every reactor loads it. A View
 // itself never changes.
 type Views struct {
-	newest atomic.Pointer[core.View]
-	silent atomic.Pointer[[]core.NodeID]
-	stale  atomic.Pointer[string]
+	newest      atomic.Pointer[core.View]
+	unreachable atomic.Pointer[[]core.NodeID]
+	stale       atomic.Pointer[string]
 }
 
 // SetStale records why the newest View may be out of date. An empty reason clears it.
@@ -61,13 +61,13 @@ func (v *Views) Stale() string {
 	return ""
 }
 
-// SetSilent records the nodes that this node has not heard from for a while. That is a local
+// SetUnreachable records the nodes that this node has not heard from for a while. That is a local
 // observation, so it is not part of a View.
-func (v *Views) SetSilent(nodes []core.NodeID) { v.silent.Store(&nodes) }
+func (v *Views) SetUnreachable(nodes []core.NodeID) { v.unreachable.Store(&nodes) }
 
-// Silent reports whether a node was in the last list passed to SetSilent.
-func (v *Views) Silent(node core.NodeID) bool {
-	nodes := v.silent.Load()
+// Unreachable reports whether a node was in the last list passed to SetUnreachable.
+func (v *Views) Unreachable(node core.NodeID) bool {
+	nodes := v.unreachable.Load()
 	return nodes != nil && slices.Contains(*nodes, node)
 }
 

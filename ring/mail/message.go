@@ -102,19 +102,19 @@ const (
 
 // Notifications from the inter-node connections to the metadata shard.
 const (
-	// MessageFound reports that no seed belongs to a cluster, and that this node must bootstrap
+	// MessageBootstrap reports that no seed belongs to a cluster, and that this node must bootstrap
 	// one. Body has the IDs of the other seeds, each a u32.
-	MessageFound MessageKind = 0x8100 + iota
+	MessageBootstrap MessageKind = 0x8100 + iota
 	// MessageJoin reports that a seed belongs to a cluster.
 	MessageJoin
-	// MessageHeard reports that From.Node is alive. Body lists the nodes that it hears from, each a
+	// MessageAlive reports that From.Node is alive. Body lists the nodes that it hears from, each a
 	// u32.
-	MessageHeard
+	MessageAlive
 	// MessageRefused reports that another node has rejected this one. Body has the reason.
 	MessageRefused
-	// MessageEnded reports that the process of From.Node has exited: its connections are closed,
-	// and nothing is listening at its address. It is sent once per exit.
-	MessageEnded
+	// MessageNodeExited reports that the process of From.Node has exited: its connections are
+	// closed, and nothing is listening at its address. It is sent once per exit.
+	MessageNodeExited
 	// MessageExpelled reports that the cluster's metadata rejects this data directory, even if the
 	// node is already running. Body has the reason.
 	MessageExpelled
@@ -126,8 +126,8 @@ const (
 type Message struct {
 	Kind     MessageKind
 	From, To Address
-	// Question is the request ID that the requesting shard assigned.
-	Question uint64
+	// RequestID is the request ID that the requesting shard assigned.
+	RequestID uint64
 	// Partition is the partition that a request is for, or 0 for the shard itself.
 	Partition core.PartitionID
 

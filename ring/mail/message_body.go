@@ -41,7 +41,7 @@ var ErrMessage = errors.New("malformed message between shards")
 //
 // Group and batch extend to the end of the body.
 func (m *Message) AppendBody(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, m.Question)
+	b = binary.BigEndian.AppendUint64(b, m.RequestID)
 	switch m.Kind {
 	case MessageAnswer:
 		b = binary.BigEndian.AppendUint16(b, uint16(m.Code))
@@ -82,8 +82,8 @@ func (m *Message) appendGroupAndEpoch(b []byte) []byte {
 	return b
 }
 
-// Leaves reports whether messages of this kind may be sent to another node.
-func (k MessageKind) Leaves() bool {
+// Routable reports whether messages of this kind may be sent to another node.
+func (k MessageKind) Routable() bool {
 	return k >= MessageAnswer && k <= MessageReplicaOrder ||
 		k >= MessageShareGroup && k <= MessageListOffsets || k == MessageListLagging ||
 		k == MessageQueueReport || k == MessageQueuePermits || k == MessageScrubReplica ||
@@ -93,7 +93,7 @@ func (k MessageKind) Leaves() bool {
 // ParseMessage parses the output of AppendBody. Only Batch and Body alias the input.
 func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, error) {
 	m := Message{Kind: kind, From: from, To: to}
-	if !kind.Leaves() {
+	if !kind.Routable() {
 		return m, fmt.Errorf("%w: this build does not support kind %d", ErrMessage, kind)
 	}
 	if len(body) > MessageBodyBytesMax {
@@ -101,7 +101,7 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 			MessageBodyBytesMax)
 	}
 	r := bodyReader{rest: body}
-	m.Question = r.u64()
+	m.RequestID = r.u64()
 	switch kind {
 	case MessageAnswer:
 		m.Code, m.Records = proto.Code(r.u16()), r.u32()
@@ -115,9 +115,9 @@ func ParseMessage(kind MessageKind, from, to Address, body []byte) (Message, err
 	case MessageListLagging:
 		r.short = r.short || len(r.rest) > 0
 	case MessageFindOffsets, MessageListOffsets:
-		m.Epoch = r.epochBehindGroup()
+		m.Epoch = r.epochAfterGroup()
 	case MessageDeleteOffsets:
-		m.Owner, m.Epoch = int64(r.u64()), r.epochBehindGroup()
+		m.Owner, m.Epoch = int64(r.u64()), r.epochAfterGroup()
 	case MessageFindGroup, MessageGetOffset, MessageAppendInternal:
 		m.Partition = core.PartitionID(r.u64())
 	case MessageCountGroups:
@@ -170,9 +170,9 @@ func (r *bodyReader) take(n int) []byte {
 	return b
 }
 
-// epochBehindGroup removes the optional epoch after the group name. This is unambiguous because
+// epochAfterGroup removes the optional epoch after the group name. This is unambiguous because
 // names contain no zero bytes.
-func (r *bodyReader) epochBehindGroup() (epoch uint64) {
+func (r *bodyReader) epochAfterGroup() (epoch uint64) {
 	if at := len(r.rest) - 9; at >= 0 && r.rest[at] == 0 {
 		if epoch = binary.BigEndian.Uint64(r.rest[at+1:]); epoch != 0 {
 			r.rest = r.rest[:at]

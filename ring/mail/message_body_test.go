@@ -39,23 +39,23 @@ func vectors(t testing.TB) []struct {
 		message Message
 		hex     string
 	}{
-		{Message{Kind: MessageAnswer, Question: 0x0102030405060708, Code: proto.CodeUnknownGroup,
+		{Message{Kind: MessageAnswer, RequestID: 0x0102030405060708, Code: proto.CodeUnknownGroup,
 			Records: 3, Owner: -1, Time: 1000}, "0102030405060708006e00000003ffffffffffffffff00000000000003e8"},
-		{Message{Kind: MessageFindOffsets, Question: 1, Group: "orders"},
+		{Message{Kind: MessageFindOffsets, RequestID: 1, Group: "orders"},
 			"00000000000000016f7264657273"},
-		{Message{Kind: MessageDeleteOffsets, Question: 2, Group: "orders", Owner: 17},
+		{Message{Kind: MessageDeleteOffsets, RequestID: 2, Group: "orders", Owner: 17},
 			"000000000000000200000000000000116f7264657273"},
-		{Message{Kind: MessageDeleteOffsets, Question: 2, Group: "orders", Owner: 17, Epoch: 9},
+		{Message{Kind: MessageDeleteOffsets, RequestID: 2, Group: "orders", Owner: 17, Epoch: 9},
 			"000000000000000200000000000000116f7264657273000000000000000009"},
-		{Message{Kind: MessageFindGroup, Question: 3, Partition: 18, Group: "ö"},
+		{Message{Kind: MessageFindGroup, RequestID: 3, Partition: 18, Group: "ö"},
 			"00000000000000030000000000000012c3b6"},
-		{Message{Kind: MessageSetOffset, Question: 5, Partition: 18, Owner: 7, Group: "g",
+		{Message{Kind: MessageSetOffset, RequestID: 5, Partition: 18, Owner: 7, Group: "g",
 			Body: []byte{1, 2}}, "0000000000000005000000000000001200000000000000070002010267"},
-		{Message{Kind: MessageGetOffset, Question: 6, Partition: 18, Group: "g"},
+		{Message{Kind: MessageGetOffset, RequestID: 6, Partition: 18, Group: "g"},
 			"0000000000000006000000000000001267"},
-		{Message{Kind: MessageListLagging, Question: 7}, "0000000000000007"},
-		{Message{Kind: MessageListOffsets, Question: 7, Group: "g"}, "000000000000000767"},
-		{Message{Kind: MessageAppendInternal, Question: 4, Partition: 99, Batch: testBatch(t)},
+		{Message{Kind: MessageListLagging, RequestID: 7}, "0000000000000007"},
+		{Message{Kind: MessageListOffsets, RequestID: 7, Group: "g"}, "000000000000000767"},
+		{Message{Kind: MessageAppendInternal, RequestID: 4, Partition: 99, Batch: testBatch(t)},
 			"0000000000000004000000000000006300000000000000000000003affffffff027525967f000000" +
 				"00000000000000000003e800000000000003e8400000000000000500000000000900000001100000" +
 				"00026b027600"},

@@ -49,8 +49,8 @@ const (
 	PacketOpened PacketKind = iota + 1
 	// PacketClosed notifies a shard that the connection has closed.
 	PacketClosed
-	// PacketHeard notifies a shard that a node is alive and hears from this node.
-	PacketHeard
+	// PacketAlive notifies a shard that a node is alive and hears from this node.
+	PacketAlive
 	// PacketBatch has frames in Body. An outgoing batch also has Entries, and an incoming one has
 	// Heads, Sequence and Cost.
 	PacketBatch
@@ -114,8 +114,8 @@ func (r *Packets) Put(p Packet) uint64 {
 // Backlog is how many packets wait for room. Producer only.
 func (r *Packets) Backlog() int { return r.backlog.Len() }
 
-// Taken is how many packets the consumer is done with. Producer only.
-func (r *Packets) Taken() uint64 { return r.published - uint64(r.Len()) }
+// Consumed is how many packets the consumer is done with. Producer only.
+func (r *Packets) Consumed() uint64 { return r.published - uint64(r.Len()) }
 
 // Flush publishes as many packets as fit, and reports whether there were any. Producer only.
 func (r *Packets) Flush() bool {
@@ -124,7 +124,7 @@ func (r *Packets) Flush() bool {
 		for r.backlog.Len() > 0 && r.Stage(*r.backlog.Front()) {
 			r.backlog.Pop()
 		}
-		r.backlog.Rest()
+		r.backlog.Shrink()
 	}
 	before := r.published
 	r.published = r.put - uint64(r.backlog.Len())

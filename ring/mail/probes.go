@@ -9,9 +9,9 @@ import (
 // Probes carries the state of a cluster node from its metadata shard to the admin port's health
 // probes, which have no client connection to ask through. Any thread may use it.
 type Probes struct {
-	waiting    atomic.Pointer[string]
-	stopWanted atomic.Bool
-	stop       atomic.Pointer[core.StopCheck]
+	waiting       atomic.Pointer[string]
+	stopRequested atomic.Bool
+	stop          atomic.Pointer[core.StopCheck]
 }
 
 // SetWaiting records why the node is not ready yet. An empty reason clears it.
@@ -25,11 +25,11 @@ func (p *Probes) Waiting() string {
 	return ""
 }
 
-// WantStopCheck asks the shard to check whether the node is safe to stop.
-func (p *Probes) WantStopCheck() { p.stopWanted.Store(true) }
+// RequestStopCheck asks the shard to check whether the node is safe to stop.
+func (p *Probes) RequestStopCheck() { p.stopRequested.Store(true) }
 
 // TakeStopRequest reports whether a check was asked for since the last call.
-func (p *Probes) TakeStopRequest() bool { return p.stopWanted.Swap(false) }
+func (p *Probes) TakeStopRequest() bool { return p.stopRequested.Swap(false) }
 
 // SetStopCheck publishes a result, which must not change afterward.
 func (p *Probes) SetStopCheck(c *core.StopCheck) { p.stop.Store(c) }

@@ -35,14 +35,14 @@ func (o *Output) Path() string {
 // replaced segments are removed afterward. Their removal need not be durable, because
 // SupersededSegments finds them again.
 func (o *Output) Swap(files core.FS) error {
-	if err := files.Rename(o.Path()+format.NewSuffix, o.Path()); err != nil {
+	if err := files.Rename(o.Path()+format.TempSuffix, o.Path()); err != nil {
 		return err
 	}
 	return files.SyncDir(o.Dir)
 }
 
 func (o *Output) discard(files core.FS) {
-	_ = files.Remove(o.Path() + format.NewSuffix)
+	_ = files.Remove(o.Path() + format.TempSuffix)
 	_ = files.Remove(path.Join(o.Dir,
 		format.SegmentName(o.Header.BaseOffset, o.Header.Segment)+format.IndexExtension))
 }
@@ -81,7 +81,7 @@ func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 	o.Header.ReplacesNext = last.End.Index + 1
 	c.Outputs = append(c.Outputs, o)
 	o.discard(c.Files)
-	f, err := c.Files.Create(o.Path() + format.NewSuffix)
+	f, err := c.Files.Create(o.Path() + format.TempSuffix)
 	if err != nil {
 		return fmt.Errorf("compaction: %w", err)
 	}

@@ -69,22 +69,22 @@ type Pass struct {
 	KeepState bool
 	// TombstoneRetention is in nanoseconds.
 	TombstoneRetention int64
-	// Young, if not nil, reports whether a frame with this append time is too young to compact. The
-	// pass ends before the first such frame.
-	Young func(appendTime int64) bool
+	// TooRecent, if not nil, reports whether a frame with this append time is too young to compact.
+	// The pass ends before the first such frame.
+	TooRecent func(appendTime int64) bool
 	// Stopped, if not nil, is called between frames and reports whether to abort.
 	Stopped func() bool
-	// Ended is called on the shard.
-	Ended func(*Pass)
+	// OnDone is called on the shard.
+	OnDone func(*Pass)
 
 	// Outputs must be swapped in, in order. It is empty if nothing had to change.
 	Outputs []*Output
 	// CleanNext is how far the log is clean once the outputs are in place.
 	CleanNext core.Offset
-	// Irregular lists the segments that were skipped because they are corrupt or contain frames
+	// Skipped lists the segments that were skipped because they are corrupt or contain frames
 	// that later ones replaced. While there are any, no tombstone is dropped, because an older
 	// record may remain in them indefinitely.
-	Irregular []core.SegmentNumber
+	Skipped []core.SegmentNumber
 	// AppendLast is the append time of the last frame of each input that is not irregular.
 	AppendLast map[core.SegmentNumber]int64
 	Stats      Stats
@@ -93,7 +93,7 @@ type Pass struct {
 	keys      *keyTable
 	droppable core.Offset // tombstones below this may be dropped
 	producers map[int64]core.Offset
-	irregular map[core.SegmentNumber]bool
+	skipped   map[core.SegmentNumber]bool
 	scanner   format.Scanner
 	records   proto.RecordIterator
 	filter    proto.BatchFilter
@@ -117,8 +117,8 @@ type Stats struct {
 var (
 	// ErrStopped reports a job that was aborted. Nothing has changed.
 	ErrStopped = errors.New("compaction: stopped")
-	// ErrGrows reports a frame that recompression made larger than a frame may be.
-	ErrGrows = errors.New("compaction: a recompressed log entry exceeds the maximum entry size")
+	// ErrFrameTooLarge reports a frame that recompression made larger than a frame may be.
+	ErrFrameTooLarge = errors.New("compaction: a recompressed log entry exceeds the maximum entry size")
 	// errStopWalk ends a walk early.
 	errStopWalk = errors.New("enough")
 )
@@ -170,13 +170,13 @@ func (c *Pass) Run() {
 }
 
 // Done hands the outcome to the owner.
-func (c *Pass) Done() { c.Ended(c) }
+func (c *Pass) Done() { c.OnDone(c) }
 
 func (c *Pass) run() error {
 	points := CleanPoints(c.Segments)
 	c.CleanNext = points.Next()
 	c.producers = map[int64]core.Offset{}
-	c.irregular = map[core.SegmentNumber]bool{}
+	c.skipped = map[core.SegmentNumber]bool{}
 	c.AppendLast = map[core.SegmentNumber]int64{}
 	for i := range c.Segments {
 		if err := c.inspect(&c.Segments[i]); err != nil {
@@ -184,12 +184,12 @@ func (c *Pass) run() error {
 		}
 	}
 	if c.TrimOnly {
-		if len(c.Irregular) > 0 {
+		if len(c.Skipped) > 0 {
 			return nil
 		}
 		return c.rewrite(c.Segments, 0, func() format.CleanPoints { return points })
 	}
-	if len(c.Irregular) == 0 {
+	if len(c.Skipped) == 0 {
 		c.droppable = points.Droppable(c.Clock.Now(), c.TombstoneRetention)
 	}
 	if err := c.buildKeyMap(points.Next()); err != nil {
@@ -236,7 +236,7 @@ func (c *Pass) walk(s *Segment,
 	if err := c.scanner.Open(f, min(size, format.AlignUp(s.End.Position)), &s.Header); err != nil {
 		return err
 	}
-	c.scanner.Past = s.End.Index + 1
+	c.scanner.IndexLimit = s.End.Index + 1
 	for c.scanner.Next() {
 		if c.Stopped != nil && c.Stopped() {
 			return ErrStopped
@@ -287,8 +287,8 @@ func (c *Pass) inspect(s *Segment) error {
 	}
 	if !regular || len(c.scanner.Holes) > 0 || c.scanner.Torn || index != s.End.Index ||
 		next != s.End.NextOffset {
-		c.irregular[s.Header.Segment] = true
-		c.Irregular = append(c.Irregular, s.Header.Segment)
+		c.skipped[s.Header.Segment] = true
+		c.Skipped = append(c.Skipped, s.Header.Segment)
 	} else {
 		c.AppendLast[s.Header.Segment] = appended
 	}
@@ -315,7 +315,7 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 		if s.End.NextOffset <= start {
 			continue
 		}
-		if c.irregular[s.Header.Segment] {
+		if c.skipped[s.Header.Segment] {
 			c.CleanNext = s.End.NextOffset
 			continue
 		}
@@ -323,7 +323,7 @@ func (c *Pass) buildKeyMap(clean core.Offset) error {
 			if h.Next() <= start {
 				return nil
 			}
-			if c.Young != nil && c.Young(h.AppendTime) {
+			if c.TooRecent != nil && c.TooRecent(h.AppendTime) {
 				return errStopWalk
 			}
 			// A frame that does not fit is left for the next pass. The first frame must fit, or no
@@ -373,7 +373,7 @@ func (c *Pass) groups() [][]Segment {
 			s.Header.BaseOffset == c.Segments[i-1].End.NextOffset
 		unseen := s.Header.BaseOffset >= c.CleanNext &&
 			(c.KeepState || s.End.NextOffset > c.CleanNext)
-		if unseen || c.irregular[s.Header.Segment] || s.End.Index < s.Header.BaseIndex {
+		if unseen || c.skipped[s.Header.Segment] || s.End.Index < s.Header.BaseIndex {
 			open = false
 			continue
 		}
@@ -462,7 +462,7 @@ func (c *Pass) filterPayload(payload []byte) ([]byte, error) {
 		return nil
 	})
 	if err == nil && len(c.payload) > format.FramePayloadBytesMax {
-		err = ErrGrows
+		err = ErrFrameTooLarge
 	}
 	return c.payload, err
 }

@@ -95,7 +95,7 @@ func (l *keyedLog) pass(mapBytes, segmentBytes int64, retention int64) *Pass {
 		Segments: slices.Clone(l.segments), NumberNext: l.next,
 		Salt: 12345 + uint64(l.next), SegmentBytes: segmentBytes, MapBytes: mapBytes,
 		TombstoneRetention: retention,
-		Ended:              func(*Pass) { ended++ }}
+		OnDone:             func(*Pass) { ended++ }}
 	l.next += core.SegmentNumber(len(l.segments))
 	c.Run()
 	c.Done()
@@ -342,8 +342,8 @@ func TestCompactionAgainstModel(t *testing.T) {
 			l.clock.now += int64(rapid.IntRange(1, 2000).Draw(rt, "later"))
 			c := l.pass(1<<20, int64(rapid.SampledFrom([]int{1, 20_000, 1 << 30}).Draw(rt,
 				"segment bytes")), retention)
-			if c.Err != nil || len(c.Irregular) > 0 {
-				rt.Fatal(c.Err, c.Irregular)
+			if c.Err != nil || len(c.Skipped) > 0 {
+				rt.Fatal(c.Err, c.Skipped)
 			}
 			if c.CleanNext != l.offset {
 				rt.Fatalf("clean up to %d of %d", c.CleanNext, l.offset)
@@ -475,8 +475,8 @@ func TestCompactionLeavesDamageAlone(t *testing.T) {
 	for range 3 {
 		l.clock.now += 1e6
 		c := l.pass(1<<20, 1, 1000)
-		if c.Err != nil || len(c.Irregular) != 1 || c.Irregular[0] != 1 {
-			t.Fatal(c.Err, c.Irregular)
+		if c.Err != nil || len(c.Skipped) != 1 || c.Skipped[0] != 1 {
+			t.Fatal(c.Err, c.Skipped)
 		}
 		l.swap(c, 1<<30)
 		for i := range l.segments {
@@ -579,7 +579,7 @@ func TestKeyTable(t *testing.T) {
 
 // TestVerifyAfterCompaction verifies after each step of swapping a pass's outputs in.
 func TestVerifyAfterCompaction(t *testing.T) {
-	owner := formattest.SegmentHeader(1, 0, 1).Incarnation
+	owner := formattest.SegmentHeader(1, 0, 1).DirectoryID
 	layout := format.Layout{Number: 1, Journals: [][]format.JournalFile{nil}}
 	for n, steps := 0, 1; n <= steps; n++ {
 		l := newKeyedLog(t)
@@ -613,7 +613,7 @@ func TestVerifyAfterCompaction(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !sum.Sound() || n == steps && (sum.Warnings != 0 || sum.Records != 2) {
+		if !sum.Healthy() || n == steps && (sum.Warnings != 0 || sum.Records != 2) {
 			t.Fatalf("after %d of %d steps: %+v\n%s", n, steps, sum, text.String())
 		}
 	}

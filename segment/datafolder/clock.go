@@ -26,7 +26,7 @@ const (
 )
 
 // appendClock appends the body of meta/clock.
-func appendClock(b []byte, p *core.ClockPast) []byte {
+func appendClock(b []byte, p *core.ClockState) []byte {
 	synced := byte(0)
 	if p.Synced {
 		synced = 1
@@ -40,7 +40,7 @@ func appendClock(b []byte, p *core.ClockPast) []byte {
 	return b
 }
 
-func parseClock(b []byte) (p core.ClockPast, err error) {
+func parseClock(b []byte) (p core.ClockState, err error) {
 	if len(b) < clockHeadBytes || b[0] != clockVersion ||
 		(len(b)-clockHeadBytes)%clockEraBytes != 0 ||
 		len(b)-clockHeadBytes > core.ClockErasMax*clockEraBytes {
@@ -59,13 +59,13 @@ func parseClock(b []byte) (p core.ClockPast, err error) {
 // clockStart is the single reading that all shards' steady clocks start from, so that they agree.
 type clockStart struct {
 	known bool
-	past  core.ClockPast
+	past  core.ClockState
 	first core.ClockReading
 	ahead atomic.Int64 // of the last era on disk
 }
 
 // SteadyClock starts a shard's steady clock.
-func (d *Folder) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock, gap,
+func (d *Dir) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyClock, gap,
 	counted int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,9 +91,9 @@ func (d *Folder) SteadyClock(port core.Clock, gapMax int64) (clock core.SteadyCl
 
 // LatestTime returns the latest wall-clock time that this directory has seen, including at this
 // startup.
-func (d *Folder) LatestTime(port core.Clock) (latest int64) {
+func (d *Dir) LatestTime(port core.Clock) (latest int64) {
 	clock, _, _ := d.SteadyClock(port, 0)
-	for _, era := range clock.Past(false).Eras {
+	for _, era := range clock.State(false).Eras {
 		latest = max(latest, era.To)
 	}
 	return latest
@@ -105,7 +105,7 @@ func ClockSynced(port core.Clock) bool {
 }
 
 // SaveClock writes the clock's history to meta/clock and its copy.
-func (d *Folder) SaveClock(past *core.ClockPast) error {
+func (d *Dir) SaveClock(past *core.ClockState) error {
 	err := d.saveMeta(format.ClockPath, 0, appendClock(nil, past))
 	if err == nil {
 		d.clock.ahead.Store(past.Eras[len(past.Eras)-1].Ahead)
@@ -115,4 +115,4 @@ func (d *Folder) SaveClock(past *core.ClockPast) error {
 
 // ClockAhead returns how far the wall clock was ahead of steady time in the last era on disk. It is
 // safe for concurrent use.
-func (d *Folder) ClockAhead() int64 { return d.clock.ahead.Load() }
+func (d *Dir) ClockAhead() int64 { return d.clock.ahead.Load() }

@@ -41,15 +41,15 @@ const (
 	journalFilesMax = 1024
 )
 
-// Folder is an open data directory: its identity, its shard layout and the list of journal files.
-type Folder struct {
+// Dir is an open data directory: its identity, its shard layout and the list of journal files.
+type Dir struct {
 	fs   core.FS
 	log  *slog.Logger
 	rand io.Reader
 
-	// Incarnation is random per data directory, so that foreign or restored files are detected.
+	// DirectoryID is random per data directory, so that foreign or restored files are detected.
 	// ClusterID is assigned at the first startup.
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	ClusterID   string
 
 	mu       sync.Mutex // shards open in parallel, and each may add a file
@@ -64,27 +64,27 @@ type Folder struct {
 }
 
 // Shards is the number of shards of the layout.
-func (d *Folder) Shards() int { return d.shards }
+func (d *Dir) Shards() int { return d.shards }
 
 // Layout numbers the shard layout; it rises when the number of shards changes.
-func (d *Folder) Layout() uint32 { return d.layout }
+func (d *Dir) Layout() uint32 { return d.layout }
 
 // Journal returns the location of a shard's journal.
-func (d *Folder) Journal(shard core.ShardID) *replay.Place {
+func (d *Dir) Journal(shard core.ShardID) *replay.Location {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &replay.Place{Files: d.fs, Incarnation: d.Incarnation, Layout: d.layout, Shard: shard,
+	return &replay.Location{Files: d.fs, DirectoryID: d.DirectoryID, Layout: d.layout, Shard: shard,
 		Listed: d.journals[shard]}
 }
 
 // Open opens a data directory, creating it at the first startup, and moves the journals if the
 // number of shards changed. It blocks. If a crash interrupts a step, the next startup repeats or
 // finishes it.
-func Open(files core.FS, o Options) (*Folder, error) {
+func Open(files core.FS, o Options) (*Dir, error) {
 	if err := o.applyDefaults(); err != nil {
 		return nil, err
 	}
-	d := &Folder{fs: files, log: o.Log, rand: o.Rand,
+	d := &Dir{fs: files, log: o.Log, rand: o.Rand,
 		JournalFiles: int(o.JournalBytes / o.JournalFileBytes)}
 	if _, err := format.ReadLevel(d.fs); err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func (o *Options) applyDefaults() error {
 
 // checkUnused prevents a directory that lost its meta/ from being mistaken for a new one. The
 // layout is written last, and topics/ is created after it.
-func (d *Folder) checkUnused(identity, layout bool) error {
+func (d *Dir) checkUnused(identity, layout bool) error {
 	if layout {
 		return fmt.Errorf("%w: %s is missing, but %s exists: restore the missing file or use another data directory",
 			format.ErrLayout, format.IdentityPath, format.LayoutPath)
@@ -187,7 +187,7 @@ func (d *Folder) checkUnused(identity, layout bool) error {
 
 // create initializes a directory that is empty or was left by an interrupted attempt. The layout
 // file is written last, so if it is missing, no data was ever stored.
-func (d *Folder) create(identity bool, o *Options) error {
+func (d *Dir) create(identity bool, o *Options) error {
 	if err := d.fs.MakeDir(format.MetaDir); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (d *Folder) create(identity bool, o *Options) error {
 		if _, err := io.ReadFull(d.rand, b[:]); err != nil {
 			return err
 		}
-		copy(d.Incarnation[:], b[:16])
+		copy(d.DirectoryID[:], b[:16])
 		d.ClusterID = hex.EncodeToString(b[16:])
 		if err := d.saveMeta(format.IdentityPath, 0, b[16:]); err != nil {
 			return err
@@ -240,7 +240,7 @@ const journalDiskShare = 4
 
 // fitJournalToDisk makes new journals smaller than requested on a small disk, to leave room for
 // records. The number of files stays the same, so later startups find as many as they expect.
-func (d *Folder) fitJournalToDisk(o *Options) error {
+func (d *Dir) fitJournalToDisk(o *Options) error {
 	_, free, err := d.fs.Space()
 	if err != nil {
 		return err
@@ -260,7 +260,7 @@ func (d *Folder) fitJournalToDisk(o *Options) error {
 
 // createJournals durably creates a layout's directories and files. Each shard's first file is
 // zeroed immediately, and the others in the background after startup.
-func (d *Folder) createJournals(layout uint32, journals [][]format.JournalFile) error {
+func (d *Dir) createJournals(layout uint32, journals [][]format.JournalFile) error {
 	for shard := range journals {
 		dir := format.ShardDir(layout, core.ShardID(shard))
 		if err := d.fs.MakeDir(dir); err != nil {
@@ -281,7 +281,7 @@ func (d *Folder) createJournals(layout uint32, journals [][]format.JournalFile) 
 	return d.fs.SyncDir(".")
 }
 
-func (d *Folder) createJournal(layout uint32, shard core.ShardID, listed format.JournalFile,
+func (d *Dir) createJournal(layout uint32, shard core.ShardID, listed format.JournalFile,
 	zero bool) error {
 	name := format.JournalPath(layout, shard, listed.Number)
 	f, err := d.fs.Create(name)
@@ -291,7 +291,7 @@ func (d *Folder) createJournal(layout uint32, shard core.ShardID, listed format.
 	defer f.Close()
 	d.disableCopyOnWrite(name)
 	h := format.FileHeader{
-		Kind: format.FileJournal, Incarnation: d.Incarnation, Layout: layout, Shard: shard,
+		Kind: format.FileJournal, DirectoryID: d.DirectoryID, Layout: layout, Shard: shard,
 		FileNumber:     listed.Number,
 		FileGeneration: 1, Salt: d.Salt(),
 	}
@@ -330,7 +330,7 @@ func ZeroFile(f core.File, from, to int64) error {
 	return nil
 }
 
-func (d *Folder) Salt() uint64 {
+func (d *Dir) Salt() uint64 {
 	var b [8]byte
 	if _, err := io.ReadFull(d.rand, b[:]); err != nil {
 		panic("cannot generate random numbers: " + err.Error())
@@ -338,25 +338,25 @@ func (d *Folder) Salt() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-func (d *Folder) loadIdentity() (err error) {
-	d.Incarnation, d.ClusterID, err = format.ReadIdentity(d.fs)
+func (d *Dir) loadIdentity() (err error) {
+	d.DirectoryID, d.ClusterID, err = format.ReadIdentity(d.fs)
 	return err
 }
 
-func (d *Folder) loadLayout() error {
-	l, err := format.ReadLayout(d.fs, d.Incarnation)
+func (d *Dir) loadLayout() error {
+	l, err := format.ReadLayout(d.fs, d.DirectoryID)
 	d.layout, d.shards, d.journals = l.Number, len(l.Journals), l.Journals
 	return err
 }
 
-func (d *Folder) saveLayout() error {
+func (d *Dir) saveLayout() error {
 	l := format.Layout{Number: d.layout, Journals: d.journals}
 	return d.saveMeta(format.LayoutPath, l.Number, l.Body())
 }
 
 // removeOtherLayouts cleans up after an interrupted change of the shard count. It removes a new
 // layout that was never activated, or an old one that was left over.
-func (d *Folder) removeOtherLayouts() error {
+func (d *Dir) removeOtherLayouts() error {
 	entries, err := d.fs.List(".")
 	if err != nil {
 		return err

@@ -69,7 +69,7 @@ func TestFolderOfANewerRelease(t *testing.T) {
 		if _, err = Open(files, o); !errors.Is(err, format.ErrLevel) {
 			t.Errorf("%v: the next start: %v", level, err)
 		}
-		if layout, err := format.ReadLayout(files, d.Incarnation); err != nil ||
+		if layout, err := format.ReadLayout(files, d.DirectoryID); err != nil ||
 			layout.Number != d.layout {
 			t.Errorf("%v: layout %+v, %v: the folder was changed", level, layout, err)
 		}

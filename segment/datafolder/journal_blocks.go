@@ -17,21 +17,21 @@ import (
 
 // blockOwner is a file system that can give a file blocks of its own.
 type blockOwner interface {
-	// OwnBlocks returns an error wrapping core.ErrDiskMoves if the file can't own its blocks.
+	// OwnBlocks returns an error wrapping core.ErrDiskCopyOnWrite if the file can't own its blocks.
 	OwnBlocks(path string) error
 }
 
 // disableCopyOnWrite arranges for a new, empty journal file to be overwritten in place. Failures
 // are reported when the shard opens the file.
-func (d *Folder) disableCopyOnWrite(name string) {
+func (d *Dir) disableCopyOnWrite(name string) {
 	if owner, ok := d.fs.(blockOwner); ok {
 		_ = owner.OwnBlocks(name)
 	}
 }
 
-// OwnJournal gives a shard's journal files their own blocks before anything is written to them.
+// UnshareJournal gives a shard's journal files their own blocks before anything is written to them.
 // Failures are logged, and the journal is then used as it is.
-func (d *Folder) OwnJournal(shard core.ShardID) {
+func (d *Dir) UnshareJournal(shard core.ShardID) {
 	owner, ok := d.fs.(blockOwner)
 	if !ok {
 		return
@@ -43,7 +43,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 	for _, l := range listed {
 		name := format.JournalPath(d.layout, shard, l.Number)
 		err := owner.OwnBlocks(name)
-		if errors.Is(err, core.ErrDiskMoves) {
+		if errors.Is(err, core.ErrDiskCopyOnWrite) {
 			err = d.replaceJournal(owner, name)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // replay reports missing files
@@ -57,7 +57,7 @@ func (d *Folder) OwnJournal(shard core.ShardID) {
 }
 
 // replaceJournal replaces a journal file with a copy that is overwritten in place.
-func (d *Folder) replaceJournal(owner blockOwner, name string) error {
+func (d *Dir) replaceJournal(owner blockOwner, name string) error {
 	old, err := d.fs.OpenRead(name)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (d *Folder) replaceJournal(owner blockOwner, name string) error {
 	if err != nil {
 		return err
 	}
-	temp := name + format.NewSuffix
+	temp := name + format.TempSuffix
 	if err := d.fs.RemoveAll(temp); err != nil { // left by an interrupted attempt
 		return err
 	}
@@ -80,7 +80,7 @@ func (d *Folder) replaceJournal(owner blockOwner, name string) error {
 	return d.fs.SyncDir(path.Dir(name))
 }
 
-func (d *Folder) copyJournal(owner blockOwner, old core.File, temp string, size int64) error {
+func (d *Dir) copyJournal(owner blockOwner, old core.File, temp string, size int64) error {
 	f, err := d.fs.Create(temp)
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 )
 
 // AddJournal adds a file to a shard's list of journal files.
-func (d *Folder) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, error) {
+func (d *Dir) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	listed := format.JournalFile{Number: 1, Bytes: bytes}
@@ -29,7 +29,7 @@ func (d *Folder) AddJournal(shard core.ShardID, bytes int64) (format.JournalFile
 
 // DropJournal takes a free journal file off the list and then removes it: a file that is listed
 // must never be missing.
-func (d *Folder) DropJournal(shard core.ShardID, number uint32) error {
+func (d *Dir) DropJournal(shard core.ShardID, number uint32) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	kept := make([]format.JournalFile, 0, len(d.journals[shard]))

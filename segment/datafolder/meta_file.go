@@ -13,8 +13,8 @@ import (
 // everything it refers to is already durable.
 
 // saveMeta replaces a file of meta/ and its copy.
-func (d *Folder) saveMeta(name string, layout uint32, body []byte) error {
-	b := format.MakeMetaFile(d.Incarnation, layout, body)
+func (d *Dir) saveMeta(name string, layout uint32, body []byte) error {
+	b := format.MakeMetaFile(d.DirectoryID, layout, body)
 	if err := d.PutFile(name+format.CopySuffix, b); err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (d *Folder) saveMeta(name string, layout uint32, body []byte) error {
 
 // RaiseLevel raises the directory's feature level, allowing newer formats. Older releases refuse to
 // open the directory afterward.
-func (d *Folder) RaiseLevel(level core.Level) error {
+func (d *Dir) RaiseLevel(level core.Level) error {
 	before, err := format.ReadLevel(d.fs)
 	if err != nil || before >= level {
 		return err
@@ -32,18 +32,18 @@ func (d *Folder) RaiseLevel(level core.Level) error {
 }
 
 // PutFile replaces a file atomically: it writes a temporary file, syncs it and renames it.
-func (d *Folder) PutFile(name string, b []byte) error {
-	if err := format.WriteFile(d.fs, name+format.NewSuffix, b, true); err != nil {
+func (d *Dir) PutFile(name string, b []byte) error {
+	if err := format.WriteFile(d.fs, name+format.TempSuffix, b, true); err != nil {
 		return err
 	}
-	if err := d.fs.Rename(name+format.NewSuffix, name); err != nil {
+	if err := d.fs.Rename(name+format.TempSuffix, name); err != nil {
 		return err
 	}
 	return d.fs.SyncDir(format.MetaDir)
 }
 
 // repairMeta makes each file of meta/ and its copy the same.
-func (d *Folder) repairMeta() error {
+func (d *Dir) repairMeta() error {
 	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
 		b, bad, err := format.ReadMetaFile(d.fs, name)
 		if err != nil {

@@ -20,9 +20,9 @@ func QuarantinePath(id core.PartitionID, sequence uint64) string {
 	return path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d.frames", id, sequence))
 }
 
-// QuarantineFolders moves the directories of unknown partitions from topics/ into quarantine,
+// QuarantineDirs moves the directories of unknown partitions from topics/ into quarantine,
 // identifying them by name. It is called once per data directory, after metadata replay.
-func (d *Folder) QuarantineFolders(together core.Together, known func(topic core.TopicID,
+func (d *Dir) QuarantineDirs(together core.ParallelFor, known func(topic core.TopicID,
 	number core.PartitionNumber, id core.PartitionID) bool) (moved []string, err error) {
 	folders, err := d.partitionDirs()
 	if err != nil {
@@ -54,7 +54,7 @@ type partitionDir struct {
 	dir   string
 }
 
-func (d *Folder) partitionDirs() (folders []partitionDir, err error) {
+func (d *Dir) partitionDirs() (folders []partitionDir, err error) {
 	topics, err := d.fs.List(format.TopicsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -80,13 +80,13 @@ func (d *Folder) partitionDirs() (folders []partitionDir, err error) {
 
 // QuarantineLog moves the directory of a log into quarantine and returns its new path. sequence
 // keeps the paths of repeated calls apart.
-func (d *Folder) QuarantineLog(dir string, id core.PartitionID, sequence uint64) (string, error) {
+func (d *Dir) QuarantineLog(dir string, id core.PartitionID, sequence uint64) (string, error) {
 	to := path.Join(QuarantineDir, fmt.Sprintf("partition-%d-%d", id, sequence))
 	return to, d.quarantineDir(dir, to)
 }
 
 // quarantineDir durably moves a directory into quarantine.
-func (d *Folder) quarantineDir(dir, to string) error {
+func (d *Dir) quarantineDir(dir, to string) error {
 	if err := d.fs.MakeDir(path.Dir(to)); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (d *Folder) quarantineDir(dir, to string) error {
 }
 
 // partitionOf reads the partition ID from a segment header. It returns 0 if the ID is unknown.
-func (d *Folder) partitionOf(dir string) core.PartitionID {
+func (d *Dir) partitionOf(dir string) core.PartitionID {
 	entries, err := d.fs.List(dir)
 	if err != nil {
 		return 0

@@ -18,7 +18,7 @@ import (
 //
 // Frames are not written to segments here. They identify partitions, not topics, and the mapping to
 // topics is in the metadata log, which is itself in one of these journals.
-func (d *Folder) changeShards(o *Options) error {
+func (d *Dir) changeShards(o *Options) error {
 	var sources []*replay.Journal
 	needed := make([]int64, o.Shards)
 	clean := true
@@ -59,7 +59,7 @@ func (d *Folder) changeShards(o *Options) error {
 				format.JournalFile{Number: uint32(n + 1), Bytes: o.JournalFileBytes})
 		}
 	}
-	next := &Folder{fs: d.fs, log: d.log, rand: d.rand, Incarnation: d.Incarnation,
+	next := &Dir{fs: d.fs, log: d.log, rand: d.rand, DirectoryID: d.DirectoryID,
 		ClusterID: d.ClusterID, layout: layout, shards: o.Shards, journals: journals,
 		JournalFiles: d.JournalFiles}
 	if err := next.createJournals(layout, journals); err != nil {
@@ -78,7 +78,7 @@ func (d *Folder) changeShards(o *Options) error {
 
 // journalCopy writes one shard's journal of a new layout with blocking calls.
 type journalCopy struct {
-	folder   *Folder
+	folder   *Dir
 	shard    core.ShardID
 	at       int // index of the current file in the list
 	file     core.File
@@ -89,7 +89,7 @@ type journalCopy struct {
 	clean    bool
 }
 
-func (d *Folder) fillJournals(old *Folder, sources []*replay.Journal, clean bool) error {
+func (d *Dir) fillJournals(old *Dir, sources []*replay.Journal, clean bool) error {
 	copies := make([]*journalCopy, d.shards)
 	for shard := range copies {
 		copies[shard] = &journalCopy{folder: d, shard: core.ShardID(shard), at: -1, clean: clean}
@@ -109,13 +109,13 @@ func (d *Folder) fillJournals(old *Folder, sources []*replay.Journal, clean bool
 
 // copyJournal copies one old journal to the new ones: each partition's generations, checkpoint
 // values and frames, in their original order.
-func copyJournal(old *Folder, shard core.ShardID, r *replay.Journal, copies []*journalCopy) error {
+func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*journalCopy) error {
 	ids := make([]core.PartitionID, 0, len(r.Partitions))
 	for id := range r.Partitions {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	source := replay.Source{Place: old.Journal(shard)}
+	source := replay.Source{Location: old.Journal(shard)}
 	defer source.Close()
 	for _, id := range ids {
 		p := r.Partitions[id]
@@ -132,7 +132,7 @@ func copyJournal(old *Folder, shard core.ShardID, r *replay.Journal, copies []*j
 				return err
 			}
 		}
-		if r.Damages > 0 {
+		if r.Corruptions > 0 {
 			p.KeepSynced(id)
 		}
 		if p.HasCheckpoint {

@@ -64,7 +64,7 @@ func benchmarkChains(b *testing.B, kind core.DiskChoice, size, depth int, synced
 		b.Fatal(err)
 	}
 	defer waker.Close()
-	driver, _, err := folder.Driver(waker, Bounds{OpsMax: 64})
+	driver, _, err := folder.Driver(waker, Limits{OpsMax: 64})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -85,11 +85,11 @@ func benchmarkChains(b *testing.B, kind core.DiskChoice, size, depth int, synced
 			op.Owner.Complete(op)
 		}
 		if n == 0 {
-			waker.Announce()
+			waker.PrepareToPark()
 			if err := driver.Park(-1); err != nil {
 				b.Fatal(err)
 			}
-			waker.Retract()
+			waker.Unpark()
 		}
 		return n
 	}

@@ -32,7 +32,7 @@ func newUse(t *testing.T, dir string, kind core.DiskChoice) *use {
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver, _, err := folder.Driver(waker, Bounds{})
+	driver, _, err := folder.Driver(waker, Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +62,11 @@ func (u *use) do(ops ...*core.DiskOp) {
 			u.Fatal(err)
 		}
 		if u.driver.Reap(out[:]) == 0 {
-			u.waker.Announce()
+			u.waker.PrepareToPark()
 			if err := u.driver.Park(-1); err != nil {
 				u.Fatal(err)
 			}
-			u.waker.Retract()
+			u.waker.Unpark()
 		}
 	}
 }

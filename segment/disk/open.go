@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-// Bounds sets the limits of a shard's driver. Zero fields use the defaults.
-type Bounds struct {
+// Limits sets the limits of a shard's driver. Zero fields use the defaults.
+type Limits struct {
 	// OpsMax is how many operations may be pending. A chain must fit.
 	OpsMax int
 	// FilesMax is how many files may be open.
@@ -17,26 +17,26 @@ type Bounds struct {
 	Workers int
 }
 
-// Folder is an open data directory.
-type Folder struct {
-	posix  *posix.Folder
+// Dir is an open data directory.
+type Dir struct {
+	posix  *posix.Dir
 	wanted core.DiskChoice
 	choice Choice
 }
 
 // Open opens and locks a broker's data directory, creating it if it is missing. The error wraps
 // posix.ErrLocked if another process holds the lock.
-func Open(dir string, wanted core.DiskChoice) (*Folder, error) {
+func Open(dir string, wanted core.DiskChoice) (*Dir, error) {
 	choice, err := choose(wanted)
 	if err != nil {
 		return nil, err
 	}
-	folder, err := posix.OpenFolder(dir,
-		posix.FolderOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring})
+	folder, err := posix.OpenDir(dir,
+		posix.DirOptions{Create: true, Lock: true, Direct: choice.Driver == core.DiskUring})
 	if err != nil {
 		return nil, err
 	}
-	return &Folder{posix: folder, wanted: wanted, choice: choice}, nil
+	return &Dir{posix: folder, wanted: wanted, choice: choice}, nil
 }
 
 // choose selects the driver to use for the requested one.
@@ -60,18 +60,18 @@ func choose(wanted core.DiskChoice) (Choice, error) {
 
 // Choice returns the driver that shards get. If the kernel refuses a shard's ring, that shard gets
 // a different driver, which Driver reports.
-func (f *Folder) Choice() Choice { return f.choice }
+func (f *Dir) Choice() Choice { return f.choice }
 
-// Cached returns the reason files use the page cache although io_uring should bypass it, or nil.
-func (f *Folder) Cached() error { return f.posix.Cached() }
+// DirectErr returns the reason files use the page cache although io_uring should bypass it, or nil.
+func (f *Dir) DirectErr() error { return f.posix.DirectErr() }
 
 // FS returns the blocking view of the directory.
-func (f *Folder) FS() core.FS { return f.posix.FS() }
+func (f *Dir) FS() core.FS { return f.posix.FS() }
 
 // Driver creates a driver for the calling thread, which must be locked to its goroutine
 // (runtime.LockOSThread) and make all later calls. waker is the one on which this thread announces
 // that it is going to sleep.
-func (f *Folder) Driver(waker core.Waker, bounds Bounds) (core.DiskDriver, Choice, error) {
+func (f *Dir) Driver(waker core.Waker, bounds Limits) (core.DiskDriver, Choice, error) {
 	bounds = bounds.withDefaults()
 	choice := f.choice
 	if choice.Driver == core.DiskUring {
@@ -89,7 +89,7 @@ func (f *Folder) Driver(waker core.Waker, bounds Bounds) (core.DiskDriver, Choic
 	}), choice, nil
 }
 
-func (b Bounds) withDefaults() Bounds {
+func (b Limits) withDefaults() Limits {
 	if b.OpsMax == 0 {
 		b.OpsMax = posix.DriverDefaults.OpsMax
 	}
@@ -103,4 +103,4 @@ func (b Bounds) withDefaults() Bounds {
 }
 
 // Close releases the lock. The drivers must be closed first.
-func (f *Folder) Close() error { return f.posix.Close() }
+func (f *Dir) Close() error { return f.posix.Close() }

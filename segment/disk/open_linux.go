@@ -8,7 +8,7 @@ import (
 
 func probeUring() error { return uring.Probe() }
 
-func newUring(folder *posix.Folder, waker core.Waker, bounds Bounds) (core.DiskDriver, error) {
+func newUring(folder *posix.Dir, waker core.Waker, bounds Limits) (core.DiskDriver, error) {
 	options := uring.Defaults
 	options.OpsMax, options.FilesMax = bounds.OpsMax, bounds.FilesMax
 	return uring.New(folder, waker, options)

@@ -13,6 +13,6 @@ var errUringLinux = errors.New("io_uring: available only on Linux")
 
 func probeUring() error { return errUringLinux }
 
-func newUring(*posix.Folder, core.Waker, Bounds) (core.DiskDriver, error) {
+func newUring(*posix.Dir, core.Waker, Limits) (core.DiskDriver, error) {
 	return nil, errUringLinux
 }

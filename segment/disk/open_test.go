@@ -30,7 +30,7 @@ func TestConformanceOfTheChoice(t *testing.T) {
 					t.Fatal(err)
 				}
 				driver, choice, err := folder.Driver(waker,
-					Bounds{OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax})
+					Limits{OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -49,7 +49,7 @@ func TestFallsBackWhenRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	driver, _, err := folder.Driver(waker, Bounds{})
+	driver, _, err := folder.Driver(waker, Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,11 +59,11 @@ func TestFallsBackWhenRefused(t *testing.T) {
 	}
 	var out [1]*core.DiskOp
 	for driver.Reap(out[:]) == 0 {
-		waker.Announce()
+		waker.PrepareToPark()
 		if err := driver.Park(-1); err != nil {
 			t.Fatal(err)
 		}
-		waker.Retract()
+		waker.Unpark()
 	}
 	if op.Err != nil {
 		t.Fatal(op.Err)

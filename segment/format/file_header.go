@@ -50,7 +50,7 @@ var ErrFileHeader = errors.New("file header: bad magic or checksum")
 //	104 clean points, 8 of next offset i64 and time i64 | 4092 crc u32
 type FileHeader struct {
 	Kind           FileKind
-	Incarnation    [16]byte // of the data directory; used to reject foreign files
+	DirectoryID    [16]byte // of the data directory; used to reject foreign files
 	Topic          core.TopicID
 	Partition      core.PartitionID
 	Number         core.PartitionNumber
@@ -77,7 +77,7 @@ func (h *FileHeader) Put(b []byte) {
 	binary.BigEndian.PutUint32(b[0:], fileMagic)
 	binary.BigEndian.PutUint16(b[4:], fileVersion)
 	b[6] = uint8(h.Kind)
-	copy(b[8:], h.Incarnation[:])
+	copy(b[8:], h.DirectoryID[:])
 	copy(b[24:], h.Topic[:])
 	binary.BigEndian.PutUint64(b[40:], uint64(h.Partition))
 	binary.BigEndian.PutUint32(b[48:], uint32(h.Number))
@@ -120,7 +120,7 @@ func ParseFileHeader(b []byte) (FileHeader, error) {
 		return h, fmt.Errorf("%w: unused bytes are not zero", ErrFileHeader)
 	}
 	h.Kind = FileKind(b[6])
-	copy(h.Incarnation[:], b[8:])
+	copy(h.DirectoryID[:], b[8:])
 	copy(h.Topic[:], b[24:])
 	h.Partition = core.PartitionID(binary.BigEndian.Uint64(b[40:]))
 	h.Number = core.PartitionNumber(binary.BigEndian.Uint32(b[48:]))

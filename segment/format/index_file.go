@@ -179,7 +179,7 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 		return nil, true, SegmentUnreadable(err)
 	}
 	if sealed.Position > 0 {
-		scanner.Past = sealed.Index + 1
+		scanner.IndexLimit = sealed.Index + 1
 	}
 	x = NewIndex(segment.BaseOffset, segment.BaseIndex)
 	if err := RebuildIndex(scanner, x); err != nil {
@@ -191,7 +191,7 @@ func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoi
 // SaveIndex replaces a segment's index file. The file is synced before the rename, so a power
 // failure leaves either the old or the new file. The directory is not synced.
 func SaveIndex(files core.FS, path string, segment *FileHeader, x *Index) error {
-	return WriteIndexFile(files, path+NewSuffix, AppendIndexFile(nil, segment, x))
+	return WriteIndexFile(files, path+TempSuffix, AppendIndexFile(nil, segment, x))
 }
 
 // WriteIndexFile writes an index file, first under its temporary name, fresh.
@@ -199,7 +199,7 @@ func WriteIndexFile(files core.FS, fresh string, b []byte) error {
 	if err := WriteFile(files, fresh, b, true); err != nil {
 		return err
 	}
-	return files.Rename(fresh, strings.TrimSuffix(fresh, NewSuffix))
+	return files.Rename(fresh, strings.TrimSuffix(fresh, TempSuffix))
 }
 
 // SegmentUnreadable marks an error as ErrSegmentUnreadable.

@@ -89,9 +89,9 @@ func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error
 	}
 	if want != nil {
 		switch {
-		case h.Incarnation != want.Incarnation:
+		case h.DirectoryID != want.DirectoryID:
 			err = fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", ErrFileForeign,
-				h.Incarnation, want.Incarnation)
+				h.DirectoryID, want.DirectoryID)
 		case h.Layout != want.Layout || h.Shard != want.Shard || h.FileNumber != want.FileNumber:
 			err = fmt.Errorf("%w: found layout %d, shard %d, file %d, but expected layout %d, shard %d, file %d",
 				ErrFileForeign,

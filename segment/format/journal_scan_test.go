@@ -227,7 +227,7 @@ func TestJournalScanFirstGroupDamaged(t *testing.T) {
 func TestJournalScanRefusesForeignFiles(t *testing.T) {
 	w := smallJournal()
 	for name, change := range map[string]func(*format.FileHeader){
-		"incarnation": func(h *format.FileHeader) { h.Incarnation[3]++ },
+		"incarnation": func(h *format.FileHeader) { h.DirectoryID[3]++ },
 		"layout":      func(h *format.FileHeader) { h.Layout++ },
 		"shard":       func(h *format.FileHeader) { h.Shard++ },
 		"file number": func(h *format.FileHeader) { h.FileNumber++ },

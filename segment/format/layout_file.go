@@ -57,26 +57,26 @@ func (l *Layout) Body() []byte {
 }
 
 // ReadIdentity reads the data directory's incarnation and cluster ID.
-func ReadIdentity(files core.FS) (incarnation [16]byte, clusterID string, err error) {
+func ReadIdentity(files core.FS) (directoryID [16]byte, clusterID string, err error) {
 	h, body, err := LoadMetaFile(files, IdentityPath)
 	if err == nil && len(body) != 16 {
 		err = fmt.Errorf("%w: %s: found a cluster id of %d bytes, but 16 are expected", ErrLayout,
 			IdentityPath, len(body))
 	}
-	return h.Incarnation, hex.EncodeToString(body), err
+	return h.DirectoryID, hex.EncodeToString(body), err
 }
 
 // ReadLayout reads the layout of a data directory.
-func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
+func ReadLayout(files core.FS, directoryID [16]byte) (l Layout, err error) {
 	h, b, err := LoadMetaFile(files, LayoutPath)
 	if err != nil {
 		return l, err
 	}
 	bad := fmt.Errorf("%w: %s: its lists of journal files are inconsistent", ErrLayout, LayoutPath)
-	if h.Incarnation != incarnation {
+	if h.DirectoryID != directoryID {
 		return l, fmt.Errorf("%w: %s has directory ID %x, but this data directory has %x",
 			ErrFileForeign, LayoutPath,
-			h.Incarnation, incarnation)
+			h.DirectoryID, directoryID)
 	}
 	if len(b) < 4 {
 		return l, bad
@@ -110,8 +110,8 @@ func ReadLayout(files core.FS, incarnation [16]byte) (l Layout, err error) {
 }
 
 // MakeMetaFile wraps a body in the header and checksum of a meta/ file.
-func MakeMetaFile(incarnation [16]byte, layout uint32, body []byte) []byte {
-	h := FileHeader{Kind: FileMeta, Incarnation: incarnation, Layout: layout}
+func MakeMetaFile(directoryID [16]byte, layout uint32, body []byte) []byte {
+	h := FileHeader{Kind: FileMeta, DirectoryID: directoryID, Layout: layout}
 	b := make([]byte, FileHeaderBytes, FileHeaderBytes+len(body)+4)
 	h.Put(b)
 	b = append(b, body...)

@@ -94,7 +94,7 @@ func ParseSegmentName(name string) (base core.Offset, segment core.SegmentNumber
 	return core.Offset(b), core.SegmentNumber(n), "." + extension, true
 }
 
-// ScrubPlacePath returns the file in which a shard saves its scrubber's progress.
-func ScrubPlacePath(shard core.ShardID) string {
+// ScrubPositionPath returns the file in which a shard saves its scrubber's progress.
+func ScrubPositionPath(shard core.ShardID) string {
 	return fmt.Sprintf("%s/scrub-%02d", MetaDir, shard)
 }

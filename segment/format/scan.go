@@ -93,8 +93,8 @@ type Scanner struct {
 	// them.
 	Anchors []int64
 
-	// Past is the first index to ignore in the file, where the scan ends. 0 means no limit.
-	Past core.Index
+	// IndexLimit is the first index to ignore in the file, where the scan ends. 0 means no limit.
+	IndexLimit core.Index
 
 	Window   ScanWindow
 	err      error
@@ -192,7 +192,7 @@ func (s *Scanner) Err() error { return s.err }
 func (s *Scanner) Next() bool {
 	for !s.Done {
 		switch h, payload, err := s.parse(s.At); {
-		case err == nil && s.Past > 0 && FrameIndexed(h.Kind) && h.Index >= s.Past:
+		case err == nil && s.IndexLimit > 0 && FrameIndexed(h.Kind) && h.Index >= s.IndexLimit:
 			s.Done = true
 		case err == nil:
 			s.found(h, payload)
@@ -417,9 +417,9 @@ func FrameIndexed(k FrameKind) bool {
 // CheckOwner checks a file's header against the expected owner.
 func CheckOwner(got, want *FileHeader) error {
 	switch {
-	case got.Incarnation != want.Incarnation:
+	case got.DirectoryID != want.DirectoryID:
 		return fmt.Errorf("%w: the file has directory ID %x, but this data directory has %x", ErrFileForeign,
-			got.Incarnation, want.Incarnation)
+			got.DirectoryID, want.DirectoryID)
 	case got.Topic != want.Topic:
 		return fmt.Errorf("%w: topic %s, expected %s", ErrFileForeign, got.Topic, want.Topic)
 	case got.Partition != want.Partition:

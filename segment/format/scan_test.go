@@ -44,7 +44,7 @@ func TestScanFromSealedPoint(t *testing.T) {
 func TestScanRefusesForeignFiles(t *testing.T) {
 	w := formattest.SmallSegment(t)
 	for name, change := range map[string]func(*format.FileHeader){
-		"incarnation": func(h *format.FileHeader) { h.Incarnation[3]++ },
+		"incarnation": func(h *format.FileHeader) { h.DirectoryID[3]++ },
 		"topic":       func(h *format.FileHeader) { h.Topic[0]++ },
 		"partition":   func(h *format.FileHeader) { h.Partition++ },
 		"number":      func(h *format.FileHeader) { h.Number++ },

@@ -14,7 +14,7 @@ import (
 // requests that bring so many bytes, are what row objects of pulsebench counts for
 // large batches.
 func BenchmarkStateWrite(b *testing.B) {
-	folder, err := posix.OpenFolder(b.TempDir(), posix.FolderOptions{})
+	folder, err := posix.OpenDir(b.TempDir(), posix.DirOptions{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func BenchmarkStateWrite(b *testing.B) {
 	}
 	h := formattest.SegmentHeader(4, 100, 50)
 	w := &format.StateWrite{Files: files,
-		Fresh: format.StateFresh(path.Join(formattest.PartitionDir,
+		TempPath: format.StateTempPath(path.Join(formattest.PartitionDir,
 			format.SegmentName(h.BaseOffset, h.Segment))),
 		Segment: h, State: testState(h, 0)}
 	b.ReportAllocs()

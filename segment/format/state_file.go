@@ -128,32 +128,32 @@ func ParseStateFile(b []byte) (FileHeader, *State, error) {
 // reads it back, renames it and syncs the directory. Only then may the journal or segment data that
 // the state replaces be removed.
 type StateWrite struct {
-	Files   core.FS
-	Fresh   string     // the temporary name, from StateFresh
-	Segment FileHeader // of the segment that contains the state's point
-	State   State      // Owner and Epochs are copies
+	Files    core.FS
+	TempPath string     // the temporary name, from StateTempPath
+	Segment  FileHeader // of the segment that contains the state's point
+	State    State      // Owner and Epochs are copies
 
 	Err error // the outcome
 
-	Room []byte // reusable buffer for the file and its read-back copy
+	Buf []byte // reusable buffer for the file and its read-back copy
 }
 
-// StateFresh returns the temporary name of a segment's state file: the segment's path without its
-// extension, plus a suffix that marks the file as incomplete.
-func StateFresh(stem string) string { return stem + StateExtension + NewSuffix }
+// StateTempPath returns the temporary name of a segment's state file: the segment's path without
+// its extension, plus a suffix that marks the file as incomplete.
+func StateTempPath(stem string) string { return stem + StateExtension + TempSuffix }
 
 // Path is the file that the job writes.
-func (w *StateWrite) Path() string { return strings.TrimSuffix(w.Fresh, NewSuffix) }
+func (w *StateWrite) Path() string { return strings.TrimSuffix(w.TempPath, TempSuffix) }
 
 // Run writes the file. The old file stays intact until the new one is verified.
 func (w *StateWrite) Run() {
 	size := stateFileBytes(&w.State)
-	w.Room = AppendStateFile(slices.Grow(w.Room[:0], 2*size), &w.Segment, &w.State)
-	b, room := w.Room, w.Room[size:2*size]
-	name, fresh := w.Path(), w.Fresh
+	w.Buf = AppendStateFile(slices.Grow(w.Buf[:0], 2*size), &w.Segment, &w.State)
+	b, room := w.Buf, w.Buf[size:2*size]
+	name, fresh := w.Path(), w.TempPath
 	// Verify the file under its temporary name, before it replaces anything.
 	if w.Err = writeVerified(w.Files, fresh, b, room); w.Err != nil {
-		w.Err = errors.Join(w.Err, RemoveIfThere(w.Files, fresh))
+		w.Err = errors.Join(w.Err, RemoveIfExists(w.Files, fresh))
 		return
 	}
 	if w.Err = w.Files.Rename(fresh, name); w.Err == nil {
@@ -269,4 +269,4 @@ func LatestValidState(files core.FS, dir string, want *FileHeader,
 
 // IsUnfinished reports whether name is a temporary file that was never renamed into place. Recovery
 // removes such files.
-func IsUnfinished(name string) bool { return strings.HasSuffix(name, NewSuffix) }
+func IsUnfinished(name string) bool { return strings.HasSuffix(name, TempSuffix) }

@@ -61,7 +61,7 @@ func writeState(t *testing.T, files *formattest.Folder, h format.FileHeader,
 	s format.State) *format.StateWrite {
 	t.Helper()
 	w := &format.StateWrite{Files: files,
-		Fresh: format.StateFresh(path.Join(formattest.PartitionDir,
+		TempPath: format.StateTempPath(path.Join(formattest.PartitionDir,
 			format.SegmentName(h.BaseOffset, h.Segment))),
 		Segment: h, State: s}
 	w.Run()

@@ -67,11 +67,11 @@ func readWhole(f core.File, path string, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// NewSuffix names a file that is not complete yet; recovery removes such files.
-const NewSuffix = ".new"
+// TempSuffix names a file that is not complete yet; recovery removes such files.
+const TempSuffix = ".new"
 
-// RemoveIfThere removes a file left by a failed attempt, if it exists.
-func RemoveIfThere(files core.FS, name string) error {
+// RemoveIfExists removes a file left by a failed attempt, if it exists.
+func RemoveIfExists(files core.FS, name string) error {
 	if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -82,7 +82,7 @@ func RemoveIfThere(files core.FS, name string) error {
 func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 	f, err := files.Create(name)
 	if errors.Is(err, fs.ErrExist) {
-		if err := RemoveIfThere(files, name); err != nil {
+		if err := RemoveIfExists(files, name); err != nil {
 			return err
 		}
 		f, err = files.Create(name)
@@ -98,7 +98,7 @@ func WriteFile(files core.FS, name string, b []byte, durable bool) error {
 		err = e
 	}
 	if err != nil {
-		return fmt.Errorf("write %s: %w", name, errors.Join(err, RemoveIfThere(files, name)))
+		return fmt.Errorf("write %s: %w", name, errors.Join(err, RemoveIfExists(files, name)))
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ type FileLine struct {
 func newFileLine(file string, size int64, h *format.FileHeader) *FileLine {
 	return &FileLine{
 		Line: "file", File: file, Kind: h.Kind.String(), Bytes: size,
-		Incarnation: hex.EncodeToString(h.Incarnation[:]),
+		Incarnation: hex.EncodeToString(h.DirectoryID[:]),
 		Topic:       h.Topic.String(), Partition: h.Partition, Number: uint32(h.Number),
 		Segment: uint32(h.Segment), BaseOffset: h.BaseOffset,
 		BaseIndex: h.BaseIndex, Layout: h.Layout, Shard: uint16(h.Shard), FileNumber: h.FileNumber,

@@ -36,12 +36,12 @@ type VerifySummary struct {
 	Warnings      int   `json:"warnings"`
 }
 
-// Sound reports whether all durable data is present and unchanged.
-func (s *VerifySummary) Sound() bool { return s.Damages == 0 }
+// Healthy reports whether all durable data is present and unchanged.
+func (s *VerifySummary) Healthy() bool { return s.Damages == 0 }
 
 func (s *VerifySummary) text() string {
 	verdict := "sound"
-	if !s.Sound() {
+	if !s.Healthy() {
 		verdict = fmt.Sprintf("DAMAGED in %d places", s.Damages)
 	}
 	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only; segments: %d with %d entries, %d batches, %d records, %d index files, %d state files; "+
@@ -82,9 +82,9 @@ type verifier struct {
 	files            core.FS
 	report           *Report
 	sum              VerifySummary
-	incarnation      [16]byte
+	directoryID      [16]byte
 	layoutNumber     uint32 // of the journals
-	incarnationKnown bool   // whether the incarnation is known
+	directoryIDKnown bool   // whether the incarnation is known
 	journal          map[core.PartitionID]*journalState
 	floors           map[core.ShardID]uint64 // groups below these are no longer needed
 	corruptJournal   map[core.ShardID]bool   // the journal is missing synced groups
@@ -275,7 +275,7 @@ func (v *verifier) checkMeta() error {
 		}
 	}
 	v.checkListedJournals()
-	if !v.incarnationKnown {
+	if !v.directoryIDKnown {
 		v.report.damaged(format.MetaDir, "no file contains the data directory's ID")
 	}
 	return nil
@@ -287,17 +287,17 @@ func isMetaFile(name string) bool {
 	var shard core.ShardID
 	_, err := fmt.Sscanf(name, format.MetaDir+"/scrub-%d", &shard)
 	return name == format.IdentityPath || name == format.LayoutPath || name == format.ClockPath ||
-		name == format.LevelPath || err == nil && name == format.ScrubPlacePath(shard)
+		name == format.LevelPath || err == nil && name == format.ScrubPositionPath(shard)
 }
 
 // checkListedJournals checks that the listed journal files exist. A corrupt list has already been
 // reported.
 func (v *verifier) checkListedJournals() {
-	incarnation, _, err := format.ReadIdentity(v.files)
+	directoryID, _, err := format.ReadIdentity(v.files)
 	if err != nil {
 		return
 	}
-	layout, err := format.ReadLayout(v.files, incarnation)
+	layout, err := format.ReadLayout(v.files, directoryID)
 	if err != nil {
 		return
 	}
@@ -313,13 +313,13 @@ func (v *verifier) checkListedJournals() {
 
 // checkIncarnation compares a file's incarnation with the data directory's.
 func (v *verifier) checkIncarnation(name string, h *format.FileHeader) bool {
-	if !v.incarnationKnown {
-		v.incarnation, v.incarnationKnown = h.Incarnation, true
+	if !v.directoryIDKnown {
+		v.directoryID, v.directoryIDKnown = h.DirectoryID, true
 	}
-	if h.Incarnation != v.incarnation {
+	if h.DirectoryID != v.directoryID {
 		v.report.damaged(name, "foreign file: it has directory ID %x, but this data directory has %x",
-			h.Incarnation,
-			v.incarnation)
+			h.DirectoryID,
+			v.directoryID)
 		return false
 	}
 	return true
@@ -453,7 +453,7 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 		return err
 	}
 	v.sum.Bytes += size
-	want.Incarnation = v.incarnation
+	want.DirectoryID = v.directoryID
 	s := &v.journals
 	end := journalEnds{name: name, size: size}
 	if err := s.Open(f, size, &want); errors.Is(err, format.ErrFileHeader) {
@@ -567,7 +567,7 @@ func (v *verifier) checkTopic(dir string, topic core.TopicID) error {
 			continue
 		}
 		p := &partitionVerifier{verifier: v, dir: name,
-			want: format.FileHeader{Incarnation: v.incarnation, Topic: topic, Number: n}}
+			want: format.FileHeader{DirectoryID: v.directoryID, Topic: topic, Number: n}}
 		if err := p.run(); err != nil {
 			return err
 		}

@@ -37,8 +37,8 @@ type Source struct {
 	Header format.FileHeader
 	From   format.SealedPoint
 	End    int64
-	// Past is the first index to ignore in the file, or 0 for no limit.
-	Past core.Index
+	// IndexLimit is the first index to ignore in the file, or 0 for no limit.
+	IndexLimit core.Index
 }
 
 // Job is the worker job for a lookup by timestamp.
@@ -46,8 +46,8 @@ type Job struct {
 	Files   core.FS
 	Query   Query
 	Sources []Source
-	// Ended is called on the shard with Found, Hit and Err set.
-	Ended func(*Job)
+	// OnDone is called on the shard with Found, Hit and Err set.
+	OnDone func(*Job)
 
 	Found bool
 	Hit   Hit
@@ -75,7 +75,7 @@ func (l *Job) Run() {
 }
 
 // Done hands the outcome to the owner.
-func (l *Job) Done() { l.Ended(l) }
+func (l *Job) Done() { l.OnDone(l) }
 
 func (l *Job) file(s *format.Scanner, source *Source) error {
 	f, err := l.Files.OpenRead(source.Path)
@@ -93,7 +93,7 @@ func (l *Job) file(s *format.Scanner, source *Source) error {
 	if err := s.Open(f, size, &source.Header); err != nil {
 		return err
 	}
-	s.Past = source.Past
+	s.IndexLimit = source.IndexLimit
 	if source.From.Position > 0 {
 		s.Seek(source.From)
 	}

@@ -67,7 +67,7 @@ func TestTimeLookupAgainstList(t *testing.T) {
 		}
 		ended := false
 		l := &Job{Files: files, Query: q, Sources: sources,
-			Ended: func(*Job) { ended = true }}
+			OnDone: func(*Job) { ended = true }}
 		l.Run()
 		l.Done()
 		if l.Err != nil || l.Found != found || !ended {

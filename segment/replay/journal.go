@@ -51,36 +51,36 @@ type Partition struct {
 	Journaled     bool              // the journal itself mentions the partition
 	Dropped       bool              // an earlier log was dropped; older data is void
 	Opened        bool
-	Refused       bool // it could not be opened
+	OpenFailed    bool // it could not be opened
 }
 
 // Journal is the outcome of reading a shard's journal.
 type Journal struct {
-	Partitions map[core.PartitionID]*Partition
-	Files      []*File // as listed
-	floor      uint64  // groups below this are not needed
-	Last       uint64  // the last group accepted
-	Synced     uint64  // the highest group recorded as synced
-	Sequence   uint64  // the highest sequence seen, valid or not
-	Clean      bool
-	Boot       uint64 // machine boot that last wrote replicated logs; 0 if unknown
-	Head       *File  // where writing resumes; nil means in a free file
-	HeadEnd    int64
-	Damages    int
-	Repaired   int // groups whose corrupt header was repaired
-	TornGroups int
+	Partitions  map[core.PartitionID]*Partition
+	Files       []*File // as listed
+	floor       uint64  // groups below this are not needed
+	Last        uint64  // the last group accepted
+	Synced      uint64  // the highest group recorded as synced
+	Sequence    uint64  // the highest sequence seen, valid or not
+	Clean       bool
+	Boot        uint64 // machine boot that last wrote replicated logs; 0 if unknown
+	Head        *File  // where writing resumes; nil means in a free file
+	HeadEnd     int64
+	Corruptions int
+	Repaired    int // groups whose corrupt header was repaired
+	TornGroups  int
 
 	keepBytes int64 // bytes of the newest groups kept in memory
 }
 
-// Place describes where a shard's journal is stored.
-type Place struct {
+// Location describes where a shard's journal is stored.
+type Location struct {
 	Files       core.FS
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Layout      uint32
 	Shard       core.ShardID
 	Listed      []format.JournalFile
-	Together    core.Together // reads the files
+	Parallel    core.ParallelFor // reads the files
 }
 
 // File is a journal file as found.
@@ -103,7 +103,7 @@ type Group struct {
 	format.GroupHeader
 	file     *File
 	Position int64
-	Whole    bool
+	Intact   bool
 	repaired bool // one of its headers was corrupt and was repaired
 	Void     bool // a later restart did not accept it
 
@@ -118,12 +118,12 @@ func (g *Group) End() int64 {
 // Read reads all journal files of a shard. It first finds the groups in each file, then reads the
 // frames of the accepted groups in sequence order. The newest keepBytes stay in memory, because the
 // frames of thousands of partitions are interleaved and each would otherwise need its own read.
-func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
+func Read(d *Location, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	r := &Journal{Partitions: make(map[core.PartitionID]*Partition), floor: 1,
 		keepBytes: keepBytes}
 	r.Files = make([]*File, len(d.Listed))
 	errs := make([]error, len(d.Listed))
-	d.Together.Do(len(d.Listed), func(i int) { r.Files[i], errs[i] = ReadFile(d, d.Listed[i]) })
+	d.Parallel.Do(len(d.Listed), func(i int) { r.Files[i], errs[i] = ReadFile(d, d.Listed[i]) })
 	var all []Group
 	for i, f := range r.Files {
 		if errs[i] != nil {
@@ -135,7 +135,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 		if all[i].Sequence != all[j].Sequence {
 			return all[i].Sequence < all[j].Sequence
 		}
-		return all[i].Whole && !all[j].Whole
+		return all[i].Intact && !all[j].Intact
 	})
 	VoidGroups(all)
 	if err := r.findFloor(all); err != nil {
@@ -147,7 +147,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 	for i := range all {
 		g := &all[i]
 		r.Sequence = max(r.Sequence, g.Sequence)
-		if g.Whole {
+		if g.Intact {
 			r.Synced = max(r.Synced, g.Synced)
 		}
 	}
@@ -158,7 +158,7 @@ func Read(d *Place, keepBytes int64, log *slog.Logger) (*Journal, error) {
 }
 
 // ReadFile finds the groups in one file. A missing file is treated as data loss.
-func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
+func ReadFile(d *Location, listed format.JournalFile) (*File, error) {
 	name := format.JournalPath(d.Layout, d.Shard, listed.Number)
 	file, err := d.Files.OpenRead(name)
 	if err != nil {
@@ -179,10 +179,10 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 		switch h := &f.Header; {
 		case h.Kind != format.FileJournal:
 			return nil, fmt.Errorf("%w: %s is not a journal file (its file kind is %d)", format.ErrFileForeign, name, h.Kind)
-		case h.Incarnation != d.Incarnation || h.Layout != d.Layout || h.Shard != d.Shard ||
+		case h.DirectoryID != d.DirectoryID || h.Layout != d.Layout || h.Shard != d.Shard ||
 			h.FileNumber != listed.Number:
 			return nil, fmt.Errorf("%w: %s is not the journal file that this shard expects (its header has directory ID %x, layout %d, shard %d, file %d)",
-				format.ErrFileForeign, name, h.Incarnation, h.Layout, h.Shard, h.FileNumber)
+				format.ErrFileForeign, name, h.DirectoryID, h.Layout, h.Shard, h.FileNumber)
 		}
 	}
 	salted := f.Bad == nil
@@ -217,23 +217,23 @@ func ReadFile(d *Place, listed format.JournalFile) (*File, error) {
 			at += core.DiskAlignment
 			continue
 		}
-		g := Group{GroupHeader: h, file: f, Position: at, Whole: repaired, repaired: repaired}
+		g := Group{GroupHeader: h, file: f, Position: at, Intact: repaired, repaired: repaired}
 		if !repaired {
 			_, _, err = format.ParseGroup(w.View(at, format.GroupHeaderBytes+int(h.Bytes)))
-			g.Whole = err == nil
+			g.Intact = err == nil
 		}
 		body := w.View(at+format.GroupHeaderBytes, int(h.Bytes))
-		if !g.Whole && len(body) == int(h.Bytes) && tries > 0 {
+		if !g.Intact && len(body) == int(h.Bytes) && tries > 0 {
 			tries--
 			body = slices.Clone(body)
 			g.repaired = repairBody(body, h.BodyCRC)
-			g.Whole = g.repaired
+			g.Intact = g.repaired
 		}
-		if g.Whole {
+		if g.Intact {
 			g.floor, g.floorErr = floorOf(body)
 		}
 		f.Groups = append(f.Groups, g)
-		if g.Whole {
+		if g.Intact {
 			at = g.End()
 		} else {
 			at += core.DiskAlignment
@@ -272,7 +272,7 @@ func (r *Journal) checkReadable() error {
 func (r *Journal) findFloor(all []Group) error {
 	for i := range all {
 		g := &all[i]
-		if !g.Whole || g.Void {
+		if !g.Intact || g.Void {
 			continue
 		}
 		if g.floorErr != nil {
@@ -300,7 +300,7 @@ func floorOf(body []byte) (floor uint64, err error) {
 }
 
 // eachGroup reads the bodies of groups, file by file as they come.
-func (r *Journal) eachGroup(d *Place, groups []Group,
+func (r *Journal) eachGroup(d *Location, groups []Group,
 	each func(g *Group, body []byte) error) error {
 	var w format.ScanWindow
 	defer w.Release()
@@ -328,7 +328,7 @@ func (r *Journal) eachGroup(d *Place, groups []Group,
 		if g.repaired {
 			repairBody(body, g.BodyCRC)
 		}
-		if g.Whole && w.Unreadable > 0 && proto.CRC(body) != g.BodyCRC {
+		if g.Intact && w.Unreadable > 0 && proto.CRC(body) != g.BodyCRC {
 			// The group was readable a moment ago. Without its frames, partitions would appear to
 			// end or be corrupt here, and data that is not replayed gets recycled.
 			return fmt.Errorf("%s: %w: %w", g.file.Path, format.ErrUnreadable, w.Err)
@@ -350,7 +350,7 @@ func VoidGroups(all []Group) {
 		switch {
 		case g.Sequence > known:
 			g.Void = true
-		case g.Whole && g.Flags&format.GroupRestart != 0:
+		case g.Intact && g.Flags&format.GroupRestart != 0:
 			known = g.Synced
 		}
 	}
@@ -359,7 +359,7 @@ func VoidGroups(all []Group) {
 // acceptGroups decides which groups to accept. A group is accepted if it follows the last accepted
 // group, or begins a restart that refers to that group. A missing or invalid group is corruption if
 // it is recorded as synced anywhere. Otherwise it marks the end of the journal.
-func (r *Journal) acceptGroups(d *Place, all []Group, log *slog.Logger) error {
+func (r *Journal) acceptGroups(d *Location, all []Group, log *slog.Logger) error {
 	r.Last = r.floor - 1
 	var accepted []Group
 	torn := false
@@ -369,31 +369,31 @@ func (r *Journal) acceptGroups(d *Place, all []Group, log *slog.Logger) error {
 			continue
 		}
 		follows := g.Sequence == r.Last+1 ||
-			g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Whole
+			g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Intact
 		if !follows && r.Synced > r.Last && !torn {
 			// At least the first of the missing groups was durable.
 			missing := min(r.Synced, g.Sequence-1)
-			r.Damages++
+			r.Corruptions++
 			log.Error("the journal is damaged: groups that were synced are missing", "first",
 				r.Last+1, "last", missing, "before", g.file.Path, "position", g.Position)
 			accepted = append(accepted,
 				Group{GroupHeader: format.GroupHeader{Sequence: r.Last + 1}})
 			r.Last = missing
 			follows = g.Sequence == r.Last+1 ||
-				g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Whole
+				g.Flags&format.GroupRestart != 0 && g.Synced <= r.Last && g.Intact
 		}
 		if !follows {
 			torn = true
 			r.TornGroups++
 			continue
 		}
-		if !g.Whole {
+		if !g.Intact {
 			if r.Synced < g.Sequence {
 				torn = true
 				r.TornGroups++
 				continue
 			}
-			r.Damages++
+			r.Corruptions++
 			log.Error("the journal is damaged: a group that was synced is bad", "sequence",
 				g.Sequence, "file", g.file.Path, "position", g.Position)
 		}
@@ -411,7 +411,7 @@ func (r *Journal) acceptGroups(d *Place, all []Group, log *slog.Logger) error {
 			g.file.First = g.Sequence
 		}
 	}
-	if r.Damages > 0 {
+	if r.Corruptions > 0 {
 		// The frames in the lost groups are unknown, so offsets that may be reused must get a
 		// higher term.
 		r.Clean = false
@@ -425,7 +425,7 @@ func (r *Journal) acceptGroups(d *Place, all []Group, log *slog.Logger) error {
 
 // collectFrames gathers the frames of the accepted groups. From corrupt groups, it takes the frames
 // that are still intact.
-func (r *Journal) collectFrames(d *Place, accepted []Group) error {
+func (r *Journal) collectFrames(d *Location, accepted []Group) error {
 	known := accepted[:0:0]
 	for _, g := range accepted {
 		if g.file != nil {
@@ -511,8 +511,8 @@ func (r *Journal) addFrame(g *Group, h *format.FrameHeader, payload []byte, at i
 	}
 }
 
-// Dead reports whether a frame was discarded by a later generation.
-func (p *Partition) Dead(index core.Index, generation core.Generation) bool {
+// Discarded reports whether a frame was discarded by a later generation.
+func (p *Partition) Discarded(index core.Index, generation core.Generation) bool {
 	for _, g := range p.Generations {
 		if g.Generation > generation && index >= g.Start {
 			return true
@@ -521,12 +521,12 @@ func (p *Partition) Dead(index core.Index, generation core.Generation) bool {
 	return false
 }
 
-// Stands returns how much of a durability mark is still valid. The mark declared everything up to
-// index durable in the given generation. A later generation that begins at or below index truncated
-// the log there, and the mark does not cover the frames that reuse those indexes.
+// ValidUpTo returns how much of a durability mark is still valid. The mark declared everything up
+// to index durable in the given generation. A later generation that begins at or below index
+// truncated the log there, and the mark does not cover the frames that reuse those indexes.
 //
 // Only replicated logs truncate durable frames. The marks of other logs remain valid.
-func (p *Partition) Stands(index core.Index, generation core.Generation) core.Index {
+func (p *Partition) ValidUpTo(index core.Index, generation core.Generation) core.Index {
 	if p.Checkpoint.Flags&format.CheckpointReplicated == 0 || generation == 0 {
 		return index
 	}
@@ -560,19 +560,19 @@ func (p *Partition) Merge(c *format.Checkpoint) {
 		p.Checkpoint.Term, p.Checkpoint.Vote = old.Term, old.Vote
 	}
 	if sealed := old.Sealed.Index; sealed > c.Sealed.Index &&
-		p.Stands(sealed, old.Generation) == sealed {
+		p.ValidUpTo(sealed, old.Generation) == sealed {
 		p.Checkpoint.Sealed = old.Sealed
 	}
-	p.Checkpoint.Durable = max(p.Stands(old.Durable, old.Generation), c.Durable)
+	p.Checkpoint.Durable = max(p.ValidUpTo(old.Durable, old.Generation), c.Durable)
 }
 
 // KeepSynced records in the checkpoint that the frames a corrupt journal had synced are durable.
 // The journal that the frames move to is intact, so it would not otherwise show that an earlier
 // missing frame was lost, and the log would be truncated there.
 func (p *Partition) KeepSynced(id core.PartitionID) {
-	p.Checkpoint.Durable = p.Stands(p.Checkpoint.Durable, p.Checkpoint.Generation)
+	p.Checkpoint.Durable = p.ValidUpTo(p.Checkpoint.Durable, p.Checkpoint.Generation)
 	for i := range p.Frames {
-		if f := &p.Frames[i]; f.Synced && !p.Dead(f.Index, f.Generation) &&
+		if f := &p.Frames[i]; f.Synced && !p.Discarded(f.Index, f.Generation) &&
 			f.Index > p.Checkpoint.Durable {
 			p.Checkpoint.Partition, p.Checkpoint.Durable = id, f.Index
 			// Generations are recorded in p.Generations instead.

@@ -21,7 +21,7 @@ func TestLaterGenerationCapsMarks(t *testing.T) {
 		{12, 2, 12}, {20, 2, 14}, // by the third
 		{20, 3, 20},
 	} {
-		if got := p.Stands(c.index, c.generation); got != c.want {
+		if got := p.ValidUpTo(c.index, c.generation); got != c.want {
 			t.Errorf("durable up to %d in generation %d: %d is left, want %d", c.index,
 				c.generation, got, c.want)
 		}

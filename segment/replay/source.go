@@ -10,7 +10,7 @@ import (
 // Source reads frames back from the locations where they were found. It reuses its windows across
 // logs, because the journal interleaves the frames of many partitions.
 type Source struct {
-	Place    *Place
+	Location *Location
 	journal  sourceFile
 	Segments sourceFile
 	file     uint32 // the number of a journal file, and its name
@@ -72,11 +72,11 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 		y, name = &x.Segments, segment
 	} else if name == "" {
 		if x.file != f.File || x.name == "" {
-			x.file, x.name = f.File, format.JournalPath(x.Place.Layout, x.Place.Shard, f.File)
+			x.file, x.name = f.File, format.JournalPath(x.Location.Layout, x.Location.Shard, f.File)
 		}
 		name = x.name
 	}
-	if err := y.open(x.Place.Files, name); err != nil {
+	if err := y.open(x.Location.Files, name); err != nil {
 		return format.FrameHeader{}, nil, err
 	}
 	x.window = &y.window

@@ -26,8 +26,8 @@ type Job struct {
 	// From is where to begin: the zero value is the first frame. End is the segment's sealed end.
 	From, End format.SealedPoint
 	BytesMax  int64
-	// Ended is called on the shard.
-	Ended func(*Job)
+	// OnDone is called on the shard.
+	OnDone func(*Job)
 
 	// Holes are the corrupt ranges. Below a sealed end, every hole is corruption.
 	Holes []format.Hole
@@ -39,9 +39,9 @@ type Job struct {
 	// Err is set if the file can't be read as a segment at all: it is missing, its header is
 	// invalid, or it belongs elsewhere.
 	Err error
-	// HeaderErr is the error in the segment's header. HeaderMended is set if it was rewritten.
-	HeaderErr    error
-	HeaderMended bool
+	// HeaderErr is the error in the segment's header. HeaderRepaired is set if it was rewritten.
+	HeaderErr      error
+	HeaderRepaired bool
 	// IndexErr and StateErr are the errors in the segment's index and state files. A missing file
 	// is not an error.
 	IndexErr, StateErr error
@@ -51,7 +51,7 @@ type Job struct {
 
 // Reset clears the job for the next range and keeps its buffers.
 func (j *Job) Reset() {
-	*j = Job{Ended: j.Ended, Anchors: j.Anchors[:0], scanner: j.scanner}
+	*j = Job{OnDone: j.OnDone, Anchors: j.Anchors[:0], scanner: j.scanner}
 }
 
 // Run reads the range.
@@ -101,7 +101,7 @@ func (j *Job) readFrames() {
 	if errors.Is(err, format.ErrFileHeader) {
 		// The frames are unaffected, and the store knows the header's correct content.
 		j.HeaderErr = err
-		j.HeaderMended = j.repairHeader() == nil
+		j.HeaderRepaired = j.repairHeader() == nil
 		s.OpenAs(f, min(size, format.AlignUp(j.End.Position)), &j.Header)
 	} else if err != nil {
 		j.Err, j.Finished = fmt.Errorf("scrub %s: %w", j.Path, err), true
@@ -114,7 +114,7 @@ func (j *Job) readFrames() {
 		s.Seek(j.From)
 	}
 	from := j.Next
-	s.Past = j.End.Index + 1
+	s.IndexLimit = j.End.Index + 1
 	if !j.walk(f, s) || len(j.Holes) == 0 {
 		return
 	}
@@ -126,7 +126,7 @@ func (j *Job) readFrames() {
 		read := j.BytesRead
 		j.Next, j.Holes, j.Finished = from, nil, false
 		again.Seek(from)
-		again.Anchors, again.Past = anchors, s.Past
+		again.Anchors, again.IndexLimit = anchors, s.IndexLimit
 		j.walk(f, &again)
 		j.BytesRead += read
 	}
@@ -212,7 +212,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 }
 
 // Done hands the outcome to the owner.
-func (j *Job) Done() { j.Ended(j) }
+func (j *Job) Done() { j.OnDone(j) }
 
 // appendBadBatches verifies the producers' batch checksums inside an intact frame. Only they can
 // detect corruption that happened before the data was framed.
@@ -244,25 +244,25 @@ func appendBadBatches(holes []format.Hole, s *format.Scanner) []format.Hole {
 // accumulates more than one second's worth or one range.
 type Budget struct {
 	BytesPerSecond int64
-	StretchBytes   int64
+	RangeBytes     int64
 
 	tokens int64
 	last   int64 // monotonic nanoseconds of the last call; 0 none
 }
 
-// Take returns how many bytes the next range may read now: StretchBytes, or 0 if it must wait.
+// Take returns how many bytes the next range may read now: RangeBytes, or 0 if it must wait.
 // Pass the number of bytes actually read to Spend.
 func (b *Budget) Take(monotonic int64) int64 {
 	if b.last != 0 {
 		elapsed := float64(min(max(monotonic-b.last, 0), 1e9)) / 1e9
 		b.tokens = min(b.tokens+int64(elapsed*float64(b.BytesPerSecond)),
-			max(b.BytesPerSecond, b.StretchBytes))
+			max(b.BytesPerSecond, b.RangeBytes))
 	}
 	b.last = monotonic
-	if b.tokens < b.StretchBytes {
+	if b.tokens < b.RangeBytes {
 		return 0
 	}
-	return b.StretchBytes
+	return b.RangeBytes
 }
 
 // Spend subtracts the bytes that a range read from the budget, which may go negative.

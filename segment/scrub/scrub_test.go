@@ -25,7 +25,7 @@ func scrubAll(t *testing.T, w *formattest.SegmentWriter, b []byte,
 		runs++
 		told := false
 		j := &Job{Files: files, Path: "s.log", Header: w.Header, From: from, End: end,
-			BytesMax: stretch, Ended: func(*Job) { told = true }}
+			BytesMax: stretch, OnDone: func(*Job) { told = true }}
 		j.Run()
 		j.Done()
 		holes = append(holes, j.Holes...)
@@ -99,7 +99,7 @@ func TestScrubForeignFile(t *testing.T) {
 }
 
 func TestScrubBudget(t *testing.T) {
-	b := Budget{BytesPerSecond: 1000, StretchBytes: 500}
+	b := Budget{BytesPerSecond: 1000, RangeBytes: 500}
 	now, read := int64(1), int64(0)
 	for range 100 { // ten seconds
 		if n := b.Take(now); n > 0 {

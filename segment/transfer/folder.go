@@ -16,9 +16,9 @@ const (
 	markBytes = 64 << 10
 )
 
-// Folder is a copy being written: segments and a state file, in the same form as a local log. Its
+// Writer is a copy being written: segments and a state file, in the same form as a local log. Its
 // methods block.
-type Folder struct {
+type Writer struct {
 	Files core.FS
 	Dir   string
 	// Header is the next segment's header, except for its base.
@@ -44,7 +44,7 @@ type Segment struct {
 type Gap struct{ Start, Next Point }
 
 // Write appends the frames of a piece and syncs them. After an error, the copy is unusable.
-func (d *Folder) Write(p *Piece) error {
+func (d *Writer) Write(p *Piece) error {
 	if p.First.Index != 0 {
 		d.Next, d.Segments, d.Gaps = p.First, nil, nil
 		if err := errors.Join(d.Files.RemoveAll(d.Dir), d.Files.MakeDir(d.Dir)); err != nil {
@@ -64,13 +64,13 @@ func (d *Folder) Write(p *Piece) error {
 	return d.flush()
 }
 
-func (d *Folder) last() *Segment { return &d.Segments[len(d.Segments)-1] }
+func (d *Writer) last() *Segment { return &d.Segments[len(d.Segments)-1] }
 
-func (d *Folder) stem(g *Segment) string {
+func (d *Writer) stem(g *Segment) string {
 	return path.Join(d.Dir, format.SegmentName(g.Header.BaseOffset, g.Header.Segment))
 }
 
-func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) error {
+func (d *Writer) add(h *format.FrameHeader, payload []byte, compacted bool) error {
 	if compacted && h.Bytes == 0 && h.BaseOffset < d.Next.Offset && h.Next() >= d.Next.Offset {
 		// Since the last piece, the source has merged this frame with frames already received.
 		h.BaseOffset, h.Span = d.Next.Offset, uint32(h.Next()-d.Next.Offset)
@@ -115,7 +115,7 @@ func (d *Folder) add(h *format.FrameHeader, payload []byte, compacted bool) erro
 }
 
 // roll ends the last segment, and begins the next.
-func (d *Folder) roll() error {
+func (d *Writer) roll() error {
 	if len(d.Segments) > 0 {
 		g := d.last()
 		if err := errors.Join(d.flush(), format.SaveIndex(d.Files, d.stem(g)+format.IndexExtension,
@@ -133,7 +133,7 @@ func (d *Folder) roll() error {
 }
 
 // flush writes the pending data and the header, which records the range of a compacted segment.
-func (d *Folder) flush() error {
+func (d *Writer) flush() error {
 	if len(d.pending) == 0 {
 		return nil
 	}
@@ -155,13 +155,13 @@ func (d *Folder) flush() error {
 }
 
 // Finish writes the state as of the last frame, and makes the directory and its entries durable.
-func (d *Folder) Finish(s *format.State) error {
+func (d *Writer) Finish(s *format.State) error {
 	if len(d.Segments) == 0 || d.Next != (Point{s.Index + 1, s.NextOffset}) {
 		return fmt.Errorf("%w: received a state at index %d, offset %d, but expected %+v", ErrPiece, s.Index,
 			s.NextOffset, d.Next)
 	}
 	g := d.last()
-	w := format.StateWrite{Files: d.Files, Fresh: format.StateFresh(d.stem(g)), Segment: g.Header,
+	w := format.StateWrite{Files: d.Files, TempPath: format.StateTempPath(d.stem(g)), Segment: g.Header,
 		State: *s}
 	w.State.Generation, w.State.Segment, w.State.Position = generation, g.End.Segment,
 		g.End.Position

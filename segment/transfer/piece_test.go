@@ -37,7 +37,7 @@ func TestPieceVector(t *testing.T) {
 
 // The source compacts between two pieces: a frame without records now begins in the first one.
 func TestMergedFrameOverlapsThePieceBefore(t *testing.T) {
-	d := Folder{Files: mem.New(), Dir: "copies/1", SegmentBytes: 1 << 20}
+	d := Writer{Files: mem.New(), Dir: "copies/1", SegmentBytes: 1 << 20}
 	h := format.FrameHeader{Kind: format.FrameData, Index: 5, BaseOffset: 6, Span: 1}
 	if err := d.Write(&Piece{First: Point{5, 6}, Frames: appendFrame(nil, &h, nil)}); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func FuzzPiece(f *testing.F) {
 		if !bytes.Equal(p.Append(nil), b) {
 			t.Fatal("it is encoded differently")
 		}
-		d := Folder{Files: mem.New(), Dir: "copies/1"}
+		d := Writer{Files: mem.New(), Dir: "copies/1"}
 		if d.Write(p) == nil && p.State != nil {
 			_ = d.Finish(p.State) // refuses or writes, and does not panic
 		}

@@ -10,13 +10,13 @@ import (
 // Read reads the frames of a piece from a segment: the first intact frame with an index in [From,
 // Past), and the contiguous frames after it that fit in BytesMax.
 type Read struct {
-	Files      core.FS
-	Path       string
-	Header     format.FileHeader
-	Entry      format.IndexEntry // where to begin; zero: at the first frame
-	End        int64             // end of the written data
-	From, Past core.Index
-	BytesMax   int
+	Files            core.FS
+	Path             string
+	Header           format.FileHeader
+	Entry            format.IndexEntry // where to begin; zero: at the first frame
+	End              int64             // end of the written data
+	From, IndexLimit core.Index
+	BytesMax         int
 
 	Frames []byte
 	Last   core.Index    // index of the last frame read
@@ -43,9 +43,9 @@ func (r *Read) scan() error {
 	if e := r.Entry; e.Position > 0 {
 		sc.Seek(format.SealedPoint{Position: e.Position, Index: e.Index - 1, NextOffset: e.Offset})
 	}
-	sc.Past = r.Past
+	sc.IndexLimit = r.IndexLimit
 	var next Point
-	for r.Last+1 < r.Past && sc.NextIndexed() {
+	for r.Last+1 < r.IndexLimit && sc.NextIndexed() {
 		h, at := &sc.Frame, len(r.Frames)
 		if h.Index < r.From {
 			continue

@@ -8,7 +8,7 @@ import (
 )
 
 // eachID calls each for every record that has an ID, with its key and position in the batch.
-func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int64)) {
+func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, position int64)) {
 	for it.Reset(b, core.DecompressedBytesMax); it.Next(); {
 		// A replayed job repeats the ID of its original on purpose.
 		headers := it.Record().Headers
@@ -21,22 +21,22 @@ func eachID(it *proto.RecordIterator, b proto.Batch, each func(k key, place int6
 
 // Admission is a batch that is about to be appended.
 type Admission struct {
-	Batch proto.Batch
-	Base  core.Offset // the base offset that it will get
-	Time  int64       // of its append
-	Room  int         // how many new IDs the shard has memory for
+	Batch    proto.Batch
+	Base     core.Offset // the base offset that it will get
+	Time     int64       // of its append
+	Capacity int         // how many new IDs the shard has memory for
 }
 
 // Admit adds a batch's new IDs, and returns its duplicates, including those within the batch. If
 // there is no room for all new IDs, it adds none and ok is false.
 func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.DuplicateRecord,
 	ok bool) {
-	room := max(0, min(a.Room, core.IDsPerPartitionMax-t.Len()))
-	eachID(it, a.Batch, func(k key, place int64) {
+	room := max(0, min(a.Capacity, core.IDsPerPartitionMax-t.Len()))
+	eachID(it, a.Batch, func(k key, position int64) {
 		if first, known := t.offsets[k]; known {
-			found = append(found, proto.DuplicateRecord{Position: uint32(place), Offset: first})
+			found = append(found, proto.DuplicateRecord{Position: uint32(position), Offset: first})
 		} else if room--; room >= 0 {
-			t.add(entry{k, int64(a.Base) + place, a.Time})
+			t.add(entry{k, int64(a.Base) + position, a.Time})
 		}
 	})
 	if room < 0 {
@@ -46,20 +46,21 @@ func (t *Table) Admit(it *proto.RecordIterator, a Admission) (found []proto.Dupl
 	return found, true
 }
 
-// Recall returns the duplicates that Admit found in the batch stored at base, as far as their IDs
-// are still remembered.
-func (t *Table) Recall(it *proto.RecordIterator, b proto.Batch,
+// Duplicates returns the duplicates that Admit found in the batch stored at base, as far as their
+// IDs are still remembered.
+func (t *Table) Duplicates(it *proto.RecordIterator, b proto.Batch,
 	base core.Offset) (found []proto.DuplicateRecord) {
-	eachID(it, b, func(k key, place int64) {
-		if first, known := t.offsets[k]; known && first < int64(base)+place {
-			found = append(found, proto.DuplicateRecord{Position: uint32(place), Offset: first})
+	eachID(it, b, func(k key, position int64) {
+		if first, known := t.offsets[k]; known && first < int64(base)+position {
+			found = append(found, proto.DuplicateRecord{Position: uint32(position), Offset: first})
 		}
 	})
 	return found
 }
 
-// Cut returns a copy of a batch without its duplicates. It spans the same offsets and sequences.
-func Cut(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
+// WithoutDuplicates returns a copy of a batch without its duplicates. It spans the same offsets and
+// sequences.
+func WithoutDuplicates(b proto.Batch, duplicates []proto.DuplicateRecord) proto.Batch {
 	var filter proto.BatchFilter
 	out, _, err := filter.Append(nil, b, core.DecompressedBytesMax, func(r *proto.Record) bool {
 		if len(duplicates) == 0 || r.Offset-b.BaseOffset() != int64(duplicates[0].Position) {
@@ -76,8 +77,8 @@ const excerptIDBytes = keyBytes + 8
 
 // AppendExcerpt appends the data that Replay needs from a stored batch.
 func AppendExcerpt(dst []byte, it *proto.RecordIterator, b proto.Batch) []byte {
-	eachID(it, b, func(k key, place int64) {
-		dst = binary.BigEndian.AppendUint64(append(dst, k[:]...), uint64(b.BaseOffset()+place))
+	eachID(it, b, func(k key, position int64) {
+		dst = binary.BigEndian.AppendUint64(append(dst, k[:]...), uint64(b.BaseOffset()+position))
 	})
 	return dst
 }

@@ -65,8 +65,8 @@ func (t *Table) remove(e entry) {
 // shrinkMin is the smallest peak size at which a mostly empty table releases memory.
 const shrinkMin = 256
 
-// Forget drops the oldest IDs for as long as old returns true for their append times.
-func (t *Table) Forget(old func(time int64) bool) {
+// Evict drops the oldest IDs for as long as old returns true for their append times.
+func (t *Table) Evict(old func(time int64) bool) {
 	for t.Len() > 0 && old(t.entries.Front().time) {
 		t.remove(t.entries.Pop())
 	}

@@ -47,9 +47,9 @@ func TestAnIDIsTakenOnceUntilItIsForgotten(t *testing.T) {
 	admit(t, &table, 5, -1, "[{0 4}] true", "b")
 	admit(t, &table, 6, 9, "[] true", "c", "d")
 	table.Truncate(7)
-	table.Forget(func(at int64) bool { return at < 6 })
+	table.Evict(func(at int64) bool { return at < 6 })
 	admit(t, &table, 7, 9, "[{1 6}] true", "a", "c", "d")
-	if got := fmt.Sprint(table.Recall(&records, batchOf("a", "c", "d"), 7)); got != "[{1 6}]" {
+	if got := fmt.Sprint(table.Duplicates(&records, batchOf("a", "c", "d"), 7)); got != "[{1 6}]" {
 		t.Errorf("a repetition is told %s", got)
 	}
 }
@@ -58,7 +58,7 @@ func TestReplayComesToTheSameTable(t *testing.T) {
 	var leader, follower Table
 	b := batchOf("a", "a", "b")
 	found, _ := leader.Admit(&records, Admission{b, 7, 100, 9})
-	b = Cut(b, found)
+	b = WithoutDuplicates(b, found)
 	b.SetBaseOffset(7)
 	follower.Replay(AppendExcerpt(nil, &records, b), 100)
 	const golden = "3e23e8160039594a33894f6564e1b134" + "12c801" +
@@ -81,7 +81,7 @@ func TestAFullTableRefusesAndAnEmptiedOneShrinks(t *testing.T) {
 	const base = core.IDsPerPartitionMax
 	admit(t, &table, base, 9, "[] true", "a")
 	admit(t, &table, base+1, 9, "[] false", "b")
-	table.Forget(func(at int64) bool { return at < base })
+	table.Evict(func(at int64) bool { return at < base })
 	admit(t, &table, base+1, 9, fmt.Sprintf("[{0 %d}] true", base), "a", "b")
 	if table.peak != 2 {
 		t.Errorf("2 ids have the memory of %d", table.peak)

@@ -14,9 +14,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Possible reports whether a read may contain expired records or gaps, without inspecting it.
-func Possible(p *port.Partition, r *segment.Read) bool {
-	return r.Offset < r.Expired || r.Offset < p.AttributesEnd && p.Topic.HeedsAttributes()
+// MayContainExpired reports whether a read may contain expired records or gaps, without inspecting
+// it.
+func MayContainExpired(p *port.Partition, r *segment.Read) bool {
+	return r.Offset < r.Expired || r.Offset < p.AttributesEnd && p.Topic.HonorsAttributes()
 }
 
 // Batches iterates over a read's batches.
@@ -61,7 +62,7 @@ func DropEmpty(p *port.Partition, r *segment.Read) {
 			out = append(out, batch...)
 		}
 	}
-	p.Spent(empty)
+	p.ChargeRead(empty)
 	r.Replace(out)
 }
 
@@ -71,21 +72,21 @@ func Expired(m *port.Shard, r *proto.Record) bool {
 	return a.Expired(m.WallMillis())
 }
 
-// Hide removes expired records from a completed read. To the consumer, the log looks compacted:
+// Filter removes expired records from a completed read. To the consumer, the log looks compacted:
 // batches have gaps, and an empty batch stands for those with no records left.
-func Hide(p *port.Partition, r *segment.Read) {
+func Filter(p *port.Partition, r *segment.Read) {
 	switch {
-	case p.Gone:
+	case p.Retired:
 	case r.Err != nil:
-		passRemoved(p, r)
-	case Possible(p, r) && (r.Offset < r.Expired || anyExpired(p.Shard, r)):
+		skipDeleted(p, r)
+	case MayContainExpired(p, r) && (r.Offset < r.Expired || anyExpired(p.Shard, r)):
 		rewrite(p, r)
 	}
 }
 
-// passRemoved moves a reader past expired records that retention has deleted. Otherwise, timing
+// skipDeleted moves a reader past expired records that retention has deleted. Otherwise, timing
 // would decide whether a late reader continues or gets an error.
-func passRemoved(p *port.Partition, r *segment.Read) {
+func skipDeleted(p *port.Partition, r *segment.Read) {
 	var outside *segment.RangeError
 	if !errors.As(r.Err, &outside) || r.Offset >= outside.Start ||
 		!p.Topic.Config.RemovesOnlyExpired() {
@@ -132,13 +133,13 @@ func rewrite(p *port.Partition, r *segment.Read) {
 		default:
 			out = append(out, batch...)
 		}
-		if r.Hidden += int(batch.Count()) - count; count > 0 {
+		if r.Filtered += int(batch.Count()) - count; count > 0 {
 			keptBytes, keptNext = len(out), batch.NextOffset()
 		} else {
 			out = proto.AppendEmptyBatch(out[:keptBytes], keptNext, batch.NextOffset(),
 				batch.LeaderEpoch())
 		}
 	}
-	p.Spent(r.Bytes - len(out))
+	p.ChargeRead(r.Bytes - len(out))
 	r.Replace(out)
 }

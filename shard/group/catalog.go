@@ -7,31 +7,31 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// lookNanos is the minimum time between topic scans for patterns, unless a member joins.
-const lookNanos = 1e9
+// topicScanInterval is the minimum time between topic scans for patterns, unless a member joins.
+const topicScanInterval = 1e9
 
 // Refresh picks up created and deleted topics and added partitions. It returns how many topics it
 // checked against patterns. It ignores a view older than the last one used: commands arrive through
 // reactors that learn of changes at different times, and an old view would revoke topics that
 // members are still reading.
-func (g *Group) Refresh(catalog Catalog, now int64) (looked int) {
+func (g *Group) Refresh(catalog Catalog, now int64) (scanned int) {
 	switch {
 	case len(g.Members) == 0 || catalog.Epoch() < g.catalogEpoch:
 		return 0
-	case !g.unlooked && (catalog.Epoch() == g.catalogEpoch ||
-		g.catalogEpoch != 0 && now-g.catalogAt < lookNanos):
+	case !g.unresolved && (catalog.Epoch() == g.catalogEpoch ||
+		g.catalogEpoch != 0 && now-g.catalogAt < topicScanInterval):
 		return 0
 	}
-	g.looked = 0
-	if g.look(catalog, now) {
-		g.share(now)
+	g.scanned = 0
+	if g.resolveTopics(catalog, now) {
+		g.reassign(now)
 	}
-	return g.looked
+	return g.scanned
 }
 
-// look resolves the members' subscriptions, and reports whether the topics changed.
-func (g *Group) look(catalog Catalog, now int64) bool {
-	g.catalogEpoch, g.catalogAt, g.unlooked = catalog.Epoch(), now, false
+// resolveTopics resolves the members' subscriptions, and reports whether the topics changed.
+func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
+	g.catalogEpoch, g.catalogAt, g.unresolved = catalog.Epoch(), now, false
 	found := make(map[string]*core.Topic)
 	patterns := make(map[string]*Member)
 	for _, m := range g.Members {
@@ -46,7 +46,7 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 	}
 	if len(patterns) > 0 {
 		catalog.TopicsAfter("", func(t *core.Topic) bool {
-			g.looked++
+			g.scanned++
 			if found[t.Name] == nil && !core.TopicReserved(t.Name) {
 				for _, m := range patterns {
 					if m.pattern.MatchString(t.Name) {
@@ -69,26 +69,26 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 	}
 	changed := false
 	topics, left, room := make([]*Topic, 0, len(names)), core.GroupPartitionsMax,
-		g.WeightMax-g.membersWeight()
+		g.SizeMax-g.membersSize()
 	total := 0                   // partitions that the group shares
 	for _, name := range names { // topics already assigned have priority over new ones
 		if mine := old[found[name].ID]; mine != nil {
 			left -= len(mine.Partitions)
-			room -= topicWeight(name, len(mine.Partitions))
+			room -= topicSize(name, len(mine.Partitions))
 			total += len(mine.Partitions)
 		}
 	}
-	room -= g.sharesWeight(len(g.Members), total)
+	room -= g.assignmentsSize(len(g.Members), total)
 	g.LeftOut = 0
 	for _, name := range names {
 		t := found[name]
 		mine := old[t.ID]
-		more, grown := len(t.Partitions), topicWeight(name, len(t.Partitions))
+		more, grown := len(t.Partitions), topicSize(name, len(t.Partitions))
 		if mine != nil {
-			more, grown = more-len(mine.Partitions), grown-topicWeight(name, len(mine.Partitions))
+			more, grown = more-len(mine.Partitions), grown-topicSize(name, len(mine.Partitions))
 		}
-		grown += g.sharesWeight(len(g.Members), total+max(0, more)) -
-			g.sharesWeight(len(g.Members), total)
+		grown += g.assignmentsSize(len(g.Members), total+max(0, more)) -
+			g.assignmentsSize(len(g.Members), total)
 		fits := more <= 0 || more <= left && grown <= room
 		switch {
 		case fits:
@@ -117,12 +117,12 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 				if m := t.Partitions[i].Holder; m != nil {
 					lost[m] = true
 				}
-				for _, m := range t.Partitions[i].Shared {
+				for _, m := range t.Partitions[i].Workers {
 					lost[m] = true
 				}
 			}
 		}
-		version := g.next()
+		version := g.nextEpoch()
 		for m := range lost {
 			m.Version = version
 		}
@@ -134,8 +134,8 @@ func (g *Group) look(catalog Catalog, now int64) bool {
 	return changed
 }
 
-// wants reports whether a member subscribes to a topic.
-func (m *Member) wants(t *Topic) bool {
+// subscribesTo reports whether a member subscribes to a topic.
+func (m *Member) subscribesTo(t *Topic) bool {
 	if _, ok := slices.BinarySearchFunc(m.Names, t.Name, strings.Compare); ok {
 		return true
 	}

@@ -15,8 +15,8 @@ func TestOlderViewTakesNothingAway(t *testing.T) {
 	topics.set("b", 2, 2)
 	g := New("g", Stream, 0, 1)
 	join := func(id string, view *catalog, names ...string) *Member {
-		m, err := g.Join(&Joining{ID: id, Session: int64(time.Minute),
-			Rebalance: int64(time.Minute), Names: names}, view, now)
+		m, err := g.Join(&JoinParams{ID: id, SessionTimeout: int64(time.Minute),
+			RebalanceTimeout: int64(time.Minute), Names: names}, view, now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -24,7 +24,7 @@ func TestOlderViewTakesNothingAway(t *testing.T) {
 	}
 	first := join("first", topics, "a", "b")
 	version := first.Version
-	now += 2 * lookNanos
+	now += 2 * topicScanInterval
 	if g.Refresh(&older, now); first.Version != version || len(g.Topics) != 2 {
 		t.Fatalf("a heartbeat with an older view leaves %d topics", len(g.Topics))
 	}
@@ -38,8 +38,8 @@ func TestOlderViewTakesNothingAway(t *testing.T) {
 		t.Errorf("who has joined with an older view does not get the topic that it asks for: %d topics",
 			len(g.Topics))
 	}
-	epoch := g.Last
-	if g.Refresh(topics, now); g.Last != epoch {
+	epoch := g.LastEpoch
+	if g.Refresh(topics, now); g.LastEpoch != epoch {
 		t.Error("the group looks again although nothing has changed")
 	}
 }

@@ -29,7 +29,7 @@ type claim struct {
 
 // claimCheck asks whether the group of a claim exists.
 type claimCheck struct {
-	port.Question
+	port.RPC
 	shard *Shard
 	claim claim
 }
@@ -47,25 +47,25 @@ func (m *Shard) claimed(e *cursor.Entry) {
 }
 
 // mayCheck reports whether another claim may be checked now.
-func (m *Shard) mayCheck() bool { return m.checking < claimChecksMax && m.MayAsk() }
+func (m *Shard) mayCheck() bool { return m.checking < claimChecksMax && m.CanSendRPC() }
 
 // CheckClaims asks the coordinators whether the groups of pending claims exist.
 func (m *Shard) CheckClaims() {
 	for m.claims.Len() > 0 && m.mayCheck() {
 		c := m.claims.Pop()
-		var keeps *core.Topic
+		var groupsTopic *core.Topic
 		if view := m.Ports.View(); view != nil {
-			keeps = view.TopicByName(core.GroupsTopic)
+			groupsTopic = view.TopicByName(core.GroupsTopic)
 		}
-		if keeps == nil {
+		if groupsTopic == nil {
 			continue // no groups topic, so no coordinator to ask
 		}
-		check := claimChecks.Take(m.Shard)
+		check := claimChecks.Get(m.Shard)
 		check.shard, check.claim = m, c
 		m.checking++
-		m.Ask(&check.Question, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group,
-			Partition: keeps.Partitions[proto.PartitionForKey([]byte(c.group),
-				uint32(len(keeps.Partitions)))].ID})
+		m.SendRPC(&check.RPC, check, &mail.Message{Kind: mail.MessageFindGroup, Group: c.group,
+			Partition: groupsTopic.Partitions[proto.PartitionForKey([]byte(c.group),
+				uint32(len(groupsTopic.Partitions)))].ID})
 	}
 }
 
@@ -80,8 +80,8 @@ func (c *claimCheck) Answered(answer *mail.Message) {
 	}
 }
 
-// Keeps reports whether a group exists and is not certain to be deleted.
-func (c *Coordinator) Keeps(group string) bool {
+// Exists reports whether a group exists and is not certain to be deleted.
+func (c *Coordinator) Exists(group string) bool {
 	e := c.ByName[group]
 	return e != nil && (e.deletion == nil || !e.deletion.certain)
 }

@@ -53,7 +53,7 @@ func TestLateTakeOverLeavesNothing(t *testing.T) {
 				n.Own(id, "g", epoch)
 				n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: epoch + 1,
 					Offset: 5})
-				n.Settle()
+				n.RunUntilIdle()
 				if known := knows(n, id); known != 1 {
 					t.Errorf("partition %d knows %d groups, and there is one", i, known)
 				}
@@ -72,7 +72,7 @@ func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 	id := n.Create("orders", 1).Partitions[0].ID
 	m := n.Machines[0]
 	deleteOffsets := func(owner int64) {
-		m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
+		m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 			Group: "g", Owner: owner})
 	}
 	n.Own(id, "g", 4)
@@ -80,18 +80,18 @@ func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 		Body: &mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 9}}
 	n.Send(&own) // it is gathered
 	deleteOffsets(4)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Answers()
 	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Owner != 9 {
 		t.Fatalf("the new owner was forgotten: %+v", s)
 	}
 	deleteOffsets(4)
-	n.Settle()
+	n.RunUntilIdle()
 	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Owner != 9 {
 		t.Fatalf("the new owner was forgotten: %+v", s)
 	}
 	deleteOffsets(9)
-	n.Settle()
+	n.RunUntilIdle()
 	if knows(n, id) != 0 {
 		t.Error("what belongs to no group is kept")
 	}

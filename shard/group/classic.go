@@ -16,8 +16,8 @@ import (
 //	                     ^───────── a member comes, goes or subscribes anew ─────────────┘
 //
 // Invariants: the phase is classicEmpty exactly while there are no members; all members support a
-// common protocol; a member's MoveBy is set while the rebalance waits for its JoinGroup or
-// SyncGroup.
+// common protocol; a member's RebalanceDeadline is set while the rebalance waits for its JoinGroup
+// or SyncGroup.
 type classic struct {
 	phase        classicPhase
 	generation   int32
@@ -54,8 +54,8 @@ type classicReply struct {
 	response kmsg.Response
 }
 
-// waits reports whether a classic member is waiting for the rebalance.
-func (m *Member) waits() bool {
+// awaitsRebalance reports whether a classic member is waiting for the rebalance.
+func (m *Member) awaitsRebalance() bool {
 	return m.classic != nil && (m.classic.join != nil || m.classic.sync != nil)
 }
 
@@ -76,7 +76,7 @@ func (c *classic) reply(r *mail.Request, response kmsg.Response) {
 // interrupt fails a member's pending request.
 func (c *classic) interrupt(m *Member, code int16) {
 	if r := m.classic.join; r != nil {
-		c.reply(r, joinRefused(m.ID, code))
+		c.reply(r, joinError(m.ID, code))
 	}
 	if r := m.classic.sync; r != nil {
 		c.reply(r, &kmsg.SyncGroupResponse{ErrorCode: code})
@@ -107,22 +107,22 @@ func (g *Group) rebalance(now int64) {
 		for _, m := range g.Members {
 			if m.classic.sync != nil {
 				c.interrupt(m, kafkaRebalanceInProgress)
-				m.Heard = now
+				m.LastHeartbeat = now
 			}
 			if m.classic.join == nil {
-				m.MoveBy = deadline
+				m.RebalanceDeadline = deadline
 			}
 		}
 	}
 	if now >= c.notBefore {
 		c.notBefore = 0
 	}
-	awaited := func(m *Member) bool { return m.MoveBy != 0 }
-	first := slices.IndexFunc(g.Members, (*Member).waits)
+	awaited := func(m *Member) bool { return m.RebalanceDeadline != 0 }
+	first := slices.IndexFunc(g.Members, (*Member).awaitsRebalance)
 	if c.notBefore != 0 || first < 0 || slices.ContainsFunc(g.Members, awaited) {
 		return
 	}
-	if leader := g.Member(c.leader); leader == nil || !leader.waits() {
+	if leader := g.Member(c.leader); leader == nil || !leader.awaitsRebalance() {
 		c.leader = g.Members[first].ID
 	}
 	g.beginGeneration(now)
@@ -132,20 +132,20 @@ func (g *Group) rebalance(now int64) {
 func (g *Group) beginGeneration(now int64) {
 	c := g.classic
 	c.nextGeneration()
-	c.phase, c.protocol, g.Epoch = classicSyncing, g.electProtocol(), g.next()
+	c.phase, c.protocol, g.Epoch = classicSyncing, g.electProtocol(), g.nextEpoch()
 	deadline := now + g.rebalanceTimeout()
 	for _, m := range g.Members {
-		m.Version, m.MoveBy, m.classic.assignment = g.Epoch, deadline, nil
+		m.Version, m.RebalanceDeadline, m.classic.assignment = g.Epoch, deadline, nil
 		if r := m.classic.join; r != nil {
-			m.classic.join, m.Heard = nil, now
-			c.reply(r, g.joined(m))
+			m.classic.join, m.LastHeartbeat = nil, now
+			c.reply(r, g.joinResponse(m))
 		}
 	}
 }
 
 func (g *Group) rebalanceTimeout() (longest int64) {
 	for _, m := range g.Members {
-		longest = max(longest, m.Rebalance)
+		longest = max(longest, m.RebalanceTimeout)
 	}
 	return longest
 }
@@ -186,12 +186,12 @@ func (g *Group) electProtocol() (elected string) {
 func (g *Group) expireClassic(wallMillis, now int64) (gone []*Member) {
 	joining := g.classic.phase == classicJoining
 	for _, m := range g.Members {
-		switch late := m.MoveBy != 0 && now >= m.MoveBy; {
-		case m.waits():
-		case now-m.Heard >= m.Session, late && (m.Instance == "" || !joining):
+		switch late := m.RebalanceDeadline != 0 && now >= m.RebalanceDeadline; {
+		case m.awaitsRebalance():
+		case now-m.LastHeartbeat >= m.SessionTimeout, late && (m.Instance == "" || !joining):
 			gone = append(gone, m)
 		case late:
-			m.MoveBy = 0
+			m.RebalanceDeadline = 0
 		}
 	}
 	for _, m := range gone {

@@ -41,14 +41,14 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	if command.View.Level() < core.LevelCluster {
 		return errClassicLevel
 	}
-	if err := classicJoinAllowed(b); err != nil {
+	if err := validateClassicJoin(b); err != nil {
 		return err
 	}
 	if b.MemberID != "" && c.ByName[b.Group] == nil {
-		c.reply(r, nil, joinRefused(b.MemberID, kafkaUnknownMember), nil)
+		c.reply(r, nil, joinError(b.MemberID, kafkaUnknownMember), nil)
 		return nil
 	}
-	e, err := c.wanted(b.Group, Stream)
+	e, err := c.getOrCreate(b.Group, Stream)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	if e.classic == nil {
 		e.classic, e.Dirty = &classic{}, true
 	}
-	c.allow(e)
+	c.setSizeLimit(e)
 	request := *r
 	if response := e.joinClassic(&request, b, command, &c.pending, c.shard().Now); response != nil {
 		e.classic.reply(&request, response)
@@ -67,7 +67,7 @@ func (c *Coordinator) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest,
 	return nil
 }
 
-func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
+func validateClassicJoin(b *kmsg.JoinGroupRequest) *proto.Error {
 	named := func(name string) bool { return core.GroupNameProblem(name) == "" }
 	valid := named(b.ProtocolType) && len(b.Protocols) > 0 &&
 		len(b.Protocols) <= classicProtocolsMax
@@ -78,10 +78,10 @@ func classicJoinAllowed(b *kmsg.JoinGroupRequest) *proto.Error {
 		return proto.CodeGroupKindMismatch.Errorf("a join request must have a protocol type and 1 to %d protocols",
 			classicProtocolsMax)
 	}
-	if err := instanceAllowed(b.InstanceID); err != nil {
+	if err := validateInstanceID(b.InstanceID); err != nil {
 		return err
 	}
-	return timeoutAllowed("session.timeout.ms", uint32(max(b.SessionTimeoutMillis, 0)),
+	return validateTimeout("session.timeout.ms", uint32(max(b.SessionTimeoutMillis, 0)),
 		sessionTimeoutMin, sessionTimeoutMax)
 }
 
@@ -91,26 +91,26 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 	c, m := g.classic, newClassicMember(b, command, now)
 	old, code := g.admitClassic(m, b, pending.take(b.MemberID))
 	if code != kafkaNone {
-		return joinRefused(b.MemberID, code)
+		return joinError(b.MemberID, code)
 	}
 	if b.MemberID == "" && m.Instance == "" && b.Version >= 4 {
 		// The client rejoins with this ID, so a lost response leaves no orphaned member.
 		pending.add(m.ID)
-		return joinRefused(m.ID, kafkaMemberIDRequired)
+		return joinError(m.ID, kafkaMemberIDRequired)
 	}
 	if old != nil && old.ID == m.ID && sameProtocols(old.classic, m.classic) &&
 		(c.phase == classicSyncing || c.phase == classicStable && m.ID != c.leader) {
-		old.Heard = now
-		return g.joined(old) // it missed the response
+		old.LastHeartbeat = now
+		return g.joinResponse(old) // it missed the response
 	}
 	if delay := command.Kafka.InitialDelay; c.phase == classicEmpty {
-		c.protocolType, c.leader, c.notBefore = b.ProtocolType, m.ID, now+min(delay, m.Rebalance)
+		c.protocolType, c.leader, c.notBefore = b.ProtocolType, m.ID, now+min(delay, m.RebalanceTimeout)
 	}
 	g.putClassic(m, old)
 	if old != nil && old.ID != m.ID && c.phase == classicStable && g.electProtocol() == c.protocol {
 		// A static member has returned, and no rebalance is needed. If it is the leader, it must
 		// not assign. Clients without SkipAssignment are told that another member leads.
-		response := g.joined(m)
+		response := g.joinResponse(m)
 		if response.SkipAssignment = m.ID == c.leader; response.SkipAssignment && b.Version < 9 {
 			response.LeaderID, response.Members = old.ID, nil
 		}
@@ -123,14 +123,14 @@ func (g *Group) joinClassic(r *mail.Request, b *kmsg.JoinGroupRequest, command *
 
 func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now int64) *Member {
 	m := &Member{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
-		Host: command.Host, Heard: now, classic: &classicMember{},
-		Session:   int64(b.SessionTimeoutMillis) * int64(time.Millisecond),
-		Rebalance: int64(b.RebalanceTimeoutMillis) * int64(time.Millisecond)}
+		Host: command.Host, LastHeartbeat: now, classic: &classicMember{},
+		SessionTimeout:   int64(b.SessionTimeoutMillis) * int64(time.Millisecond),
+		RebalanceTimeout: int64(b.RebalanceTimeoutMillis) * int64(time.Millisecond)}
 	if m.ID == "" {
 		m.ID = command.Kafka.NewMemberID
 	}
-	if m.Rebalance <= 0 {
-		m.Rebalance = m.Session
+	if m.RebalanceTimeout <= 0 {
+		m.RebalanceTimeout = m.SessionTimeout
 	}
 	for _, p := range b.Protocols {
 		if _, twice := m.classic.metadata(p.Name); !twice {
@@ -145,7 +145,7 @@ func newClassicMember(b *kmsg.JoinGroupRequest, command *mail.GroupCommand, now 
 // static member's previous process.
 func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) (old *Member,
 	code int16) {
-	old = g.Static(m.Instance)
+	old = g.StaticMember(m.Instance)
 	if b.MemberID != "" && (m.Instance != "" || !pending) {
 		if old, code = g.kafkaMember(m.ID, m.Instance); code != kafkaNone {
 			return nil, code
@@ -157,13 +157,13 @@ func (g *Group) admitClassic(m *Member, b *kmsg.JoinGroupRequest, pending bool) 
 		!slices.ContainsFunc(m.classic.protocols, common) {
 		return nil, kafkaInconsistentProtocol
 	}
-	more := m.weight()
+	more := m.size()
 	if old != nil {
-		more -= old.weight() - len(old.classic.assignment)
+		more -= old.size() - len(old.classic.assignment)
 	} else if others == 0 {
-		more += len(b.ProtocolType) + textWeight + core.GroupNameBytesMax
+		more += len(b.ProtocolType) + textPrefixSize + core.GroupNameBytesMax
 	}
-	if others >= core.GroupMembersMax || more > 0 && g.Weight()+more > g.WeightMax {
+	if others >= core.GroupMembersMax || more > 0 && g.Size()+more > g.SizeMax {
 		return nil, kafkaGroupMaxSizeReached
 	}
 	return old, kafkaNone
@@ -182,12 +182,12 @@ func (g *Group) putClassic(m, old *Member) {
 			c.leader = m.ID
 		}
 		m.Version, m.classic.assignment = old.Version, old.classic.assignment
-		i, _ := g.place(old.ID)
+		i, _ := g.memberIndex(old.ID)
 		g.Members = slices.Delete(g.Members, i, i+1)
 	}
-	i, _ := g.place(m.ID)
+	i, _ := g.memberIndex(m.ID)
 	g.Members = slices.Insert(g.Members, i, m)
-	m.Epoch, g.EmptySince = g.next(), 0
+	m.Epoch, g.EmptySince = g.nextEpoch(), 0
 }
 
 func sameProtocols(a, b *classicMember) bool {
@@ -197,8 +197,8 @@ func sameProtocols(a, b *classicMember) bool {
 		})
 }
 
-// joined builds a JoinGroup response. The leader's response lists all members.
-func (g *Group) joined(m *Member) *kmsg.JoinGroupResponse {
+// joinResponse builds a JoinGroup response. The leader's response lists all members.
+func (g *Group) joinResponse(m *Member) *kmsg.JoinGroupResponse {
 	c := g.classic
 	response := &kmsg.JoinGroupResponse{Generation: c.generation, LeaderID: c.leader,
 		MemberID:     m.ID,
@@ -214,6 +214,6 @@ func (g *Group) joined(m *Member) *kmsg.JoinGroupResponse {
 	return response
 }
 
-func joinRefused(member string, code int16) *kmsg.JoinGroupResponse {
+func joinError(member string, code int16) *kmsg.JoinGroupResponse {
 	return &kmsg.JoinGroupResponse{ErrorCode: code, Generation: -1, MemberID: member}
 }

@@ -13,7 +13,7 @@ import (
 // This file handles SyncGroup, Heartbeat and LeaveGroup for classic groups.
 
 // classicMember finds a member of the current generation and renews its session. e may be nil.
-func (e *coordinated) classicMember(id, instance string, generation int32) (*Member, int16) {
+func (e *groupState) classicMember(id, instance string, generation int32) (*Member, int16) {
 	if e == nil || e.classic == nil {
 		return nil, kafkaUnknownMember
 	}
@@ -24,7 +24,7 @@ func (e *coordinated) classicMember(id, instance string, generation int32) (*Mem
 	case generation != e.classic.generation:
 		return nil, kafkaIllegalGeneration
 	}
-	m.Heard = e.coordinator.shard().Now
+	m.LastHeartbeat = e.coordinator.shard().Now
 	e.coordinator.schedule(e)
 	return m, kafkaNone
 }
@@ -45,7 +45,7 @@ func (c *Coordinator) syncClassic(r *mail.Request, b *kmsg.SyncGroupRequest) {
 		return
 	}
 	request := *r
-	c.allow(e)
+	c.setSizeLimit(e)
 	e.syncClassic(&request, m, b.GroupAssignment, c.shard().Now)
 	c.Changed(e)
 }
@@ -55,7 +55,7 @@ func (g *Group) syncClassic(r *mail.Request, m *Member,
 	assignments []kmsg.SyncGroupRequestGroupAssignment, now int64) {
 	c := g.classic
 	c.interrupt(m, kafkaRebalanceInProgress)
-	m.classic.sync, m.MoveBy = r, 0
+	m.classic.sync, m.RebalanceDeadline = r, 0
 	if c.phase == classicSyncing && m.ID == c.leader && !g.assignClassic(assignments) {
 		c.interrupt(m, kafkaGroupMaxSizeReached)
 		g.rebalance(now)
@@ -65,7 +65,7 @@ func (g *Group) syncClassic(r *mail.Request, m *Member,
 	}
 	for _, m := range g.Members {
 		if r := m.classic.sync; r != nil {
-			m.classic.sync, m.Heard = nil, now
+			m.classic.sync, m.LastHeartbeat = nil, now
 			c.reply(r, &kmsg.SyncGroupResponse{ProtocolType: nullable(c.protocolType),
 				Protocol: nullable(c.protocol), MemberAssignment: m.classic.assignment})
 		}
@@ -74,11 +74,11 @@ func (g *Group) syncClassic(r *mail.Request, m *Member,
 
 // assignClassic returns false when the group's record has no room for the assignments.
 func (g *Group) assignClassic(assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
-	weight := g.Weight()
+	size := g.Size()
 	for i := range assignments {
-		weight += len(assignments[i].MemberAssignment)
+		size += len(assignments[i].MemberAssignment)
 	}
-	if weight > g.WeightMax {
+	if size > g.SizeMax {
 		return false
 	}
 	for i := range assignments {
@@ -120,15 +120,15 @@ func (c *Coordinator) leaveClassic(r *mail.Request, b *kmsg.LeaveGroupRequest) {
 	case e.classic != nil:
 		e.rebalance(c.shard().Now)
 	default:
-		e.share(c.shard().Now)
+		e.reassign(c.shard().Now)
 	}
 	c.Changed(e)
 	c.reply(r, e, response, nil)
 }
 
 // removeKafka removes a member; a static one may be named by its instance alone.
-func (e *coordinated) removeKafka(id, instance string) int16 {
-	if m := e.Static(instance); m != nil && id == "" {
+func (e *groupState) removeKafka(id, instance string) int16 {
+	if m := e.StaticMember(instance); m != nil && id == "" {
 		id = m.ID
 	}
 	m, code := e.kafkaMember(id, instance)
@@ -141,7 +141,7 @@ func (e *coordinated) removeKafka(id, instance string) int16 {
 }
 
 // sendClassicReplies sends the responses produced by a group change, once that change is durable.
-func (e *coordinated) sendClassicReplies() {
+func (e *groupState) sendClassicReplies() {
 	if e.classic == nil {
 		return
 	}
@@ -151,8 +151,8 @@ func (e *coordinated) sendClassicReplies() {
 	e.classic.replies = nil
 }
 
-// endClassic refuses the requests that wait for a rebalance.
-func (e *coordinated) endClassic(err *proto.Error) {
+// failClassicRequests refuses the requests that wait for a rebalance.
+func (e *groupState) failClassicRequests(err *proto.Error) {
 	if e.classic == nil {
 		return
 	}

@@ -22,7 +22,7 @@ func (g *Group) appendClassic(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(append(b, byte(c.phase)), uint64(c.generation))
 	b = appendText(appendText(b, c.protocolType), c.protocol)
-	leader, ok := g.place(c.leader)
+	leader, ok := g.memberIndex(c.leader)
 	if !ok {
 		leader = -1
 	}
@@ -57,7 +57,7 @@ func (r *recordReader) classic(g *Group, now int64) {
 		}
 		r.bad = r.bad || len(m.classic.protocols) == 0
 		if c.phase != classicStable {
-			m.MoveBy = deadline
+			m.RebalanceDeadline = deadline
 		}
 	}
 	g.classic = c
@@ -67,25 +67,25 @@ func (r *recordReader) classic(g *Group, now int64) {
 
 func (r *recordReader) blob() []byte { return bytes.Clone(r.bytes(uint64(r.int()))) }
 
-// weight returns the maximum size of this part of the record, whichever protocol is elected.
-func (c *classic) weight() int {
+// size returns the maximum size of this part of the record, whichever protocol is elected.
+func (c *classic) size() int {
 	if c == nil {
 		return 0
 	}
-	weight := 1 + 5 + 2*textWeight + 2 + len(c.protocolType)
+	size := 1 + 5 + 2*textPrefixSize + 2 + len(c.protocolType)
 	if c.phase != classicEmpty {
-		weight += core.GroupNameBytesMax
+		size += core.GroupNameBytesMax
 	}
-	return weight
+	return size
 }
 
-func (m *classicMember) weight() int {
+func (m *classicMember) size() int {
 	if m == nil {
 		return 0
 	}
-	weight := textWeight + len(m.assignment) + 1
+	size := textPrefixSize + len(m.assignment) + 1
 	for i := range m.protocols {
-		weight += 2*textWeight + len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
+		size += 2*textPrefixSize + len(m.protocols[i].Name) + len(m.protocols[i].Metadata)
 	}
-	return weight
+	return size
 }

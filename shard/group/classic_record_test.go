@@ -19,7 +19,7 @@ func TestRecordsOfKafkasGroups(t *testing.T) {
 	for _, text := range kafkaRecords {
 		record, _ := hex.DecodeString(text)
 		g, err := parseRecord("g", record, 1)
-		if err != nil || !bytes.Equal(g.AppendRecord(nil), record) || g.Weight() < len(record) {
+		if err != nil || !bytes.Equal(g.AppendRecord(nil), record) || g.Size() < len(record) {
 			t.Fatalf("%s: %+v, %v", text, g, err)
 		}
 		groups = append(groups, g)

@@ -29,7 +29,7 @@ func TestClassicRebalance(t *testing.T) {
 	b := n.join("", joinRequest("b", "sticky", "range"))
 	expect(t, "b waits for a", b(), nil)
 	expect(t, "a is told", n.beat("a", 1), rebalanceInProgress)
-	expect(t, "a commits before it joins", n.offsets(mail.OffsetsCommit, "a", 1, 3)[0].Refused, 0)
+	expect(t, "a commits before it joins", n.offsets(mail.OffsetsCommit, "a", 1, 3)[0].RejectCode, 0)
 	a := n.join("", joinRequest("a", "range"))()
 	if a.Generation != 2 || a.LeaderID != "a" || len(a.Members) != 2 || *a.Protocol != "range" ||
 		b().Generation != 2 || len(b().Members) != 0 {
@@ -37,13 +37,13 @@ func TestClassicRebalance(t *testing.T) {
 	}
 	synced := n.sync("b", 2)
 	expect(t, "b waits for the leader", synced(), nil)
-	expect(t, "a commit without an assignment", n.offsets(mail.OffsetsCommit, "b", 2, 4)[0].Refused,
+	expect(t, "a commit without an assignment", n.offsets(mail.OffsetsCommit, "b", 2, 4)[0].RejectCode,
 		rebalanceInProgress)
 	n.sync("a", 2, "a", "b")
 	expect(t, "assignment", string(synced().MemberAssignment), "for b")
-	expect(t, "an old generation", n.offsets(mail.OffsetsCommit, "a", 1, 5)[0].Refused,
+	expect(t, "an old generation", n.offsets(mail.OffsetsCommit, "a", 1, 5)[0].RejectCode,
 		illegalGeneration)
-	expect(t, "no member", n.offsets(mail.OffsetsCommit, "", -1, 6)[0].Refused, unknownMember)
+	expect(t, "no member", n.offsets(mail.OffsetsCommit, "", -1, 6)[0].RejectCode, unknownMember)
 	expect(t, "committed", n.committed(), 3)
 }
 
@@ -51,12 +51,12 @@ func TestClassicRebalance(t *testing.T) {
 func TestClassicGroupSurvives(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.join("a", joinRequest("", "range"))
-	shardtest.PowerCut(n.Node)
+	shardtest.PowerLoss(n.Node)
 	expect(t, "syncing", n.sync("a", 1, "a")().ErrorCode, 0)
-	shardtest.PowerCut(n.Node)
+	shardtest.PowerLoss(n.Node)
 	expect(t, "stable", string(n.sync("a", 1)().MemberAssignment), "for a")
 	n.join("b", joinRequest("", "range"))
-	shardtest.PowerCut(n.Node)
+	shardtest.PowerLoss(n.Node)
 	expect(t, "joining", n.beat("a", 1), rebalanceInProgress)
 	a := n.join("", joinRequest("a", "range"))
 	n.join("", joinRequest("b", "range"))
@@ -156,7 +156,7 @@ func TestClassicGroupAtRandom(t *testing.T) {
 		ids, generation, open := []string{"nobody"}, int32(0), map[uint64]bool{}
 		leaders := map[int32]string{}
 		collect := func() {
-			n.Settle()
+			n.RunUntilIdle()
 			for _, a := range n.Answers() {
 				expect(t, "answered once", open[a.ID], true)
 				delete(open, a.ID)

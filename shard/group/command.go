@@ -26,11 +26,11 @@ const groupsPageMax = 1_000
 func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 	var err *proto.Error
 	command := r.Body.(*mail.GroupCommand)
-	if c.partition.Commits.Len()+len(c.fresh) >= groupRepliesMax {
+	if c.partition.Commits.Len()+len(c.newReplies) >= groupRepliesMax {
 		c.groups.Refuse(r, errOverloadedGroups)
 		return ""
 	}
-	c.limited, c.unchecked = command.Quota != nil, ""
+	c.hasQuota, c.unchecked = command.Quota != nil, ""
 	switch body := command.Message.(type) {
 	case nil:
 		err = c.receiveKafka(r, command)
@@ -52,7 +52,7 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 		err = proto.CodeUnknownCommand.Errorf("a coordinator has no command of type %T",
 			command.Message)
 	}
-	if c.limited = false; err != nil && err != errQuotaUnchecked {
+	if c.hasQuota = false; err != nil && err != errQuotaUnchecked {
 		c.groups.Refuse(r, err)
 	}
 	return c.unchecked
@@ -61,15 +61,15 @@ func (c *Coordinator) Receive(r *mail.Request) (unchecked string) {
 // errQuotaUnchecked stops a command that would create a group. It never reaches a client.
 var errQuotaUnchecked = &proto.Error{Code: proto.CodeOverloaded}
 
-// wanted finds or creates a group.
-func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error) {
+// getOrCreate finds or creates a group.
+func (c *Coordinator) getOrCreate(name string, kind Kind) (*groupState, *proto.Error) {
 	e := c.ByName[name]
 	switch {
 	case e != nil && e.deletion != nil:
 		return nil, errGroupBeingDeleted
 	case e != nil:
 		return e, nil
-	case c.limited:
+	case c.hasQuota:
 		c.unchecked = name
 		return nil, errQuotaUnchecked
 	case len(c.ByName) >= core.GroupsPerCoordinatorMax:
@@ -77,31 +77,31 @@ func (c *Coordinator) wanted(name string, kind Kind) (*coordinated, *proto.Error
 			c.partition.Number, len(c.ByName))
 		err.Limit = core.GroupsPerCoordinatorMax
 		return nil, err
-	case c.weight+newGroupWeight+len(name) > core.GroupsBytesMax:
+	case c.size+newGroupSize+len(name) > core.GroupsBytesMax:
 		err := proto.CodeGroupFull.Errorf("group coordinator %d has %d groups using %d bytes, and the limit is %d bytes: delete unused groups",
-			c.partition.Number, len(c.ByName), c.weight, core.GroupsBytesMax)
+			c.partition.Number, len(c.ByName), c.size, core.GroupsBytesMax)
 		err.Limit = core.GroupsBytesMax
 		return nil, err
 	}
-	return c.add(New(name, kind, c.floor, c.stampMillis())), nil
+	return c.add(New(name, kind, c.epochFloor, c.stampMillis())), nil
 }
 
-// newGroupWeight is an upper bound on the size of an empty group, excluding its name.
-const newGroupWeight = 128
+// newGroupSize is an upper bound on the size of an empty group, excluding its name.
+const newGroupSize = 128
 
-func timeoutAllowed(name string, millis uint32, least, most time.Duration) *proto.Error {
+func validateTimeout(name string, millis uint32, lowest, limit time.Duration) *proto.Error {
 	d := time.Duration(millis) * time.Millisecond
-	if d >= least && d <= most {
+	if d >= lowest && d <= limit {
 		return nil
 	}
 	err := proto.CodeInvalidTimeout.Errorf("%s is %s, but it must be %s to %s", name,
-		core.FormatDuration(d), core.FormatDuration(least), core.FormatDuration(most))
-	err.Limit = uint64(min(max(d, least), most).Milliseconds())
+		core.FormatDuration(d), core.FormatDuration(lowest), core.FormatDuration(limit))
+	err.Limit = uint64(min(max(d, lowest), limit).Milliseconds())
 	return err
 }
 
-// joinAllowed validates a join request.
-func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
+// validateJoin validates a join request.
+func validateJoin(b *proto.JoinGroupRequest) *proto.Error {
 	invalid := func(format string, args ...any) *proto.Error {
 		return proto.CodeInvalidRequest.Errorf(format, args...)
 	}
@@ -139,20 +139,20 @@ func joinAllowed(b *proto.JoinGroupRequest) *proto.Error {
 		return invalid("pattern %s is not a valid regular expression: %v", core.Quote(b.Pattern),
 			err)
 	}
-	if err := timeoutAllowed("session_timeout_ms", b.SessionTimeoutMs, sessionTimeoutMin,
+	if err := validateTimeout("session_timeout_ms", b.SessionTimeoutMs, sessionTimeoutMin,
 		sessionTimeoutMax); err != nil {
 		return err
 	}
-	return timeoutAllowed("rebalance_timeout_ms", b.RebalanceTimeoutMs, rebalanceTimeoutMin,
+	return validateTimeout("rebalance_timeout_ms", b.RebalanceTimeoutMs, rebalanceTimeoutMin,
 		rebalanceTimeoutMax)
 }
 
 func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	command *mail.GroupCommand) *proto.Error {
-	if err := joinAllowed(b); err != nil {
+	if err := validateJoin(b); err != nil {
 		return err
 	}
-	e, err := c.wanted(b.Group, Kind(b.Kind))
+	e, err := c.getOrCreate(b.Group, Kind(b.Kind))
 	if err != nil {
 		return err
 	}
@@ -165,17 +165,17 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 	if err := e.endClassicProtocol(); err != nil {
 		return err
 	}
-	c.allow(e)
-	member, refused := e.Join(&Joining{
+	c.setSizeLimit(e)
+	member, refused := e.Join(&JoinParams{
 		ID: b.MemberID, Instance: b.InstanceID, Client: b.ClientName, Host: command.Host,
-		Session:   int64(b.SessionTimeoutMs) * int64(time.Millisecond),
-		Rebalance: int64(b.RebalanceTimeoutMs) * int64(time.Millisecond),
-		Names:     b.Topics, Pattern: b.Pattern,
+		SessionTimeout:   int64(b.SessionTimeoutMs) * int64(time.Millisecond),
+		RebalanceTimeout: int64(b.RebalanceTimeoutMs) * int64(time.Millisecond),
+		Names:            b.Topics, Pattern: b.Pattern,
 	}, command.View, c.shard().Now)
 	if refused != nil {
 		full := proto.CodeGroupFull.Errorf("group %s: %v", core.Quote(b.Group), refused)
 		full.Limit = core.GroupMembersMax
-		var room *RoomError
+		var room *TooLargeError
 		if errors.As(refused, &room) {
 			full.Limit = uint64(max(0, room.Max))
 		}
@@ -191,7 +191,7 @@ func (c *Coordinator) join(r *mail.Request, b *proto.JoinGroupRequest,
 }
 
 // member returns the member that a command refers to, or an error.
-func (c *Coordinator) member(name, id, instance string, epoch int64) (*coordinated, *Member,
+func (c *Coordinator) member(name, id, instance string, epoch int64) (*groupState, *Member,
 	*proto.Error) {
 	e, err := c.existing(name)
 	if err != nil {
@@ -199,7 +199,7 @@ func (c *Coordinator) member(name, id, instance string, epoch int64) (*coordinat
 	}
 	m := e.Member(id)
 	switch {
-	case m == nil && e.Static(instance) != nil:
+	case m == nil && e.StaticMember(instance) != nil:
 		return nil, nil, proto.CodeStaleEpoch.Errorf("another process has joined group %s with the same instance ID, %s",
 			core.Quote(name), core.Quote(instance))
 	case m == nil || e.classic != nil:
@@ -226,26 +226,26 @@ func (c *Coordinator) heartbeat(r *mail.Request, b *proto.HeartbeatRequest,
 			b.Applied, member.Version)
 	}
 	m := c.shard()
-	if old := e.beats[member]; old != nil { // superseded by this heartbeat
+	if old := e.heartbeats[member]; old != nil { // superseded by this heartbeat
 		old.end()
 	}
 	e.Heartbeat(member, b.Applied, m.Now)
-	if c.mayLook() {
-		c.allow(e)
-		c.looks -= e.Refresh(command.View, m.Now)
+	if c.canScanTopics() {
+		c.setSizeLimit(e)
+		c.scanBudget -= e.Refresh(command.View, m.Now)
 	}
 	c.Changed(e)
-	wait := min(int64(b.WaitMs)*int64(time.Millisecond), member.Session/3)
+	wait := min(int64(b.WaitMs)*int64(time.Millisecond), member.SessionTimeout/3)
 	if member.Version != b.Applied || wait <= 0 {
-		c.replyBeat(r, e, member, b.Applied)
+		c.replyHeartbeat(r, e, member, b.Applied)
 		return nil
 	}
 	beat := &heartbeat{group: e, member: member, epoch: member.Epoch, request: *r,
 		applied: b.Applied}
-	if e.beats == nil {
-		e.beats = make(map[*Member]*heartbeat)
+	if e.heartbeats == nil {
+		e.heartbeats = make(map[*Member]*heartbeat)
 	}
-	e.beats[member] = beat
+	e.heartbeats[member] = beat
 	m.Wheel.Arm(&beat.timer, beat, m.Now+wait)
 	return nil
 }
@@ -262,7 +262,7 @@ func (c *Coordinator) leave(r *mail.Request, b *proto.LeaveGroupRequest) *proto.
 }
 
 func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.Error {
-	e, err := c.wanted(b.Group, Stream)
+	e, err := c.getOrCreate(b.Group, Stream)
 	if err != nil {
 		return err
 	}
@@ -275,11 +275,11 @@ func (c *Coordinator) fence(r *mail.Request, b *proto.FenceGroupRequest) *proto.
 	return nil
 }
 
-func (e *coordinated) state() proto.GroupState {
+func (e *groupState) state() proto.GroupState {
 	switch {
 	case len(e.Members) == 0:
 		return proto.GroupStateEmpty
-	case e.movingSince != 0:
+	case e.rebalancingSince != 0:
 		return proto.GroupStateMoving
 	}
 	return proto.GroupStateSettled
@@ -289,9 +289,9 @@ func (e *coordinated) state() proto.GroupState {
 // returned cursor is the last name, or empty if this coordinator has no more.
 func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
 	visible func(string) bool) *proto.Error {
-	most := groupsPageMax
+	limit := groupsPageMax
 	if b.PageGroupsMax > 0 {
-		most = int(min(b.PageGroupsMax, groupsPageMax))
+		limit = int(min(b.PageGroupsMax, groupsPageMax))
 	}
 	response := &proto.ListGroupsResponse{}
 	from, found := slices.BinarySearch(c.sorted, string(b.Cursor))
@@ -302,8 +302,8 @@ func (c *Coordinator) listGroups(r *mail.Request, b *proto.ListGroupsRequest,
 		if visible != nil && !visible(name) {
 			continue
 		}
-		if len(response.Groups) == most {
-			response.Cursor = []byte(response.Groups[most-1].Group)
+		if len(response.Groups) == limit {
+			response.Cursor = []byte(response.Groups[limit-1].Group)
 			break
 		}
 		e := c.ByName[name]
@@ -331,10 +331,10 @@ func (c *Coordinator) describe(r *mail.Request, b *proto.DescribeGroupRequest,
 		response.Members = append(response.Members, proto.GroupMember{
 			MemberID: m.ID, InstanceID: m.Instance, ClientName: m.Client, Host: m.Host,
 			MemberEpoch:        m.Epoch,
-			SessionTimeoutMs:   uint32(m.Session / int64(time.Millisecond)),
-			RebalanceTimeoutMs: uint32(m.Rebalance / int64(time.Millisecond)),
-			HeardMs:            (c.shard().Now - m.Heard) / int64(time.Millisecond),
-			Assignment:         shownAssignment(e.Group, m, catalog),
+			SessionTimeoutMs:   uint32(m.SessionTimeout / int64(time.Millisecond)),
+			RebalanceTimeoutMs: uint32(m.RebalanceTimeout / int64(time.Millisecond)),
+			HeardMs:            (c.shard().Now - m.LastHeartbeat) / int64(time.Millisecond),
+			Assignment:         describedAssignment(e.Group, m, catalog),
 			Leaving: partitionsWhere(e.Group, func(p *Partition) bool {
 				return p.Holder == m && p.Target != m
 			}),

@@ -67,7 +67,7 @@ func TestCommitsOfATurnShareAFrame(t *testing.T) {
 				Offset: 3}}
 		n.Send(&r)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if a := n.Answers(); len(a) != 50 {
 		t.Fatalf("%d answers", len(a))
 	}
@@ -109,7 +109,7 @@ func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 	if p.Cursors.Durable() || p.Cursors.Writes != 1 {
 		t.Error("a repetition is answered before what it repeats is durable")
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	if s := n.MustCursor(id, mail.Cursor{Group: "g"}); s.Offset != 3 || s.Metadata != "m" {
 		t.Errorf("after the power cut the table holds %+v", s)
@@ -154,8 +154,8 @@ func TestCommitBehindAFailedWrite(t *testing.T) {
 			n.Own(id, "g", 1)
 			n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1})
 			n.Clock.Advance(time.Second)
-			n.Settle()
-			fault := n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
+			n.RunUntilIdle()
+			fault := n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskSync, Path: "topics/*",
 				Count: 1})
 			produce := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: big,
 				Producer: -1})
@@ -164,7 +164,7 @@ func TestCommitBehindAFailedWrite(t *testing.T) {
 				Body: &mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 2}}
 			n.Send(&commit)
 			for range 5 {
-				n.Settle()
+				n.RunUntilIdle()
 				n.Clock.Advance(time.Second)
 			}
 			if fault.Hits() == 0 {

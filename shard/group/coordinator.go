@@ -24,47 +24,47 @@ import (
 // Invariants: ByName holds exactly the groups at the end of the log and the dirty ones; replies
 // wait in log order; floor is at least the last epoch of every deleted group.
 type Coordinator struct {
-	partition *port.Partition
-	groups    *Shard
-	ByName    map[string]*coordinated
-	peak      int      // peak size of ByName
-	sorted    []string // the names of ByName, ascending
-	weight    int      // total weight of ByName
-	Tally     tally
-	floor     int64
+	partition  *port.Partition
+	groups     *Shard
+	ByName     map[string]*groupState
+	peak       int      // peak size of ByName
+	sorted     []string // the names of ByName, ascending
+	size       int      // total weight of ByName
+	Tally      tally
+	epochFloor int64
 
 	// groups whose record must be stored, in the order in which they changed
-	dirty   []*coordinated
-	listed  bool          // in Shard.groupsDirty
-	fresh   []*groupReply // from this turn; their record is not in a frame yet
-	sweep   port.Timer    // expires empty groups
-	asking  int           // groups whose offsets are being dropped
-	expired []string      // expired groups that are not logged yet
-	swept   string        // the last name that the sweep checked; empty at the start
-	pending pendingIDs
+	dirty          []*groupState
+	flushScheduled bool          // in Shard.groupsDirty
+	newReplies     []*groupReply // from this turn; their record is not in a frame yet
+	sweep          port.Timer    // expires empty groups
+	deleting       int           // groups whose offsets are being dropped
+	expired        []string      // expired groups that are not logged yet
+	swept          string        // the last name that the sweep checked; empty at the start
+	pending        pendingIDs
 
-	limited   bool   // the command that is being handled has a quota on groups
+	hasQuota  bool   // the command that is being handled has a quota on groups
 	unchecked string // the group that this command would create
 
-	looks   int   // remaining budget of topics to check against patterns
-	looksAt int64 // monotonic time when looks was last refilled
+	scanBudget   int   // remaining budget of topics to check against patterns
+	scanBudgetAt int64 // monotonic time when looks was last refilled
 }
 
-// coordinated is a group with its coordinator-side state.
-type coordinated struct {
+// groupState is a group with its coordinator-side state.
+type groupState struct {
 	*Group
 	coordinator *Coordinator
 	timer       port.Timer
 	record      []byte     // as last appended; nil: it is not in the log
-	weight      int        // in coordinator.weight
+	size        int        // in coordinator.weight
 	tally       tally      // in coordinator.tally
 	stored      core.Index // index of the last frame about this group
 	dirty       bool       // in coordinator.dirty
-	beats       map[*Member]*heartbeat
+	heartbeats  map[*Member]*heartbeat
 	deletion    *deletion
 	// neededAt is when a queue group was last kept from expiring, in steady milliseconds.
-	neededAt    int64
-	movingSince int64 // monotonic start of the current rebalance; 0 if stable
+	neededAt         int64
+	rebalancingSince int64 // monotonic start of the current rebalance; 0 if stable
 	// epochs reserved for Kafka commits: the highest one, and how many are left
 	reserved  struct{ last, left int64 }
 	changedBy map[mail.Address]uint64 // each shard's last request that changed the settings
@@ -73,7 +73,7 @@ type coordinated struct {
 // groupReply is a response that waits until the state it reports is durable.
 type groupReply struct {
 	request mail.Request
-	group   *coordinated
+	group   *groupState
 	body    any // or an *offsetsCall, which then starts and sends its own response
 	err     *proto.Error
 }
@@ -87,7 +87,7 @@ func (a *groupReply) Failed(err *proto.Error) { a.group.coordinator.shard().Refu
 // heartbeat is a HEARTBEAT that is waiting for a new assignment.
 type heartbeat struct {
 	timer  port.Timer
-	group  *coordinated
+	group  *groupState
 	member *Member
 	// the sender's member epoch; another process may have replaced a static member since
 	epoch   int64
@@ -95,15 +95,15 @@ type heartbeat struct {
 	applied int64
 }
 
-// over reports whether the sender's membership has ended.
-func (b *heartbeat) over() bool {
+// membershipEnded reports whether the sender's membership has ended.
+func (b *heartbeat) membershipEnded() bool {
 	return b.member.Epoch != b.epoch || b.group.Member(b.member.ID) != b.member
 }
 
 const (
-	groupFrameVersion = 1
-	groupEntryRecord  = 1
-	groupEntryGone    = 2
+	groupFrameVersion   = 1
+	groupEntryRecord    = 1
+	groupEntryTombstone = 2
 
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2
@@ -120,7 +120,7 @@ const (
 const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 
 func (m *Shard) NewCoordinator(p *port.Partition) *Coordinator {
-	return &Coordinator{partition: p, groups: m, ByName: make(map[string]*coordinated)}
+	return &Coordinator{partition: p, groups: m, ByName: make(map[string]*groupState)}
 }
 
 func (c *Coordinator) shard() *Shard { return c.groups }
@@ -128,129 +128,129 @@ func (c *Coordinator) shard() *Shard { return c.groups }
 func (c *Coordinator) stampMillis() int64 { return c.shard().StampMillis() }
 
 // add adds a group to the coordinator, replacing any with the same name.
-func (c *Coordinator) add(g *Group) *coordinated {
-	e := &coordinated{Group: g, coordinator: c}
+func (c *Coordinator) add(g *Group) *groupState {
+	e := &groupState{Group: g, coordinator: c}
 	if old := c.ByName[g.Name]; old != nil {
-		c.weight -= old.weight
-		c.Tally.take(&old.tally)
+		c.size -= old.size
+		c.Tally.subtract(&old.tally)
 	} else {
 		i, _ := slices.BinarySearch(c.sorted, g.Name)
 		c.sorted = slices.Insert(c.sorted, i, g.Name)
 	}
 	c.ByName[g.Name] = e
-	c.weigh(e)
+	c.updateSize(e)
 	c.count(e)
 	return e
 }
 
 // remove forgets a group.
-func (c *Coordinator) remove(e *coordinated) {
+func (c *Coordinator) remove(e *groupState) {
 	if c.ByName[e.Name] != e {
 		return
 	}
 	delete(c.ByName, e.Name)
 	c.ByName = core.ShrinkMap(c.ByName, &c.peak)
-	c.weight -= e.weight
-	c.Tally.take(&e.tally)
+	c.size -= e.size
+	c.Tally.subtract(&e.tally)
 	i, _ := slices.BinarySearch(c.sorted, e.Name)
 	c.sorted = core.ShrinkSlice(slices.Delete(c.sorted, i, i+1))
 }
 
-// groupEntryWeight is the overhead of a frame or snapshot entry, excluding the name and record.
-const groupEntryWeight = 1 + 2 + 5
+// groupEntryOverhead is the overhead of a frame or snapshot entry, excluding the name and record.
+const groupEntryOverhead = 1 + 2 + 5
 
-// weigh updates a group's maximum size in a state file.
-func (c *Coordinator) weigh(e *coordinated) {
-	weight := e.Weight() + len(e.Name) + groupEntryWeight
-	c.weight += weight - e.weight
-	e.weight = weight
+// updateSize updates a group's maximum size in a state file.
+func (c *Coordinator) updateSize(e *groupState) {
+	size := e.Size() + len(e.Name) + groupEntryOverhead
+	c.size += size - e.size
+	e.size = size
 }
 
 // tally holds totals over groups for metrics. It is updated incrementally, because there may be a
 // hundred thousand groups.
-type tally struct{ Members, Moving, LeftOut int }
+type tally struct{ Members, Rebalancing, LeftOut int }
 
-func (t *tally) give(o *tally) {
+func (t *tally) add(o *tally) {
 	t.Members += o.Members
-	t.Moving += o.Moving
+	t.Rebalancing += o.Rebalancing
 	t.LeftOut += o.LeftOut
 }
 
-func (t *tally) take(o *tally) {
-	t.give(&tally{-o.Members, -o.Moving, -o.LeftOut})
+func (t *tally) subtract(o *tally) {
+	t.add(&tally{-o.Members, -o.Rebalancing, -o.LeftOut})
 }
 
 // count brings the tally up to date with a group.
-func (c *Coordinator) count(e *coordinated) {
-	c.Tally.take(&e.tally)
+func (c *Coordinator) count(e *groupState) {
+	c.Tally.subtract(&e.tally)
 	e.tally = tally{Members: len(e.Members), LeftOut: e.LeftOut}
-	if e.movingSince != 0 {
-		e.tally.Moving = 1
+	if e.rebalancingSince != 0 {
+		e.tally.Rebalancing = 1
 	}
-	c.Tally.give(&e.tally)
+	c.Tally.add(&e.tally)
 }
 
 // Check verifies the incrementally updated counters by recomputing them.
 func (c *Coordinator) Check() error {
 	var tally tally
-	weight := 0
+	size := 0
 	for _, e := range c.ByName {
-		weight += e.weight
+		size += e.size
 		tally.Members += len(e.Members)
 		tally.LeftOut += e.LeftOut
-		if e.movingSince != 0 {
-			tally.Moving++
+		if e.rebalancingSince != 0 {
+			tally.Rebalancing++
 		}
 	}
-	if tally != c.Tally || weight != c.weight || len(c.sorted) != len(c.ByName) {
+	if tally != c.Tally || size != c.size || len(c.sorted) != len(c.ByName) {
 		return fmt.Errorf("the coordinator's counters (%+v, weight %d, %d names) differ from the actual values (%+v, weight %d, %d names)",
-			c.Tally, c.weight, len(c.sorted), tally, weight, len(c.ByName))
+			c.Tally, c.size, len(c.sorted), tally, size, len(c.ByName))
 	}
 	return nil
 }
 
-// allow sets a group's size limit.
-func (c *Coordinator) allow(e *coordinated) {
-	left := core.GroupsBytesMax - (c.weight - e.weight) - len(e.Name) - groupEntryWeight
-	e.WeightMax = min(left, core.GroupRecordBytesMax)
+// setSizeLimit sets a group's size limit.
+func (c *Coordinator) setSizeLimit(e *groupState) {
+	left := core.GroupsBytesMax - (c.size - e.size) - len(e.Name) - groupEntryOverhead
+	e.SizeMax = min(left, core.GroupRecordBytesMax)
 }
 
-// looksPerSecond limits how many topics a coordinator checks against patterns. Many patterns and
-// new topics then cost only a fraction of a core, and groups discover topics slightly later.
-const looksPerSecond = 200_000
+// topicScansPerSecond limits how many topics a coordinator checks against patterns. Many patterns
+// and new topics then cost only a fraction of a core, and groups discover topics slightly later.
+const topicScansPerSecond = 200_000
 
-// mayLook reports whether another group may scan for topics. A scan is never cut short, and any
-// excess is repaid before the next one.
-func (c *Coordinator) mayLook() bool {
+// canScanTopics reports whether another group may scan for topics. A scan is never cut short, and
+// any excess is repaid before the next one.
+func (c *Coordinator) canScanTopics() bool {
 	now := c.shard().Now
-	elapsed := min(now-c.looksAt, int64(time.Second))
-	if more := elapsed * looksPerSecond / int64(time.Second); more > 0 {
-		c.looks, c.looksAt = min(c.looks+int(more), looksPerSecond), now
+	elapsed := min(now-c.scanBudgetAt, int64(time.Second))
+	if more := elapsed * topicScansPerSecond / int64(time.Second); more > 0 {
+		c.scanBudget, c.scanBudgetAt = min(c.scanBudget+int(more), topicScansPerSecond), now
 	}
-	return c.looks > 0
+	return c.scanBudget > 0
 }
 
-// list schedules the coordinator for this turn's flush.
-func (c *Coordinator) list() {
-	if !c.listed {
-		c.listed = true
+// scheduleFlush schedules the coordinator for this turn's flush.
+func (c *Coordinator) scheduleFlush() {
+	if !c.flushScheduled {
+		c.flushScheduled = true
 		m := c.shard()
 		m.groupsDirty = append(m.groupsDirty, c)
 	}
 }
 
 // reply responds once the group's record is durable. e may be nil.
-func (c *Coordinator) reply(r *mail.Request, e *coordinated, body any, err *proto.Error) {
+func (c *Coordinator) reply(r *mail.Request, e *groupState, body any, err *proto.Error) {
 	if e != nil && (e.Dirty || c.inFlight(e)) {
-		c.fresh = append(c.fresh, &groupReply{request: *r, group: e, body: body, err: err})
-		c.list()
+		c.newReplies = append(c.newReplies, &groupReply{request: *r, group: e, body: body, err: err})
+		c.scheduleFlush()
 		return
 	}
 	c.answer(&groupReply{request: *r, body: body, err: err})
 }
 
 // inFlight reports whether the group has a record that is appended but not yet durable.
-func (c *Coordinator) inFlight(e *coordinated) bool {
+func (c *Coordinator) inFlight(e *groupState) bool {
 	return e.stored > c.partition.Replica.CommittedIndex(core.DurabilitySync)
 }
 
@@ -269,7 +269,7 @@ func unknownGroup(name string) *proto.Error {
 }
 
 // existing finds a group that is not being deleted.
-func (c *Coordinator) existing(name string) (*coordinated, *proto.Error) {
+func (c *Coordinator) existing(name string) (*groupState, *proto.Error) {
 	e := c.ByName[name]
 	switch {
 	case e == nil:
@@ -280,7 +280,7 @@ func (c *Coordinator) existing(name string) (*coordinated, *proto.Error) {
 	return e, nil
 }
 
-func notEmpty(e *coordinated) *proto.Error {
+func notEmpty(e *groupState) *proto.Error {
 	return proto.CodeGroupNotEmpty.Errorf("group %s still has consumers (%d, including %s): stop them first",
 		core.Quote(e.Name), len(e.Members), core.Quote(e.Members[0].ID))
 }

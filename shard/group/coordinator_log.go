@@ -20,8 +20,8 @@ import (
 func (c *Coordinator) Start() {
 	for _, name := range c.sorted {
 		e := c.ByName[name]
-		if !e.Settled() {
-			e.movingSince = max(1, c.shard().Now)
+		if !e.Stable() {
+			e.rebalancingSince = max(1, c.shard().Now)
 			c.count(e)
 		}
 		c.schedule(e)
@@ -33,9 +33,9 @@ func (c *Coordinator) Start() {
 // epochs.
 func (c *Coordinator) Restored(era int64) {
 	first := era * epochsPerEra
-	c.floor = max(c.floor, first)
+	c.epochFloor = max(c.epochFloor, first)
 	for _, e := range c.ByName {
-		e.Last = max(e.Last, first)
+		e.LastEpoch = max(e.LastEpoch, first)
 		e.record = e.AppendRecord(nil)
 	}
 }
@@ -44,8 +44,8 @@ func (c *Coordinator) Restored(era int64) {
 func (m *Shard) FlushGroups() {
 	kept := m.groupsDirty[:0]
 	for _, c := range m.groupsDirty {
-		if c.partition.Gone || c.flush() {
-			c.listed = false
+		if c.partition.Retired || c.flush() {
+			c.flushScheduled = false
 			continue
 		}
 		kept = append(kept, c)
@@ -65,12 +65,12 @@ func (c *Coordinator) flush() bool {
 			e := c.dirty[n]
 			kind, record, body := byte(groupEntryRecord), []byte(nil), []byte(nil)
 			if c.ByName[e.Name] != e { // deleted
-				kind, body = groupEntryGone, binary.BigEndian.AppendUint64(nil, uint64(e.Last))
+				kind, body = groupEntryTombstone, binary.BigEndian.AppendUint64(nil, uint64(e.LastEpoch))
 			} else {
 				record = e.AppendRecord(nil)
 				body = record
 			}
-			if n > 0 && len(payload)+groupEntryWeight+len(e.Name)+len(body) > groupFrameBytesMax {
+			if n > 0 && len(payload)+groupEntryOverhead+len(e.Name)+len(body) > groupFrameBytesMax {
 				break
 			}
 			payload = appendGroupEntry(payload, kind, e.Name, body)
@@ -80,7 +80,7 @@ func (c *Coordinator) flush() bool {
 		index, err := p.Replica.AppendControl(format.FrameState, payload, core.DurabilitySync)
 		if err != nil {
 			if errors.Is(err, segment.ErrStoreStopping) {
-				c.failFresh(port.StorageError(err))
+				c.failNewReplies(port.StorageError(err))
 				c.dirty = nil
 				return true
 			}
@@ -93,11 +93,11 @@ func (c *Coordinator) flush() bool {
 	}
 	c.dirty = core.ShrinkSlice(c.dirty)
 	// Replies stay in log order. Each waits at most for this turn's last frame.
-	for _, a := range c.fresh {
+	for _, a := range c.newReplies {
 		p.Commits.Wait(p.Replica.LastIndex(), port.CommitDurable, a)
 	}
-	clear(c.fresh)
-	c.fresh = core.ShrinkSlice(c.fresh[:0])
+	clear(c.newReplies)
+	c.newReplies = core.ShrinkSlice(c.newReplies[:0])
 	p.Commits.Advance(&p.Replica)
 	return true
 }
@@ -110,9 +110,9 @@ func appendGroupEntry(b []byte, kind byte, name string, body []byte) []byte {
 	return append(b, body...)
 }
 
-func (c *Coordinator) failFresh(err *proto.Error) {
-	fresh := c.fresh
-	c.fresh = nil
+func (c *Coordinator) failNewReplies(err *proto.Error) {
+	fresh := c.newReplies
+	c.newReplies = nil
 	for _, a := range fresh {
 		c.shard().Refuse(&a.request, err)
 	}
@@ -124,16 +124,16 @@ func (c *Coordinator) Stop(why *proto.Error) {
 	m.Wheel.Disarm(&c.sweep)
 	for _, name := range c.sorted {
 		e := c.ByName[name]
-		e.endBeats(why)
+		e.failHeartbeats(why)
 		m.Wheel.Disarm(&e.timer)
 		if d := e.deletion; d != nil {
-			if d.withdraw(); d.request != nil {
+			if d.cancelRPCs(); d.request != nil {
 				m.Refuse(d.request, why)
 				d.request = nil
 			}
 		}
 	}
-	c.failFresh(why)
+	c.failNewReplies(why)
 }
 
 // Replay applies a frame from the log.
@@ -161,11 +161,11 @@ func (c *Coordinator) Replay(_ *format.FrameHeader, payload []byte) error {
 				return err
 			}
 			c.add(g).record = slices.Clone(body)
-		case kind == groupEntryGone && len(body) == 8:
+		case kind == groupEntryTombstone && len(body) == 8:
 			if e := c.ByName[string(name)]; e != nil {
 				c.remove(e)
 			}
-			c.floor = max(c.floor, int64(binary.BigEndian.Uint64(body)))
+			c.epochFloor = max(c.epochFloor, int64(binary.BigEndian.Uint64(body)))
 		default:
 			return fmt.Errorf("stored groups: this build cannot read entries of kind %d",
 				kind)
@@ -184,7 +184,7 @@ func cutText(b []byte) (head, rest []byte, ok bool) {
 
 // AppendState appends the logged records: floor i64, then a frame's payload.
 func (c *Coordinator) AppendState(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(c.floor))
+	b = binary.BigEndian.AppendUint64(b, uint64(c.epochFloor))
 	b = append(b, groupFrameVersion)
 	for _, name := range c.sorted {
 		if record := c.ByName[name].record; record != nil {
@@ -202,6 +202,6 @@ func (c *Coordinator) Restore(b []byte) error {
 	if len(b) < 9 {
 		return fmt.Errorf("stored group state (%d bytes) is truncated", len(b))
 	}
-	c.floor = int64(binary.BigEndian.Uint64(b))
+	c.epochFloor = int64(binary.BigEndian.Uint64(b))
 	return c.Replay(nil, b[8:])
 }

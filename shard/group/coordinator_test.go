@@ -46,14 +46,14 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 		}
 		c.Allow(e)
 		for member := range 30 {
-			j := &group.Joining{ID: fmt.Sprint("first-", member), Client: "c",
-				Session: int64(time.Hour), Rebalance: int64(time.Hour), Names: names}
+			j := &group.JoinParams{ID: fmt.Sprint("first-", member), Client: "c",
+				SessionTimeout: int64(time.Hour), RebalanceTimeout: int64(time.Hour), Names: names}
 			if _, err := e.Join(j, n.View, n.Clock.Monotonic()); err != nil {
 				break
 			}
 		}
 		c.Changed(e)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	// Groups of one coordinator, each as large as it may be.
 	var groups []string
@@ -129,7 +129,7 @@ func TestOffsetsAreBoundedByBytes(t *testing.T) {
 				}}
 			n.Send(&r)
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		for _, a := range n.Answers() {
 			if a.Err != nil {
 				shardtest.WantCode(t, a.Err, proto.CodeGroupFull)
@@ -178,7 +178,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 			t.Fatal("no join was lost")
 		}
 		n.Clock.Advance(100 * time.Millisecond)
-		n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
+		n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: "topics/*", Count: 1})
 		names := map[uint64]string{}
 		for i := range 12 { // a slow disk, so that frames wait for the journal when the write fails
 			name := fmt.Sprintf("member-%02d-%02d", round, i)
@@ -188,7 +188,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 			names[r.ID], n.Held = name, i%3 != 2
 			n.Turn()
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		for _, answer := range n.Answers() {
 			if answer.Err == nil {
 				stored = append(stored, names[answer.ID])
@@ -205,7 +205,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 	if got := members(n, "g"); !slices.Equal(got, stored) {
 		t.Errorf("the group has %v, want %v", got, stored)
 	}
-	if _, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
+	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Errorf("a member's heartbeat fails after the lost write: %v", err)
 	}
 }
@@ -225,7 +225,7 @@ func TestGroupsThroughFailedSegments(t *testing.T) {
 		var fault *mem.Fault
 		if i%10 == 5 {
 			kind := []core.DiskOpKind{core.DiskSync, core.DiskWrite}[i/10%2]
-			fault = n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: kind, Path: "topics/*", Count: 1})
+			fault = n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: kind, Path: "topics/*", Count: 1})
 		}
 		member := fmt.Sprintf("member-%03d", i)
 		r := n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: member,
@@ -233,7 +233,7 @@ func TestGroupsThroughFailedSegments(t *testing.T) {
 			RebalanceTimeoutMs: 1_800_000, Topics: []string{"orders"}})
 		n.Send(&r)
 		for range 4 {
-			n.Settle()
+			n.RunUntilIdle()
 			n.Clock.Advance(500 * time.Millisecond)
 		}
 		for _, a := range n.Answers() {
@@ -266,7 +266,7 @@ func TestLooksForTopicsAreBounded(t *testing.T) {
 	n.Groups()
 	c := coordinatorOf(n, "g")
 	n.Clock.Advance(time.Hour)
-	n.Settle()
+	n.RunUntilIdle()
 	if !c.MayLook() || *c.Looks() != group.LooksPerSecond {
 		t.Fatalf("after an hour %d looks are allowed, want one second's: %d", *c.Looks(),
 			group.LooksPerSecond)
@@ -277,7 +277,7 @@ func TestLooksForTopicsAreBounded(t *testing.T) {
 			t.Fatalf("after %d tenths of a second: %v, with %d left", i, may, *c.Looks())
 		}
 		n.Clock.Advance(100 * time.Millisecond)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 }
 
@@ -294,7 +294,7 @@ func TestSweepComesToAllGroups(t *testing.T) {
 			t.Fatalf("%d groups are left", len(c.ByName))
 		}
 		n.Clock.Advance(2 * time.Second)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	if c.Weight() != 0 || len(c.Sorted()) != 0 {
 		t.Errorf("weight %d, %d names are left", c.Weight(), len(c.Sorted()))

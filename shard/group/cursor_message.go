@@ -35,24 +35,24 @@ func parseOffset(b []byte) (offset int64, lastEpoch int32, metadata string, code
 func (m *Shard) ListOffsets(r *mail.Message) {
 	var ids []byte
 	for _, cs := range m.cursorPartitions {
-		if s, _ := cs.Table.Get(r.Group); s.Offset >= 0 && !cs.Gone {
+		if s, _ := cs.Table.Get(r.Group); s.Offset >= 0 && !cs.Retired {
 			ids = binary.BigEndian.AppendUint64(ids, uint64(cs.ID))
 		}
 	}
-	m.AnswerQuestion(r.From, r.Question, mail.Message{Body: ids})
+	m.AnswerRPC(r.From, r.RequestID, mail.Message{Body: ids})
 }
 
 // GetOffset responds with a group's committed offset.
 func (cs *Cursors) GetOffset(r *mail.Message) {
 	s, _ := cs.Table.Get(r.Group)
-	cs.Groups.AnswerQuestion(r.From, r.Question,
+	cs.Groups.AnswerRPC(r.From, r.RequestID,
 		mail.Message{Body: appendOffset(s.Offset, s.LastEpoch, s.Metadata)})
 }
 
 // SetOffset stores a group's offset. Kafka clients may set one outside the log's range.
 func (cs *Cursors) SetOffset(r *mail.Message) {
 	m := cs.Groups
-	w := &offsetWrite{cursors: cs, from: r.From, question: r.Question}
+	w := &offsetWrite{cursors: cs, from: r.From, requestID: r.RequestID}
 	w.Entry = cursor.Entry{Kind: cursor.Seek, Group: r.Group, Epoch: r.Owner, Time: m.StampMillis()}
 	e := &w.Entry
 	var code proto.Code
@@ -64,7 +64,7 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 	switch {
 	case code != proto.CodeNone:
 		w.answer(code)
-	case known.Owner >= e.Epoch, queue && cs.newer(e.Group, e.Epoch):
+	case known.Owner >= e.Epoch, queue && cs.hasNewerOwner(e.Group, e.Epoch):
 		w.Written(nil, cursor.Stale)
 	case queue && e.Offset >= 0 && (core.Offset(e.Offset) < cs.Replica.LogStartOffset() ||
 		core.Offset(e.Offset) > cs.HighWatermark()):
@@ -76,7 +76,7 @@ func (cs *Cursors) SetOffset(r *mail.Message) {
 	case cs.Writes >= CursorWritesMax || m.claims.Len() >= claimsMax:
 		w.answer(proto.CodeOverloaded)
 	case queue && e.Offset < 0:
-		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Forget, Group: r.Group}, 0
+		w.Entry, w.Growth = cursor.Entry{Kind: cursor.Delete, Group: r.Group}, 0
 		cs.Write(&w.CursorWrite)
 	case w.Growth > 0 && cs.Table.Bytes()+cs.Growth+w.Growth > core.CursorBytesMax:
 		w.answer(proto.CodeGroupFull)
@@ -92,7 +92,7 @@ func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 	m := cs.Groups
 	return known.Offset == e.Offset && known.LastEpoch == e.LastEpoch &&
 		known.Metadata == e.Metadata &&
-		cs.Durable() && !cs.newer(e.Group, known.Owner) &&
+		cs.Durable() && !cs.hasNewerOwner(e.Group, known.Owner) &&
 		(e.Offset < 0 ||
 			m.SteadyNow()-m.SteadyOf(known.Time) < m.Options.OffsetsRetention.Milliseconds()/100)
 }
@@ -100,9 +100,9 @@ func (cs *Cursors) unchanged(known *cursor.State, e *cursor.Entry) bool {
 // offsetWrite is an entry that a coordinator waits for.
 type offsetWrite struct {
 	CursorWrite
-	cursors  *Cursors
-	from     mail.Address
-	question uint64
+	cursors   *Cursors
+	from      mail.Address
+	requestID uint64
 }
 
 // Written responds to the coordinator. A stale entry whose epoch owns the partition is a retry.
@@ -120,5 +120,5 @@ func (w *offsetWrite) Written(_ *CursorWrite, outcome cursor.Outcome) {
 func (w *offsetWrite) Failed(_ *CursorWrite, err *proto.Error) { w.answer(err.Code) }
 
 func (w *offsetWrite) answer(code proto.Code) {
-	w.cursors.Groups.AnswerQuestion(w.from, w.question, mail.Message{Code: code})
+	w.cursors.Groups.AnswerRPC(w.from, w.requestID, mail.Message{Code: code})
 }

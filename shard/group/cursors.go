@@ -34,16 +34,16 @@ type Cursors struct {
 	// Queues holds the queue groups. It is nil until there is one.
 	Queues QueueGroups
 
-	Table       cursor.Table
-	gathered    []*CursorWrite
-	Writes      int        // entries that are gathered or in flight
-	queueFrames int        // frames in flight that have queue group entries
-	Growth      int        // bytes that those writes may add to the table's snapshot
-	Windows     int        // bytes that they may add to the windows' snapshot
-	listed      bool       // in Shard.cursorDirty
-	known       bool       // in Shard.cursorPartitions
-	changedBy   core.Index // the last frame that changed Table
-	marks       LagMarks
+	Table          cursor.Table
+	pending        []*CursorWrite
+	Writes         int        // entries that are gathered or in flight
+	queueFrames    int        // frames in flight that have queue group entries
+	Growth         int        // bytes that those writes may add to the table's snapshot
+	WindowGrowth   int        // bytes that they may add to the windows' snapshot
+	flushScheduled bool       // in Shard.cursorDirty
+	registered     bool       // in Shard.cursorPartitions
+	changedBy      core.Index // the last frame that changed Table
+	marks          LagMarks
 }
 
 // NewCursors creates the group state of a partition.
@@ -56,17 +56,17 @@ type cursorFrame struct {
 	cursors *Cursors
 	index   core.Index
 	writes  []*CursorWrite
-	queues  QueueTurns // entries after the writes; nil if there are none
+	queues  QueueBatch // entries after the writes; nil if there are none
 }
 
 var cursorFrames = port.NewPool[cursorFrame]()
 
 // CursorWrite is one entry and its waiter.
 type CursorWrite struct {
-	Entry   cursor.Entry
-	Growth  int // maximum growth of the table's snapshot
-	Windows int // maximum growth of the windows' snapshot
-	Waiter  waiter
+	Entry        cursor.Entry
+	Growth       int // maximum growth of the table's snapshot
+	WindowGrowth int // maximum growth of the windows' snapshot
+	Waiter       waiter
 }
 
 // waiter receives the outcome of an entry.
@@ -84,21 +84,21 @@ type QueueGroups interface {
 	FrameEntries(payload []byte) []byte
 	// FrameAppended is called once the log has accepted those entries. It returns their waiters, or
 	// nil if there were none.
-	FrameAppended() QueueTurns
-	// FramesWanted reports whether more entries are pending.
-	FramesWanted() bool
+	FrameAppended() QueueBatch
+	// HasPendingEntries reports whether more entries are pending.
+	HasPendingEntries() bool
 	// Changed is called after an entry from another source, such as a seek, changed a group.
 	Changed(*cursor.Entry)
 	// Fail fails everything that is not in a frame yet.
 	Fail(*proto.Error)
-	// Stands returns a group's metrics, or false if it is not a queue group.
-	Stands(group string) (GroupQueue, bool)
+	// GroupStats returns a group's metrics, or false if it is not a queue group.
+	GroupStats(group string) (QueueStats, bool)
 }
 
-// QueueTurns are the queue group entries of one frame.
-type QueueTurns interface {
-	Stored()
-	Lost(*proto.Error)
+// QueueBatch are the queue group entries of one frame.
+type QueueBatch interface {
+	Committed()
+	Failed(*proto.Error)
 }
 
 // cursorRequest is a CursorWrite for a client request.
@@ -115,7 +115,7 @@ func (cs *Cursors) Receive(request mail.Request) {
 	e := cursor.Entry{Group: c.Group, Epoch: c.Owner, Offset: c.Offset, LastEpoch: c.LastEpoch,
 		Time: m.StampMillis(), Metadata: c.Metadata}
 	switch c.Op {
-	case mail.CursorAsk:
+	case mail.CursorRead:
 		cs.answer(r, c.Group, nil)
 		return
 	case mail.CursorOwn:
@@ -153,7 +153,7 @@ func (cs *Cursors) Receive(request mail.Request) {
 		cs.answerOwned(r, c.Group)
 		return
 	}
-	if e.Kind == cursor.Commit && known.Passed(&e) &&
+	if e.Kind == cursor.Commit && known.Covers(&e) &&
 		(cs.Topic.Config.Durability != core.DurabilitySync || cs.Durable()) {
 		m.Counts.Commits++
 		// Also a retry. If the topic was raised to sync, this path requires a durable table.
@@ -174,7 +174,7 @@ func (cs *Cursors) Receive(request mail.Request) {
 		return
 	}
 	w.Waiter = w
-	m.Await(&w.RequestTimeout, r)
+	m.StartTimeout(&w.RequestTimeout, r)
 	cs.Write(&w.CursorWrite)
 }
 
@@ -189,33 +189,33 @@ func StaleOwner(group string, p *port.Partition, epoch, owner int64) *proto.Erro
 
 // Write puts an entry into the turn's frame.
 func (cs *Cursors) Write(w *CursorWrite) {
-	cs.gathered = append(cs.gathered, w)
+	cs.pending = append(cs.pending, w)
 	cs.Writes++
 	cs.Growth += w.Growth
-	cs.Windows += w.Windows
-	cs.ListDirty()
+	cs.WindowGrowth += w.WindowGrowth
+	cs.ScheduleFlush()
 }
 
-// ListDirty schedules the partition to write a frame in this turn.
-func (cs *Cursors) ListDirty() {
-	if !cs.listed {
-		cs.listed = true
+// ScheduleFlush schedules the partition to write a frame in this turn.
+func (cs *Cursors) ScheduleFlush() {
+	if !cs.flushScheduled {
+		cs.flushScheduled = true
 		cs.Groups.cursorDirty = append(cs.Groups.cursorDirty, cs)
 	}
-	cs.List()
+	cs.Register()
 }
 
 // writeDone removes an applied or failed entry from the pending counts.
 func (cs *Cursors) writeDone(w *CursorWrite) {
 	cs.Writes--
 	cs.Growth -= w.Growth
-	cs.Windows -= w.Windows
+	cs.WindowGrowth -= w.WindowGrowth
 }
 
-// List adds the partition to the shard's list of partitions that groups read.
-func (cs *Cursors) List() {
-	if !cs.known {
-		cs.known = true
+// Register adds the partition to the shard's list of partitions that groups read.
+func (cs *Cursors) Register() {
+	if !cs.registered {
+		cs.registered = true
 		cs.Groups.cursorPartitions = append(cs.Groups.cursorPartitions, cs)
 	}
 }
@@ -224,8 +224,8 @@ func (cs *Cursors) List() {
 func (m *Shard) FlushCursors() {
 	kept := m.cursorDirty[:0]
 	for _, cs := range m.cursorDirty {
-		if cs.Gone || cs.flush() {
-			cs.listed = false
+		if cs.Retired || cs.flush() {
+			cs.flushScheduled = false
 			continue
 		}
 		kept = append(kept, cs)
@@ -238,17 +238,17 @@ func (m *Shard) FlushCursors() {
 func (cs *Cursors) flush() bool {
 	m := cs.Groups
 	sync := cs.Topic.Config.Durability == core.DurabilitySync
-	payload := cursor.AppendHead(m.cursorPayload[:0])
+	payload := cursor.AppendHeader(m.cursorPayload[:0])
 	n, queues := 0, false
-	for ; n < len(cs.gathered) && len(payload) < CursorFrameBytesMax; n++ {
-		e := &cs.gathered[n].Entry
+	for ; n < len(cs.pending) && len(payload) < CursorFrameBytesMax; n++ {
+		e := &cs.pending[n].Entry
 		payload = e.Append(payload)
 		// A new owner starts reading after the response, so ownership must survive a power loss.
 		sync = sync || e.Kind != cursor.Commit
 	}
 	// The journal runs one fsync at a time. Queue entries that arrive meanwhile can wait for it and
 	// still make the next fsync, in one frame instead of one per turn.
-	if n == len(cs.gathered) && (n > 0 || cs.queueFrames == 0) {
+	if n == len(cs.pending) && (n > 0 || cs.queueFrames == 0) {
 		before := len(payload)
 		if cs.Queues != nil {
 			payload = cs.Queues.FrameEntries(payload)
@@ -257,7 +257,7 @@ func (cs *Cursors) flush() bool {
 		sync = sync || queues // leases and acks must survive a power loss
 	}
 	if m.cursorPayload = payload; n == 0 && !queues {
-		return !cs.wanted()
+		return !cs.hasPending()
 	}
 	level, commit := core.DurabilityBatch, port.CommitWritten
 	if sync {
@@ -271,22 +271,22 @@ func (cs *Cursors) flush() bool {
 		}
 		return false // no room in this turn; the writes have their own timeouts
 	}
-	f := cursorFrames.Take(m.Shard)
+	f := cursorFrames.Get(m.Shard)
 	f.cursors, f.index = cs, index
-	f.writes = append(f.writes, cs.gathered[:n]...)
-	cs.gathered = core.ShrinkSlice(slices.Delete(cs.gathered, 0, n))
+	f.writes = append(f.writes, cs.pending[:n]...)
+	cs.pending = core.ShrinkSlice(slices.Delete(cs.pending, 0, n))
 	if queues {
 		f.queues = cs.Queues.FrameAppended()
 		cs.queueFrames++
 	}
 	cs.Commits.Wait(index, commit, f)
 	m.Counts.CursorFrames++
-	return !cs.wanted()
+	return !cs.hasPending()
 }
 
-// wanted reports whether entries are pending for another frame.
-func (cs *Cursors) wanted() bool {
-	return len(cs.gathered) > 0 || cs.Queues != nil && cs.Queues.FramesWanted()
+// hasPending reports whether entries are pending for another frame.
+func (cs *Cursors) hasPending() bool {
+	return len(cs.pending) > 0 || cs.Queues != nil && cs.Queues.HasPendingEntries()
 }
 
 // Committed applies the frame's entries and notifies their waiters.
@@ -302,7 +302,7 @@ func (f *cursorFrame) Committed() {
 			if w.Entry.Kind != cursor.Own && cs.Queues != nil {
 				cs.Queues.Changed(&w.Entry)
 			}
-			if w.Entry.Kind != cursor.Forget {
+			if w.Entry.Kind != cursor.Delete {
 				cs.Groups.claimed(&w.Entry)
 			}
 		}
@@ -310,7 +310,7 @@ func (f *cursorFrame) Committed() {
 	}
 	if f.queues != nil {
 		cs.queueFrames--
-		f.queues.Stored()
+		f.queues.Committed()
 	}
 	f.release()
 }
@@ -320,7 +320,7 @@ func (f *cursorFrame) Failed(err *proto.Error) {
 	f.cursors.failWrites(f.writes, err)
 	if f.queues != nil {
 		f.cursors.queueFrames--
-		f.queues.Lost(err)
+		f.queues.Failed(err)
 	}
 	f.release()
 }
@@ -405,7 +405,7 @@ func (m *Shard) Committed(r *mail.Request) {
 	group := r.Body.(string)
 	var found []mail.CursorState
 	for _, cs := range m.cursorPartitions {
-		if _, ok := cs.Table.Get(group); ok && !cs.Gone {
+		if _, ok := cs.Table.Get(group); ok && !cs.Retired {
 			found = append(found, cs.state(group))
 		}
 	}
@@ -423,7 +423,7 @@ func (m *Shard) Committed(r *mail.Request) {
 // Start makes the restored offsets visible to shard-wide queries.
 func (cs *Cursors) Start() {
 	if cs.Table.Groups() > 0 {
-		cs.List()
+		cs.Register()
 	}
 }
 
@@ -432,12 +432,12 @@ func (cs *Cursors) Stop(why *proto.Error) {
 	if cs.Queues != nil {
 		cs.Queues.Fail(why)
 	}
-	gathered := cs.gathered
-	cs.gathered = nil
+	gathered := cs.pending
+	cs.pending = nil
 	cs.failWrites(gathered, why)
-	if m := cs.Groups; cs.Gone && cs.known {
+	if m := cs.Groups; cs.Retired && cs.registered {
 		i := slices.Index(m.cursorPartitions, cs)
-		m.cursorPartitions, cs.known = slices.Delete(m.cursorPartitions, i, i+1), false
+		m.cursorPartitions, cs.registered = slices.Delete(m.cursorPartitions, i, i+1), false
 		m.Lag.dropped(i)
 	}
 }
@@ -471,9 +471,9 @@ func (cs *Cursors) AppendState(b []byte) []byte {
 // Restore loads the offsets.
 func (cs *Cursors) Restore(state []byte) error { return cs.Table.Restore(state) }
 
-// newer reports whether the group has, or is about to have, an owner with a higher epoch.
-func (cs *Cursors) newer(group string, epoch int64) bool {
-	if s, _ := cs.Table.Get(group); s.Owner > epoch || cs.Table.Begun(group) > epoch {
+// hasNewerOwner reports whether the group has, or is about to have, an owner with a higher epoch.
+func (cs *Cursors) hasNewerOwner(group string, epoch int64) bool {
+	if s, _ := cs.Table.Get(group); s.Owner > epoch || cs.Table.StartEpoch(group) > epoch {
 		return true
 	}
 	above := func(w *CursorWrite) bool {
@@ -486,5 +486,5 @@ func (cs *Cursors) newer(group string, epoch int64) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(cs.gathered, above)
+	return slices.ContainsFunc(cs.pending, above)
 }

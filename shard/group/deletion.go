@@ -30,14 +30,14 @@ type deletion struct {
 	before  int64
 	certain bool
 
-	message   mail.Message    // the current step's request
-	timer     port.Timer      // in a cluster, resends after leader changes
-	questions []port.Question // one for each shard
-	left      int             // responses outstanding
-	deleting  bool            // the second step
-	owner     int64           // the highest epoch that owns a partition
-	latest    int64           // wall clock of the latest commit, milliseconds; 0 none
-	needed    bool            // some partition needs the progress of this queue group
+	message     mail.Message // the current step's request
+	timer       port.Timer   // in a cluster, resends after leader changes
+	rpcs        []port.RPC   // one for each shard
+	outstanding int          // responses outstanding
+	deleting    bool         // the second step
+	owner       int64        // the highest epoch that owns a partition
+	latest      int64        // wall clock of the latest commit, milliseconds; 0 none
+	needed      bool         // some partition needs the progress of this queue group
 }
 
 // later returns the later of two wall-clock timestamps, compared in steady time. 0 means none.
@@ -56,7 +56,7 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 	if len(e.Members) > 0 {
 		return notEmpty(e)
 	}
-	if c.asking >= deletionsMax || !c.shard().MayAsk() {
+	if c.deleting >= deletionsMax || !c.shard().CanSendRPC() {
 		return errOverloadedGroups
 	}
 	request := *r
@@ -65,48 +65,48 @@ func (c *Coordinator) delete(r *mail.Request, b *proto.DeleteGroupRequest) *prot
 }
 
 // beginDeletion asks every shard for the group's committed offsets.
-func (c *Coordinator) beginDeletion(e *coordinated, d *deletion) {
-	d.coordinator, d.name, d.owner = c, e.Name, e.Last
+func (c *Coordinator) beginDeletion(e *groupState, d *deletion) {
+	d.coordinator, d.name, d.owner = c, e.Name, e.LastEpoch
 	e.deletion = d
-	c.asking++
-	d.ask(mail.Message{Kind: mail.MessageFindOffsets, Group: d.name})
+	c.deleting++
+	d.broadcast(mail.Message{Kind: mail.MessageFindOffsets, Group: d.name})
 }
 
-// ask sends a request to every shard.
-func (d *deletion) ask(message mail.Message) {
+// broadcast sends a request to every shard.
+func (d *deletion) broadcast(message mail.Message) {
 	m := d.coordinator.shard()
 	if m.Options.Cluster != nil {
 		message.Epoch = m.Ports.View().Epoch()
-		m.Wheel.Arm(&d.timer, d, m.Now+deletionLookNanos)
+		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 	}
 	d.message = message
 	shards := m.Addresses()
-	d.questions, d.left = make([]port.Question, len(shards)), len(shards)
+	d.rpcs, d.outstanding = make([]port.RPC, len(shards)), len(shards)
 	for i, to := range shards {
 		message.To = to
-		m.Ask(&d.questions[i], d, &message)
+		m.SendRPC(&d.rpcs[i], d, &message)
 	}
 }
 
-// deletionLookNanos is how often a deletion that waits for shards looks at the metadata.
-const deletionLookNanos = int64(250 * time.Millisecond)
+// deletionCheckInterval is how often a deletion that waits for shards looks at the metadata.
+const deletionCheckInterval = int64(250 * time.Millisecond)
 
 // Expire restarts the step if partition leaders may have changed since the requests were sent.
 func (d *deletion) Expire() {
 	m := d.coordinator.shard()
 	if m.Ports.View().Epoch() == d.message.Epoch {
-		m.Wheel.Arm(&d.timer, d, m.Now+deletionLookNanos)
+		m.Wheel.Arm(&d.timer, d, m.Now+deletionCheckInterval)
 		return
 	}
-	d.withdraw()
-	d.ask(d.message)
+	d.cancelRPCs()
+	d.broadcast(d.message)
 }
 
-// withdraw cancels the outstanding requests.
-func (d *deletion) withdraw() {
+// cancelRPCs cancels the outstanding requests.
+func (d *deletion) cancelRPCs() {
 	d.coordinator.shard().Wheel.Disarm(&d.timer)
-	for i := range d.questions {
-		d.questions[i].Withdraw()
+	for i := range d.rpcs {
+		d.rpcs[i].Cancel()
 	}
 }
 
@@ -115,10 +115,10 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 	answer := mail.Message{Owner: -1}
 	for _, cs := range m.cursorPartitions {
 		s, ok := cs.Table.Get(r.Group)
-		if !ok || cs.Gone {
+		if !ok || cs.Retired {
 			continue
 		}
-		answer.Owner = max(answer.Owner, s.Owner, cs.Table.Begun(r.Group))
+		answer.Owner = max(answer.Owner, s.Owner, cs.Table.StartEpoch(r.Group))
 		if s.Offset >= 0 {
 			answer.Time = m.later(answer.Time, s.Time)
 		}
@@ -126,7 +126,7 @@ func (m *Shard) FindOffsets(r *mail.Message) {
 			answer.Records++
 		}
 	}
-	m.AnswerQuestion(r.From, r.Question, answer)
+	m.AnswerRPC(r.From, r.RequestID, answer)
 }
 
 // needsProgress reports whether forgetting a queue group would run its finished jobs again, or let
@@ -142,33 +142,33 @@ func (cs *Cursors) needsProgress(group string, committed int64) bool {
 
 // cursorDeletion is a shard's part: the entries that delete a group's offsets from its partitions.
 type cursorDeletion struct {
-	shard *Shard
-	left  int
-	lost  bool // an entry did not reach the disk
+	shard       *Shard
+	outstanding int
+	lost        bool // an entry did not reach the disk
 
-	from     mail.Address // the requester
-	question uint64       // 0 if no response is expected
+	from      mail.Address // the requester
+	requestID uint64       // 0 if no response is expected
 }
 
 // DeleteOffsets deletes a group's offsets from this shard's partitions.
 func (m *Shard) DeleteOffsets(r *mail.Message) {
 	if slices.ContainsFunc(m.deletions, func(d *cursorDeletion) bool {
-		return d.from == r.From && d.question == r.Question
+		return d.from == r.From && d.requestID == r.RequestID
 	}) {
 		return // a retry; the response follows when the deletion is durable
 	}
-	d := &cursorDeletion{shard: m, from: r.From, question: r.Question}
+	d := &cursorDeletion{shard: m, from: r.From, requestID: r.RequestID}
 	m.deletions = append(m.deletions, d)
 	m.deleteCursors(r.Group, r.Owner, d)
 }
 
 // deleteCursors writes the deletion entries, skipping partitions owned at a higher epoch.
 func (m *Shard) deleteCursors(group string, owner int64, d *cursorDeletion) {
-	d.left = 1
+	d.outstanding = 1
 	for _, cs := range m.cursorPartitions {
-		if _, ok := cs.Table.Get(group); ok && !cs.Gone && !cs.newer(group, owner) {
-			d.left++
-			cs.Write(&CursorWrite{Entry: cursor.Entry{Kind: cursor.Forget, Group: group},
+		if _, ok := cs.Table.Get(group); ok && !cs.Retired && !cs.hasNewerOwner(group, owner) {
+			d.outstanding++
+			cs.Write(&CursorWrite{Entry: cursor.Entry{Kind: cursor.Delete, Group: group},
 				Waiter: d})
 		}
 	}
@@ -187,13 +187,13 @@ func (d *cursorDeletion) Failed(_ *CursorWrite, err *proto.Error) {
 // done marks one partition as done, and responds to the coordinator after the last. If any entry
 // was lost, it does not respond, and the coordinator retries.
 func (d *cursorDeletion) done() {
-	if d.left--; d.left > 0 || d.question == 0 {
+	if d.outstanding--; d.outstanding > 0 || d.requestID == 0 {
 		return
 	}
 	m := d.shard
 	m.deletions = slices.DeleteFunc(m.deletions, func(o *cursorDeletion) bool { return o == d })
 	if !d.lost {
-		m.AnswerQuestion(d.from, d.question, mail.Message{})
+		m.AnswerRPC(d.from, d.requestID, mail.Message{})
 	}
 }
 
@@ -201,7 +201,7 @@ func (d *cursorDeletion) done() {
 func (d *deletion) Answered(answer *mail.Message) {
 	c := d.coordinator
 	e := c.ByName[d.name]
-	if e == nil || e.deletion != d || c.partition.Gone {
+	if e == nil || e.deletion != d || c.partition.Retired {
 		return
 	}
 	m := c.shard()
@@ -209,7 +209,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 		d.owner, d.latest = max(d.owner, answer.Owner), m.later(d.latest, answer.Time)
 		d.needed = d.needed || e.Kind == Queue && answer.Records > 0
 	}
-	if d.left--; d.left > 0 {
+	if d.outstanding--; d.outstanding > 0 {
 		return
 	}
 	m.Wheel.Disarm(&d.timer)
@@ -217,11 +217,11 @@ func (d *deletion) Answered(answer *mail.Message) {
 	needed := !d.certain && d.needed
 	if !d.deleting && !kept && !needed {
 		d.deleting, d.certain = true, true
-		d.ask(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
+		d.broadcast(mail.Message{Kind: mail.MessageDeleteOffsets, Group: d.name, Owner: d.owner})
 		return
 	}
 	e.deletion = nil
-	c.asking--
+	c.deleting--
 	if kept { // there was a recent commit
 		e.EmptySince, e.Dirty = d.latest, true
 		c.Changed(e)
@@ -231,7 +231,7 @@ func (d *deletion) Answered(answer *mail.Message) {
 		e.neededAt = m.SteadyNow()
 		return
 	}
-	c.floor = max(c.floor, e.Last)
+	c.epochFloor = max(c.epochFloor, e.LastEpoch)
 	c.remove(e)
 	m.Wheel.Disarm(&e.timer)
 	e.Dirty = true
@@ -239,11 +239,11 @@ func (d *deletion) Answered(answer *mail.Message) {
 		e.dirty = true
 		c.dirty = append(c.dirty, e)
 	}
-	c.list()
+	c.scheduleFlush()
 	if d.request == nil {
 		c.expired = append(c.expired, e.Name)
 	} else {
-		c.reply(d.request, e, &proto.DeleteGroupResponse{Epoch: e.Last}, nil)
+		c.reply(d.request, e, &proto.DeleteGroupResponse{Epoch: e.LastEpoch}, nil)
 	}
 }
 
@@ -264,7 +264,7 @@ const sweepMax = 1_000
 // Expire deletes groups that have been empty for too long, a few at a time.
 func (c *Coordinator) Expire() {
 	m := c.shard()
-	c.tellExpired()
+	c.logExpired()
 	before := m.SteadyNow() - m.Options.OffsetsRetention.Milliseconds()
 	from, found := slices.BinarySearch(c.sorted, c.swept)
 	if found {
@@ -272,7 +272,7 @@ func (c *Coordinator) Expire() {
 	}
 	last, more := c.swept, false
 	for n, name := range c.sorted[from:] {
-		if c.asking >= deletionsMax || n == sweepMax || !m.MayAsk() {
+		if c.deleting >= deletionsMax || n == sweepMax || !m.CanSendRPC() {
 			more = true
 			break
 		}
@@ -292,8 +292,8 @@ func (c *Coordinator) Expire() {
 // time.
 const expiredNamesMax = 20
 
-// tellExpired logs the groups that expired since the last step of the sweep.
-func (c *Coordinator) tellExpired() {
+// logExpired logs the groups that expired since the last step of the sweep.
+func (c *Coordinator) logExpired() {
 	if len(c.expired) == 0 {
 		return
 	}

@@ -28,7 +28,7 @@ const (
 type Group struct {
 	Name       string
 	Kind       Kind
-	Last       int64 // the counter of all epochs
+	LastEpoch  int64 // the counter of all epochs
 	Epoch      int64 // epoch of the last rebalance
 	EmptySince int64 // wall clock, milliseconds; 0 while there are members
 	Members    []*Member
@@ -41,21 +41,21 @@ type Group struct {
 	// Dirty: the record has changed since the coordinator stored it.
 	Dirty bool
 
-	// desertions counts how often the group became empty. It is not stored.
-	desertions uint64
+	// timesEmptied counts how often the group became empty. It is not stored.
+	timesEmptied uint64
 
-	// WeightMax is the limit on Weight. The coordinator sets it from its remaining space.
-	WeightMax int
-	// SharesMax limits a queue group's member-partition pairs, but each partition gets at least one
-	// member.
-	SharesMax int
+	// SizeMax is the limit on Weight. The coordinator sets it from its remaining space.
+	SizeMax int
+	// AssignmentsMax limits a queue group's member-partition pairs, but each partition gets at
+	// least one member.
+	AssignmentsMax int
 	// LeftOut counts the new or grown topics that did not fit in the last scan.
 	LeftOut int
 
 	catalogEpoch uint64 // epoch of the view that Topics came from; 0 if none
 	catalogAt    int64  // monotonic time of that scan
-	unlooked     bool   // a subscription has not been resolved yet
-	looked       int    // topics checked against patterns in this scan
+	unresolved   bool   // a subscription has not been resolved yet
+	scanned      int    // topics checked against patterns in this scan
 }
 
 // Topic is a topic that the group shares.
@@ -72,32 +72,32 @@ type Partition struct {
 	Epoch  int64   // the holder's owner epoch
 
 	// a queue group's members, unordered; they use the partition under their member epochs
-	Shared []*Member
+	Workers []*Member
 }
 
 // Member is a consumer in a group.
 type Member struct {
 	ID, Instance, Client, Host string
 
-	Epoch     int64 // the member epoch
-	Session   int64 // nanoseconds
-	Rebalance int64
-	Names     []string // topic names, sorted
-	Pattern   string
-	Version   int64 // version of the latest assignment
-	Away      bool  // a static member that has left and will come back
+	Epoch            int64 // the member epoch
+	SessionTimeout   int64 // nanoseconds
+	RebalanceTimeout int64
+	Names            []string // topic names, sorted
+	Pattern          string
+	Version          int64 // version of the latest assignment
+	Away             bool  // a static member that has left and will come back
 
-	Heard int64 // monotonic time of the last heartbeat
-	// MoveBy is the deadline for releasing revoked partitions, after which the member is removed.
-	// It is 0 if there are none.
-	MoveBy int64
+	LastHeartbeat int64 // monotonic time of the last heartbeat
+	// RebalanceDeadline is the deadline for releasing revoked partitions, after which the member is
+	// removed. It is 0 if there are none.
+	RebalanceDeadline int64
 
 	classic  *classicMember  // in a classic group
 	consumer *consumerMember // for Kafka's consumer protocol
 
 	pattern *regexp.Regexp
 	load    int // number of partitions assigned; valid during a rebalance
-	marked  int // set by sharing.mark; valid during a rebalance
+	marked  int // set by queueAssignor.mark; valid during a rebalance
 }
 
 // Catalog is the metadata view in which a group looks up topics.
@@ -109,32 +109,32 @@ type Catalog interface {
 
 // New creates an empty group whose epochs start above floor.
 func New(name string, kind Kind, floor, wallMillis int64) *Group {
-	return &Group{Name: name, Kind: kind, Last: floor, Epoch: floor, EmptySince: wallMillis,
-		Dirty: true, WeightMax: core.GroupRecordBytesMax, SharesMax: core.GroupSharesMax}
+	return &Group{Name: name, Kind: kind, LastEpoch: floor, Epoch: floor, EmptySince: wallMillis,
+		Dirty: true, SizeMax: core.GroupRecordBytesMax, AssignmentsMax: core.GroupAssignmentsMax}
 }
 
-func (g *Group) next() int64 {
-	g.Last++
+func (g *Group) nextEpoch() int64 {
+	g.LastEpoch++
 	g.Dirty = true
-	return g.Last
+	return g.LastEpoch
 }
 
 // Member finds a member by its id.
 func (g *Group) Member(id string) *Member {
-	if i, ok := g.place(id); ok {
+	if i, ok := g.memberIndex(id); ok {
 		return g.Members[i]
 	}
 	return nil
 }
 
-func (g *Group) place(id string) (int, bool) {
+func (g *Group) memberIndex(id string) (int, bool) {
 	return slices.BinarySearchFunc(g.Members, id, func(m *Member, id string) int {
 		return strings.Compare(m.ID, id)
 	})
 }
 
-// Static finds the member of an instance.
-func (g *Group) Static(instance string) *Member {
+// StaticMember finds the member of an instance.
+func (g *Group) StaticMember(instance string) *Member {
 	if instance == "" {
 		return nil
 	}
@@ -146,12 +146,12 @@ func (g *Group) Static(instance string) *Member {
 	return nil
 }
 
-// Joining holds the parameters of a join request.
-type Joining struct {
-	ID, Instance, Client, Host string
-	Session, Rebalance         int64
-	Names                      []string
-	Pattern                    string
+// JoinParams holds the parameters of a join request.
+type JoinParams struct {
+	ID, Instance, Client, Host       string
+	SessionTimeout, RebalanceTimeout int64
+	Names                            []string
+	Pattern                          string
 }
 
 // errFull reports a group that has reached its member limit.
@@ -169,41 +169,41 @@ func compile(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile(anchored)
 }
 
-// take hands a static membership to a new process. The member keeps its partitions, but under new
-// epochs, because the old process may still be running.
-func (g *Group) take(m *Member, j *Joining) {
-	i, _ := g.place(m.ID)
+// replaceStatic hands a static membership to a new process. The member keeps its partitions, but
+// under new epochs, because the old process may still be running.
+func (g *Group) replaceStatic(m *Member, j *JoinParams) {
+	i, _ := g.memberIndex(m.ID)
 	g.Members = slices.Delete(g.Members, i, i+1)
 	m.ID, m.consumer = j.ID, nil
-	i, _ = g.place(m.ID)
+	i, _ = g.memberIndex(m.ID)
 	g.Members = slices.Insert(g.Members, i, m)
-	m.Epoch = g.next()
+	m.Epoch = g.nextEpoch()
 	m.Version = m.Epoch
-	g.each(func(_ *Topic, p *Partition) {
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m && p.Target == m {
 			p.Epoch = m.Epoch
 		} else if p.Holder == m { // the new process has nothing to release
 			p.Holder = nil
 		}
 	})
-	m.MoveBy = 0
-	g.give()
+	m.RebalanceDeadline = 0
+	g.grantFree()
 }
 
 func (g *Group) remove(m *Member, wallMillis int64) {
-	i, ok := g.place(m.ID)
+	i, ok := g.memberIndex(m.ID)
 	core.Assert(ok && g.Members[i] == m, "a member is in its group")
 	g.Members = slices.Delete(g.Members, i, i+1)
 	g.Dirty = true
-	g.each(func(_ *Topic, p *Partition) {
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m {
 			p.Holder = nil
 		}
 		if p.Target == m {
 			p.Target = nil
 		}
-		if i := slices.Index(p.Shared, m); i >= 0 {
-			p.Shared = slices.Delete(p.Shared, i, i+1)
+		if i := slices.Index(p.Workers, m); i >= 0 {
+			p.Workers = slices.Delete(p.Workers, i, i+1)
 		}
 	})
 	if g.classic != nil {
@@ -211,8 +211,8 @@ func (g *Group) remove(m *Member, wallMillis int64) {
 	}
 	if len(g.Members) == 0 {
 		g.EmptySince = max(1, wallMillis)
-		g.desertions++
-		g.Topics, g.catalogEpoch, g.unlooked = nil, 0, false
+		g.timesEmptied++
+		g.Topics, g.catalogEpoch, g.unresolved = nil, 0, false
 	}
 }
 
@@ -222,26 +222,26 @@ func (g *Group) Fence(wallMillis int64) int64 {
 		g.remove(g.Members[len(g.Members)-1], wallMillis)
 	}
 	g.EmptySince = max(1, wallMillis)
-	g.Epoch = g.next()
+	g.Epoch = g.nextEpoch()
 	return g.Epoch
 }
 
 // Heartbeat records that a member is alive and has applied a version of its assignment.
 func (g *Group) Heartbeat(m *Member, applied, now int64) {
-	m.Heard = now
+	m.LastHeartbeat = now
 	if m.Away {
 		m.Away, g.Dirty = false, true
 	}
-	if applied != m.Version || m.MoveBy == 0 {
+	if applied != m.Version || m.RebalanceDeadline == 0 {
 		return
 	}
-	m.MoveBy = 0
-	g.each(func(_ *Topic, p *Partition) {
+	m.RebalanceDeadline = 0
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m && p.Target != m {
 			p.Holder, g.Dirty = nil, true
 		}
 	})
-	g.give()
+	g.grantFree()
 }
 
 // Deadline returns when Expire should run next, or false if there is no deadline.
@@ -250,12 +250,12 @@ func (g *Group) Deadline() (at int64, ok bool) {
 		at, ok = g.classic.notBefore, true
 	}
 	for _, m := range g.Members {
-		if m.waits() {
+		if m.awaitsRebalance() {
 			continue
 		}
-		by := m.Heard + m.Session
-		if m.MoveBy != 0 {
-			by = min(by, m.MoveBy)
+		by := m.LastHeartbeat + m.SessionTimeout
+		if m.RebalanceDeadline != 0 {
+			by = min(by, m.RebalanceDeadline)
 		}
 		if !ok || by < at {
 			at, ok = by, true
@@ -264,32 +264,32 @@ func (g *Group) Deadline() (at int64, ok bool) {
 	return at, ok
 }
 
-// Postpone restarts every member's timeouts after the coordinator itself was paused.
-func (g *Group) Postpone(now int64) {
+// ResetTimeouts restarts every member's timeouts after the coordinator itself was paused.
+func (g *Group) ResetTimeouts(now int64) {
 	for _, m := range g.Members {
-		m.Heard = now
-		if m.MoveBy != 0 {
-			m.MoveBy = now + m.Rebalance
+		m.LastHeartbeat = now
+		if m.RebalanceDeadline != 0 {
+			m.RebalanceDeadline = now + m.RebalanceTimeout
 		}
 	}
 }
 
-// Settled reports whether the group is stable, with every partition held by its target.
-func (g *Group) Settled() bool {
+// Stable reports whether the group is stable, with every partition held by its target.
+func (g *Group) Stable() bool {
 	settled := g.classic == nil || g.classic.phase == classicEmpty ||
 		g.classic.phase == classicStable
-	g.each(func(_ *Topic, p *Partition) { settled = settled && p.Holder == p.Target })
+	g.eachPartition(func(_ *Topic, p *Partition) { settled = settled && p.Holder == p.Target })
 	return settled
 }
 
-// leaving reports whether a member still holds a revoked partition.
-func (g *Group) leaving(m *Member) bool {
+// isRevoking reports whether a member still holds a revoked partition.
+func (g *Group) isRevoking(m *Member) bool {
 	found := false
-	g.each(func(_ *Topic, p *Partition) { found = found || p.Holder == m && p.Target != m })
+	g.eachPartition(func(_ *Topic, p *Partition) { found = found || p.Holder == m && p.Target != m })
 	return found
 }
 
-func (g *Group) each(visit func(*Topic, *Partition)) {
+func (g *Group) eachPartition(visit func(*Topic, *Partition)) {
 	for _, t := range g.Topics {
 		for i := range t.Partitions {
 			visit(t, &t.Partitions[i])
@@ -297,16 +297,16 @@ func (g *Group) each(visit func(*Topic, *Partition)) {
 	}
 }
 
-// give assigns free partitions to their targets.
-func (g *Group) give() {
+// grantFree assigns free partitions to their targets.
+func (g *Group) grantFree() {
 	var given map[*Member]bool
 	epoch := int64(0)
-	g.each(func(_ *Topic, p *Partition) {
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder != nil || p.Target == nil {
 			return
 		}
 		if given == nil {
-			given, epoch = make(map[*Member]bool), g.next()
+			given, epoch = make(map[*Member]bool), g.nextEpoch()
 		}
 		p.Holder, p.Epoch = p.Target, epoch
 		given[p.Target] = true

@@ -10,30 +10,30 @@ import (
 
 // Changed must be called after a group may have changed. It schedules the record to be stored,
 // sends new assignments to waiting members, and arms the next deadline.
-func (c *Coordinator) Changed(e *coordinated) {
+func (c *Coordinator) Changed(e *groupState) {
 	m := c.shard()
 	if e.Dirty && c.ByName[e.Name] == e {
-		c.weigh(e)
+		c.updateSize(e)
 	}
 	if e.Dirty && !e.dirty {
 		e.dirty = true
 		c.dirty = append(c.dirty, e)
-		c.list()
+		c.scheduleFlush()
 	}
-	if settled := e.Settled(); settled && e.movingSince != 0 {
+	if settled := e.Stable(); settled && e.rebalancingSince != 0 {
 		m.Counts.Rebalances++
-		m.Counts.RebalanceNanos += m.Now - e.movingSince
-		e.movingSince = 0
-	} else if !settled && e.movingSince == 0 {
-		e.movingSince = max(1, m.Now)
+		m.Counts.RebalanceNanos += m.Now - e.rebalancingSince
+		e.rebalancingSince = 0
+	} else if !settled && e.rebalancingSince == 0 {
+		e.rebalancingSince = max(1, m.Now)
 	}
 	if c.ByName[e.Name] == e {
 		c.count(e)
 	}
-	if len(e.beats) > 0 {
+	if len(e.heartbeats) > 0 {
 		var due []*heartbeat
-		for _, b := range e.beats {
-			if b.over() || b.member.Version != b.applied {
+		for _, b := range e.heartbeats {
+			if b.membershipEnded() || b.member.Version != b.applied {
 				due = append(due, b)
 			}
 		}
@@ -51,7 +51,7 @@ func (c *Coordinator) Changed(e *coordinated) {
 	c.schedule(e)
 }
 
-func (c *Coordinator) schedule(e *coordinated) {
+func (c *Coordinator) schedule(e *groupState) {
 	if at, ok := e.Deadline(); ok {
 		c.shard().Wheel.Arm(&e.timer, e, at)
 	} else {
@@ -64,11 +64,11 @@ func (c *Coordinator) schedule(e *coordinated) {
 const pauseNanos = int64(time.Second)
 
 // Expire removes members that timed out.
-func (e *coordinated) Expire() {
+func (e *groupState) Expire() {
 	c := e.coordinator
 	m := c.shard()
 	if at, ok := e.Deadline(); ok && m.Now-at > pauseNanos {
-		e.Postpone(m.Now)
+		e.ResetTimeouts(m.Now)
 	}
 	e.Group.Expire(c.stampMillis(), m.Now)
 	c.Changed(e)

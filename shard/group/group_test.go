@@ -54,20 +54,20 @@ func TestGroupThroughCrashes(t *testing.T) {
 			}
 			n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			told, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version)
+			revoking, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version)
 			if err != nil {
 				t.Fatal(err)
 			}
-			kept := partitionsOf(told.Assignment)
+			kept := partitionsOf(revoking.Assignment)
 			if len(kept) != 2 {
-				t.Fatalf("after the power cut a is told %+v", told.Assignment)
+				t.Fatalf("after the power cut a is told %+v", revoking.Assignment)
 			}
-			if _, err := n.Beat("g", "a", a.MemberEpoch, told.Assignment.Version); err != nil {
+			if _, err := n.Heartbeat("g", "a", a.MemberEpoch, revoking.Assignment.Version); err != nil {
 				t.Fatal(err)
 			}
 			n.Crash(2, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
 				InFlight: mem.FateDrop})
-			given, err := n.Beat("g", "b", b.MemberEpoch, b.Assignment.Version)
+			given, err := n.Heartbeat("g", "b", b.MemberEpoch, b.Assignment.Version)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -92,7 +92,7 @@ func TestGroupThroughCrashes(t *testing.T) {
 				t.Fatalf("the zombie has moved it: %+v", s)
 			}
 			n.Stop()
-			n.Restart(n.Disks[0].Folder.FS)
+			n.Restart(n.Disks[0].Dir.FS)
 			if s := n.MustCursor(moved, mail.Cursor{Group: "g"}); s.Offset != int64(3+got[0]) ||
 				s.Owner != owner {
 				t.Fatalf("after a clean stop: %+v", s)

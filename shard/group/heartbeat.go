@@ -16,30 +16,30 @@ func (b *heartbeat) end() {
 	e := b.group
 	c := e.coordinator
 	c.shard().Wheel.Disarm(&b.timer)
-	delete(e.beats, b.member)
-	if !b.over() {
-		c.replyBeat(&b.request, e, b.member, b.applied)
+	delete(e.heartbeats, b.member)
+	if !b.membershipEnded() {
+		c.replyHeartbeat(&b.request, e, b.member, b.applied)
 		return
 	}
 	err := proto.CodeUnknownMember.Errorf("this consumer was removed from group %s: rejoin with a new member ID",
 		core.Quote(e.Name))
-	if b.member.Instance != "" && e.Static(b.member.Instance) != nil {
+	if b.member.Instance != "" && e.StaticMember(b.member.Instance) != nil {
 		err = proto.CodeStaleEpoch.Errorf("another process has joined group %s with the same instance ID, %s",
 			core.Quote(e.Name), core.Quote(b.member.Instance))
 	}
 	c.reply(&b.request, e, nil, err)
 }
 
-// endBeats fails the members' waiting requests.
-func (e *coordinated) endBeats(err *proto.Error) {
+// failHeartbeats fails the members' waiting requests.
+func (e *groupState) failHeartbeats(err *proto.Error) {
 	for _, member := range e.Members {
-		if b := e.beats[member]; b != nil {
+		if b := e.heartbeats[member]; b != nil {
 			e.coordinator.shard().Wheel.Disarm(&b.timer)
 			e.coordinator.shard().Refuse(&b.request, err)
 		}
 	}
-	e.beats = nil
-	e.endClassic(err)
+	e.heartbeats = nil
+	e.failClassicRequests(err)
 }
 
 // assignment returns the partitions that a member may read.
@@ -47,7 +47,7 @@ func assignment(g *Group, m *Member) proto.GroupAssignment {
 	settled := true
 	topics := partitionsWhere(g, func(p *Partition) bool {
 		if g.Kind == Queue {
-			return p.Shares(m)
+			return p.HasWorker(m)
 		}
 		settled = settled && (p.Target != m || p.Holder == m)
 		return p.Holder == m && p.Target == m
@@ -62,7 +62,7 @@ func assignment(g *Group, m *Member) proto.GroupAssignment {
 	return proto.GroupAssignment{Version: m.Version, Settled: settled, Topics: topics}
 }
 
-func (c *Coordinator) replyBeat(r *mail.Request, e *coordinated, member *Member,
+func (c *Coordinator) replyHeartbeat(r *mail.Request, e *groupState, member *Member,
 	applied int64) {
 	response := &proto.HeartbeatResponse{GroupEpoch: e.Epoch}
 	if member.Version != applied {

@@ -63,7 +63,7 @@ func (c *Coordinator) receiveKafka(r *mail.Request, command *mail.GroupCommand) 
 // kafkaMember finds the member that a request refers to.
 func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 	m := g.Member(id)
-	switch static := g.Static(instance); {
+	switch static := g.StaticMember(instance); {
 	case static != nil && static != m:
 		return nil, kafkaFencedInstance
 	case m == nil, instance != "" && static == nil:
@@ -73,7 +73,7 @@ func (g *Group) kafkaMember(id, instance string) (*Member, int16) {
 }
 
 // otherProtocol returns the error for a client whose protocol is incompatible with the group.
-func otherProtocol(e *coordinated) *proto.Error {
+func otherProtocol(e *groupState) *proto.Error {
 	is := "is a consumer group with broker-side partition assignment"
 	switch {
 	case e.Kind == Queue:
@@ -86,7 +86,7 @@ func otherProtocol(e *coordinated) *proto.Error {
 }
 
 // endClassicProtocol switches an empty group to broker-side assignment. Its offsets are kept.
-func (e *coordinated) endClassicProtocol() *proto.Error {
+func (e *groupState) endClassicProtocol() *proto.Error {
 	switch {
 	case e.classic == nil:
 	case len(e.Members) > 0:
@@ -98,7 +98,7 @@ func (e *coordinated) endClassicProtocol() *proto.Error {
 	return nil
 }
 
-func instanceAllowed(instance *string) *proto.Error {
+func validateInstanceID(instance *string) *proto.Error {
 	if name := textOf(instance); name != "" && core.GroupNameProblem(name) != "" {
 		return proto.CodeInvalidRequest.Errorf("invalid group.instance.id %s: use up to %d bytes of UTF-8 without control characters",
 			core.Quote(name), core.GroupNameBytesMax)

@@ -18,16 +18,16 @@ import (
 
 const (
 	// Member epochs with which a heartbeat joins, leaves, or leaves to come back.
-	consumerJoins   = 0
-	consumerLeaves  = -1
-	consumerReturns = -2
+	joinEpoch        = 0
+	leaveEpoch       = -1
+	staticLeaveEpoch = -2
 
 	// The broker chooses the timing. Unlike a native heartbeat, a Kafka heartbeat cannot be held,
 	// because that would block later commits on its connection. Instead, clients send it more often
 	// during a rebalance.
-	consumerSession          = 45 * time.Second
-	consumerBeatMillis       = 1000
-	consumerBeatMillisMoving = 100
+	consumerSessionTimeout           = 45 * time.Second
+	heartbeatIntervalMillis          = 1000
+	rebalanceHeartbeatIntervalMillis = 100
 )
 
 // consumerMember is the known state of a Kafka client. It is not stored, because clients resend
@@ -49,16 +49,16 @@ func kafkaEpoch(epoch int64) int32 { return int32((epoch-1)%math.MaxInt32) + 1 }
 // heartbeatConsumer handles ConsumerGroupHeartbeat.
 func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHeartbeatRequest,
 	kind Kind, command *mail.GroupCommand) *proto.Error {
-	if b.MemberID == "" && b.MemberEpoch == consumerJoins {
+	if b.MemberID == "" && b.MemberEpoch == joinEpoch {
 		b.MemberID = command.Kafka.NewMemberID
 	}
-	if err := consumerAllowed(b); err != nil {
+	if err := validateConsumerHeartbeat(b); err != nil {
 		return err
 	}
 	e := c.ByName[b.Group]
-	if b.MemberEpoch == consumerJoins {
+	if b.MemberEpoch == joinEpoch {
 		var err *proto.Error
-		if e, err = c.wanted(b.Group, kind); err != nil {
+		if e, err = c.getOrCreate(b.Group, kind); err != nil {
 			return err
 		}
 		if e.Kind != kind {
@@ -69,47 +69,47 @@ func (c *Coordinator) heartbeatConsumer(r *mail.Request, b *kmsg.ConsumerGroupHe
 		}
 	}
 	if e == nil || e.Kind != kind || e.classic != nil {
-		c.reply(r, e, consumerRefused(kafkaUnknownMember, "the group has no such member"), nil)
+		c.reply(r, e, consumerError(kafkaUnknownMember, "the group has no such member"), nil)
 		return nil
 	}
-	c.allow(e)
+	c.setSizeLimit(e)
 	response := e.heartbeatConsumer(b, command)
 	c.Changed(e)
 	c.reply(r, e, response, nil)
 	return nil
 }
 
-func consumerAllowed(b *kmsg.ConsumerGroupHeartbeatRequest) *proto.Error {
+func validateConsumerHeartbeat(b *kmsg.ConsumerGroupHeartbeatRequest) *proto.Error {
 	switch {
 	case core.GroupNameProblem(b.MemberID) != "":
 		return proto.CodeInvalidRequest.Errorf("invalid member ID %s: use 1 to %d bytes of UTF-8 without control characters",
 			core.Quote(b.MemberID), core.GroupNameBytesMax)
-	case b.MemberEpoch == consumerJoins &&
+	case b.MemberEpoch == joinEpoch &&
 		(b.RebalanceTimeoutMillis <= 0 ||
 			b.SubscribedTopicNames == nil && b.SubscribedTopicRegex == nil):
 		return proto.CodeInvalidRequest.Errorf("a joining member must specify a rebalance timeout, and either topics or a pattern")
 	}
-	return instanceAllowed(b.InstanceID)
+	return validateInstanceID(b.InstanceID)
 }
 
-func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
+func (e *groupState) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	command *mail.GroupCommand) *kmsg.ConsumerGroupHeartbeatResponse {
 	c, now := e.coordinator, e.coordinator.shard().Now
 	m, code := e.kafkaMember(b.MemberID, textOf(b.InstanceID))
 	switch {
-	case b.MemberEpoch == consumerJoins:
-		if code == kafkaFencedInstance && !e.Static(*b.InstanceID).Away {
-			return consumerRefused(kafkaUnreleasedInstance,
+	case b.MemberEpoch == joinEpoch:
+		if code == kafkaFencedInstance && !e.StaticMember(*b.InstanceID).Away {
+			return consumerError(kafkaUnreleasedInstance,
 				"another process has already joined with this group.instance.id")
 		}
 	case code != kafkaNone:
-		return consumerRefused(code, "the group has no such member")
-	case b.MemberEpoch == consumerLeaves, b.MemberEpoch == consumerReturns:
-		e.Leave(m, b.MemberEpoch == consumerReturns, c.stampMillis(), now)
+		return consumerError(code, "the group has no such member")
+	case b.MemberEpoch == leaveEpoch, b.MemberEpoch == staticLeaveEpoch:
+		e.Leave(m, b.MemberEpoch == staticLeaveEpoch, c.stampMillis(), now)
 		return &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
 			MemberEpoch: b.MemberEpoch}
 	case b.MemberEpoch != kafkaEpoch(m.Epoch):
-		return consumerRefused(kafkaFencedMemberEpoch,
+		return consumerError(kafkaFencedMemberEpoch,
 			"the member epoch does not match the coordinator's")
 	}
 	// Fields that have not changed are left out; after an error a client sends them all.
@@ -123,8 +123,8 @@ func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 	if m.consumer == nil {
 		m.consumer = &consumerMember{}
 	}
-	if c.mayLook() {
-		c.looks -= e.Refresh(command.View, now)
+	if c.canScanTopics() {
+		c.scanBudget -= e.Refresh(command.View, now)
 	}
 	return e.reconcile(m, b, now)
 }
@@ -132,17 +132,17 @@ func (e *coordinated) heartbeatConsumer(b *kmsg.ConsumerGroupHeartbeatRequest,
 // subscribeConsumer creates a member if m is nil, or else changes its subscription.
 func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	command *mail.GroupCommand, now int64) (*Member, *kmsg.ConsumerGroupHeartbeatResponse) {
-	j := &Joining{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
-		Host: command.Host, Session: int64(consumerSession)}
+	j := &JoinParams{ID: b.MemberID, Instance: textOf(b.InstanceID), Client: command.Kafka.Client,
+		Host: command.Host, SessionTimeout: int64(consumerSessionTimeout)}
 	state := consumerMember{}
-	if m != nil && b.MemberEpoch != consumerJoins {
-		j.Rebalance, j.Names, j.Pattern = m.Rebalance, m.Names, m.Pattern
+	if m != nil && b.MemberEpoch != joinEpoch {
+		j.RebalanceTimeout, j.Names, j.Pattern = m.RebalanceTimeout, m.Names, m.Pattern
 		if m.consumer != nil {
 			state = *m.consumer
 		}
 	}
 	if b.RebalanceTimeoutMillis > 0 {
-		j.Rebalance, state.sent = int64(b.RebalanceTimeoutMillis)*int64(time.Millisecond), 0
+		j.RebalanceTimeout, state.sent = int64(b.RebalanceTimeoutMillis)*int64(time.Millisecond), 0
 	}
 	if b.SubscribedTopicNames != nil {
 		j.Names = b.SubscribedTopicNames
@@ -151,7 +151,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 		j.Pattern = *b.SubscribedTopicRegex
 	}
 	if _, err := compile(j.Pattern); err != nil {
-		return nil, consumerRefused(kafkaInvalidPattern, err.Error())
+		return nil, consumerError(kafkaInvalidPattern, err.Error())
 	}
 	if b.ServerAssignor != nil {
 		state.ranged = *b.ServerAssignor == "range"
@@ -159,12 +159,12 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 	// A client that asks for the range assignor expects the same partitions of every topic.
 	if state.ranged && (len(j.Names) > 1 || j.Pattern != "") ||
 		!slices.Contains([]string{"", "uniform", "range"}, textOf(b.ServerAssignor)) {
-		return nil, consumerRefused(kafkaUnsupportedAssignor,
+		return nil, consumerError(kafkaUnsupportedAssignor,
 			"group.remote.assignor must be uniform, or range with a single topic; for other assignors, use group.protocol=classic")
 	}
 	m, err := g.Join(j, command.View, now)
 	if err != nil {
-		return nil, consumerRefused(kafkaGroupMaxSizeReached, err.Error())
+		return nil, consumerError(kafkaGroupMaxSizeReached, err.Error())
 	}
 	m.consumer = &state
 	return m, nil
@@ -173,7 +173,7 @@ func (g *Group) subscribeConsumer(m *Member, b *kmsg.ConsumerGroupHeartbeatReque
 // reconcile frees the partitions that a member released, and sends its assignment if it is new.
 func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 	now int64) *kmsg.ConsumerGroupHeartbeatResponse {
-	state, listed := m.consumer, b.Topics != nil || b.MemberEpoch == consumerJoins
+	state, listed := m.consumer, b.Topics != nil || b.MemberEpoch == joinEpoch
 	if listed {
 		state.owned = make(map[topicPartition]bool)
 		for _, t := range b.Topics {
@@ -185,16 +185,16 @@ func (g *Group) reconcile(m *Member, b *kmsg.ConsumerGroupHeartbeatRequest,
 		}
 	}
 	applied := m.Version
-	if m.MoveBy != 0 && state.ownsAny(partitionsWhere(g, func(p *Partition) bool {
+	if m.RebalanceDeadline != 0 && state.ownsAny(partitionsWhere(g, func(p *Partition) bool {
 		return p.Holder == m && p.Target != m
 	})) {
 		applied = -1
 	}
 	g.Heartbeat(m, applied, now)
 	response := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &b.MemberID,
-		MemberEpoch: kafkaEpoch(m.Epoch), HeartbeatIntervalMillis: consumerBeatMillis}
-	if !g.Settled() {
-		response.HeartbeatIntervalMillis = consumerBeatMillisMoving
+		MemberEpoch: kafkaEpoch(m.Epoch), HeartbeatIntervalMillis: heartbeatIntervalMillis}
+	if !g.Stable() {
+		response.HeartbeatIntervalMillis = rebalanceHeartbeatIntervalMillis
 	}
 	if !listed && state.sent == m.Version {
 		return response
@@ -247,6 +247,6 @@ func partitionNumbers(t proto.AssignedTopic) []int32 {
 	return numbers
 }
 
-func consumerRefused(code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {
+func consumerError(code int16, why string) *kmsg.ConsumerGroupHeartbeatResponse {
 	return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: code, ErrorMessage: &why}
 }

@@ -32,19 +32,19 @@ func TestConsumerProtocolBesideANativeMember(t *testing.T) {
 	expect(t, "alone", len(a.Assignment.Topics[0].Partitions), 4)
 	b := n.Join("g", "b", "", "orders")
 	moved := func() bool {
-		beat, _ := n.Beat("g", "b", b.MemberEpoch, b.Assignment.Version)
+		beat, _ := n.Heartbeat("g", "b", b.MemberEpoch, b.Assignment.Version)
 		return beat.Assignment != nil && len(beat.Assignment.Topics) > 0
 	}
 	kept := n.consume("a", "", a.MemberEpoch).Assignment.Topics[0].Partitions
 	expect(t, "kept", len(kept), 2)
 	n.consume("a", "", a.MemberEpoch, 0, 1, 2, 3)
-	shardtest.PowerCut(n.Node)
+	shardtest.PowerLoss(n.Node)
 	n.consume("a", "", a.MemberEpoch)
 	expect(t, "moved too early", moved(), false)
 	n.consume("a", "", a.MemberEpoch, kept...)
 	expect(t, "moved", moved(), true)
 	for i, o := range n.offsets(mail.OffsetsCommit, "a", a.MemberEpoch, 0, 0, 0, 0) {
-		expect(t, "refused", o.Refused == staleMemberEpoch,
+		expect(t, "refused", o.RejectCode == staleMemberEpoch,
 			int32(i) != kept[0] && int32(i) != kept[1])
 	}
 	expect(t, "another epoch", n.consume("a", "", a.MemberEpoch+1).ErrorCode, fencedMemberEpoch)

@@ -21,7 +21,7 @@ var classicPhaseNames = [...]string{classicEmpty: "Empty", classicJoining: "Prep
 	classicSyncing: "CompletingRebalance", classicStable: "Stable"}
 
 // kafkaListing describes a group in Kafka's terms.
-func (e *coordinated) kafkaListing() kmsg.ListGroupsResponseGroup {
+func (e *groupState) kafkaListing() kmsg.ListGroupsResponseGroup {
 	g := kmsg.ListGroupsResponseGroup{Group: e.Name, ProtocolType: consumerProtocolType,
 		GroupType: "consumer", GroupState: "Stable"}
 	if e.Kind == Queue {
@@ -118,7 +118,7 @@ func (c *Coordinator) describeConsumer(r *mail.Request, name string, kind Kind) 
 			ClientID: m.Client, ClientHost: kafkaHost(m.Host), MemberType: 1,
 			SubscribedTopics: m.Names, SubscribedTopicRegex: new(m.Pattern),
 			Assignment: where(func(p *Partition) bool {
-				return p.Holder == m || p.Shares(m)
+				return p.Holder == m || p.HasWorker(m)
 			}),
 			TargetAssignment: where(func(p *Partition) bool { return p.Target == m }),
 		})
@@ -135,19 +135,19 @@ func kafkaHost(address string) string {
 	return "/" + strings.Trim(address, "[]")
 }
 
-// shownAssignment returns a member's assignment for DESCRIBE_GROUP. For a classic member, it is the
-// leader's assignment, limited to partitions that exist.
-func shownAssignment(g *Group, m *Member, catalog Catalog) proto.GroupAssignment {
+// describedAssignment returns a member's assignment for DESCRIBE_GROUP. For a classic member, it is
+// the leader's assignment, limited to partitions that exist.
+func describedAssignment(g *Group, m *Member, catalog Catalog) proto.GroupAssignment {
 	if g.classic == nil {
 		return assignment(g, m)
 	}
-	shown := proto.GroupAssignment{Version: m.Version, Settled: g.Settled()}
-	var said kmsg.ConsumerMemberAssignment
+	shown := proto.GroupAssignment{Version: m.Version, Settled: g.Stable()}
+	var decoded kmsg.ConsumerMemberAssignment
 	if g.classic.protocolType != consumerProtocolType ||
-		said.ReadFrom(m.classic.assignment) != nil {
+		decoded.ReadFrom(m.classic.assignment) != nil {
 		return shown
 	}
-	for _, t := range said.Topics {
+	for _, t := range decoded.Topics {
 		topic := catalog.TopicByName(t.Topic)
 		if topic == nil {
 			continue
@@ -178,12 +178,12 @@ func (g *Group) subscribed() (map[string]bool, bool) {
 		if m.classic == nil {
 			continue
 		}
-		var said kmsg.ConsumerMemberMetadata
+		var decoded kmsg.ConsumerMemberMetadata
 		if g.classic.protocolType != consumerProtocolType ||
-			said.ReadFrom(m.classic.protocols[0].Metadata) != nil {
+			decoded.ReadFrom(m.classic.protocols[0].Metadata) != nil {
 			return nil, false
 		}
-		for _, name := range said.Topics {
+		for _, name := range decoded.Topics {
 			names[name] = true
 		}
 	}

@@ -18,8 +18,8 @@ const (
 	// commitEpochsReserved is how many commit epochs one write of the group's record reserves.
 	commitEpochsReserved = 1024
 
-	// offsetQuestionsMax limits how many partitions one request queries at a time.
-	offsetQuestionsMax = 256
+	// offsetRPCsMax limits how many partitions one request queries at a time.
+	offsetRPCsMax = 256
 
 	// offsetsTimeout is how long to wait for partitions. The request blocks later heartbeats on its
 	// connection, so this is shorter than a session timeout.
@@ -48,7 +48,7 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 		}
 	}
 	if b.Op == mail.OffsetsCommit && b.Generation < 0 || b.Op == mail.OffsetsSeekQueue {
-		e, err = c.wanted(name, kind)
+		e, err = c.getOrCreate(name, kind)
 	} else {
 		e, err = c.existing(name)
 	}
@@ -74,17 +74,17 @@ func (c *Coordinator) offsets(r *mail.Request, b *mail.GroupOffsets,
 
 // commitEpoch returns an epoch higher than any that the group has issued. It may be used once the
 // record is durable.
-func (e *coordinated) commitEpoch() int64 {
-	if e.reserved.left == 0 || e.reserved.last != e.Last {
-		e.Last, e.Dirty = e.Last+commitEpochsReserved, true
-		e.reserved.last, e.reserved.left = e.Last, commitEpochsReserved
+func (e *groupState) commitEpoch() int64 {
+	if e.reserved.left == 0 || e.reserved.last != e.LastEpoch {
+		e.LastEpoch, e.Dirty = e.LastEpoch+commitEpochsReserved, true
+		e.reserved.last, e.reserved.left = e.LastEpoch, commitEpochsReserved
 	}
 	e.reserved.left--
-	return e.Last - e.reserved.left
+	return e.LastEpoch - e.reserved.left
 }
 
 // checkCommit refuses the offsets that their sender may not commit.
-func (e *coordinated) checkCommit(b *mail.GroupOffsets) {
+func (e *groupState) checkCommit(b *mail.GroupOffsets) {
 	var m *Member
 	code := kafkaNone
 	switch {
@@ -102,22 +102,22 @@ func (e *coordinated) checkCommit(b *mail.GroupOffsets) {
 	}
 	for i := range b.Offsets {
 		o := &b.Offsets[i]
-		o.Refused = code
+		o.RejectCode = code
 		// Kafka lets members commit for each other, but that would fence a native member.
 		holder := e.holder(topicPartition{o.Topic.ID, int32(o.Number)})
 		if code == kafkaNone && holder != nil && holder != m && holder.consumer == nil {
-			o.Refused = kafkaStaleMemberEpoch
+			o.RejectCode = kafkaStaleMemberEpoch
 		}
 	}
 }
 
 // checkDelete rejects the offsets of subscribed topics. It returns false if the subscriptions are
 // unknown.
-func (e *coordinated) checkDelete(b *mail.GroupOffsets) bool {
+func (e *groupState) checkDelete(b *mail.GroupOffsets) bool {
 	read, known := e.subscribed()
 	for i := range b.Offsets {
 		if read[b.Offsets[i].Topic.Name] {
-			b.Offsets[i].Refused = kafkaSubscribedToTopic
+			b.Offsets[i].RejectCode = kafkaSubscribedToTopic
 		}
 	}
 	return known
@@ -133,16 +133,16 @@ type offsetsCall struct {
 	body    *mail.GroupOffsets
 	epoch   int64 // epoch for writes; 0 for reads
 
-	timer     port.Timer
-	questions []*offsetQuestion
-	open      int                       // responses outstanding
-	next      int                       // next index in body.Offsets to query
-	found     map[core.PartitionID]bool // partitions with an offset, while shards are queried
+	timer       port.Timer
+	rpcs        []*offsetRPC
+	outstanding int                       // responses outstanding
+	next        int                       // next index in body.Offsets to query
+	found       map[core.PartitionID]bool // partitions with an offset, while shards are queried
 }
 
-// offsetQuestion is for the partition of an offset, or for a shard when offset is nil.
-type offsetQuestion struct {
-	port.Question
+// offsetRPC is for the partition of an offset, or for a shard when offset is nil.
+type offsetRPC struct {
+	port.RPC
 	call   *offsetsCall
 	offset *mail.GroupOffset
 }
@@ -156,7 +156,7 @@ func (c *offsetsCall) proceed() {
 		c.eachPartition(func(t *core.Topic, i int) { leads[t.Partitions[i].Leader] = true })
 		for _, to := range c.shard.Addresses() {
 			if leads[to.Node] {
-				c.ask(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
+				c.send(nil, &mail.Message{Kind: mail.MessageListOffsets, To: to,
 					Epoch: c.view.Epoch()})
 			}
 		}
@@ -173,17 +173,17 @@ func (c *offsetsCall) eachPartition(visit func(t *core.Topic, number int)) {
 	})
 }
 
-func (c *offsetsCall) ask(o *mail.GroupOffset, message *mail.Message) {
-	q := &offsetQuestion{call: c, offset: o}
-	c.questions, message.Group = append(c.questions, q), c.group
-	c.open++
-	c.shard.Ask(&q.Question, q, message)
+func (c *offsetsCall) send(o *mail.GroupOffset, message *mail.Message) {
+	q := &offsetRPC{call: c, offset: o}
+	c.rpcs, message.Group = append(c.rpcs, q), c.group
+	c.outstanding++
+	c.shard.SendRPC(&q.RPC, q, message)
 }
 
 // advance queries the next partitions, and responds after the last.
 func (c *offsetsCall) advance() {
 	m, b := c.shard, c.body
-	if c.found != nil && c.open == 0 {
+	if c.found != nil && c.outstanding == 0 {
 		c.eachPartition(func(t *core.Topic, i int) {
 			if c.found[t.Partitions[i].ID] {
 				b.Offsets = append(b.Offsets, mail.GroupOffset{Topic: t,
@@ -192,10 +192,10 @@ func (c *offsetsCall) advance() {
 		})
 		c.found = nil
 	}
-	for ; c.next < len(b.Offsets) && (c.open == 0 ||
-		c.open < offsetQuestionsMax && m.MayAsk()); c.next++ {
+	for ; c.next < len(b.Offsets) && (c.outstanding == 0 ||
+		c.outstanding < offsetRPCsMax && m.CanSendRPC()); c.next++ {
 		o := &b.Offsets[c.next]
-		if o.Refused != kafkaNone {
+		if o.RejectCode != kafkaNone {
 			continue
 		}
 		message := mail.Message{Kind: mail.MessageGetOffset,
@@ -204,9 +204,9 @@ func (c *offsetsCall) advance() {
 			message.Kind, message.Owner = mail.MessageSetOffset, c.epoch
 			message.Body = appendOffset(o.Offset, o.LastEpoch, o.Metadata)
 		}
-		c.ask(o, &message)
+		c.send(o, &message)
 	}
-	if c.open > 0 {
+	if c.outstanding > 0 {
 		m.Wheel.Arm(&c.timer, c, m.Now+int64(offsetsTimeout))
 		return
 	}
@@ -215,7 +215,7 @@ func (c *offsetsCall) advance() {
 }
 
 // Answered handles the response of a partition or shard.
-func (q *offsetQuestion) Answered(answer *mail.Message) {
+func (q *offsetRPC) Answered(answer *mail.Message) {
 	c, o := q.call, q.offset
 	switch {
 	case o == nil:
@@ -227,14 +227,14 @@ func (q *offsetQuestion) Answered(answer *mail.Message) {
 	default:
 		o.Offset, o.LastEpoch, o.Metadata, o.Code = parseOffset(answer.Body)
 	}
-	c.open--
+	c.outstanding--
 	c.advance()
 }
 
 // Expire fails the request with a timeout.
 func (c *offsetsCall) Expire() {
-	for _, q := range c.questions {
-		q.Withdraw()
+	for _, q := range c.rpcs {
+		q.Cancel()
 	}
 	c.shard.Refuse(&c.request, port.ErrTimedOutRequest)
 }

@@ -15,7 +15,7 @@ func TestKafkaCommitsAreDurable(t *testing.T) {
 		offset := i * 7 % 13
 		expect(t, "commit", n.offsets(mail.OffsetsCommit, "", -1, offset)[0].Code, proto.CodeNone)
 		if i == 3 || i == 1090 {
-			shardtest.PowerCut(n.Node)
+			shardtest.PowerLoss(n.Node)
 		}
 		expect(t, "committed", n.committed(), offset)
 	}
@@ -63,7 +63,7 @@ func TestKafkaOffsetDelete(t *testing.T) {
 	n.offsets(mail.OffsetsDelete, "", 0, -1)
 	expect(t, "left", len(n.offsets(mail.OffsetsFetchAll, "", 0)), 1)
 	n.stable()
-	expect(t, "while it is read", n.offsets(mail.OffsetsDelete, "", 0, -1, -1)[1].Refused,
+	expect(t, "while it is read", n.offsets(mail.OffsetsDelete, "", 0, -1, -1)[1].RejectCode,
 		subscribedToTopic)
 	expect(t, "kept", n.offsets(mail.OffsetsFetch, "", 0, -1, -1)[1].Offset, 2)
 }

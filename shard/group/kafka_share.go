@@ -43,24 +43,24 @@ func (c *Coordinator) heartbeatShare(r *mail.Request, b *kmsg.ShareGroupHeartbea
 	return c.heartbeatConsumer(r, beat, Queue, command)
 }
 
-// shareQuestion is a request that waits for a coordinator, which may be on another node.
-type shareQuestion struct {
-	port.Question
+// shareGroupRPC is a request that waits for a coordinator, which may be on another node.
+type shareGroupRPC struct {
+	port.RPC
 	shard   *Shard
 	request mail.Request
 	timer   port.Timer
 }
 
-// AskShareGroup handles mail.RequestShareGroup.
-func (m *Shard) AskShareGroup(r *mail.Request) {
-	b, q := r.Body.(*mail.ShareGroup), &shareQuestion{shard: m, request: *r}
+// ForwardShareGroup handles mail.RequestShareGroup.
+func (m *Shard) ForwardShareGroup(r *mail.Request) {
+	b, q := r.Body.(*mail.ShareGroup), &shareGroupRPC{shard: m, request: *r}
 	m.Wheel.Arm(&q.timer, q, m.Now+int64(offsetsTimeout))
-	m.Ask(&q.Question, q, &mail.Message{Kind: mail.MessageShareGroup, Partition: r.Partition,
+	m.SendRPC(&q.RPC, q, &mail.Message{Kind: mail.MessageShareGroup, Partition: r.Partition,
 		Group: b.Group, Body: append(appendShareSettings(nil, b.Settings), b.Member...)})
 }
 
 // Answered forwards the coordinator's response.
-func (q *shareQuestion) Answered(answer *mail.Message) {
+func (q *shareGroupRPC) Answered(answer *mail.Message) {
 	q.shard.Wheel.Disarm(&q.timer)
 	b := q.request.Body.(*mail.ShareGroup)
 	if answer.Code != proto.CodeNone {
@@ -74,8 +74,8 @@ func (q *shareQuestion) Answered(answer *mail.Message) {
 }
 
 // Expire fails the request with a timeout.
-func (q *shareQuestion) Expire() {
-	q.Withdraw()
+func (q *shareGroupRPC) Expire() {
+	q.Cancel()
 	q.shard.Refuse(&q.request, port.ErrTimedOutRequest)
 }
 
@@ -85,7 +85,7 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 	change, member := parseShareSettings(r.Body)
 	answer := mail.Message{Owner: -1}
 	if change.Earliest >= 0 || change.LeaseMillis >= 0 {
-		e, err := c.wanted(r.Group, Queue)
+		e, err := c.getOrCreate(r.Group, Queue)
 		switch {
 		case err != nil:
 			answer.Code = err.Code
@@ -104,18 +104,18 @@ func (c *Coordinator) ShareGroup(r *mail.Message) {
 		}
 	}
 	answer.Body = appendShareSettings(nil, settings)
-	c.shard().AnswerQuestion(r.From, r.Question, answer)
+	c.shard().AnswerRPC(r.From, r.RequestID, answer)
 }
 
 // changeShareSettings applies a request only once, so that a retry cannot undo a later change.
-func (e *coordinated) changeShareSettings(change mail.ShareSettings, r *mail.Message) {
+func (e *groupState) changeShareSettings(change mail.ShareSettings, r *mail.Message) {
 	if e.changedBy == nil {
 		e.changedBy = make(map[mail.Address]uint64)
 	}
-	if r.Question <= e.changedBy[r.From] {
+	if r.RequestID <= e.changedBy[r.From] {
 		return
 	}
-	e.changedBy[r.From], e.Dirty = r.Question, true
+	e.changedBy[r.From], e.Dirty = r.RequestID, true
 	if change.Earliest >= 0 {
 		e.shareSettings.Earliest = change.Earliest
 	}

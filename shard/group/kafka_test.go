@@ -55,7 +55,7 @@ func later[R any](n *kafkaNode, id string, m any) func() *R {
 	n.Send(&r)
 	look := func() *R {
 		n.T.Helper()
-		n.Settle()
+		n.RunUntilIdle()
 		for _, a := range n.Answers() {
 			n.answers[a.ID] = a
 		}
@@ -73,7 +73,7 @@ func later[R any](n *kafkaNode, id string, m any) func() *R {
 func (n *kafkaNode) pass(d time.Duration) {
 	for ; d > 0; d -= 500 * time.Millisecond {
 		n.Clock.Advance(500 * time.Millisecond)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 }
 

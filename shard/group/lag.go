@@ -32,9 +32,9 @@ func (g *Lag) Add(o *Lag) {
 }
 
 const (
-	// shownMax limits the groups that a snapshot reports individually. They are the first by name,
-	// so the set is stable.
-	shownMax = 1_000
+	// reportedGroupsMax limits the groups that a snapshot reports individually. They are the first
+	// by name, so the set is stable.
+	reportedGroupsMax = 1_000
 
 	// readersMax limits the reported pairs of group and topic.
 	readersMax = 10_000
@@ -60,7 +60,7 @@ type lagPass struct {
 	others  Lag
 	behind  []lagging   // for one partition; reused
 	oldest  core.Offset // lowest offset found in the current partition; initially its end
-	halfway bool        // the current partition is partly scanned
+	partial bool        // the current partition is partly scanned
 
 	Done       []Lag // result of the last complete pass, sorted by name; immutable
 	doneOthers Lag
@@ -68,10 +68,10 @@ type lagPass struct {
 	readers, DoneReaders map[Reader]int64 // lag in records
 
 	queues          queueSums
-	DoneQueues      []GroupQueue // result of the last complete pass
-	DoneQueueOthers GroupQueue
+	DoneQueues      []QueueStats // result of the last complete pass
+	DoneQueueOthers QueueStats
 
-	looks lagLooks
+	lookups lagLookups
 }
 
 // lagging is a group that has not committed everything.
@@ -91,7 +91,7 @@ func (m *Shard) Lags() (groups []Lag, others Lag) {
 		pass.shard, pass.running, pass.next = m, true, 0
 		pass.byName, pass.others = make(map[string]*Lag), Lag{}
 		pass.readers = make(map[Reader]int64)
-		pass.looks.begin()
+		pass.lookups.begin()
 	}
 	pass.step(lagEntriesNow)
 	return pass.Done, pass.doneOthers
@@ -111,39 +111,39 @@ func (l *lagPass) step(entries int) {
 			l.end()
 			return
 		}
-		entries -= 1 + l.look(m.cursorPartitions[l.next], entries)
+		entries -= 1 + l.scanPartition(m.cursorPartitions[l.next], entries)
 	}
 	m.Wheel.Arm(&l.timer, l, m.Now+lagStepNanos)
 }
 
 // dropped keeps the pass where it is when a partition is taken off the list.
-func (l *lagPass) dropped(place int) {
+func (l *lagPass) dropped(index int) {
 	switch {
-	case place < l.next:
+	case index < l.next:
 		l.next--
-	case place == l.next:
-		l.halfway = false
+	case index == l.next:
+		l.partial = false
 	}
 }
 
-// look adds up to most groups of the current partition, and returns how many. After the last group,
-// it advances to the next partition.
-func (l *lagPass) look(p *Cursors, most int) (looked int) {
+// scanPartition adds up to most groups of the current partition, and returns how many. After the
+// last group, it advances to the next partition.
+func (l *lagPass) scanPartition(p *Cursors, limit int) (scanned int) {
 	end, start, now := p.HighWatermark(), p.Replica.LogStartOffset(), l.shard.Now
 	marks, table := &p.marks, &p.Table
-	marks.note(end, now)
-	if !l.halfway {
+	marks.observe(end, now)
+	if !l.partial {
 		l.oldest = end
 	}
 	l.behind = l.behind[:0]
-	all := table.Walk(most, func(group string, s *cursor.State) { // order does not affect sums
-		looked++
+	all := table.Walk(limit, func(group string, s *cursor.State) { // order does not affect sums
+		scanned++
 		at := max(core.Offset(s.Offset), start) // without a commit, lag counts from the log start
 		l.sum(group).Add(&Lag{Partitions: 1, Records: max(0, int64(end-at))})
 		l.addQueue(p, group)
 		reader := Reader{group, p.Topic.Name}
-		if behind, known := l.readers[reader]; known || len(l.readers) < readersMax {
-			l.readers[reader] = behind + max(0, int64(end-at))
+		if lag, known := l.readers[reader]; known || len(l.readers) < readersMax {
+			l.readers[reader] = lag + max(0, int64(end-at))
 		}
 		if at < end {
 			l.behind = append(l.behind, lagging{group, at})
@@ -151,21 +151,21 @@ func (l *lagPass) look(p *Cursors, most int) (looked int) {
 	})
 	for i := range l.behind {
 		l.oldest = min(l.oldest, l.behind[i].at)
-		if _, doubt := marks.age(l.behind[i].at, now); doubt {
-			l.looks.want(l.behind[i].at)
+		if _, imprecise := marks.age(l.behind[i].at, now); imprecise {
+			l.lookups.add(l.behind[i].at)
 		}
 	}
-	l.looks.ask(p, l.next)
+	l.lookups.start(p, l.next)
 	for i := range l.behind {
 		age, _ := marks.age(l.behind[i].at, now)
 		l.sum(l.behind[i].group).Add(&Lag{Nanos: age})
 		l.addRetention(p, &l.behind[i], time.Duration(age))
 	}
-	if l.halfway = !all; all {
+	if l.partial = !all; all {
 		marks.trim(l.oldest)
 		l.next++
 	}
-	return looked
+	return scanned
 }
 
 // sum returns the total that a group is added to.
@@ -174,12 +174,12 @@ func (l *lagPass) sum(group string) *Lag {
 		return sum
 	}
 	last := len(l.sums) - 1
-	if len(l.sums) == shownMax {
+	if len(l.sums) == reportedGroupsMax {
 		if group > l.sums[last].Group {
 			return &l.others
 		}
 		l.others.Add(l.sums[last])
-		l.queues.pushOut(l.sums[last])
+		l.queues.evict(l.sums[last])
 		delete(l.byName, l.sums[last].Group)
 		l.sums = l.sums[:last]
 	}
@@ -199,7 +199,7 @@ func (l *lagPass) end() {
 		l.Done[i] = *sum
 	}
 	l.doneOthers, l.DoneReaders = l.others, l.readers
-	l.DoneQueues, l.DoneQueueOthers, l.queues = l.queues.shown(l.sums), l.queues.others, queueSums{}
+	l.DoneQueues, l.DoneQueueOthers, l.queues = l.queues.reported(l.sums), l.queues.others, queueSums{}
 	l.sums, l.byName, l.behind = nil, nil, nil
-	l.looks.end()
+	l.lookups.end()
 }

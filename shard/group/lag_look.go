@@ -9,62 +9,62 @@ import (
 )
 
 const (
-	// lagLooksMax limits the in-memory records whose age one pass checks. lagReadBytesMax limits
+	// lagLookupsMax limits the in-memory records whose age one pass checks. lagReadBytesMax limits
 	// its disk reads, except for the last, which may open a large segment without an index.
 	// lagReadingMax limits concurrent reads.
-	lagLooksMax     = 1_000
+	lagLookupsMax   = 1_000
 	lagReadBytesMax = 32 << 20
 	lagReadingMax   = 4
 )
 
-// lagLooks reads record timestamps from the log when a partition's marks are too imprecise: after
+// lagLookups reads record timestamps from the log when a partition's marks are too imprecise: after
 // startup, and when a group lags beyond the oldest mark. Results become marks, so only new offsets
 // are looked up.
-type lagLooks struct {
-	wanted  []core.Offset // for one partition; reused
-	looks   int           // in-memory lookups left in this pass
-	bytes   int64         // disk bytes left in this pass
-	reading int           // reads in flight
-	from    int           // the previous pass covered the partitions before this index
-	missed  int           // first partition with work left for the next pass, or -1
+type lagLookups struct {
+	wanted      []core.Offset // for one partition; reused
+	lookupsLeft int           // in-memory lookups left in this pass
+	bytes       int64         // disk bytes left in this pass
+	reading     int           // reads in flight
+	from        int           // the previous pass covered the partitions before this index
+	missed      int           // first partition with work left for the next pass, or -1
 }
 
-func (l *lagLooks) begin() {
-	l.looks, l.bytes, l.missed = lagLooksMax, lagReadBytesMax, -1
+func (l *lagLookups) begin() {
+	l.lookupsLeft, l.bytes, l.missed = lagLookupsMax, lagReadBytesMax, -1
 }
 
-func (l *lagLooks) end() {
+func (l *lagLookups) end() {
 	l.from, l.wanted = max(0, l.missed), nil
 }
 
-func (l *lagLooks) want(offset core.Offset) { l.wanted = append(l.wanted, offset) }
+func (l *lagLookups) add(offset core.Offset) { l.wanted = append(l.wanted, offset) }
 
-// ask looks up the wanted offsets of the partition at index place, within the budget.
-func (l *lagLooks) ask(p *Cursors, place int) {
-	if place >= l.from && len(l.wanted) > 0 {
+// start looks up the wanted offsets of the partition at index place, within the budget.
+func (l *lagLookups) start(p *Cursors, index int) {
+	if index >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
 		for _, offset := range slices.Compact(l.wanted) {
-			if !l.may(p.Replica.ReadCost(offset)) {
+			if !l.charge(p.Replica.ReadCost(offset)) {
 				if l.missed < 0 {
-					l.missed = place
+					l.missed = index
 				}
 				continue
 			}
 			l.reading++
-			r := &lagRead{looks: l, partition: p}
+			r := &lagRead{lookups: l, partition: p}
 			r.read = segment.Read{Offset: offset, Limit: p.HighWatermark(), BytesMax: 1,
-				RecordsMax: 1, Owner: r, Unseen: true}
+				RecordsMax: 1, Owner: r, Internal: true}
 			p.Read(&r.read)
 		}
 	}
 	l.wanted = l.wanted[:0]
 }
 
-// may charges one lookup to the pass's budget, and reports whether it is allowed.
-func (l *lagLooks) may(cost int64) bool {
+// charge charges one lookup to the pass's budget, and reports whether it is allowed.
+func (l *lagLookups) charge(cost int64) bool {
 	if cost == 0 {
-		l.looks--
-		return l.looks >= 0
+		l.lookupsLeft--
+		return l.lookupsLeft >= 0
 	}
 	if l.bytes <= 0 || l.reading >= lagReadingMax {
 		return false
@@ -75,7 +75,7 @@ func (l *lagLooks) may(cost int64) bool {
 
 // lagRead reads one batch to see when it was stored.
 type lagRead struct {
-	looks     *lagLooks
+	lookups   *lagLookups
 	read      segment.Read
 	partition *Cursors
 }
@@ -84,12 +84,12 @@ type lagRead struct {
 func (l *lagRead) ReadDone(r *segment.Read) {
 	p := l.partition
 	m := p.Groups
-	l.looks.reading--
+	l.lookups.reading--
 	switch {
-	case p.Gone || errors.Is(r.Err, segment.ErrStoreBusy):
-	case r.Err == nil && r.Bytes > 0 && r.Stored > 0:
+	case p.Retired || errors.Is(r.Err, segment.ErrStoreBusy):
+	case r.Err == nil && r.Bytes > 0 && r.FirstAppendTime > 0:
 		p.marks.learn(r.Offset, r.Next,
-			m.Now-max(0, m.Age(r.Stored)), m.Now)
+			m.Now-max(0, m.Age(r.FirstAppendTime)), m.Now)
 	default:
 		p.marks.learn(r.Offset, r.Offset+1, m.Now, m.Now)
 	}

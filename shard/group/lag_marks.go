@@ -12,10 +12,10 @@ const (
 	// the next, they reach back from two seconds to a month.
 	lagMarksMax = 64
 
-	// The log is consulted when marks are further apart than both lagDoubt and 1/lagDoubtPart of
-	// the age. A lag of a day need not be accurate to the second.
-	lagDoubt     = int64(2 * time.Second)
-	lagDoubtPart = 4
+	// The log is consulted when marks are further apart than both lagErrorMax and 1/lagErrorDivisor
+	// of the age. A lag of a day need not be accurate to the second.
+	lagErrorMax     = int64(2 * time.Second)
+	lagErrorDivisor = 4
 )
 
 // LagMarks bound when a partition's records were stored. Records below a mark's end were stored no
@@ -30,8 +30,8 @@ type lagMark struct {
 	at   int64 // monotonic; negative if before the clock started
 }
 
-// note records that the high watermark is now at end.
-func (l *LagMarks) note(end core.Offset, now int64) {
+// observe records that the high watermark is now at end.
+func (l *LagMarks) observe(end core.Offset, now int64) {
 	n := len(*l)
 	for n > 0 && (*l)[n-1].end > end { // the log was truncated
 		n--
@@ -44,7 +44,7 @@ func (l *LagMarks) note(end core.Offset, now int64) {
 
 // learn records when [base, end) was stored, according to the log.
 func (l *LagMarks) learn(base, end core.Offset, at, now int64) {
-	i := l.behind(base)
+	i := l.indexAfter(base)
 	if i == len(*l) { // truncated meanwhile, or not visible yet
 		return
 	}
@@ -71,25 +71,25 @@ func (l *LagMarks) insert(i int, mark lagMark, now int64) {
 // thin drops the mark whose removal leaves the smallest gap relative to its age. The first and last
 // marks stay, because they date the oldest and the newest records.
 func (l *LagMarks) thin(now int64) {
-	least, place := 0.0, -1
+	least, index := 0.0, -1
 	for i := 1; i < len(*l)-1; i++ {
-		gap, age := (*l)[i+1].at-(*l)[i-1].at, max(now-(*l)[i+1].at, lagDoubt*lagDoubtPart)
-		if part := float64(gap) / float64(age); place < 0 || part < least {
-			least, place = part, i
+		gap, age := (*l)[i+1].at-(*l)[i-1].at, max(now-(*l)[i+1].at, lagErrorMax*lagErrorDivisor)
+		if part := float64(gap) / float64(age); index < 0 || part < least {
+			least, index = part, i
 		}
 	}
-	*l = slices.Delete(*l, place, place+1)
+	*l = slices.Delete(*l, index, index+1)
 }
 
 // trim drops the marks that offsets from oldest on do not need.
 func (l *LagMarks) trim(oldest core.Offset) {
-	if n := l.behind(oldest) - 1; n > 0 { // keep the previous mark, which bounds the error
+	if n := l.indexAfter(oldest) - 1; n > 0 { // keep the previous mark, which bounds the error
 		*l = slices.Delete(*l, 0, n)
 	}
 }
 
-// behind returns the index of the first mark whose end is after offset, or len(l).
-func (l LagMarks) behind(offset core.Offset) int {
+// indexAfter returns the index of the first mark whose end is after offset, or len(l).
+func (l LagMarks) indexAfter(offset core.Offset) int {
 	i, _ := slices.BinarySearchFunc(l, offset, func(m lagMark, offset core.Offset) int {
 		if m.end > offset {
 			return 1
@@ -100,8 +100,8 @@ func (l LagMarks) behind(offset core.Offset) int {
 }
 
 // age returns the minimum age of the record at an offset, and whether it could be much older.
-func (l LagMarks) age(offset core.Offset, now int64) (age int64, doubt bool) {
-	i := l.behind(offset)
+func (l LagMarks) age(offset core.Offset, now int64) (age int64, imprecise bool) {
+	i := l.indexAfter(offset)
 	if i == len(l) {
 		return 0, false
 	}
@@ -112,5 +112,5 @@ func (l LagMarks) age(offset core.Offset, now int64) (age int64, doubt bool) {
 	case i == 0:
 		return age, true
 	}
-	return age, l[i].at-l[i-1].at > max(lagDoubt, age/lagDoubtPart)
+	return age, l[i].at-l[i-1].at > max(lagErrorMax, age/lagErrorDivisor)
 }

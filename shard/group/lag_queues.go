@@ -9,8 +9,8 @@ import (
 // queueSums holds the queue group metrics of a lag pass. Individually reported groups are keyed by
 // their Lag.
 type queueSums struct {
-	bySum  map[*Lag]*GroupQueue
-	others GroupQueue
+	bySum  map[*Lag]*QueueStats
+	others QueueStats
 }
 
 // addQueue adds a queue group's metrics for one partition.
@@ -18,13 +18,13 @@ func (l *lagPass) addQueue(p *Cursors, group string) {
 	if p.Queues == nil {
 		return
 	}
-	if stands, ok := p.Queues.Stands(group); ok {
-		l.queueSum(group).add(&stands)
+	if stats, ok := p.Queues.GroupStats(group); ok {
+		l.queueSum(group).add(&stats)
 	}
 }
 
-// riskShare is how much of a retention limit unfinished jobs may use before they are at risk.
-const riskShare = 0.75
+// riskFraction is how much of a retention limit unfinished jobs may use before they are at risk.
+const riskFraction = 0.75
 
 // addRetention notes what retention means for a queue group whose oldest unfinished job in the
 // partition has the given age.
@@ -37,8 +37,8 @@ func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
 	start, end := p.Replica.LogStartOffset(), p.HighWatermark()
 	bytes := float64(p.Replica.SizeBytes()) * float64(end-g.at) / float64(end-start)
 	agesOut := !c.KeepsUnfinished() && !c.AgesOutOnlyDroppedJobs()
-	if bytes >= riskShare*float64(c.RetentionBytes) ||
-		agesOut && float64(age) >= riskShare*float64(c.RetentionTime) {
+	if bytes >= riskFraction*float64(c.RetentionBytes) ||
+		agesOut && float64(age) >= riskFraction*float64(c.RetentionTime) {
 		l.queueSum(g.group).AtRisk++
 	}
 	if c.KeepsUnfinished() && age > c.RetentionTime {
@@ -47,30 +47,30 @@ func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
 }
 
 // queueSum returns the sum that a queue group is added to.
-func (l *lagPass) queueSum(group string) *GroupQueue {
+func (l *lagPass) queueSum(group string) *QueueStats {
 	to := &l.queues.others
 	if sum := l.sum(group); sum != &l.others {
 		if to = l.queues.bySum[sum]; to == nil {
 			if l.queues.bySum == nil {
-				l.queues.bySum = make(map[*Lag]*GroupQueue)
+				l.queues.bySum = make(map[*Lag]*QueueStats)
 			}
-			to = &GroupQueue{Group: group}
+			to = &QueueStats{Group: group}
 			l.queues.bySum[sum] = to
 		}
 	}
 	return to
 }
 
-// pushOut adds a group that is not shown any more to the others.
-func (s *queueSums) pushOut(sum *Lag) {
+// evict adds a group that is not shown any more to the others.
+func (s *queueSums) evict(sum *Lag) {
 	if g := s.bySum[sum]; g != nil {
 		s.others.add(g)
 		delete(s.bySum, sum)
 	}
 }
 
-// shown returns the individually reported queue groups, in the order of sums.
-func (s *queueSums) shown(sums []*Lag) (list []GroupQueue) {
+// reported returns the individually reported queue groups, in the order of sums.
+func (s *queueSums) reported(sums []*Lag) (list []QueueStats) {
 	for _, sum := range sums {
 		if g := s.bySum[sum]; g != nil {
 			list = append(list, *g)

@@ -30,7 +30,7 @@ func lag(n *shardtest.Node, group string) (sum group.Lag) {
 func wantLag(n *shardtest.Node, records int64, age time.Duration) {
 	n.T.Helper()
 	lag(n, "g") // what is not in memory is asked for
-	n.Settle()
+	n.RunUntilIdle()
 	if got, want := lag(n, "g"), (group.Lag{Group: "g", Partitions: 2, Records: records,
 		Nanos: int64(age)}); got != want {
 		n.T.Fatalf("the lag is %+v (%v), want %+v (%v)", got, time.Duration(got.Nanos), want, age)
@@ -53,7 +53,7 @@ func TestGroupLag(t *testing.T) {
 	}
 	advance := func(d time.Duration) {
 		n.Clock.Advance(d)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	produce(0) // 0 to 9
 	advance(time.Minute)
@@ -74,7 +74,7 @@ func TestGroupLag(t *testing.T) {
 	advance(time.Second)
 	wantLag(n, 8, 11*time.Second)
 
-	advance(time.Hour - shardtest.PowerCut(n)) // so that nothing is in memory any more
+	advance(time.Hour - shardtest.PowerLoss(n)) // so that nothing is in memory any more
 	wantLag(n, 8, time.Hour+11*time.Second)
 	produce(1)
 	wantLag(n, 18, time.Hour+11*time.Second)
@@ -96,10 +96,10 @@ func TestLagOfAMachineThatStops(t *testing.T) {
 	n.Own(id, "g", 1)
 	n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 4})
 	n.Clock.Advance(time.Hour) // so that nothing is in memory any more
-	n.Settle()
+	n.RunUntilIdle()
 	m := n.Machines[0]
 	m.Stop()
-	n.Settle()
+	n.RunUntilIdle()
 	m.Snapshot()
 	*m.Parts(0).Groups.Lag.Machine() = m.Parts(0).Groups
 	m.Parts(0).Groups.Lag.Expire()
@@ -127,7 +127,7 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 		shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	for i := range topic.Partitions {
 		_, _ = n.Cursor(topic.Partitions[i].ID, mail.Cursor{Group: "g"}) // which makes the table
-		m.Parts(topic.Partitions[i].ID).Cursors.List()
+		m.Parts(topic.Partitions[i].ID).Cursors.Register()
 	}
 	for g := range groups {
 		for k := range each {
@@ -136,7 +136,7 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 				Epoch: 1, Offset: 0})
 		}
 	}
-	looked := func() (entries int) { // by this pass
+	scanned := func() (entries int) { // by this pass
 		entries = m.Parts(0).Groups.Lag.Others().Partitions
 		for _, sum := range m.Parts(0).Groups.Lag.Sums() {
 			entries += sum.Partitions
@@ -144,21 +144,21 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 		return entries
 	}
 	s := m.Snapshot()
-	if len(s.Lags) != 0 || looked() > group.LagEntriesNow {
-		t.Fatalf("the first snapshot has looked at %d offsets and shows %d groups", looked(),
+	if len(s.Lags) != 0 || scanned() > group.LagEntriesNow {
+		t.Fatalf("the first snapshot has looked at %d offsets and shows %d groups", scanned(),
 			len(s.Lags))
 	}
 	for turns := 0; *m.Parts(0).Groups.Lag.Running(); turns++ {
-		before := looked()
+		before := scanned()
 		n.Clock.Advance(5 * time.Millisecond)
 		n.Turn()
-		if after := looked(); *m.Parts(0).Groups.Lag.Running() &&
+		if after := scanned(); *m.Parts(0).Groups.Lag.Running() &&
 			after-before > group.LagEntriesMax ||
 			turns > groups*each/group.LagEntriesMax*2 {
 			t.Fatalf("turn %d has looked at %d offsets", turns, after-before)
 		}
 	}
-	most := groups * each / partitions // of one partition
+	limit := groups * each / partitions // of one partition
 	s = m.Snapshot()
 	if len(s.Lags) != group.ShownMax {
 		t.Fatalf("%d groups are shown", len(s.Lags))
@@ -170,7 +170,7 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 		}
 	}
 	if s.LagOthers.Partitions != (groups-group.ShownMax)*each ||
-		s.LagOthers.Records != int64(most*10-10*shown(s)) {
+		s.LagOthers.Records != int64(limit*10-10*shown(s)) {
 		t.Errorf("the others are %+v", s.LagOthers)
 	}
 }
@@ -203,7 +203,7 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 		t.Fatalf("the pass is at %d", *m.Parts(0).Groups.Lag.Next())
 	}
 	n.Admin(&proto.DeleteTopicRequest{Name: "a"})
-	n.Settle()
+	n.RunUntilIdle()
 	for *m.Parts(0).Groups.Lag.Running() {
 		m.Parts(0).Groups.Lag.Step(10)
 	}
@@ -238,14 +238,14 @@ func TestLagMarks(t *testing.T) {
 		asked := 0
 		check := func() {
 			for offset := range 20_000 {
-				age, doubt := marks.Age(core.Offset(offset), now)
+				age, imprecise := marks.Age(core.Offset(offset), now)
 				truth := now - int64(offset)*second
-				if age > truth || !doubt && truth-age > max(group.LagDoubt,
+				if age > truth || !imprecise && truth-age > max(group.LagDoubt,
 					age/group.LagDoubtPart)+second {
 					t.Fatalf("a page each %d s, offset %d: age %v (doubt: %v), in truth %v", every,
-						offset, time.Duration(age), doubt, time.Duration(truth))
+						offset, time.Duration(age), imprecise, time.Duration(truth))
 				}
-				if doubt {
+				if imprecise {
 					asked++
 					marks.Learn(core.Offset(offset), core.Offset(offset)+1, int64(offset)*second,
 						now)

@@ -4,18 +4,18 @@ package group
 type Members struct {
 	Group   string
 	Members int `group:"pulsemq_group_size Consumers in a group."`
-	// Desertions counts how often the group became empty since it was loaded or created.
-	Desertions uint64
+	// TimesEmptied counts how often the group became empty since it was loaded or created.
+	TimesEmptied uint64
 }
 
-// GroupMembers returns the first shownMax groups by name, across all coordinators.
+// GroupMembers returns the first reportedGroupsMax groups by name, across all coordinators.
 func GroupMembers(coordinators []*Coordinator) []Members {
 	total := 0
 	for _, c := range coordinators {
 		total += len(c.sorted)
 	}
 	next := make([]int, len(coordinators))
-	list := make([]Members, 0, min(total, shownMax))
+	list := make([]Members, 0, min(total, reportedGroupsMax))
 	for len(list) < cap(list) {
 		first := -1
 		for i, c := range coordinators {
@@ -27,7 +27,7 @@ func GroupMembers(coordinators []*Coordinator) []Members {
 		c := coordinators[first]
 		e := c.ByName[c.sorted[next[first]]]
 		next[first]++
-		list = append(list, Members{e.Name, len(e.Members), e.desertions})
+		list = append(list, Members{e.Name, len(e.Members), e.timesEmptied})
 	}
 	return list
 }

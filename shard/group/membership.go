@@ -9,7 +9,7 @@ import (
 // This file handles joins, leaves and expiry. share.go and queue.go reassign the partitions.
 
 // Join adds a member or updates its subscription. The pattern must already be validated.
-func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
+func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error) {
 	pattern, err := compile(j.Pattern)
 	if err != nil {
 		return nil, err
@@ -20,52 +20,52 @@ func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
 	m := g.Member(j.ID)
 	known := m
 	if known == nil {
-		known = g.Static(j.Instance)
+		known = g.StaticMember(j.Instance)
 	}
-	more := joiningWeight(j, names)
+	more := joinSize(j, names)
 	if known != nil {
-		more -= known.weight()
+		more -= known.size()
 	}
 	if known == nil && len(g.Members) >= core.GroupMembersMax {
 		return nil, errFull
 	}
 	if known == nil {
-		more += g.sharesWeight(len(g.Members)+1, g.partitions()) -
-			g.sharesWeight(len(g.Members), g.partitions())
+		more += g.assignmentsSize(len(g.Members)+1, g.partitions()) -
+			g.assignmentsSize(len(g.Members), g.partitions())
 	}
-	if weight := g.Weight(); more > 0 && weight+more > g.WeightMax {
-		return nil, &RoomError{Weight: weight, More: more, Max: g.WeightMax}
+	if size := g.Size(); more > 0 && size+more > g.SizeMax {
+		return nil, &TooLargeError{Size: size, More: more, Max: g.SizeMax}
 	}
 	if m == nil {
-		m = g.Static(j.Instance)
+		m = g.StaticMember(j.Instance)
 		switch {
 		case m != nil:
-			g.take(m, j)
+			g.replaceStatic(m, j)
 		default:
-			m = &Member{ID: j.ID, Instance: j.Instance, Epoch: g.next()}
+			m = &Member{ID: j.ID, Instance: j.Instance, Epoch: g.nextEpoch()}
 			m.Version = m.Epoch
-			i, _ := g.place(j.ID)
+			i, _ := g.memberIndex(j.ID)
 			g.Members = slices.Insert(g.Members, i, m)
 			g.EmptySince = 0
 		}
 	}
-	m.Heard, m.Away = now, false
-	if m.Session != j.Session || m.Rebalance != j.Rebalance || m.Client != j.Client ||
+	m.LastHeartbeat, m.Away = now, false
+	if m.SessionTimeout != j.SessionTimeout || m.RebalanceTimeout != j.RebalanceTimeout || m.Client != j.Client ||
 		m.Host != j.Host {
 		g.Dirty = true
 	}
-	m.Session, m.Rebalance, m.Client, m.Host = j.Session, j.Rebalance, j.Client, j.Host
+	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host = j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
 	wanted := m.pattern == nil && m.Pattern == "" && m.Names == nil || m.Pattern != j.Pattern ||
 		!slices.Equal(m.Names, names)
 	m.Names, m.Pattern, m.pattern = names, j.Pattern, pattern
 	if wanted {
 		g.Dirty = true
-		g.unlooked = true
+		g.unresolved = true
 		if catalog.Epoch() >= g.catalogEpoch {
 			// With an older view, keep the known topics until a newer one arrives.
-			g.look(catalog, now)
+			g.resolveTopics(catalog, now)
 		}
-		g.share(now)
+		g.reassign(now)
 	} else {
 		g.Refresh(catalog, now)
 	}
@@ -75,14 +75,14 @@ func (g *Group) Join(j *Joining, catalog Catalog, now int64) (*Member, error) {
 // Leave ends a membership. A static member that will return stays until its session expires.
 func (g *Group) Leave(m *Member, returning bool, wallMillis, now int64) {
 	if returning && m.Instance != "" {
-		m.Heard = now
+		m.LastHeartbeat = now
 		if !m.Away {
 			m.Away, g.Dirty = true, true
 		}
 		return
 	}
 	g.remove(m, wallMillis)
-	g.share(now)
+	g.reassign(now)
 }
 
 // Expire removes and returns the members that timed out or failed to release revoked partitions.
@@ -92,7 +92,7 @@ func (g *Group) Expire(wallMillis, now int64) []*Member {
 	}
 	var gone []*Member
 	for _, m := range g.Members {
-		if now-m.Heard >= m.Session || m.MoveBy != 0 && now >= m.MoveBy {
+		if now-m.LastHeartbeat >= m.SessionTimeout || m.RebalanceDeadline != 0 && now >= m.RebalanceDeadline {
 			gone = append(gone, m)
 		}
 	}
@@ -100,7 +100,7 @@ func (g *Group) Expire(wallMillis, now int64) []*Member {
 		g.remove(m, wallMillis)
 	}
 	if len(gone) > 0 {
-		g.share(now)
+		g.reassign(now)
 	}
 	return gone
 }

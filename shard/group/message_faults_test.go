@@ -57,7 +57,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 			n.Replay()
 		}
 		for i, m := range n.Machines {
-			n.Until("the end of all questions", func() bool { return m.Questions() == 0 })
+			n.Until("the end of all questions", func() bool { return m.PendingRPCs() == 0 })
 			if m.Parts(0).Groups.Busy() {
 				t.Errorf("seed %d: shard %d has claims left", seed, i)
 			}
@@ -90,7 +90,7 @@ func TestLostDeletionIsAskedAgain(t *testing.T) {
 	}
 	cs.Commits.Fail(proto.CodeStorageError.Errorf("lost"))
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 0 || cs.Table.Groups() != 1 {
 		t.Fatalf("%+v, %d groups", got, cs.Table.Groups())
 	}

@@ -81,8 +81,8 @@ func (w *world) join(instance string) {
 	if w.group.Member(c.id) != nil {
 		return
 	}
-	j := &Joining{ID: c.id, Instance: instance, Session: 10 * int64(time.Second),
-		Rebalance: 10 * int64(time.Second)}
+	j := &JoinParams{ID: c.id, Instance: instance, SessionTimeout: 10 * int64(time.Second),
+		RebalanceTimeout: 10 * int64(time.Second)}
 	switch rapid.IntRange(0, 3).Draw(w.t, "wants") {
 	case 0:
 		j.Names = []string{"a"}
@@ -91,7 +91,7 @@ func (w *world) join(instance string) {
 	default:
 		j.Names = []string{"a", "b", "c"}
 	}
-	old := w.group.Static(instance)
+	old := w.group.StaticMember(instance)
 	m, err := w.group.Join(j, w.view(rapid.Bool().Draw(w.t, "behind")), w.now)
 	if err != nil {
 		w.t.Fatal(err)
@@ -199,9 +199,9 @@ func (w *world) check() {
 		}
 	}
 	b := w.group.AppendRecord(nil)
-	if weight := w.group.Weight(); len(b) > weight || weight > w.group.WeightMax {
-		w.t.Fatalf("a record of %d bytes weighs %d; allowed are %d", len(b), weight,
-			w.group.WeightMax)
+	if size := w.group.Size(); len(b) > size || size > w.group.SizeMax {
+		w.t.Fatalf("a record of %d bytes weighs %d; allowed are %d", len(b), size,
+			w.group.SizeMax)
 	}
 	again, err := parseRecord(w.group.Name, b, w.now)
 	if err != nil {
@@ -218,9 +218,9 @@ func (w *world) converge() {
 	w.now += 2 * int64(time.Second)
 	for _, m := range w.group.Members {
 		if m.Away { // it does not come back
-			m.Heard = w.now - m.Session
+			m.LastHeartbeat = w.now - m.SessionTimeout
 		} else {
-			m.Heard = w.now
+			m.LastHeartbeat = w.now
 		}
 	}
 	w.group.Expire(1, w.now)
@@ -230,20 +230,20 @@ func (w *world) converge() {
 		}
 		w.check()
 	}
-	if !w.group.Settled() {
+	if !w.group.Stable() {
 		w.t.Fatal("six rounds after the last change the group is still moving")
 	}
-	epoch, last := w.group.Epoch, w.group.Last
+	epoch, last := w.group.Epoch, w.group.LastEpoch
 	for _, c := range append([]*client(nil), w.clients...) {
 		w.beat(c, false, false)
 	}
-	if w.group.Epoch != epoch || w.group.Last != last {
+	if w.group.Epoch != epoch || w.group.LastEpoch != last {
 		w.t.Fatal("a settled group goes on moving")
 	}
 	for _, t := range w.group.Topics {
 		wanted := false
 		for _, m := range w.group.Members {
-			wanted = wanted || m.wants(t)
+			wanted = wanted || m.subscribesTo(t)
 		}
 		for i, p := range t.Partitions {
 			if !wanted && p.Holder == nil && p.Target == nil {

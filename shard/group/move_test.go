@@ -15,7 +15,7 @@ func TestMoveBy(t *testing.T) {
 	g := New("g", Stream, 0, 1)
 	second := int64(time.Second)
 	join := func(id string, now int64) *Member {
-		m, err := g.Join(&Joining{ID: id, Session: 100 * second, Rebalance: 20 * second,
+		m, err := g.Join(&JoinParams{ID: id, SessionTimeout: 100 * second, RebalanceTimeout: 20 * second,
 			Names: []string{"t"}}, topics, now)
 		if err != nil {
 			t.Fatal(err)
@@ -25,8 +25,8 @@ func TestMoveBy(t *testing.T) {
 	a := join("a", 0)
 	applied := a.Version
 	join("b", 0)
-	if a.MoveBy != 20*second {
-		t.Fatalf("a has to give up by %d", a.MoveBy)
+	if a.RebalanceDeadline != 20*second {
+		t.Fatalf("a has to give up by %d", a.RebalanceDeadline)
 	}
 	join("c", 15*second)
 	g.Heartbeat(a, applied, 16*second)
@@ -39,7 +39,7 @@ func TestMoveBy(t *testing.T) {
 	if gone := g.Expire(1, 20*second); len(gone) != 1 || gone[0] != a {
 		t.Fatalf("removed: %v", gone)
 	}
-	if len(g.Members) != 2 || !g.Settled() {
-		t.Errorf("%d members, settled %v", len(g.Members), g.Settled())
+	if len(g.Members) != 2 || !g.Stable() {
+		t.Errorf("%d members, settled %v", len(g.Members), g.Stable())
 	}
 }

@@ -30,8 +30,8 @@ func (c *QueueCounts) Add(o *QueueCounts) {
 	c.Trimmed += o.Trimmed
 }
 
-// GroupQueue holds a queue group's metrics for the partitions of one shard.
-type GroupQueue struct {
+// QueueStats holds a queue group's metrics for the partitions of one shard.
+type QueueStats struct {
 	Group string
 	QueueCounts
 	Windows     int   // partitions in which the group has started
@@ -50,7 +50,7 @@ type GroupQueue struct {
 	AtRisk      int   `group:"pulsemq_group_queue_at_risk_partitions Partitions in which a queue group's unfinished jobs have reached 75% of a retention limit that will delete them."`
 }
 
-func (g *GroupQueue) add(o *GroupQueue) {
+func (g *QueueStats) add(o *QueueStats) {
 	g.QueueCounts.Add(&o.QueueCounts)
 	g.Windows += o.Windows
 	g.WindowsFull += o.WindowsFull

@@ -50,7 +50,7 @@ func TestQueueGroupIsJoined(t *testing.T) {
 	if a.MemberEpoch >= b.MemberEpoch {
 		t.Errorf("epochs %d and %d do not rise", a.MemberEpoch, b.MemberEpoch)
 	}
-	beat, err := n.Beat("q", "a", a.MemberEpoch, a.Assignment.Version)
+	beat, err := n.Heartbeat("q", "a", a.MemberEpoch, a.Assignment.Version)
 	if err != nil || beat.Assignment != nil {
 		t.Errorf("the first member is told of %+v, %v", beat, err)
 	}

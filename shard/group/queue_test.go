@@ -14,7 +14,7 @@ func queueCrowd(t testing.TB, members, partitions, sharesMax int) (*Group, *cata
 	c := &catalog{order: []string{"a"}}
 	c.set("a", 1, partitions)
 	g := New("q", Queue, 0, 1)
-	g.SharesMax = sharesMax
+	g.AssignmentsMax = sharesMax
 	for i := range members {
 		joinOne(t, g, c, i)
 	}
@@ -29,7 +29,7 @@ func shares(g *Group) map[*Member]map[place]bool {
 	}
 	for _, t := range g.Topics {
 		for i := range t.Partitions {
-			for _, m := range t.Partitions[i].Shared {
+			for _, m := range t.Partitions[i].Workers {
 				all[m][place{t.Name, t.ID, i}] = true
 			}
 		}
@@ -85,9 +85,9 @@ func TestQueueSharesAreBounded(t *testing.T) {
 	}
 	g, _ = queueCrowd(t, 4, 10, 5)
 	for i, p := range g.Topics[0].Partitions {
-		if len(p.Shared) != 1 {
+		if len(p.Workers) != 1 {
 			t.Errorf("partition %d is shared by %d, want one when not even that fits", i,
-				len(p.Shared))
+				len(p.Workers))
 		}
 	}
 }
@@ -107,9 +107,9 @@ type queueWorld struct {
 
 func (w *queueWorld) join(t *rapid.T) {
 	w.serial++
-	j := &Joining{ID: fmt.Sprintf("m%03d", (w.serial*7919)%1000),
-		Instance: rapid.SampledFrom([]string{"", "", "s1", "s2"}).Draw(t, "instance"),
-		Session:  10 * int64(time.Second), Rebalance: 10 * int64(time.Second)}
+	j := &JoinParams{ID: fmt.Sprintf("m%03d", (w.serial*7919)%1000),
+		Instance:       rapid.SampledFrom([]string{"", "", "s1", "s2"}).Draw(t, "instance"),
+		SessionTimeout: 10 * int64(time.Second), RebalanceTimeout: 10 * int64(time.Second)}
 	switch rapid.IntRange(0, 3).Draw(t, "wants") {
 	case 0:
 		j.Names = []string{"a"}
@@ -138,32 +138,32 @@ func (w *queueWorld) tell(m *Member) {
 
 func (w *queueWorld) check() {
 	g := w.group
-	if !g.Settled() {
+	if !g.Stable() {
 		w.t.Fatal("a queue group waits for somebody")
 	}
 	all := shares(g)
 	wanted := 0
 	for _, topic := range g.Topics {
-		if len(g.readers(topic)) > 0 {
+		if len(g.subscribers(topic)) > 0 {
 			wanted += len(topic.Partitions)
 		}
 	}
-	most, alike := max(1, g.SharesMax/max(1, wanted)), true
+	limit, alike := max(1, g.AssignmentsMax/max(1, wanted)), true
 	for _, topic := range g.Topics {
-		readers := g.readers(topic)
+		readers := g.subscribers(topic)
 		alike = alike && len(readers) == len(g.Members)
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			if p.Holder != nil || p.Target != nil {
 				w.t.Fatalf("%s/%d of a queue group has an owner", topic.Name, i)
 			}
-			if len(p.Shared) != min(most, len(readers)) {
+			if len(p.Workers) != min(limit, len(readers)) {
 				w.t.Fatalf("%s/%d is shared by %d of %d readers, want %d", topic.Name, i,
-					len(p.Shared), len(readers), most)
+					len(p.Workers), len(readers), limit)
 			}
 			seen := map[*Member]bool{}
-			for _, m := range p.Shared {
-				if seen[m] || g.Member(m.ID) != m || !m.wants(topic) {
+			for _, m := range p.Workers {
+				if seen[m] || g.Member(m.ID) != m || !m.subscribesTo(topic) {
 					w.t.Fatalf("%s/%d is shared by %s, twice, or who is gone, or does not read it",
 						topic.Name, i, m.ID)
 				}
@@ -182,8 +182,8 @@ func (w *queueWorld) check() {
 		w.t.Fatalf("loads go from %d to %d", least, largest)
 	}
 	b := g.AppendRecord(nil)
-	if weight := g.Weight(); len(b) > weight {
-		w.t.Fatalf("a record of %d bytes weighs %d", len(b), weight)
+	if size := g.Size(); len(b) > size {
+		w.t.Fatalf("a record of %d bytes weighs %d", len(b), size)
 	}
 	again, err := parseRecord(g.Name, b, w.now)
 	if err != nil {
@@ -200,7 +200,7 @@ func TestQueueModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &queueWorld{t: t, group: New("q", Queue, 5, 1), known: map[string]map[place]bool{},
 			version: map[string]int64{}}
-		w.group.SharesMax = rapid.SampledFrom([]int{4, 12, 30, 1000}).Draw(t, "shares")
+		w.group.AssignmentsMax = rapid.SampledFrom([]int{4, 12, 30, 1000}).Draw(t, "shares")
 		w.catalog.order = []string{"a", "b", "c"}
 		w.catalog.set("a", 1, 4)
 		w.topics = 1
@@ -244,7 +244,7 @@ func TestQueueModel(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				again.SharesMax = w.group.SharesMax
+				again.AssignmentsMax = w.group.AssignmentsMax
 				w.group = again
 			},
 			"fence": func(t *rapid.T) {
@@ -261,9 +261,9 @@ func TestQueueModel(t *testing.T) {
 func TestQueueRecordHoldsTheLargestGroup(t *testing.T) {
 	for _, n := range []struct{ members, partitions int }{{1000, 32}, {1000, 400}, {200, 10_000}} {
 		g, _ := queueCrowd(t, n.members, n.partitions, 1<<15)
-		if b := g.AppendRecord(nil); len(b) > g.Weight() || g.Weight() > g.WeightMax {
+		if b := g.AppendRecord(nil); len(b) > g.Size() || g.Size() > g.SizeMax {
 			t.Errorf("%d members of %d partitions: a record of %d bytes weighs %d, and allowed are %d",
-				n.members, n.partitions, len(b), g.Weight(), g.WeightMax)
+				n.members, n.partitions, len(b), g.Size(), g.SizeMax)
 		}
 	}
 }

@@ -26,18 +26,18 @@ const recordVersion = 1
 // AppendRecord appends the record to b.
 func (g *Group) AppendRecord(b []byte) []byte {
 	b = append(b, recordVersion, byte(g.Kind))
-	for _, n := range []int64{g.Last, g.Epoch, g.EmptySince} {
+	for _, n := range []int64{g.LastEpoch, g.Epoch, g.EmptySince} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
 	b = binary.AppendUvarint(b, uint64(len(g.Members)))
-	place := make(map[*Member]uint64, len(g.Members)+1)
+	index := make(map[*Member]uint64, len(g.Members)+1)
 	for i, m := range g.Members {
-		place[m] = uint64(i) + 1
+		index[m] = uint64(i) + 1
 		for _, text := range []string{m.ID, m.Instance, m.Client, m.Host} {
 			b = appendText(b, text)
 		}
-		for _, n := range []int64{m.Epoch, m.Session / int64(time.Millisecond),
-			m.Rebalance / int64(time.Millisecond), m.Version} {
+		for _, n := range []int64{m.Epoch, m.SessionTimeout / int64(time.Millisecond),
+			m.RebalanceTimeout / int64(time.Millisecond), m.Version} {
 			b = binary.AppendUvarint(b, uint64(n))
 		}
 		away := byte(0)
@@ -58,16 +58,16 @@ func (g *Group) AppendRecord(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(len(t.Partitions)))
 		readers := -1
 		if g.Kind == Queue {
-			readers = len(g.readers(t))
+			readers = len(g.subscribers(t))
 		}
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			if g.Kind == Queue {
-				b = appendShared(b, p, place, readers)
+				b = appendShared(b, p, index, readers)
 				continue
 			}
-			b = binary.AppendUvarint(b, place[p.Holder])
-			b = binary.AppendUvarint(b, place[p.Target])
+			b = binary.AppendUvarint(b, index[p.Holder])
+			b = binary.AppendUvarint(b, index[p.Target])
 			if p.Holder != nil {
 				b = binary.AppendUvarint(b, uint64(p.Epoch))
 			}
@@ -79,13 +79,13 @@ func (g *Group) AppendRecord(b []byte) []byte {
 	return g.appendClassic(b)
 }
 
-func appendShared(b []byte, p *Partition, place map[*Member]uint64, readers int) []byte {
-	if len(p.Shared) == readers {
+func appendShared(b []byte, p *Partition, index map[*Member]uint64, readers int) []byte {
+	if len(p.Workers) == readers {
 		return append(b, 0)
 	}
-	b = binary.AppendUvarint(b, uint64(len(p.Shared)))
-	for _, m := range p.Shared {
-		b = binary.AppendUvarint(b, place[m])
+	b = binary.AppendUvarint(b, uint64(len(p.Workers)))
+	for _, m := range p.Workers {
+		b = binary.AppendUvarint(b, index[m])
 	}
 	return b
 }
@@ -102,12 +102,12 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		return nil, fmt.Errorf("stored group %s has format version %d, but this build reads version %d",
 			core.Quote(name), version, recordVersion)
 	}
-	g := &Group{Name: name, Kind: Kind(r.byte()), WeightMax: core.GroupRecordBytesMax,
-		SharesMax: core.GroupSharesMax}
-	g.Last, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
+	g := &Group{Name: name, Kind: Kind(r.byte()), SizeMax: core.GroupRecordBytesMax,
+		AssignmentsMax: core.GroupAssignmentsMax}
+	g.LastEpoch, g.Epoch, g.EmptySince = r.int(), r.int(), r.int()
 	for n := r.count(); n > 0 && !r.bad; n-- {
-		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), Heard: now}
-		m.Epoch, m.Session, m.Rebalance, m.Version = r.int(), r.int()*int64(time.Millisecond),
+		m := &Member{ID: r.text(), Instance: r.text(), Client: r.text(), Host: r.text(), LastHeartbeat: now}
+		m.Epoch, m.SessionTimeout, m.RebalanceTimeout, m.Version = r.int(), r.int()*int64(time.Millisecond),
 			r.int()*int64(time.Millisecond), r.int()
 		m.Away = r.byte() == 1
 		m.Pattern = r.text()
@@ -128,11 +128,11 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 		t.Name = r.text()
 		var readers []*Member
 		if g.Kind == Queue {
-			readers = g.readers(t)
+			readers = g.subscribers(t)
 		}
 		for k := r.count(); k > 0 && !r.bad; k-- {
 			if g.Kind == Queue {
-				t.Partitions = append(t.Partitions, Partition{Shared: r.shared(g, readers)})
+				t.Partitions = append(t.Partitions, Partition{Workers: r.shared(g, readers)})
 				continue
 			}
 			p := Partition{Holder: r.member(g), Target: r.member(g)}
@@ -152,8 +152,8 @@ func parseRecord(name string, b []byte, now int64) (*Group, error) {
 			core.Quote(name), len(r.b), len(b))
 	}
 	for _, m := range g.Members {
-		if g.leaving(m) {
-			m.MoveBy = now + m.Rebalance
+		if g.isRevoking(m) {
+			m.RebalanceDeadline = now + m.RebalanceTimeout
 		}
 	}
 	return g, nil

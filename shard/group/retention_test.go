@@ -44,7 +44,7 @@ func TestOffsetsRetention(t *testing.T) {
 	}
 	for range 800 {
 		n.Clock.Advance(5 * time.Second)
-		if _, err := n.Beat("live", "m", live.MemberEpoch, live.Assignment.Version); err != nil {
+		if _, err := n.Heartbeat("live", "m", live.MemberEpoch, live.Assignment.Version); err != nil {
 			t.Fatal(err)
 		}
 		if n.Clock.Wall-shardtest.Start.UnixNano() > int64(50*time.Minute) &&
@@ -75,7 +75,7 @@ func TestOffsetsRetention(t *testing.T) {
 // A clock that is set forgets no group, neither while the broker runs nor when it was set while it
 // was down; and groups whose time is over are forgotten all the same, with a line in the log.
 func TestSetClockForgetsNoGroup(t *testing.T) {
-	var said bytes.Buffer
+	var decoded bytes.Buffer
 	n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	topic := n.Create("orders", 2)
 	n.Groups()
@@ -93,7 +93,7 @@ func TestSetClockForgetsNoGroup(t *testing.T) {
 	pass := func(minutes int) {
 		for range minutes * 12 {
 			n.Clock.Advance(5 * time.Second)
-			n.Settle()
+			n.RunUntilIdle()
 		}
 	}
 	kept := func(when string) {
@@ -111,23 +111,23 @@ func TestSetClockForgetsNoGroup(t *testing.T) {
 	kept("the clock is years behind")
 	n.Stop()
 	n.Clock.Wall += int64(40 * 365 * 24 * time.Hour)
-	n.Restart(n.Disks[0].Folder.FS)
+	n.Restart(n.Disks[0].Dir.FS)
 	for _, m := range n.Machines {
 		m.Options.OffsetsRetention = time.Hour
-		m.Ports.Log = slog.New(slog.NewTextHandler(&said, nil))
+		m.Ports.Log = slog.New(slog.NewTextHandler(&decoded, nil))
 	}
 	pass(5)
 	kept("the clock was set while the broker was down")
-	if said.Len() > 0 {
-		t.Errorf("the log says %s", said.String())
+	if decoded.Len() > 0 {
+		t.Errorf("the log says %s", decoded.String())
 	}
 	pass(60)
 	if s := n.MustCursor(id, mail.Cursor{Group: "stopped"}); s.Offset != -1 {
 		t.Fatalf("after its time %d is committed", s.Offset)
 	}
-	if !strings.Contains(said.String(), "groups without members were forgotten") ||
-		!strings.Contains(said.String(), "stopped") {
-		t.Errorf("the log says %q of the group that was forgotten", said.String())
+	if !strings.Contains(decoded.String(), "groups without members were forgotten") ||
+		!strings.Contains(decoded.String(), "stopped") {
+		t.Errorf("the log says %q of the group that was forgotten", decoded.String())
 	}
 }
 
@@ -190,13 +190,13 @@ func TestGroupsLeaveNoMemory(t *testing.T) {
 				Message: &proto.FenceGroupRequest{Group: fmt.Sprint("group-", i)}, View: n.View}}
 		n.Send(&fence)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if len(c.ByName) != groups {
 		t.Fatalf("%d groups", len(c.ByName))
 	}
 	for i := range groups {
 		if i%group.DeletionsMax == 0 {
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		request := mail.Request{Kind: mail.RequestGroup, Partition: c.Partition().ID,
 			LeaderEpoch: -1,
@@ -204,7 +204,7 @@ func TestGroupsLeaveNoMemory(t *testing.T) {
 				Message: &proto.DeleteGroupRequest{Group: fmt.Sprint("group-", i)}, View: n.View}}
 		n.Send(&request)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	for _, a := range n.Answers() {
 		if a.Err != nil {
 			t.Fatal(a.Err)
@@ -252,7 +252,7 @@ func TestAQueueGroupDoesNotExpireWhileItsProgressIsNeeded(t *testing.T) {
 		for _, want := range []bool{true, c.outlives} {
 			for range 15 * 12 {
 				n.Clock.Advance(5 * time.Second)
-				n.Settle()
+				n.RunUntilIdle()
 			}
 			if s := n.MustCursor(id, mail.Cursor{Group: "g"}); (s.Offset >= 0) != want {
 				t.Errorf("%+v: the group's offset is %d, want it kept: %v (the log starts at %d)",

@@ -37,5 +37,5 @@ type Counters struct {
 // Busy reports whether there is work for the next turn.
 func (m *Shard) Busy() bool { return m.claims.Len() > 0 && m.mayCheck() }
 
-// Quiet reports whether nothing is waiting to be appended.
-func (m *Shard) Quiet() bool { return len(m.groupsDirty)+len(m.cursorDirty) == 0 }
+// Idle reports whether nothing is waiting to be appended.
+func (m *Shard) Idle() bool { return len(m.groupsDirty)+len(m.cursorDirty) == 0 }

@@ -2,22 +2,22 @@ package group
 
 import "slices"
 
-// share recomputes the targets and starts the resulting moves. A member keeps its partitions unless
-// loads would then differ by more than one.
-func (g *Group) share(now int64) {
-	g.Epoch = g.next()
+// reassign recomputes the targets and starts the resulting moves. A member keeps its partitions
+// unless loads would then differ by more than one.
+func (g *Group) reassign(now int64) {
+	g.Epoch = g.nextEpoch()
 	if g.Kind == Queue {
-		g.shareQueue()
+		g.reassignQueue()
 		return
 	}
 	for _, m := range g.Members {
 		m.load = 0
 	}
-	wanted := make([][]*Member, len(g.Topics)) // each topic's subscribers, sorted by ID
-	alike := true
+	subscribers := make([][]*Member, len(g.Topics)) // each topic's subscribers, sorted by ID
+	uniform := true
 	for i, t := range g.Topics {
-		wanted[i] = g.readers(t)
-		alike = alike && len(wanted[i]) == len(g.Members)
+		subscribers[i] = g.subscribers(t)
+		uniform = uniform && len(subscribers[i]) == len(g.Members)
 	}
 	free := 0
 	for i, t := range g.Topics {
@@ -26,23 +26,23 @@ func (g *Group) share(now int64) {
 			if p.Target == nil {
 				p.Target = p.Holder
 			}
-			if p.Target != nil && !slices.Contains(wanted[i], p.Target) {
+			if p.Target != nil && !slices.Contains(subscribers[i], p.Target) {
 				p.Target = nil
 			}
 			if p.Target != nil {
 				p.Target.load++
-			} else if len(wanted[i]) > 0 {
+			} else if len(subscribers[i]) > 0 {
 				free++
 			}
 		}
 	}
-	if alike {
-		g.level()
+	if uniform {
+		g.assignUniform()
 	} else {
-		g.fill(wanted)
-		g.balance(wanted)
+		g.assignUnowned(subscribers)
+		g.balance(subscribers)
 	}
-	g.move(now)
+	g.startMoves(now)
 }
 
 func (g *Group) partitions() int {
@@ -53,9 +53,9 @@ func (g *Group) partitions() int {
 	return total
 }
 
-// level assigns topics that all members subscribe to. Loads differ by at most one, and as few
-// partitions as possible move.
-func (g *Group) level() {
+// assignUniform assigns topics that all members subscribe to. Loads differ by at most one, and as
+// few partitions as possible move.
+func (g *Group) assignUniform() {
 	if len(g.Members) == 0 {
 		return
 	}
@@ -85,7 +85,7 @@ func (g *Group) level() {
 	}
 	slices.SortStableFunc(order, func(a, b *Member) int { return a.load - b.load })
 	at := 0
-	g.each(func(_ *Topic, p *Partition) {
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Target != nil {
 			return
 		}
@@ -103,20 +103,20 @@ func (g *Group) level() {
 	})
 }
 
-// fill gives each unassigned partition to the least loaded subscriber.
-func (g *Group) fill(wanted [][]*Member) {
+// assignUnowned gives each unassigned partition to the least loaded subscriber.
+func (g *Group) assignUnowned(subscribers [][]*Member) {
 	for i, t := range g.Topics {
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
-			if p.Target == nil && len(wanted[i]) > 0 {
-				p.Target = least(wanted[i])
+			if p.Target == nil && len(subscribers[i]) > 0 {
+				p.Target = leastLoaded(subscribers[i])
 				p.Target.load++
 			}
 		}
 	}
 }
 
-func least(members []*Member) *Member {
+func leastLoaded(members []*Member) *Member {
 	best := members[0]
 	for _, m := range members[1:] {
 		if m.load < best.load {
@@ -128,14 +128,14 @@ func least(members []*Member) *Member {
 
 // balance moves partitions to subscribers of the same topic whose load is at least two lower. Each
 // move brings loads closer, so it terminates.
-func (g *Group) balance(wanted [][]*Member) {
+func (g *Group) balance(subscribers [][]*Member) {
 	for moved := true; moved; {
 		moved = false
 		for i, t := range g.Topics {
-			if len(wanted[i]) < 2 {
+			if len(subscribers[i]) < 2 {
 				continue
 			}
-			to := least(wanted[i])
+			to := leastLoaded(subscribers[i])
 			for k := len(t.Partitions) - 1; k >= 0; k-- {
 				p := &t.Partitions[k]
 				if p.Target.load-to.load < 2 {
@@ -145,34 +145,34 @@ func (g *Group) balance(wanted [][]*Member) {
 				p.Target = to
 				to.load++
 				moved = true
-				to = least(wanted[i])
+				to = leastLoaded(subscribers[i])
 			}
 		}
 	}
 }
 
-// move starts moving partitions to their targets. It revokes held ones and assigns free ones.
-func (g *Group) move(now int64) {
-	told := make(map[*Member]bool)
-	g.each(func(_ *Topic, p *Partition) {
+// startMoves starts moving partitions to their targets. It revokes held ones and assigns free ones.
+func (g *Group) startMoves(now int64) {
+	revoking := make(map[*Member]bool)
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder != nil && p.Holder != p.Target {
-			told[p.Holder] = true
+			revoking[p.Holder] = true
 		}
 	})
 	for _, m := range g.Members {
 		switch {
-		case told[m] && m.MoveBy == 0:
-			m.MoveBy = now + m.Rebalance
+		case revoking[m] && m.RebalanceDeadline == 0:
+			m.RebalanceDeadline = now + m.RebalanceTimeout
 			m.Version = g.Epoch
-		case told[m]:
+		case revoking[m]:
 			// The revoked set may have changed, so applying the older version no longer confirms
 			// it.
 			m.Version = g.Epoch
-		case m.MoveBy != 0:
+		case m.RebalanceDeadline != 0:
 			// The revocation was canceled, but the member may have released the partitions already.
-			m.MoveBy = 0
+			m.RebalanceDeadline = 0
 			m.Version = g.Epoch
 		}
 	}
-	g.give()
+	g.grantFree()
 }

@@ -19,8 +19,8 @@ func crowd(t testing.TB, members, partitions int) (*Group, *catalog) {
 }
 
 func joinOne(t testing.TB, g *Group, c *catalog, i int) *Member {
-	m, err := g.Join(&Joining{ID: fmt.Sprintf("m%04d", i), Names: []string{"a"},
-		Session: int64(time.Minute), Rebalance: int64(time.Minute)}, c, 0)
+	m, err := g.Join(&JoinParams{ID: fmt.Sprintf("m%04d", i), Names: []string{"a"},
+		SessionTimeout: int64(time.Minute), RebalanceTimeout: int64(time.Minute)}, c, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func joinOne(t testing.TB, g *Group, c *catalog, i int) *Member {
 }
 
 func settle(t testing.TB, g *Group) (rounds int) {
-	for rounds = 0; !g.Settled(); rounds++ {
+	for rounds = 0; !g.Stable(); rounds++ {
 		if rounds == 4 {
 			t.Fatal("not settled after four rounds of heartbeats")
 		}
@@ -108,7 +108,7 @@ func TestGivenUpBeforeGivenOut(t *testing.T) {
 	versions := []int64{g.Members[0].Version, g.Members[1].Version}
 	m := joinOne(t, g, c, 999)
 	has := 0
-	g.each(func(_ *Topic, p *Partition) {
+	g.eachPartition(func(_ *Topic, p *Partition) {
 		if p.Holder == m {
 			has++
 		}
@@ -116,15 +116,15 @@ func TestGivenUpBeforeGivenOut(t *testing.T) {
 	if has != 0 {
 		t.Fatalf("who joined has %d partitions before anybody gave one up", has)
 	}
-	told := 0
+	revoking := 0
 	for i := range versions {
 		if g.Members[i].Version != versions[i] {
-			told++
+			revoking++
 			g.Heartbeat(g.Members[i], versions[i], 0) // it has not seen the new one
 		}
 	}
-	if told != 1 || g.Settled() {
-		t.Fatalf("%d members were told, want 1; settled: %v", told, g.Settled())
+	if revoking != 1 || g.Stable() {
+		t.Fatalf("%d members were told, want 1; settled: %v", revoking, g.Stable())
 	}
 	settle(t, g)
 }
@@ -133,8 +133,8 @@ func TestGivenUpBeforeGivenOut(t *testing.T) {
 func TestStaticMemberReturns(t *testing.T) {
 	g, c := crowd(t, 3, 9)
 	join := func(id string) *Member {
-		m, err := g.Join(&Joining{ID: id, Instance: "s", Names: []string{"a"},
-			Session: int64(time.Minute), Rebalance: int64(time.Minute)}, c, 0)
+		m, err := g.Join(&JoinParams{ID: id, Instance: "s", Names: []string{"a"},
+			SessionTimeout: int64(time.Minute), RebalanceTimeout: int64(time.Minute)}, c, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,9 +154,9 @@ func TestStaticMemberReturns(t *testing.T) {
 			t.Errorf("partition %d is still under epoch %d, which the old process has", i, p.Epoch)
 		}
 	}
-	if n := moved(before, after); n != 0 || g.Epoch != epoch || !g.Settled() {
+	if n := moved(before, after); n != 0 || g.Epoch != epoch || !g.Stable() {
 		t.Errorf("%d partitions moved, epoch %d after %d, settled: %v", n, g.Epoch, epoch,
-			g.Settled())
+			g.Stable())
 	}
 }
 

@@ -34,20 +34,20 @@ func TestSessionTimeout(t *testing.T) {
 	n.Groups()
 	a := n.Join("g", "a", "", "orders")
 	n.Clock.Advance(9900 * time.Millisecond)
-	n.Settle()
-	if _, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
+	n.RunUntilIdle()
+	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Fatalf("before its time: %v", err)
 	}
 	n.Clock.Advance(time.Minute) // in one step: it was the broker that slept
-	n.Settle()
-	if _, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
+	n.RunUntilIdle()
+	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Fatalf("after a pause of the broker: %v", err)
 	}
 	for range 25 {
 		n.Clock.Advance(500 * time.Millisecond)
-		n.Settle()
+		n.RunUntilIdle()
 	}
-	_, err := n.Beat("g", "a", a.MemberEpoch, a.Assignment.Version)
+	_, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version)
 	shardtest.WantCode(t, err, proto.CodeUnknownMember)
 }
 
@@ -64,15 +64,15 @@ func TestHeartbeatWaits(t *testing.T) {
 	}
 	got := n.Ask(n.GroupRequest("g", &proto.JoinGroupRequest{Group: "g", MemberID: "b",
 		SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 20_000, Topics: []string{"orders"}}))
-	told := 0
+	revoking := 0
 	for _, answer := range got {
 		if r, ok := answer.Body.(*proto.HeartbeatResponse); ok && r.Assignment != nil &&
 			len(partitionsOf(r.Assignment)) == 1 {
-			told++
+			revoking++
 		}
 	}
-	if len(got) != 2 || told != 1 {
-		t.Fatalf("the join gave %d answers, %d told the waiting member", len(got), told)
+	if len(got) != 2 || revoking != 1 {
+		t.Fatalf("the join gave %d answers, %d told the waiting member", len(got), revoking)
 	}
 }
 

@@ -6,68 +6,68 @@ import "fmt"
 // record can therefore exceed its limit only by adding a member or topic, which is rejected, and
 // never because epochs rise or partitions move.
 const (
-	headWeight      = 2 + 2*9 + 6 + 2*2 + shareSettingsBytes
-	textWeight      = 3 // the length before a text
-	memberWeight    = 5*textWeight + 4*10 + 1 + 3
-	topicHeadWeight = 16 + textWeight + 3
-	shareWeight     = 2
-	partitionWeight = 2*2 + 6 // an epoch of 6 bytes: a thousand changes each second for a century
+	headerSize      = 2 + 2*9 + 6 + 2*2 + shareSettingsBytes
+	textPrefixSize  = 3 // the length before a text
+	memberSize      = 5*textPrefixSize + 4*10 + 1 + 3
+	topicHeaderSize = 16 + textPrefixSize + 3
+	assignmentSize  = 2
+	partitionSize   = 2*2 + 6 // an epoch of 6 bytes: a thousand changes each second for a century
 )
 
-// Weight returns the maximum size of the record under any assignment.
-func (g *Group) Weight() int {
-	weight := g.membersWeight()
+// Size returns the maximum size of the record under any assignment.
+func (g *Group) Size() int {
+	size := g.membersSize()
 	for _, t := range g.Topics {
-		weight += topicWeight(t.Name, len(t.Partitions))
+		size += topicSize(t.Name, len(t.Partitions))
 	}
-	return weight + g.sharesWeight(len(g.Members), g.partitions())
+	return size + g.assignmentsSize(len(g.Members), g.partitions())
 }
 
-// sharesWeight returns the size of a queue group's member lists, which is 0 while all members share
-// all partitions.
-func (g *Group) sharesWeight(members, partitions int) int {
-	if g.Kind != Queue || members*partitions <= g.SharesMax {
+// assignmentsSize returns the size of a queue group's member lists, which is 0 while all members
+// share all partitions.
+func (g *Group) assignmentsSize(members, partitions int) int {
+	if g.Kind != Queue || members*partitions <= g.AssignmentsMax {
 		return 0
 	}
-	return max(g.SharesMax, partitions) * shareWeight
+	return max(g.AssignmentsMax, partitions) * assignmentSize
 }
 
-func (g *Group) membersWeight() int {
-	weight := headWeight + g.classic.weight()
+func (g *Group) membersSize() int {
+	size := headerSize + g.classic.size()
 	for _, m := range g.Members {
-		weight += m.weight()
+		size += m.size()
 	}
-	return weight
+	return size
 }
 
-func (m *Member) weight() int {
-	return memberWeight + len(m.ID) + len(m.Instance) + len(m.Client) + len(m.Host) +
-		len(m.Pattern) + namesWeight(m.Names) + m.classic.weight()
+func (m *Member) size() int {
+	return memberSize + len(m.ID) + len(m.Instance) + len(m.Client) + len(m.Host) +
+		len(m.Pattern) + namesSize(m.Names) + m.classic.size()
 }
 
-func joiningWeight(j *Joining, names []string) int {
-	return memberWeight + len(j.ID) + len(j.Instance) + len(j.Client) + len(j.Host) +
-		len(j.Pattern) + namesWeight(names)
+func joinSize(j *JoinParams, names []string) int {
+	return memberSize + len(j.ID) + len(j.Instance) + len(j.Client) + len(j.Host) +
+		len(j.Pattern) + namesSize(names)
 }
 
-func namesWeight(names []string) int {
-	weight := 0
+func namesSize(names []string) int {
+	size := 0
 	for _, name := range names {
-		weight += textWeight + len(name)
+		size += textPrefixSize + len(name)
 	}
-	return weight
+	return size
 }
 
-func topicWeight(name string, partitions int) int {
-	return topicHeadWeight + len(name) + partitions*partitionWeight
+func topicSize(name string, partitions int) int {
+	return topicHeaderSize + len(name) + partitions*partitionSize
 }
 
-// RoomError reports that a member does not fit in the group's record.
-type RoomError struct {
-	Weight, More, Max int // bytes: the group's size, the member's size and the limit
+// TooLargeError reports that a member does not fit in the group's record.
+type TooLargeError struct {
+	Size, More, Max int // bytes: the group's size, the member's size and the limit
 }
 
-func (e *RoomError) Error() string {
+func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("the group is too large: its stored state needs up to %d bytes, this member would add %d, and the limit is %d; list fewer topics or use a pattern, and delete unused groups",
-		e.Weight, e.More, e.Max)
+		e.Size, e.More, e.Max)
 }

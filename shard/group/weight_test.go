@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-func largeJoining(id string) *Joining {
-	j := &Joining{ID: id, Client: strings.Repeat("c", 255), Host: "h", Session: int64(time.Minute),
-		Rebalance: int64(time.Minute)}
+func largeJoining(id string) *JoinParams {
+	j := &JoinParams{ID: id, Client: strings.Repeat("c", 255), Host: "h", SessionTimeout: int64(time.Minute),
+		RebalanceTimeout: int64(time.Minute)}
 	for i := range core.GroupTopicsMax {
 		j.Names = append(j.Names, fmt.Sprintf("%0*d", core.TopicNameBytesMax, i))
 	}
@@ -28,7 +28,7 @@ func TestMembersAreBoundedByBytes(t *testing.T) {
 	for ; refused == nil; n++ {
 		_, refused = g.Join(largeJoining(fmt.Sprint("member-", n)), topics, 0)
 	}
-	var room *RoomError
+	var room *TooLargeError
 	if !errors.As(refused, &room) || room.Max != core.GroupRecordBytesMax || n < 10 || n > 100 {
 		t.Fatalf("member %d: %v", n, refused)
 	}
@@ -48,7 +48,7 @@ func TestMembersAreBoundedByBytes(t *testing.T) {
 // Topics that do not fit are left out, and never those that the group shares already.
 func TestTopicsThatDoNotFitAreLeftOut(t *testing.T) {
 	g, topics := New("g", Stream, 0, 1), &catalog{epoch: 1, topics: map[string]*core.Topic{}}
-	g.WeightMax = 3000
+	g.SizeMax = 3000
 	set := func(name string, id byte, partitions int) {
 		topics.set(name, id, partitions)
 		topics.order = append(topics.order, name)
@@ -56,8 +56,8 @@ func TestTopicsThatDoNotFitAreLeftOut(t *testing.T) {
 	for i := range 10 {
 		set(fmt.Sprintf("m%d", i), byte(i+1), 10)
 	}
-	if _, err := g.Join(&Joining{ID: "m", Pattern: ".*", Session: int64(time.Minute),
-		Rebalance: int64(time.Minute)}, topics, 0); err != nil {
+	if _, err := g.Join(&JoinParams{ID: "m", Pattern: ".*", SessionTimeout: int64(time.Minute),
+		RebalanceTimeout: int64(time.Minute)}, topics, 0); err != nil {
 		t.Fatal(err)
 	}
 	if len(g.Topics) != 10 || g.LeftOut != 0 {
@@ -75,9 +75,9 @@ func TestTopicsThatDoNotFitAreLeftOut(t *testing.T) {
 			kept++
 		}
 	}
-	if kept != 10 || g.LeftOut == 0 || len(g.Topics)+g.LeftOut != 41 || g.Weight() > g.WeightMax {
+	if kept != 10 || g.LeftOut == 0 || len(g.Topics)+g.LeftOut != 41 || g.Size() > g.SizeMax {
 		t.Fatalf("%d of 10 topics are kept, %d shared, %d left out, weight %d", kept, len(g.Topics),
-			g.LeftOut, g.Weight())
+			g.LeftOut, g.Size())
 	}
 	g.Dirty = false
 	topics.epoch++

@@ -57,7 +57,7 @@ type orderRange struct {
 
 // order asks another shard to apply a change to one partition.
 type order struct {
-	port.Question
+	port.RPC
 	change *change
 }
 
@@ -113,7 +113,7 @@ func (c *change) advance() bool {
 			c.unsent = c.unsent[1:]
 			continue
 		}
-		if budget == 0 || !s.shard.MayAsk() {
+		if budget == 0 || !s.shard.CanSendRPC() {
 			return false
 		}
 		c.sendOrder(run.kind, run.topic, run.next)
@@ -155,10 +155,10 @@ func (c *change) sendOrder(kind mail.MessageKind, topic *core.Topic, number int)
 		s.host.ApplyOrder(message)
 		return
 	}
-	o := orders.Take(s.shard)
+	o := orders.Get(s.shard)
 	o.change = c
 	c.pending++
-	s.shard.Ask(&o.Question, o, &message)
+	s.shard.SendRPC(&o.RPC, o, &message)
 }
 
 // fail responds to a command that was rejected or lost.
@@ -226,7 +226,7 @@ func (s *Service) submit(c *change) *proto.Error {
 		return errOverloaded
 	}
 	c.guard = s.state.GuardOf(c.request.Body)
-	if err := cmp.Or(s.state.Late(c.guard), s.state.Fits(c.command)); err != nil {
+	if err := cmp.Or(s.state.CheckGuard(c.guard), s.state.Fits(c.command)); err != nil {
 		return err
 	}
 	if err := s.decider.propose(c); err != nil {

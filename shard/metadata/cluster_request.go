@@ -26,10 +26,10 @@ func (s *Service) alterCluster(r *mail.Request, body *proto.AlterClusterRequest)
 		c.followUps = commands[1:]
 		return s.submit(c)
 	case len(moves) > 0:
-		if err := s.state.Late(s.state.GuardOf(body)); err != nil {
+		if err := s.state.CheckGuard(s.state.GuardOf(body)); err != nil {
 			return err
 		}
-		s.decider.transferLeadership(moves[0].Partition(), moves[0].Successor)
+		s.decider.transferLeadership(moves[0].Partition(), moves[0].Transferee)
 	}
 	s.shard.Reply(r, response)
 	return nil
@@ -76,7 +76,7 @@ func nodeState(n *cluster.Node) proto.NodeState {
 func listMoves(moves []cluster.Move) (list []proto.PartitionMove) {
 	for _, m := range moves[:min(len(moves), listedMovesMax)] {
 		list = append(list, proto.PartitionMove{Topic: m.Topic.Name, Partition: uint32(m.Number),
-			Leader: uint32(m.Leader), NextLeader: uint32(m.Successor),
+			Leader: uint32(m.Leader), NextLeader: uint32(m.Transferee),
 			Replicas:     core.AppendNodeIDs(nil, m.Voters),
 			NextReplicas: core.AppendNodeIDs(nil, m.To)})
 	}

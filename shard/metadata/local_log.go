@@ -93,7 +93,7 @@ func (l localLog) boot() error {
 	if rejected != nil {
 		return fmt.Errorf("cannot finalize the feature level of a new data directory: %w", rejected)
 	}
-	command, err := s.state.PlanRegister(s.shard.Options.Rules.Node, s.shard.Options.Incarnation)
+	command, err := s.state.PlanRegister(s.shard.Options.Rules.Node, s.shard.Options.DirectoryID)
 	if err != nil {
 		return fmt.Errorf("cannot register this node: %w", err)
 	}

@@ -81,7 +81,7 @@ func (rn *raftNode) checkCorruption(log *segment.Log) error {
 	if rn.shard.Options.Cluster != nil {
 		advice = "replace the node (pulsectl cluster replace); a node can fetch the metadata from its peers only if cluster.seeds lists another node and the cluster is at feature level 5"
 	}
-	for _, d := range log.Damaged() {
+	for _, d := range log.CorruptRanges() {
 		if rn.recoveredAt == 0 || d.Next > rn.recoveredAt {
 			return fmt.Errorf("%w at offsets [%d, %d), so the broker cannot tell which data belongs to which topic: %s: %w",
 				errCorrupt, d.Start, d.Next, advice, d.Cause)

@@ -56,5 +56,5 @@ func PartitionIDs(state *cluster.Metadata) (ids []core.PartitionID) {
 // state applied to the directory that this one replaced.
 func Registered(state *cluster.Metadata, options *port.Options) bool {
 	n := state.Node(options.Rules.Node)
-	return n != nil && n.Incarnation == options.Incarnation
+	return n != nil && n.DirectoryID == options.DirectoryID
 }

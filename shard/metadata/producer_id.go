@@ -30,7 +30,7 @@ func (s *Service) initProducer(r *mail.Request) *proto.Error {
 			return err
 		}
 		waiting := new(port.RequestTimeout)
-		s.shard.Await(waiting, r)
+		s.shard.StartTimeout(waiting, r)
 		ids.waiting.Push(waiting)
 		return nil
 	}

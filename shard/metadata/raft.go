@@ -47,7 +47,7 @@ type raftNode struct {
 	shard        *port.Shard
 	group        *consensus.Group // nil while this node belongs to no cluster
 	clusterID    string
-	persisted    consensus.Kept
+	persisted    consensus.Stored
 	startCount   uint64 // the data directory's startup count, including this startup
 	startDurable bool   // startCount is durable
 
@@ -65,7 +65,7 @@ type raftNode struct {
 	pendingReads []*pendingRead              // requests that wait for the newest state
 	// readTerm is the term in which those requests asked for confirmation.
 	readTerm core.Term
-	results  []result // outcomes that the group has reported since the last turn
+	results  []raftResult // outcomes that the group has reported since the last turn
 
 	tokens
 	recovery
@@ -108,12 +108,12 @@ func (rn *raftNode) registered() bool { return rn.registeredIn(rn.service.state)
 
 func (rn *raftNode) registeredIn(state *cluster.Metadata) bool {
 	n := state.Node(rn.shard.Options.Rules.Node)
-	return n != nil && n.Start == rn.startCount && n.Incarnation == rn.shard.Options.Incarnation &&
+	return n != nil && n.Start == rn.startCount && n.DirectoryID == rn.shard.Options.DirectoryID &&
 		rn.history.Includes(n.Token)
 }
 
 // Send sends a consensus message to another member.
 func (rn *raftNode) Send(to core.NodeID, message []byte) {
-	rn.shard.Tell(&mail.Message{Kind: mail.MessageConsensus, From: rn.shard.Address(),
+	rn.shard.SendMessage(&mail.Message{Kind: mail.MessageConsensus, From: rn.shard.Address(),
 		To: rn.shard.AddressAt(to, core.MetadataPartition), Body: message})
 }

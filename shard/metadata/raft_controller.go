@@ -40,7 +40,7 @@ func (rn *raftNode) handleHeartbeat(r *mail.Message) {
 	rn.lastHeard[node], rn.peersHeardBy[node] = now, hears
 	delete(rn.exited, node)
 	if rn.controller != nil {
-		rn.controller.Heard(controller.Report{Node: node, Heard: hears}, now)
+		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: hears}, now)
 	}
 }
 
@@ -60,7 +60,7 @@ func (rn *raftNode) handleNodeExit(node core.NodeID) {
 		rn.group.LeaderDied(node)
 	}
 	if rn.controller != nil {
-		rn.controller.Ended(node)
+		rn.controller.NodeExited(node)
 	}
 }
 
@@ -71,32 +71,32 @@ func (rn *raftNode) liveNodes() []core.NodeID {
 	})
 }
 
-// publishSilent tells sessions which nodes their clients should not be sent to. It waits longer
-// than the controller does to take their partitions away.
-func (rn *raftNode) publishSilent() {
+// publishUnreachable tells sessions which nodes their clients should not be sent to. It waits
+// longer than the controller does to take their partitions away.
+func (rn *raftNode) publishUnreachable() {
 	view := rn.shard.Ports.Members.Load()
 	if view == nil {
 		return
 	}
-	var silent []core.NodeID
+	var unreachable []core.NodeID
 	for _, b := range view.Brokers() {
 		if at, heard := rn.lastHeard[b.ID]; b.ID != rn.shard.Options.Rules.Node &&
 			(!heard || rn.shard.Now-at >= 2*int64(peerTimeout)) {
-			silent = append(silent, b.ID)
+			unreachable = append(unreachable, b.ID)
 		}
 	}
 	// A node that is cut off cannot tell which nodes are down. If it omitted the others, its
 	// clients would forget them.
-	if rn.stale != "" || 2*len(silent) > len(view.Brokers()) {
-		silent = nil
+	if rn.stale != "" || 2*len(unreachable) > len(view.Brokers()) {
+		unreachable = nil
 	}
-	rn.shard.Ports.Members.SetSilent(silent)
-	rn.logLiveness(silent)
+	rn.shard.Ports.Members.SetUnreachable(unreachable)
+	rn.logLiveness(unreachable)
 }
 
 // logLiveness logs when a previously reachable node goes down, and when it comes back.
-func (rn *raftNode) logLiveness(silent []core.NodeID) {
-	for _, node := range silent {
+func (rn *raftNode) logLiveness(unreachable []core.NodeID) {
+	for _, node := range unreachable {
 		_, heard := rn.lastHeard[node]
 		if (heard || rn.exited[node]) && !slices.Contains(rn.loggedDown, node) {
 			rn.loggedDown = append(rn.loggedDown, node)
@@ -120,7 +120,7 @@ func (rn *raftNode) handleReport(r *mail.Message) {
 		if err != nil {
 			rn.logInvalid(r, err)
 		}
-		rn.controller.Take(r.From.Node, notes, rn.shard.Now)
+		rn.controller.HandleNotes(r.From.Node, notes, rn.shard.Now)
 		rn.stepDue = true
 		return
 	}
@@ -129,7 +129,7 @@ func (rn *raftNode) handleReport(r *mail.Message) {
 		return
 	}
 	if leader := rn.group.Status().Leader; leader != 0 && leader != own {
-		rn.shard.Tell(&mail.Message{Kind: r.Kind, From: rn.shard.Address(),
+		rn.shard.SendMessage(&mail.Message{Kind: r.Kind, From: rn.shard.Address(),
 			To: rn.shard.AddressAt(leader, core.MetadataPartition), Body: r.Body})
 	}
 }
@@ -148,7 +148,7 @@ func (rn *raftNode) runController() {
 		return
 	}
 	rn.stepDue = false
-	rn.controller.Heard(controller.Report{Node: own, Heard: rn.liveNodes()}, now)
+	rn.controller.Heartbeat(controller.NodeStatus{Node: own, Heard: rn.liveNodes()}, now)
 	rn.execute(rn.controller.Step(now, rn.service.state))
 	if now >= rn.membershipCheckAt {
 		rn.membershipCheckAt = now + int64(membershipInterval)
@@ -165,15 +165,15 @@ func (rn *raftNode) startController(term core.Term) {
 	rn.controller.RebuildAfter = rn.shard.Options.Cluster.RebuildAfter
 	rn.term, rn.stepDue, rn.inFlight = term, true, make(map[consensus.Token]bool)
 	for node, at := range rn.lastHeard {
-		rn.controller.Heard(controller.Report{Node: node, Heard: rn.peersHeardBy[node]}, at)
+		rn.controller.Heartbeat(controller.NodeStatus{Node: node, Heard: rn.peersHeardBy[node]}, at)
 	}
 	for node := range rn.exited {
-		rn.controller.Ended(node)
+		rn.controller.NodeExited(node)
 	}
 }
 
 // execute proposes a step's commands and sends its orders. Lost ones are reissued by a later step.
-func (rn *raftNode) execute(orders controller.Orders) {
+func (rn *raftNode) execute(orders controller.Actions) {
 	for _, command := range orders.Commands {
 		token, err := rn.group.Propose(cluster.AppendCommand(nil, command))
 		if err != nil {
@@ -199,18 +199,18 @@ func (rn *raftNode) execute(orders controller.Orders) {
 		}
 		messages[i].Body = n.Append(messages[i].Body)
 	}
-	for _, q := range orders.Questions {
+	for _, q := range orders.PositionRequests {
 		for _, id := range q.Partitions {
-			add(q.Node, controller.Note{Kind: controller.NoteAsk, Partition: id})
+			add(q.Node, controller.Note{Kind: controller.NotePositionRequest, Partition: id})
 		}
 	}
-	for _, y := range orders.Yields {
+	for _, y := range orders.Transfers {
 		a, _ := rn.service.state.Appointment(y.Partition)
-		add(a.Leader, controller.Note{Kind: controller.NoteYield, Partition: y.Partition,
+		add(a.Leader, controller.Note{Kind: controller.NoteTransfer, Partition: y.Partition,
 			Epoch: y.Epoch.Epoch, Node: y.To})
 	}
 	for i := range messages {
-		rn.shard.Tell(&messages[i])
+		rn.shard.SendMessage(&messages[i])
 	}
 }
 
@@ -218,7 +218,7 @@ func (rn *raftNode) execute(orders controller.Orders) {
 // so if that voter is in sync, and the metadata shows the result.
 func (rn *raftNode) transferLeadership(id core.PartitionID, to core.NodeID) {
 	if a, ok := rn.service.state.Appointment(id); ok {
-		rn.execute(controller.Orders{Yields: []controller.Yield{
+		rn.execute(controller.Actions{Transfers: []controller.Transfer{
 			{Epoch: controller.Epoch{Partition: id, Epoch: a.Epoch}, To: to}}})
 	}
 }

@@ -29,9 +29,9 @@ func TestIsolatedNodeReportsNoSilentPeers(t *testing.T) {
 		shard.Ports.Members, shard.Options.Rules.Node = members, 1
 		rn := &raftNode{shard: shard}
 		rn.lastHeard, rn.stale = c.heard, c.stale
-		rn.publishSilent()
+		rn.publishUnreachable()
 		got := slices.DeleteFunc([]core.NodeID{1, 2, 3}, func(id core.NodeID) bool {
-			return !members.Silent(id)
+			return !members.Unreachable(id)
 		})
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: the silent nodes are %v, want %v", name, got, c.want)

@@ -42,7 +42,7 @@ type tokens struct {
 func (rn *raftNode) registeredToken() core.StartToken {
 	options := &rn.shard.Options
 	n := rn.service.state.Node(options.Rules.Node)
-	if n != nil && n.Incarnation == options.Incarnation {
+	if n != nil && n.DirectoryID == options.DirectoryID {
 		return n.Token
 	}
 	return core.StartToken{}
@@ -112,13 +112,13 @@ func (rn *raftNode) announceToken() {
 	token := rn.durableHistory.Newest()
 	if token.Value != 0 && token.Value == rn.registeredToken().Value {
 		rn.announceAt = rn.shard.Now + int64(announceInterval)
-		rn.shard.Tell(&mail.Message{Kind: mail.MessageToken, From: rn.shard.Address(),
+		rn.shard.SendMessage(&mail.Message{Kind: mail.MessageToken, From: rn.shard.Address(),
 			Body: token.Append(nil)})
 	}
 }
 
 func (rn *raftNode) renewInterval() time.Duration {
-	if every := rn.shard.Options.Cluster.RenewEvery; every != 0 {
+	if every := rn.shard.Options.Cluster.RenewInterval; every != 0 {
 		return every
 	}
 	return renewIntervalDefault

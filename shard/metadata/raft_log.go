@@ -17,7 +17,7 @@ import (
 //	recordStart: start u64
 //	recordHistory: core.History, from core.LevelSafeguards on
 //	recordRecovered: a state that replaces all earlier records, from core.LevelSafeguards on
-//	state:       version u16 | start u64 | core.History, in raftStateHistory only | consensus.Kept
+//	state:       version u16 | start u64 | core.History, in raftStateHistory only | consensus.Stored
 //
 // A raftStateLost has only a version and a start. It says that the log before it is corrupt.
 //
@@ -72,7 +72,7 @@ func (rn *raftNode) replay(value []byte) error {
 	case value[1] == recordWrite:
 		w, err := consensus.ParseWrite(body)
 		if err == nil {
-			err = rn.persisted.Take(w)
+			err = rn.persisted.Apply(w)
 		}
 		return err
 	}
@@ -92,7 +92,7 @@ func (rn *raftNode) restoreState(state []byte) error {
 	}
 	w, err := consensus.ParseWrite(rest)
 	if err == nil {
-		err = rn.persisted.Take(w)
+		err = rn.persisted.Apply(w)
 	}
 	return err
 }
@@ -104,7 +104,7 @@ func (rn *raftNode) appendState(b []byte) []byte {
 	}
 	kept := rn.persisted
 	if rn.group != nil {
-		kept.Forget(rn.snapshot())
+		kept.Compact(rn.snapshot())
 	}
 	if rn.queuedToken.Value == 0 {
 		b = binary.BigEndian.AppendUint16(b, raftStateVersion)
@@ -154,14 +154,14 @@ func (rn *raftNode) flushLog() {
 			return // the next tick retries
 		}
 		if r.write != nil {
-			err := rn.persisted.Take(r.write)
+			err := rn.persisted.Apply(r.write)
 			core.Assert(err == nil, "the metadata group writes its log without gaps")
 		}
 		r.next, r.value, r.queuedAt = next, nil, rn.shard.Now
 		rn.unsynced.Push(rn.unwritten.Pop())
 	}
 	if len(rn.persisted.Entries) > retainedEntriesMax && rn.group != nil {
-		rn.persisted.Forget(rn.snapshot())
+		rn.persisted.Compact(rn.snapshot())
 	}
 }
 
@@ -177,13 +177,13 @@ func (rn *raftNode) recordApplied() {
 		return
 	}
 	rn.appliedIndexQueued = newest
-	w := &consensus.Write{Promise: rn.persisted.Promise}
+	w := &consensus.Write{HardState: rn.persisted.HardState}
 	for i := range rn.unwritten.Len() {
 		if before := (*rn.unwritten.At(i)).write; before != nil {
-			w.Promise = before.Promise
+			w.HardState = before.HardState
 		}
 	}
-	w.Promise.Commit = max(w.Promise.Commit, newest)
+	w.HardState.Commit = max(w.HardState.Commit, newest)
 	rn.write(w, false)
 	(*rn.unwritten.At(rn.unwritten.Len() - 1)).appliedIndex = newest
 }

@@ -17,7 +17,7 @@ type propagation struct {
 }
 
 type propagationQuestion struct {
-	port.Question
+	port.RPC
 	propagation *propagation
 }
 
@@ -31,10 +31,10 @@ func (rn *raftNode) awaitPropagation(c *change, epoch uint64) {
 	for i := range p.questions {
 		q, node := &p.questions[i], brokers[i].ID
 		if at, heard := rn.lastHeard[node]; heard && rn.shard.Now-at < int64(peerTimeout) &&
-			rn.shard.MayAsk() {
+			rn.shard.CanSendRPC() {
 			q.propagation = p
 			p.remaining++
-			rn.shard.Ask(&q.Question, q, &mail.Message{Kind: mail.MessageAwaitMetadata, Epoch: epoch,
+			rn.shard.SendRPC(&q.RPC, q, &mail.Message{Kind: mail.MessageAwaitMetadata, Epoch: epoch,
 				To: rn.shard.AddressAt(node, core.MetadataPartition)})
 		}
 	}
@@ -57,7 +57,7 @@ func (q *propagationQuestion) Answered(*mail.Message) {
 // Expire finishes the change without the nodes that have not responded.
 func (p *propagation) Expire() {
 	for i := range p.questions {
-		p.questions[i].Withdraw()
+		p.questions[i].Cancel()
 	}
 	p.node.complete(p.change)
 }

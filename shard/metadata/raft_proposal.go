@@ -21,8 +21,8 @@ type pendingRead struct {
 	token consensus.Token
 }
 
-// result is the outcome of a proposal or of a pending read.
-type result struct {
+// raftResult is the outcome of a proposal or of a pending read.
+type raftResult struct {
 	token   consensus.Token
 	outcome consensus.Outcome
 }
@@ -79,7 +79,7 @@ func (rn *raftNode) retryPending() {
 	}
 	for _, r := range rn.pendingReads {
 		if r.token == 0 {
-			r.token, _ = rn.group.Confirm()
+			r.token, _ = rn.group.ReadIndex()
 		}
 	}
 }
@@ -103,17 +103,17 @@ func (rn *raftNode) admit(r mail.Request) {
 		return
 	}
 	waiting := new(pendingRead)
-	rn.shard.Await(&waiting.RequestTimeout, &r)
+	rn.shard.StartTimeout(&waiting.RequestTimeout, &r)
 	rn.pendingReads = append(rn.pendingReads, waiting)
 }
 
 // Done records the outcome of a proposal or a confirmation.
 func (rn *raftNode) Done(token consensus.Token, o consensus.Outcome) {
-	rn.results = append(rn.results, result{token, o})
+	rn.results = append(rn.results, raftResult{token, o})
 }
 
 // handleResult resumes the read or the change that waited for a result.
-func (rn *raftNode) handleResult(e result) {
+func (rn *raftNode) handleResult(e raftResult) {
 	delete(rn.inFlight, e.token)
 	i := slices.IndexFunc(rn.pendingReads, func(r *pendingRead) bool { return r.token == e.token })
 	if i >= 0 {
@@ -136,7 +136,7 @@ func (rn *raftNode) handleResult(e result) {
 	switch e.outcome.Verdict {
 	case consensus.Unknown:
 		rn.failUnknown(c)
-	case consensus.Refused:
+	case consensus.Rejected:
 		rn.retries = append(rn.retries, c)
 	default:
 		applied, _ := e.outcome.Result.(*change)

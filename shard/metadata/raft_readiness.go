@@ -55,7 +55,7 @@ func (rn *raftNode) hasVoters() bool {
 		len(metadata.Nodes()) < 5 {
 		return false
 	}
-	return len(members.Voters) >= max(3, metadata.VotersWanted()) && !members.Changing()
+	return len(members.Voters) >= max(3, metadata.DesiredVoters()) && !members.Changing()
 }
 
 // reportWaiting tells /readyz what this node waits for. A new cluster that lacks voters opens its

@@ -62,7 +62,7 @@ func (rn *raftNode) advanceRecovery() {
 	switch {
 	case rn.stateLost && rn.shard.Now >= rn.requestAt:
 		rn.requestAt = rn.shard.Now + int64(registerInterval)
-		rn.shard.Tell(&mail.Message{Kind: mail.MessageConsensus, From: rn.shard.Address(),
+		rn.shard.SendMessage(&mail.Message{Kind: mail.MessageConsensus, From: rn.shard.Address(),
 			Body: consensus.RecoveryRequest(rn.recoveryToken)})
 	case rn.stateLost || s.replica.CommittedOffset(core.DurabilitySync) <= rn.recoveredAt:
 	case s.replica.LogStartOffset() < rn.recoveredAt:

@@ -39,7 +39,7 @@ func (rn *raftNode) open() error {
 		s.state = cluster.NewMetadata(rn.options())
 		rn.publishMembers()
 	}
-	if _, err := s.state.PlanRegister(options.Rules.Node, options.Incarnation); err != nil {
+	if _, err := s.state.PlanRegister(options.Rules.Node, options.DirectoryID); err != nil {
 		return err
 	}
 	if err := rn.checkHistory(); err != nil {
@@ -73,18 +73,18 @@ func (rn *raftNode) bootstrap() {
 // startAsOnlyVoter starts a log from a snapshot, with this node as the only voter.
 func (rn *raftNode) startAsOnlyVoter(state *cluster.Metadata, index core.Index, term core.Term) {
 	options := &rn.shard.Options
-	w := &consensus.Write{Promise: consensus.Promise{Term: term, Commit: index},
+	w := &consensus.Write{HardState: consensus.HardState{Term: term, Commit: index},
 		Snapshot: &consensus.Snapshot{Index: index, Term: term,
 			Members: consensus.Members{Voters: []core.NodeID{options.Rules.Node}},
 			State:   rn.encode(state)}}
 	rn.write(w, false)
-	rn.startGroup(consensus.Kept{Snapshot: *w.Snapshot, Promise: w.Promise})
+	rn.startGroup(consensus.Stored{Snapshot: *w.Snapshot, HardState: w.HardState})
 }
 
-func (rn *raftNode) startGroup(kept consensus.Kept) {
+func (rn *raftNode) startGroup(kept consensus.Stored) {
 	options := &rn.shard.Options
 	rn.group = consensus.New(consensus.Options{
-		Node: options.Rules.Node, Incarnation: options.Incarnation, Start: rn.startCount,
+		Node: options.Rules.Node, DirectoryID: options.DirectoryID, Start: rn.startCount,
 		Storage: rn, Links: rn, Machine: rn,
 	}, kept)
 	rn.appliedIndex, _ = rn.group.Position()

@@ -13,12 +13,12 @@ import (
 // A node on a disk snapshot applies the reservations that its previous process has already used.
 func TestOnlyThisStartupsProducerIDsAreUsed(t *testing.T) {
 	shard, state := &port.Shard{}, cluster.NewMetadata(cluster.Options{})
-	shard.Options.Rules.Node, shard.Options.Incarnation = 1, [16]byte{1}
+	shard.Options.Rules.Node, shard.Options.DirectoryID = 1, [16]byte{1}
 	s := &Service{shard: shard}
 	s.decider = &raftNode{service: s, shard: shard, startCount: 2}
 	_, _ = state.Apply(&cluster.FeatureFinalize{Level: core.LevelNewest})
 	for start, want := range []bool{false, true} {
-		if _, err := state.Apply(&cluster.NodeStart{Node: 1, Incarnation: [16]byte{1},
+		if _, err := state.Apply(&cluster.NodeStart{Node: 1, DirectoryID: [16]byte{1},
 			Start: uint64(start + 1), Level: core.LevelNewest}); err != nil {
 			t.Fatal(err)
 		}

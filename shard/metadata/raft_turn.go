@@ -44,7 +44,7 @@ func (rn *raftNode) Expire() {
 		rn.renewToken()
 		rn.register()
 		rn.checkStale()
-		rn.publishSilent()
+		rn.publishUnreachable()
 		rn.checkStop()
 		rn.service.reserveAhead()
 	}
@@ -88,11 +88,11 @@ func (rn *raftNode) register() {
 	}
 	rn.registerAt = rn.shard.Now + int64(registerInterval)
 	options := &rn.shard.Options
-	if err := rn.service.state.Retired(options.Rules.Node, options.Incarnation); err != nil {
+	if err := rn.service.state.Retired(options.Rules.Node, options.DirectoryID); err != nil {
 		rn.service.host.Fail(errors.New(err.Text))
 		return
 	}
-	command := &cluster.NodeStart{Node: options.Rules.Node, Incarnation: options.Incarnation,
+	command := &cluster.NodeStart{Node: options.Rules.Node, DirectoryID: options.DirectoryID,
 		Start: rn.startCount, Level: core.LevelNewest, ReplicasMax: core.PartitionsPerNodeMax,
 		Listeners: options.Cluster.Listeners, Shards: uint16(options.Shards),
 		Rack: options.Cluster.Rack}
@@ -105,7 +105,7 @@ func (rn *raftNode) register() {
 	}
 	// A node that is not in the group yet, or whose address has changed, hears from no leader. Any
 	// node can forward the registration.
-	rn.shard.Tell(&mail.Message{Kind: mail.MessageNodeStart, From: rn.shard.Address(),
+	rn.shard.SendMessage(&mail.Message{Kind: mail.MessageNodeStart, From: rn.shard.Address(),
 		Body: cluster.AppendCommand(nil, command)})
 }
 
@@ -133,13 +133,13 @@ func (rn *raftNode) receive(r mail.Message) {
 		command, err := cluster.ParseCommand(r.Body)
 		if start, ok := command.(*cluster.NodeStart); err == nil && ok && rn.group != nil &&
 			start.Node == r.From.Node &&
-			rn.service.state.Retired(start.Node, start.Incarnation) == nil {
+			rn.service.state.Retired(start.Node, start.DirectoryID) == nil {
 			if n := rn.service.state.Node(start.Node); n == nil || n.Start < start.Start {
 				_, _ = rn.group.Propose(r.Body) // the sender retries until it is registered
 			}
 		}
-	case mail.MessageFound:
-		if rn.group == nil && rn.persisted.Promise == (consensus.Promise{}) {
+	case mail.MessageBootstrap:
+		if rn.group == nil && rn.persisted.HardState == (consensus.HardState{}) {
 			rn.expected = slices.Compact(slices.Sorted(slices.Values(parseNodeIDs(r.Body))))
 			rn.expectVoters()
 			rn.bootstrap()
@@ -156,9 +156,9 @@ func (rn *raftNode) receive(r mail.Message) {
 	case mail.MessageWrote:
 		rn.wrote = true
 		rn.renewToken()
-	case mail.MessageHeard:
+	case mail.MessageAlive:
 		rn.handleHeartbeat(&r)
-	case mail.MessageEnded:
+	case mail.MessageNodeExited:
 		rn.handleNodeExit(r.From.Node)
 	case mail.MessageReplicaReport:
 		rn.handleReport(&r)
@@ -201,7 +201,7 @@ func (rn *raftNode) run() {
 		rn.epochWaiters = slices.DeleteFunc(rn.epochWaiters, func(r mail.Message) bool {
 			seen := view.Epoch() >= r.Epoch
 			if seen {
-				rn.shard.AnswerQuestion(r.From, r.Question, mail.Message{})
+				rn.shard.AnswerRPC(r.From, r.RequestID, mail.Message{})
 			}
 			return seen
 		})

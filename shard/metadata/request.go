@@ -53,7 +53,7 @@ func (s *Service) handle(r *mail.Request) {
 		s.autoCreate(r, body)
 	case *mail.MetadataEpoch:
 		s.shard.Reply(r, &mail.MetadataEpoch{Epoch: s.state.Epoch()})
-	case *mail.GroupsTopicWanted:
+	case *mail.CreateGroupsTopic:
 		s.createGroups(r)
 	default:
 		err = proto.CodeUnknownCommand.Errorf("the metadata has no command of type %T", r.Body)
@@ -73,7 +73,7 @@ func (s *Service) create(r *mail.Request, body *proto.CreateTopicRequest) *proto
 	}
 	topic := core.Topic{Replicas: int(command.Replicas)}
 	response := &proto.CreateTopicResponse{Partitions: command.Partitions,
-		Replicas: uint16(topic.Factor(s.state.NodesStaying()))}
+		Replicas: uint16(topic.Factor(s.state.RemainingNodes()))}
 	if body.ValidateOnly {
 		return s.validate(r, command, response)
 	}
@@ -131,9 +131,9 @@ func (s *Service) alterQueue(r *mail.Request, body *proto.AlterQueueRequest) *pr
 // the reactor then reports them as missing.
 func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 	group := &changeGroup{}
-	s.shard.Await(&group.RequestTimeout, r)
+	s.shard.StartTimeout(&group.RequestTimeout, r)
 	for _, name := range body.Names {
-		command, err := s.state.PlanNamed(name, s.shard.Ports.TopicIDs(),
+		command, err := s.state.PlanAutoCreate(name, s.shard.Ports.TopicIDs(),
 			s.shard.Options.Rules)
 		if err != nil || s.checkTopicQuota(command.Name, command.Partitions) != nil {
 			continue
@@ -153,7 +153,7 @@ func (s *Service) autoCreate(r *mail.Request, body *proto.MetadataRequest) {
 // createGroups creates the groups topic, which may already exist or be pending.
 func (s *Service) createGroups(r *mail.Request) {
 	group := &changeGroup{}
-	s.shard.Await(&group.RequestTimeout, r)
+	s.shard.StartTimeout(&group.RequestTimeout, r)
 	command, err := s.state.PlanGroups(s.shard.Ports.TopicIDs(), s.shard.Options.Rules)
 	if err == nil {
 		group.remaining = 1

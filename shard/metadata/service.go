@@ -97,7 +97,7 @@ func (s *Service) Run() {
 
 // Busy reports whether there are unsent orders and room to send them.
 func (s *Service) Busy() bool {
-	return s.current != nil && len(s.current.unsent) > 0 && s.shard.MayAsk()
+	return s.current != nil && len(s.current.unsent) > 0 && s.shard.CanSendRPC()
 }
 
 // Stop fails the requests that wait for a quorum or for producer IDs. Changes that are already in

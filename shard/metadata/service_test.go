@@ -81,7 +81,7 @@ func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
 		t.Fatal("seen before it is durable")
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if n.View.TopicByName("t") == nil || len(n.Answers()) != 1 {
 		t.Fatal("not created")
 	}
@@ -103,7 +103,7 @@ func TestCreateIsSeenWhenEveryShardHasIt(t *testing.T) {
 		t.Error("the loop may park with messages that nobody got")
 	}
 	n.Outs[0].MessagesFull, n.Outs[1].MessagesFull = false, false
-	n.Settle()
+	n.RunUntilIdle()
 	if n.View.TopicByName("t") == nil || len(n.Answers()) != 1 {
 		t.Fatal("not created")
 	}
@@ -146,7 +146,7 @@ func TestConcurrentCreatesOfOneName(t *testing.T) {
 	b := a
 	n.Send(&a)
 	n.Send(&b)
-	n.Settle()
+	n.RunUntilIdle()
 	got := n.Answers()
 	slices.SortFunc(got, func(a, b mail.Answer) int { return cmp.Compare(a.ID, b.ID) })
 	if len(got) != 2 || got[0].Err != nil || got[1].Err == nil ||
@@ -180,7 +180,7 @@ func TestChangesInFlightAreBounded(t *testing.T) {
 		t.Errorf("%d answers and %d topics before anything is durable", len(got), n.View.Topics())
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != metadata.ChangesMax || n.View.Topics() != metadata.ChangesMax {
 		t.Errorf("%d answers, %d topics", len(got), n.View.Topics())
 	}
@@ -203,7 +203,7 @@ func TestProducerIDsAreUniqueAcrossBlocks(t *testing.T) {
 		r := mail.Request{Kind: mail.RequestAdmin, Body: &proto.InitProducerRequest{}}
 		n.Send(&r)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	for _, a := range n.Answers() {
 		body, ok := a.Body.(*proto.InitProducerResponse)
 		if !ok || seen[body.ProducerID] || body.ProducerID < 0 || body.ProducerEpoch != 0 {
@@ -222,14 +222,14 @@ func TestChangeTimesOut(t *testing.T) {
 	r := mail.Request{Kind: mail.RequestAdmin,
 		Body: &proto.CreateTopicRequest{Name: "t", TimeoutMs: 100}}
 	n.Send(&r)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Clock.Advance(110 * time.Millisecond)
 	n.Machines[0].Tick()
 	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("answers %+v", got)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 0 || n.View.TopicByName("t") == nil {
 		t.Errorf("answers %+v; the change must still happen", got)
 	}
@@ -258,7 +258,7 @@ func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 			t.Fatalf("%T: answers %+v", body, got)
 		}
 		n.Held = false
-		n.Settle()
+		n.RunUntilIdle()
 		if got := n.Answers(); len(got) != 0 || n.Timers() != 0 {
 			t.Errorf("%T: answers %+v, %d timers", body, got, n.Timers())
 		}

@@ -22,8 +22,8 @@ func (s *Shard) Send(reactor uint8) {
 	s.Answer = mail.Answer{}
 }
 
-// SendWaiting retries the responses and messages that did not fit in their rings.
-func (s *Shard) SendWaiting() {
+// SendPending retries the responses and messages that did not fit in their rings.
+func (s *Shard) SendPending() {
 	for i := range s.outboxes {
 		box := &s.outboxes[i].answers
 		for box.Len() > 0 && s.Ports.Out.Answer(i, box.Front()) {
@@ -33,8 +33,8 @@ func (s *Shard) SendWaiting() {
 	s.sendMessages()
 }
 
-// AnswersWait reports whether any responses are waiting for room in a ring.
-func (s *Shard) AnswersWait() bool {
+// HasPendingAnswers reports whether any responses are waiting for room in a ring.
+func (s *Shard) HasPendingAnswers() bool {
 	for i := range s.outboxes {
 		if s.outboxes[i].answers.Len() > 0 {
 			return true
@@ -52,7 +52,7 @@ func (s *Shard) Reply(r *mail.Request, body any) {
 
 // Refuse responds to a request with an error.
 func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
-	if s.Withhold == nil || !s.Withhold(*r, err) {
+	if s.DeferError == nil || !s.DeferError(*r, err) {
 		s.RefuseNow(r, err)
 	}
 }
@@ -76,8 +76,8 @@ func (s *Shard) RefuseWith(r *mail.Request, err *proto.Error, body any) {
 	s.Send(r.Reactor)
 }
 
-// RefuseAt is like RefuseNow for a caller that has kept only the request's identifying fields.
-func (s *Shard) RefuseAt(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
+// RefuseByID is like RefuseNow for a caller that has kept only the request's identifying fields.
+func (s *Shard) RefuseByID(reactor uint8, conn mail.ConnRef, id uint64, partition core.PartitionID,
 	received int64, err *proto.Error) {
 	s.refuse(mail.AnswerError, reactor, conn, id, partition, received, err)
 }

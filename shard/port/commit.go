@@ -55,7 +55,7 @@ func (q *CommitQueue) All(yield func(CommitWaiter) bool) {
 func (q *CommitQueue) Advance(r *replica.Replica) {
 	for q.waiting.Len() > 0 && q.waiting.Front().reached(r) {
 		q.waiting.Pop().waiter.Committed()
-		q.waiting.Rest()
+		q.waiting.Shrink()
 	}
 }
 

@@ -18,7 +18,7 @@ type Connection struct {
 	fetches       []Fetch
 	subscriptions []Subscription // in the order of their creation
 
-	held int64 // bytes of responses that are being read or sent
+	reservedBytes int64 // bytes of responses that are being read or sent
 	// Readers waiting for the connection's share of memory. It is empty while held is 0, so there
 	// is always a pending release that will wake them.
 	waiting core.Queue[ConnectionReader]
@@ -30,8 +30,8 @@ var connections = NewPool[Connection]()
 type Fetch interface {
 	// Cancel ends the fetch without a response, because its connection has closed.
 	Cancel()
-	// Moved gives the fetch its new index among the connection's fetches.
-	Moved(place int)
+	// SetIndex gives the fetch its new index among the connection's fetches.
+	SetIndex(index int)
 }
 
 // Subscription pushes records to a connection.
@@ -47,24 +47,24 @@ func (s *Shard) Connection(r *mail.Request) *Connection {
 	key := connectionKey{r.Reactor, r.Conn}
 	c := s.connections[key]
 	if c == nil {
-		c = connections.Take(s)
+		c = connections.Get(s)
 		c.key = key
 		s.connections[key] = c
 	}
 	return c
 }
 
-// Known returns the state of a request's connection, or nil if there is none.
-func (s *Shard) Known(r *mail.Request) *Connection {
+// FindConnection returns the state of a request's connection, or nil if there is none.
+func (s *Shard) FindConnection(r *mail.Request) *Connection {
 	return s.connections[connectionKey{r.Reactor, r.Conn}]
 }
 
-// Held returns the number of connections with state on this shard.
-func (s *Shard) Held() int { return len(s.connections) }
+// ConnectionCount returns the number of connections with state on this shard.
+func (s *Shard) ConnectionCount() int { return len(s.connections) }
 
-// Release drops a connection's state if it is empty.
-func (s *Shard) Release(c *Connection) {
-	if s.connections[c.key] != c || len(c.fetches) > 0 || len(c.subscriptions) > 0 || c.held != 0 {
+// ReleaseConnection drops a connection's state if it is empty.
+func (s *Shard) ReleaseConnection(c *Connection) {
+	if s.connections[c.key] != c || len(c.fetches) > 0 || len(c.subscriptions) > 0 || c.reservedBytes != 0 {
 		return
 	}
 	core.Assert(c.waiting.Len() == 0, "no request may wait for memory while all of it is free")
@@ -76,7 +76,7 @@ func (s *Shard) Release(c *Connection) {
 // Disconnect cancels a connection's fetches and subscriptions. The reactor still returns the
 // batches that it holds.
 func (s *Shard) Disconnect(r *mail.Request) {
-	c := s.Known(r)
+	c := s.FindConnection(r)
 	if c == nil {
 		return
 	}
@@ -86,7 +86,7 @@ func (s *Shard) Disconnect(r *mail.Request) {
 	for len(c.subscriptions) > 0 {
 		c.subscriptions[len(c.subscriptions)-1].End()
 	}
-	s.Release(c)
+	s.ReleaseConnection(c)
 }
 
 // Fetches returns the number of pending fetches.
@@ -94,15 +94,15 @@ func (c *Connection) Fetches() int { return len(c.fetches) }
 
 // AddFetch adds a pending fetch.
 func (c *Connection) AddFetch(f Fetch) {
-	f.Moved(len(c.fetches))
+	f.SetIndex(len(c.fetches))
 	c.fetches = append(c.fetches, f)
 }
 
 // RemoveFetch removes the fetch at an index.
-func (c *Connection) RemoveFetch(place int) {
+func (c *Connection) RemoveFetch(index int) {
 	last := len(c.fetches) - 1
-	c.fetches[place] = c.fetches[last]
-	c.fetches[place].Moved(place)
+	c.fetches[index] = c.fetches[last]
+	c.fetches[index].SetIndex(index)
 	c.fetches[last] = nil
 	c.fetches = c.fetches[:last]
 }

@@ -23,8 +23,8 @@ type Memory struct {
 
 // Reader reads records, and waits when the shard has no memory for them.
 type Reader interface {
-	// Want returns the size of the next read.
-	Want() int64
+	// NextReadSize returns the size of the next read.
+	NextReadSize() int64
 	// ReadNow resumes the reader immediately, because it has waited longest.
 	ReadNow()
 }
@@ -39,39 +39,39 @@ type ConnectionReader interface {
 // Owner is notified when the batches of its response have been written to the socket.
 type Owner interface{ Returned(bytes int64) }
 
-// memoryShareMin fits the largest chunk or batch, including its slab.
-const memoryShareMin = 2 << 20
+// memoryQuotaMin fits the largest chunk or batch, including its slab.
+const memoryQuotaMin = 2 << 20
 
-// share returns the memory limit of one partition or connection: an eighth of the shard's, but at
-// least one maximum-size batch, which could otherwise never be served.
-func (s *Shard) share() int64 { return max(s.Options.MemoryBytes/8, memoryShareMin) }
+// memoryQuota returns the memory limit of one partition or connection: an eighth of the shard's,
+// but at least one maximum-size batch, which could otherwise never be served.
+func (s *Shard) memoryQuota() int64 { return max(s.Options.MemoryBytes/8, memoryQuotaMin) }
 
-// PartitionShare returns the memory limit for one partition's batches.
-func (s *Shard) PartitionShare() int64 { return cmp.Or(s.Options.PartitionBytes, s.share()) }
+// PartitionQuota returns the memory limit for one partition's batches.
+func (s *Shard) PartitionQuota() int64 { return cmp.Or(s.Options.PartitionBytes, s.memoryQuota()) }
 
 // Admit returns an error if there is no memory for a new batch in a partition that already has
 // waiting bytes unacknowledged. Half of the shard's memory is for incoming batches, and half for
 // responses.
 func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
-	if waiting > 0 && waiting+bytes > s.PartitionShare() {
-		return errOverloadedShare
+	if waiting > 0 && waiting+bytes > s.PartitionQuota() {
+		return errOverloadedPartition
 	}
 	if s.Memory.Pending > 0 &&
-		s.Memory.Pending+bytes > max(s.Options.MemoryBytes/2, memoryShareMin) {
+		s.Memory.Pending+bytes > max(s.Options.MemoryBytes/2, memoryQuotaMin) {
 		return ErrOverloadedTotal
 	}
 	return nil
 }
 
-// Readable reports whether the shard has memory to read bytes more.
-func (s *Shard) Readable(bytes int64) bool {
+// HasReadMemory reports whether the shard has memory to read bytes more.
+func (s *Shard) HasReadMemory(bytes int64) bool {
 	return s.Memory.Answers == 0 ||
-		s.Memory.Answers+bytes <= max(s.Options.MemoryBytes/2, memoryShareMin)
+		s.Memory.Answers+bytes <= max(s.Options.MemoryBytes/2, memoryQuotaMin)
 }
 
-// ReadableFor reports whether a connection's share of memory has room to read bytes more.
-func (s *Shard) ReadableFor(c *Connection, bytes int64) bool {
-	return c.held == 0 || c.held+bytes <= s.share()
+// HasReadMemoryFor reports whether a connection's share of memory has room to read bytes more.
+func (s *Shard) HasReadMemoryFor(c *Connection, bytes int64) bool {
+	return c.reservedBytes == 0 || c.reservedBytes+bytes <= s.memoryQuota()
 }
 
 // WaitForMemory queues a reader until sent responses have released memory.
@@ -86,22 +86,22 @@ func (s *Shard) WaitForConnection(c *Connection, r ConnectionReader) {
 	c.waiting.Push(r)
 }
 
-// Hold charges response memory to a connection and the shard.
-func (s *Shard) Hold(c *Connection, bytes int64) {
+// ReserveMemory charges response memory to a connection and the shard.
+func (s *Shard) ReserveMemory(c *Connection, bytes int64) {
 	s.Memory.Answers += bytes
-	c.held += bytes
+	c.reservedBytes += bytes
 }
 
-// Unhold releases memory charged by Hold.
-func (s *Shard) Unhold(c *Connection, bytes int64) {
-	s.Hold(c, -bytes)
+// ReleaseMemory releases memory charged by Hold.
+func (s *Shard) ReleaseMemory(c *Connection, bytes int64) {
+	s.ReserveMemory(c, -bytes)
 	c.resume()
-	s.Release(c)
+	s.ReleaseConnection(c)
 }
 
-// Adjust replaces a read's reservation with the size that it actually found.
-func (s *Shard) Adjust(c *Connection, found, reserved int64) {
-	s.Hold(c, found-reserved)
+// AdjustMemory replaces a read's reservation with the size that it actually found.
+func (s *Shard) AdjustMemory(c *Connection, found, reserved int64) {
+	s.ReserveMemory(c, found-reserved)
 	if found < reserved {
 		c.resume()
 	}
@@ -114,7 +114,7 @@ const resumeMax = 16
 // it was released, it retries every reader, because nothing would call resume again.
 func (c *Connection) resume() {
 	n := c.waiting.Len()
-	if c.held > 0 {
+	if c.reservedBytes > 0 {
 		n = min(n, resumeMax)
 	}
 	for ; n > 0; n-- {
@@ -122,26 +122,26 @@ func (c *Connection) resume() {
 	}
 }
 
-// Resume runs the readers that have waited longest for the shard's memory, while the first one fits
-// and more returns true. A reader whose connection has used up its share moves to that connection's
-// queue, so it does not block the others.
-func (s *Shard) Resume(more func() bool) {
-	for n := 0; n < resumeMax && more() && s.MemoryFits(); n++ {
+// ResumeReaders runs the readers that have waited longest for the shard's memory, while the first
+// one fits and more returns true. A reader whose connection has used up its share moves to that
+// connection's queue, so it does not block the others.
+func (s *Shard) ResumeReaders(more func() bool) {
+	for n := 0; n < resumeMax && more() && s.CanResumeReader(); n++ {
 		s.Memory.waiting.Pop().ReadNow()
 	}
 }
 
-// MemoryFits reports whether there is enough memory for the longest-waiting reader.
-func (s *Shard) MemoryFits() bool {
-	return s.Memory.waiting.Len() > 0 && s.Readable((*s.Memory.waiting.Front()).Want())
+// CanResumeReader reports whether there is enough memory for the longest-waiting reader.
+func (s *Shard) CanResumeReader() bool {
+	return s.Memory.waiting.Len() > 0 && s.HasReadMemory((*s.Memory.waiting.Front()).NextReadSize())
 }
 
-var spareBatches = NewPool[mail.Batches]()
+var batchesPool = NewPool[mail.Batches]()
 
 // Pack moves a read's result into a response's batches. It swaps their slices to avoid allocating.
 // The store has already coalesced short runs, so they fit in one socket write.
 func (s *Shard) Pack(r *segment.Read, owner Owner) *mail.Batches {
-	batches := spareBatches.Take(s)
+	batches := batchesPool.Get(s)
 	batches.Slices, r.Slices = r.Slices, batches.Slices[:0]
 	batches.Slabs, r.Slabs = r.Slabs, batches.Slabs[:0]
 	batches.Bytes, batches.Owner = r.Bytes, owner
@@ -156,7 +156,7 @@ func (s *Shard) Unpack(batches *mail.Batches) {
 	}
 	clear(batches.Slices)
 	*batches = mail.Batches{Slices: batches.Slices[:0], Slabs: batches.Slabs[:0]}
-	spareBatches.Put(s, batches)
+	batchesPool.Put(s, batches)
 }
 
 // Returned releases batches that the reactor has sent, and notifies their owner.

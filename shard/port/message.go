@@ -9,49 +9,49 @@ import (
 )
 
 const (
-	// askAgainMin and askAgainMax are the initial and maximum backoff for resending a question. A
+	// rpcBackoffMin and rpcBackoffMax are the initial and maximum backoff for resending a question. A
 	// busy disk can take longer than that, so the receiver recognizes a retry and continues the
 	// work that it has started.
-	askAgainMin = 200 * time.Millisecond
-	askAgainMax = 5 * time.Second
+	rpcBackoffMin = 200 * time.Millisecond
+	rpcBackoffMax = 5 * time.Second
 
-	// questionsMax is the number of pending questions that MayAsk allows.
-	questionsMax = 1024
+	// pendingRPCsMax is the number of pending questions that CanSendRPC allows.
+	pendingRPCsMax = 1024
 
 	// messagesWaitingMax limits the messages waiting for room in a ring. Further messages are
 	// dropped, and recovered by retrying the question.
-	messagesWaitingMax = 2 * questionsMax
+	messagesWaitingMax = 2 * pendingRPCsMax
 )
 
 // messages holds a shard's outgoing messages, to other shards and to itself.
 //
 // Invariant: questions holds exactly the pending questions, keyed by number.
 type messages struct {
-	questions map[uint64]*Question
-	number    uint64                   // of the newest question
-	waiting   core.Queue[mail.Message] // messages waiting for room in a ring
-	own       core.Queue[mail.Message] // messages to this shard
-	out       mail.Message             // passed by reference; a message on the stack would escape
+	rpcs     map[uint64]*RPC
+	lastID   uint64                   // of the newest question
+	waiting  core.Queue[mail.Message] // messages waiting for room in a ring
+	loopback core.Queue[mail.Message] // messages to this shard
+	out      mail.Message             // passed by reference; a message on the stack would escape
 }
 
 // init numbers questions starting from the wall clock, so that a late response to the previous
 // process matches no question.
 func (m *messages) init(wall int64) {
-	m.questions, m.number = make(map[uint64]*Question), uint64(wall)
+	m.rpcs, m.lastID = make(map[uint64]*RPC), uint64(wall)
 }
 
-// Question is a request to a shard that is resent until it gets a response. The caller embeds or
+// RPC is a request to a shard that is resent until it gets a response. The caller embeds or
 // keeps it, and can reuse it once it has finished.
-type Question struct {
+type RPC struct {
 	shard   *Shard // nil while the question is not in use
-	asker   Asker
+	handler RPCHandler
 	message mail.Message
 	timer   Timer
-	wait    time.Duration // before it is sent again
+	backoff time.Duration // before it is sent again
 }
 
-// Asker receives the response to a question.
-type Asker interface {
+// RPCHandler receives the response to a question.
+type RPCHandler interface {
 	// Answered handles the response. The question has finished and can be reused immediately.
 	Answered(answer *mail.Message)
 }
@@ -109,43 +109,43 @@ func (s *Shard) Addresses() (list []mail.Address) {
 	return list
 }
 
-// MayAsk reports whether there is room for another question. Callers that send many must wait until
+// CanSendRPC reports whether there is room for another question. Callers that send many must wait until
 // there is.
-func (s *Shard) MayAsk() bool { return len(s.messages.questions) < questionsMax }
+func (s *Shard) CanSendRPC() bool { return len(s.messages.rpcs) < pendingRPCsMax }
 
-// Questions returns the number of pending questions.
-func (s *Shard) Questions() int { return len(s.messages.questions) }
+// PendingRPCs returns the number of pending questions.
+func (s *Shard) PendingRPCs() int { return len(s.messages.rpcs) }
 
-// Ask resends a question until it gets a response. A question for a partition goes to that
+// SendRPC resends a question until it gets a response. A question for a partition goes to that
 // partition's current leader, and any other goes to m.To.
-func (s *Shard) Ask(q *Question, asker Asker, m *mail.Message) {
+func (s *Shard) SendRPC(q *RPC, handler RPCHandler, m *mail.Message) {
 	core.Assert(q.shard == nil, "a request to another shard must finish before it is reused")
-	s.messages.number++
-	q.shard, q.asker, q.message, q.wait = s, asker, *m, askAgainMin
-	q.message.From, q.message.Question = s.Address(), s.messages.number
-	s.messages.questions[q.message.Question] = q
+	s.messages.lastID++
+	q.shard, q.handler, q.message, q.backoff = s, handler, *m, rpcBackoffMin
+	q.message.From, q.message.RequestID = s.Address(), s.messages.lastID
+	s.messages.rpcs[q.message.RequestID] = q
 	q.send()
 }
 
-func (q *Question) send() {
+func (q *RPC) send() {
 	s := q.shard
-	if q.message.Partition != 0 && q.message.Kind.Leaves() {
+	if q.message.Partition != 0 && q.message.Kind.Routable() {
 		q.message.To = s.AddressOf(q.message.Partition)
 	}
-	s.Wheel.Arm(&q.timer, q, s.Now+int64(q.wait))
-	q.wait = min(2*q.wait, askAgainMax)
-	s.Tell(&q.message)
+	s.Wheel.Arm(&q.timer, q, s.Now+int64(q.backoff))
+	q.backoff = min(2*q.backoff, rpcBackoffMax)
+	s.SendMessage(&q.message)
 }
 
 // Expire resends the question.
-func (q *Question) Expire() { q.send() }
+func (q *RPC) Expire() { q.send() }
 
-// Withdraw cancels a question. It does nothing if the question has already finished.
-func (q *Question) Withdraw() {
+// Cancel cancels a question. It does nothing if the question has already finished.
+func (q *RPC) Cancel() {
 	if s := q.shard; s != nil {
 		s.Wheel.Disarm(&q.timer)
-		delete(s.messages.questions, q.message.Question)
-		*q = Question{}
+		delete(s.messages.rpcs, q.message.RequestID)
+		*q = RPC{}
 	}
 }
 
@@ -153,29 +153,29 @@ func (q *Question) Withdraw() {
 // dropped. NOT_LEADER and SHUTTING_DOWN leave the question open, so it is resent to the partition's
 // leader at that time.
 func (s *Shard) Answered(answer *mail.Message) {
-	q := s.messages.questions[answer.Question]
+	q := s.messages.rpcs[answer.RequestID]
 	if q == nil || answer.Code == proto.CodeNotLeader || answer.Code == proto.CodeShuttingDown {
 		return
 	}
-	asker := q.asker
-	q.Withdraw()
-	asker.Answered(answer)
+	handler := q.handler
+	q.Cancel()
+	handler.Answered(answer)
 }
 
-// AnswerQuestion responds to a shard's question.
-func (s *Shard) AnswerQuestion(to mail.Address, question uint64, answer mail.Message) {
+// AnswerRPC responds to a shard's question.
+func (s *Shard) AnswerRPC(to mail.Address, requestID uint64, answer mail.Message) {
 	s.messages.out = answer
 	m := &s.messages.out
-	m.Kind, m.From, m.To, m.Question = mail.MessageAnswer, s.Address(), to, question
-	s.Tell(m)
+	m.Kind, m.From, m.To, m.RequestID = mail.MessageAnswer, s.Address(), to, requestID
+	s.SendMessage(m)
 }
 
-// Tell sends a message, or keeps a copy until there is room. A message to this shard is queued too,
+// SendMessage sends a message, or keeps a copy until there is room. A message to this shard is queued too,
 // so it is received later in the same turn rather than reentrantly.
-func (s *Shard) Tell(m *mail.Message) {
+func (s *Shard) SendMessage(m *mail.Message) {
 	switch {
 	case m.To == s.Address():
-		s.messages.own.Push(*m)
+		s.messages.loopback.Push(*m)
 	case s.Ports.Out.Message(m):
 	case s.messages.waiting.Len() < messagesWaitingMax:
 		s.messages.waiting.Push(*m)
@@ -193,13 +193,15 @@ func (s *Shard) sendMessages() {
 	}
 }
 
-// MessagesWait reports whether any messages are waiting for room or addressed to this shard.
-func (s *Shard) MessagesWait() bool { return s.messages.waiting.Len()+s.messages.own.Len() > 0 }
+// HasPendingMessages reports whether any messages are waiting for room or addressed to this shard.
+func (s *Shard) HasPendingMessages() bool {
+	return s.messages.waiting.Len()+s.messages.loopback.Len() > 0
+}
 
-// ReceiveOwn delivers the messages that this shard has sent to itself.
-func (s *Shard) ReceiveOwn(receive func(*mail.Message)) {
-	for s.messages.own.Len() > 0 {
-		m := s.messages.own.Pop()
+// ReceiveLoopback delivers the messages that this shard has sent to itself.
+func (s *Shard) ReceiveLoopback(receive func(*mail.Message)) {
+	for s.messages.loopback.Len() > 0 {
+		m := s.messages.loopback.Pop()
 		receive(&m)
 	}
 }

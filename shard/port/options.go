@@ -29,8 +29,8 @@ type Options struct {
 	ScheduleMemoryBytes int64
 	// IDLoan reports the memory of message IDs to the pool. Only MemoryBytes limits them.
 	IDLoan core.Loan
-	// Expander limits the memory for decompression. Only workers may use it. It may be nil.
-	Expander *core.Expander
+	// DecompressBudget limits the memory for decompression. Only workers may use it. It may be nil.
+	DecompressBudget *core.DecompressBudget
 
 	FetchBytesMax   int
 	FetchRecordsMax int
@@ -46,9 +46,9 @@ type Options struct {
 	// RequestTimeout applies to requests with a timeout of 0.
 	RequestTimeout time.Duration
 
-	// Incarnation identifies the data directory. Rules names the node and limits CREATE_TOPIC.
+	// DirectoryID identifies the data directory. Rules names the node and limits CREATE_TOPIC.
 	// Apart from the node ID, these matter only on the metadata shard.
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	Rules       cluster.Rules
 	Metadata    cluster.Options
 	// Cluster is nil on a standalone broker.
@@ -65,8 +65,8 @@ type Cluster struct {
 	Limits replica.Limits
 	// ForceController is the metadata epoch at which startup proceeds without a quorum, or 0.
 	ForceController uint64
-	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
-	RenewEvery time.Duration
+	// RenewInterval is the time between two renewals of the node's start token; 0 is the default.
+	RenewInterval time.Duration
 	// RebuildAfter is how long a node may be down before its replicas move elsewhere; 0 is forever.
 	RebuildAfter time.Duration
 	// Probes is where the metadata shard reports to the health probes.

@@ -29,7 +29,7 @@ type Part interface {
 	// the part.
 	Start()
 	// Stop fails the requests that are not in the commit queue, and stops all timers. It is called
-	// at shutdown, and again with Partition.Gone set if the partition is retired.
+	// at shutdown, and again with Partition.Retired set if the partition is retired.
 	Stop(why *proto.Error)
 }
 

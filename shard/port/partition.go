@@ -19,8 +19,8 @@ type Partition struct {
 	Commits CommitQueue
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
-	Gone        bool // retired: late completions must stop
-	WhyGone     *proto.Error
+	Retired     bool // retired: late completions must stop
+	RetiredErr  *proto.Error
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats
 	// AttributesEnd is an offset at and after which no batch has attributes.
@@ -38,12 +38,13 @@ func (p *Partition) HighWatermark() core.Offset {
 // LeaderEpoch returns the epoch of the next append.
 func (p *Partition) LeaderEpoch() core.LeaderEpoch { return p.Replica.Epoch() }
 
-// Servable returns an error if a request with the given leader epoch cannot be served. An epoch of
+// CheckServable returns an error if a request with the given leader epoch cannot be served. An
+// epoch of
 // -1 skips the epoch check.
-func (p *Partition) Servable(epoch core.LeaderEpoch) *proto.Error {
+func (p *Partition) CheckServable(epoch core.LeaderEpoch) *proto.Error {
 	switch {
-	case p.Gone:
-		return p.WhyGone
+	case p.Retired:
+		return p.RetiredErr
 	case p.Shard.Stopping:
 		return ErrShuttingDown
 	case p.Unavailable != nil:

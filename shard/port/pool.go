@@ -2,7 +2,7 @@ package port
 
 // Pool is a per-shard free list, so that steady-state work allocates nothing. Declare it as a
 // package variable next to its element type.
-type Pool[T any] struct{ place int }
+type Pool[T any] struct{ index int }
 
 // poolMax limits the free items of each type on a shard.
 const poolMax = 4096
@@ -16,18 +16,18 @@ func NewPool[T any]() Pool[T] {
 	return Pool[T]{pools - 1}
 }
 
-func (p Pool[T]) of(s *Shard) *[]*T {
-	spare, ok := s.spare[p.place].(*[]*T)
+func (p Pool[T]) freeList(s *Shard) *[]*T {
+	spare, ok := s.freeLists[p.index].(*[]*T)
 	if !ok {
 		spare = new([]*T)
-		s.spare[p.place] = spare
+		s.freeLists[p.index] = spare
 	}
 	return spare
 }
 
-// Take returns a pooled item, or a new one.
-func (p Pool[T]) Take(s *Shard) *T {
-	spare := p.of(s)
+// Get returns a pooled item, or a new one.
+func (p Pool[T]) Get(s *Shard) *T {
+	spare := p.freeList(s)
 	if n := len(*spare); n > 0 {
 		item := (*spare)[n-1]
 		(*spare)[n-1] = nil
@@ -39,7 +39,7 @@ func (p Pool[T]) Take(s *Shard) *T {
 
 // Put returns an item to the pool. The caller must have reset it.
 func (p Pool[T]) Put(s *Shard, item *T) {
-	if spare := p.of(s); len(*spare) < poolMax {
+	if spare := p.freeList(s); len(*spare) < poolMax {
 		*spare = append(*spare, item)
 	}
 }

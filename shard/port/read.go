@@ -26,8 +26,8 @@ func (p *Partition) Read(r *segment.Read) {
 	}
 }
 
-// ReadableAt returns an error if a read cannot start at offset.
-func (p *Partition) ReadableAt(offset core.Offset, lastEpoch core.LeaderEpoch) *proto.Error {
+// CheckReadOffset returns an error if a read cannot start at offset.
+func (p *Partition) CheckReadOffset(offset core.Offset, lastEpoch core.LeaderEpoch) *proto.Error {
 	if lastEpoch >= 0 {
 		at, end, ok := p.Replica.Epochs().End(core.Term(lastEpoch), p.Replica.LogEndOffset())
 		if ok && (core.LeaderEpoch(at) < lastEpoch || end < offset) {
@@ -63,8 +63,8 @@ func (s *Shard) BeginReads() { s.turn++ }
 // MayReadMore reports whether any of the turn's read budget is left.
 func (s *Shard) MayReadMore() bool { return s.reads < readBytesPerTurn }
 
-// Spent charges bytes to the turn's and the partition's read budgets.
-func (p *Partition) Spent(bytes int) {
+// ChargeRead charges bytes to the turn's and the partition's read budgets.
+func (p *Partition) ChargeRead(bytes int) {
 	if p.readTurn != p.Shard.turn {
 		p.readTurn, p.readBytes = p.Shard.turn, 0
 	}
@@ -72,15 +72,15 @@ func (p *Partition) Spent(bytes int) {
 	p.Shard.reads += bytes
 }
 
-// Exhausted reports whether the partition has used up its read budget for this turn.
-func (p *Partition) Exhausted() bool {
+// ReadBudgetExhausted reports whether the partition has used up its read budget for this turn.
+func (p *Partition) ReadBudgetExhausted() bool {
 	return p.readTurn == p.Shard.turn && p.readBytes >= readBytesPerPartition
 }
 
 // ReadError returns the protocol error for a failed read.
 func (p *Partition) ReadError(r *segment.Read) *proto.Error {
-	if p.Gone {
-		return p.WhyGone
+	if p.Retired {
+		return p.RetiredErr
 	}
 	var outside *segment.RangeError
 	if errors.As(r.Err, &outside) {
@@ -94,7 +94,7 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 		err.Text = "topic " + p.TopicLabel() + ", partition " +
 			strconv.FormatUint(uint64(p.Number), 10) + ": " + err.Text
 		p.Shard.Stats.Corrupt++
-		if p.LeaveToOthers() {
+		if p.FailOverCorruptRead() {
 			return proto.CodePartitionUnavailable.Errorf("%s; another replica is taking over: try again",
 				err.Text)
 		}
@@ -102,10 +102,10 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 	return err
 }
 
-// LeaveToOthers reports whether another voter may have the records that are unreadable here, and if
-// so requests a leadership handoff. Clients must not be told of the corruption in that case,
+// FailOverCorruptRead reports whether another voter may have the records that are unreadable here,
+// and if so requests a leadership handoff. Clients must not be told of the corruption in that case,
 // because consumers and queues would skip the records.
-func (p *Partition) LeaveToOthers() bool {
+func (p *Partition) FailOverCorruptRead() bool {
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 	p.Shard.SawUnreadable = true
 	return p.Unreadable
@@ -113,9 +113,9 @@ func (p *Partition) LeaveToOthers() bool {
 
 // CountRead counts the records and bytes sent to consumers.
 func (p *Partition) CountRead(r *segment.Read) {
-	p.Stats.Expired += int64(r.Hidden)
-	p.Stats.MessagesOut += int64(r.Records - r.Hidden)
+	p.Stats.Expired += int64(r.Filtered)
+	p.Stats.MessagesOut += int64(r.Records - r.Filtered)
 	p.Stats.BytesOut += int64(r.Bytes)
-	p.Shard.Stats.MessagesOut += int64(r.Records - r.Hidden)
+	p.Shard.Stats.MessagesOut += int64(r.Records - r.Filtered)
 	p.Shard.Stats.BytesOut += int64(r.Bytes)
 }

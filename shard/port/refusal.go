@@ -16,11 +16,11 @@ const overloadWaitMillis = 20
 // Errors with fixed text are allocated once, because an overloaded shard must not allocate for each
 // request that it rejects. They are never modified.
 var (
-	errOverloadedStore = Overloaded("the broker's disk write queues are full")
-	errOverloadedFiles = Overloaded("the broker is out of file descriptors")
-	errOverloadedShare = Overloaded("the partition has reached its memory limit (producer.partition-max)")
-	ErrOverloadedTotal = Overloaded("the broker is out of memory for incoming batches")
-	errOverloadedDisk  = Overloaded("the broker cannot start a disk read: too many are in progress, or it is out of memory or file descriptors")
+	errOverloadedStore     = Overloaded("the broker's disk write queues are full")
+	errOverloadedFiles     = Overloaded("the broker is out of file descriptors")
+	errOverloadedPartition = Overloaded("the partition has reached its memory limit (producer.partition-max)")
+	ErrOverloadedTotal     = Overloaded("the broker is out of memory for incoming batches")
+	errOverloadedDisk      = Overloaded("the broker cannot start a disk read: too many are in progress, or it is out of memory or file descriptors")
 
 	ErrShuttingDown = &proto.Error{Code: proto.CodeShuttingDown,
 		Text: "the broker is shutting down"}
@@ -41,7 +41,7 @@ func Overloaded(text string) *proto.Error {
 
 // StorageError converts a store error to a protocol error.
 func StorageError(err error) *proto.Error {
-	corrupt, damaged := errors.AsType[*segment.CorruptError](err)
+	corrupt, isCorrupt := errors.AsType[*segment.CorruptError](err)
 	switch {
 	case errors.Is(err, replica.ErrFollowersFull):
 		return errFollowersFull
@@ -49,15 +49,15 @@ func StorageError(err error) *proto.Error {
 		return errStorageFull
 	case errors.Is(err, segment.ErrStoreBusy):
 		return errOverloadedStore
-	case errors.Is(err, core.ErrDiskFiles): // such as a lookup that needs a segment's index
+	case errors.Is(err, core.ErrTooManyFiles): // such as a lookup that needs a segment's index
 		return errOverloadedFiles
 	case errors.Is(err, segment.ErrStoreStopping):
 		return ErrShuttingDown
-	case errors.Is(err, segment.ErrLogFollows):
+	case errors.Is(err, segment.ErrNotLeader):
 		return proto.CodeNotLeader.Errorf("this node is no longer the partition's leader: refresh the metadata")
 	case errors.Is(err, segment.ErrLogDropped):
 		return proto.CodeUnknownTopic.Errorf("the topic was deleted")
-	case damaged:
+	case isCorrupt:
 		e := proto.CodeCorruptRecord.Errorf("%v", corrupt)
 		e.Damage = &proto.DamagedRange{BaseOffset: int64(corrupt.Start),
 			NextOffset: int64(corrupt.Next)}

@@ -18,7 +18,7 @@ func TestStorageErrorsByWhatPasses(t *testing.T) {
 		code proto.Code
 	}{
 		{segment.ErrStoreBusy, proto.CodeOverloaded},
-		{core.ErrDiskFiles, proto.CodeOverloaded},
+		{core.ErrTooManyFiles, proto.CodeOverloaded},
 		{core.ErrDiskFull, proto.CodeStorageFull},
 		{segment.ErrStoreStopping, proto.CodeShuttingDown},
 		{io.ErrUnexpectedEOF, proto.CodeStorageError},

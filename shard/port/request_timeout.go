@@ -11,8 +11,8 @@ type RequestTimeout struct {
 	expired bool // the client has received the timeout error
 }
 
-// Await starts a request's timeout.
-func (s *Shard) Await(p *RequestTimeout, r *mail.Request) {
+// StartTimeout starts a request's timeout.
+func (s *Shard) StartTimeout(p *RequestTimeout, r *mail.Request) {
 	p.Shard, p.Request = s, *r
 	s.Wheel.Arm(&p.timer, p, s.Deadline(r))
 }

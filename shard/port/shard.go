@@ -32,10 +32,10 @@ type Shard struct {
 	Stopping bool
 	// SawUnreadable is false while no partition has been Unreadable.
 	SawUnreadable bool
-	// Withhold may take over an error response, to send it later with RefuseNow. It is nil on a
+	// DeferError may take over an error response, to send it later with RefuseNow. It is nil on a
 	// standalone broker. It takes a copy, because otherwise every request would escape to the heap.
-	Withhold func(mail.Request, *proto.Error) bool
-	spare    []any // free lists, indexed by Pool
+	DeferError func(mail.Request, *proto.Error) bool
+	freeLists  []any // free lists, indexed by Pool
 
 	connections map[connectionKey]*Connection
 	turn        int64 // counts calls of BeginReads
@@ -52,7 +52,7 @@ func (s *Shard) Init(store *segment.Store, ports Ports, options Options) {
 	if s.Ports.Log == nil {
 		s.Ports.Log = slog.New(slog.DiscardHandler)
 	}
-	s.spare = make([]any, pools)
+	s.freeLists = make([]any, pools)
 	s.connections = make(map[connectionKey]*Connection)
 	s.outboxes = make([]outbox, max(1, s.Options.Reactors))
 	s.ReadClock()

@@ -8,8 +8,8 @@ import (
 
 // Delivery is one push: a read followed by a response.
 type Delivery struct {
-	Read segment.Read
-	Held int64 // memory reserved for the read, and then the size actually read
+	Read     segment.Read
+	Reserved int64 // memory reserved for the read, and then the size actually read
 }
 
 // Reset empties a delivery but keeps the capacity of its slices.
@@ -17,33 +17,33 @@ func (d *Delivery) Reset() {
 	*d = Delivery{Read: segment.Read{Slices: d.Read.Slices[:0], Slabs: d.Read.Slabs[:0]}}
 }
 
-// Wanted describes the part of a partition that a delivery reads.
-type Wanted struct {
+// ReadRange describes the part of a partition that a delivery reads.
+type ReadRange struct {
 	Offset  core.Offset
 	Bytes   int64
 	Records int
 }
 
 // Reserve takes a delivery's credit and memory, and sets up its read.
-func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want Wanted, credit int64,
+func (s *Subscription[S]) Reserve(d *Delivery, p *port.Partition, want ReadRange, credit int64,
 	owner segment.ReadOwner) {
 	s.Credit -= credit
 	s.inFlight++
-	d.Held = want.Bytes
-	s.Shard.Hold(s.Client, d.Held)
+	d.Reserved = want.Bytes
+	s.Shard.ReserveMemory(s.Client, d.Reserved)
 	d.Read.Offset, d.Read.Limit = want.Offset, p.HighWatermark()
 	d.Read.BytesMax, d.Read.RecordsMax, d.Read.Owner = int(want.Bytes), want.Records, owner
 }
 
-// Found replaces a delivery's memory reservation with the size actually delivered.
-func (s *Subscription[S]) Found(d *Delivery, bytes int64) {
-	s.Shard.Adjust(s.Client, bytes, d.Held)
-	d.Held = bytes
+// AdjustReservation replaces a delivery's memory reservation with the size actually delivered.
+func (s *Subscription[S]) AdjustReservation(d *Delivery, bytes int64) {
+	s.Shard.AdjustMemory(s.Client, bytes, d.Reserved)
+	d.Reserved = bytes
 }
 
 // Delivered ends a delivery and releases its memory.
 func (s *Subscription[S]) Delivered(held int64) {
 	s.inFlight--
 	s.kind.Resume()
-	s.Shard.Unhold(s.Client, held)
+	s.Shard.ReleaseMemory(s.Client, held)
 }

@@ -5,45 +5,45 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// Round holds the shares that are ready for records, and serves them round-robin. They belong to
-// one subscription, or to one queue group's workers in one partition.
+// RoundRobin holds the shares that are ready for records, and serves them round-robin. They belong
+// to one subscription, or to one queue group's workers in one partition.
 //
 // Invariant: queued is set while it is in the shard's Turns, being served, or waiting for memory.
-type Round[S sharer] struct {
-	ready  core.Queue[S]
-	queued bool
-	shard  *port.Shard
-	turns  *Turns
-	server Server
+type RoundRobin[S subscribed] struct {
+	ready    core.Queue[S]
+	queued   bool
+	shard    *port.Shard
+	runQueue *RunQueue
+	server   Server
 }
 
-// Turns queues the rounds of one kind that have work.
-type Turns struct{ core.Queue[port.Reader] }
+// RunQueue queues the rounds of one kind that have work.
+type RunQueue struct{ core.Queue[port.Reader] }
 
 // Server delivers records to the shares of its round.
 type Server interface {
 	// Serve starts deliveries, and returns when to serve the round next.
 	Serve() Next
-	// Want returns the size of the next delivery's read.
-	Want() int64
+	// NextReadSize returns the size of the next delivery's read.
+	NextReadSize() int64
 }
 
 // Next determines when a round is served next.
 type Next uint8
 
 const (
-	Done          Next = iota // there is nothing to do until something happens
-	InTurn                    // after the other rounds have had their turn
-	WithoutMemory             // when the shard has memory for it
+	Done        Next = iota // there is nothing to do until something happens
+	Requeue                 // after the other rounds have had their turn
+	AwaitMemory             // when the shard has memory for it
 )
 
-// Begin sets up a round without shares.
-func (r *Round[S]) Begin(shard *port.Shard, turns *Turns, server Server) {
-	r.shard, r.turns, r.server = shard, turns, server
+// Init sets up a round without shares.
+func (r *RoundRobin[S]) Init(shard *port.Shard, turns *RunQueue, server Server) {
+	r.shard, r.runQueue, r.server = shard, turns, server
 }
 
 // Serve gives each waiting round one turn, while more returns true.
-func (t *Turns) Serve(more func() bool) {
+func (t *RunQueue) Serve(more func() bool) {
 	for n := t.Len(); n > 0 && more(); n-- {
 		t.Pop().ReadNow()
 	}
@@ -51,54 +51,55 @@ func (t *Turns) Serve(more func() bool) {
 
 // Enqueue schedules the round. It does nothing while the round is being served, because Serve's
 // result decides what happens next.
-func (r *Round[S]) Enqueue() {
+func (r *RoundRobin[S]) Enqueue() {
 	if !r.queued {
 		r.queued = true
-		r.turns.Push(r)
+		r.runQueue.Push(r)
 	}
 }
 
 // ReadNow serves the round.
-func (r *Round[S]) ReadNow() {
+func (r *RoundRobin[S]) ReadNow() {
 	switch r.server.Serve() {
 	case Done:
 		r.queued = false
-	case InTurn:
-		r.turns.Push(r)
-	case WithoutMemory:
+	case Requeue:
+		r.runQueue.Push(r)
+	case AwaitMemory:
 		r.shard.WaitForMemory(r)
 	}
 }
 
-// Want returns the size of the round's next read.
-func (r *Round[S]) Want() int64 { return r.server.Want() }
+// NextReadSize returns the size of the round's next read.
+func (r *RoundRobin[S]) NextReadSize() int64 { return r.server.NextReadSize() }
 
 // Len counts the shares that are ready, and some that have ended.
-func (r *Round[S]) Len() int { return r.ready.Len() }
+func (r *RoundRobin[S]) Len() int { return r.ready.Len() }
 
 // Push adds a share at the end.
-func (r *Round[S]) Push(s S) { r.ready.Push(s) }
+func (r *RoundRobin[S]) Push(s S) { r.ready.Push(s) }
 
 // Front is the share that has been ready longest; there must be one.
-func (r *Round[S]) Front() S { return *r.ready.Front() }
+func (r *RoundRobin[S]) Front() S { return *r.ready.Front() }
 
 // Pop removes and returns the front share.
-func (r *Round[S]) Pop() S { return r.ready.Pop() }
+func (r *RoundRobin[S]) Pop() S { return r.ready.Pop() }
 
-// readySpare is how many ended shares a round always tolerates.
-const readySpare = 16
+// endedSlack is how many ended shares a round always tolerates.
+const endedSlack = 16
 
-// Crowded reports whether most of a round's shares have ended, given that at most live have not.
-func Crowded(shares, live int) bool { return shares > 2*live+readySpare }
+// MostlyEnded reports whether most of a round's shares have ended, given that at most live have
+// not.
+func MostlyEnded(partitions, live int) bool { return partitions > 2*live+endedSlack }
 
 // Purge removes ended shares once they outnumber the others. A client that seeks repeatedly without
 // credit leaves one each time.
-func (r *Round[S]) Purge(live int) {
-	if !Crowded(r.ready.Len(), live) {
+func (r *RoundRobin[S]) Purge(live int) {
+	if !MostlyEnded(r.ready.Len(), live) {
 		return
 	}
 	for n := r.ready.Len(); n > 0; n-- {
-		if s := r.ready.Pop(); !s.share().Ended {
+		if s := r.ready.Pop(); !s.base().Ended {
 			r.ready.Push(s)
 		}
 	}

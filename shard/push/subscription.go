@@ -10,11 +10,11 @@ import (
 // Subscription is a shard's part of one connection's subscription.
 //
 // Invariant: inFlight counts deliveries from their start until they are written to the socket.
-type Subscription[S sharer] struct {
-	Shard  *port.Shard
-	Client *port.Connection
-	Shares []S   // excludes ended shares
-	Credit int64 // lent by the reactor and not yet used by a delivery
+type Subscription[S subscribed] struct {
+	Shard      *port.Shard
+	Client     *port.Connection
+	Partitions []S   // excludes ended shares
+	Credit     int64 // lent by the reactor and not yet used by a delivery
 
 	kind        Kind
 	id          uint64
@@ -33,16 +33,16 @@ type Kind interface {
 	Resume()
 }
 
-// Begin initializes the subscription for a request, with at most inFlightMax deliveries in flight.
-func (s *Subscription[S]) Begin(shard *port.Shard, client *port.Connection, r *mail.Request,
+// Init initializes the subscription for a request, with at most inFlightMax deliveries in flight.
+func (s *Subscription[S]) Init(shard *port.Shard, client *port.Connection, r *mail.Request,
 	kind Kind, inFlightMax int) {
 	*s = Subscription[S]{Shard: shard, Client: client, kind: kind, id: r.ID, conn: r.Conn,
 		reactor: r.Reactor, inFlightMax: inFlightMax}
 }
 
-// Known returns the subscription of type K that a request names, or nil.
-func Known[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
-	if client := shard.Known(r); client != nil {
+// Lookup returns the subscription of type K that a request names, or nil.
+func Lookup[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
+	if client := shard.FindConnection(r); client != nil {
 		known, _ = port.FindSubscription[K](client, r.ID, nil)
 	}
 	return known
@@ -51,8 +51,8 @@ func Known[K port.Subscription](shard *port.Shard, r *mail.Request) (known K) {
 // ID returns the reactor's ID for the subscription.
 func (s *Subscription[S]) ID() uint64 { return s.id }
 
-// Able reports whether a delivery may begin.
-func (s *Subscription[S]) Able() bool {
+// CanDeliver reports whether a delivery may begin.
+func (s *Subscription[S]) CanDeliver() bool {
 	return !s.ended && !s.blocked && s.Credit > 0 && s.inFlight < s.inFlightMax
 }
 
@@ -62,31 +62,31 @@ func (s *Subscription[S]) Ended() bool { return s.ended }
 // Find returns the subscription's share of a partition. others, if not nil, lists the partition's
 // shares, and the shorter list is searched.
 func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
-	if others == nil || len(s.Shares) < len(others) {
-		others = s.Shares
+	if others == nil || len(s.Partitions) < len(others) {
+		others = s.Partitions
 	}
 	for _, h := range others {
-		place := h.share().places[ofSubscription]
-		if h.PartitionID() == id && place < len(s.Shares) && s.Shares[place] == h {
+		index := h.base().indexes[ofSubscription]
+		if h.PartitionID() == id && index < len(s.Partitions) && s.Partitions[index] == h {
 			return h
 		}
 	}
 	return found
 }
 
-// Join adds a share to the subscription and to its source's list.
-func (s *Subscription[S]) Join(h S, source *[]S) {
-	add(&s.Shares, h, ofSubscription)
+// Add adds a share to the subscription and to its source's list.
+func (s *Subscription[S]) Add(h S, source *[]S) {
+	add(&s.Partitions, h, ofSubscription)
 	add(source, h, ofSource)
 }
 
-// Leave removes a share from both lists. It returns false if the share had already ended.
-func (s *Subscription[S]) Leave(h S, source *[]S) bool {
-	if h.share().Ended {
+// Remove removes a share from both lists. It returns false if the share had already ended.
+func (s *Subscription[S]) Remove(h S, source *[]S) bool {
+	if h.base().Ended {
 		return false
 	}
-	h.share().Ended = true
-	remove(&s.Shares, h, ofSubscription)
+	h.base().Ended = true
+	remove(&s.Partitions, h, ofSubscription)
 	remove(source, h, ofSource)
 	return true
 }
@@ -94,8 +94,8 @@ func (s *Subscription[S]) Leave(h S, source *[]S) bool {
 // End calls leave for each share, and removes the subscription from its connection.
 func (s *Subscription[S]) End(leave func(S)) {
 	s.ended = true
-	for len(s.Shares) > 0 {
-		leave(s.Shares[len(s.Shares)-1])
+	for len(s.Partitions) > 0 {
+		leave(s.Partitions[len(s.Partitions)-1])
 	}
 	s.Client.RemoveSubscription(s.kind)
 }
@@ -103,7 +103,7 @@ func (s *Subscription[S]) End(leave func(S)) {
 // Fits reports whether the connection's share of memory has room for a delivery. If not, the
 // subscription resumes when other responses have released some.
 func (s *Subscription[S]) Fits(bytes int64) bool {
-	if s.Shard.ReadableFor(s.Client, bytes) {
+	if s.Shard.HasReadMemoryFor(s.Client, bytes) {
 		return true
 	}
 	s.blocked = true

@@ -9,7 +9,7 @@ import (
 )
 
 type testShare struct {
-	Share
+	SubscribedPartition
 	id core.PartitionID
 }
 
@@ -26,18 +26,18 @@ func TestSharesLeaveBothLists(t *testing.T) {
 		of, id := random.IntN(len(subscriptions)), random.IntN(len(sources))
 		s, source := &subscriptions[of], &sources[id]
 		if h := there[[2]int{of, id}]; h != nil {
-			if !s.Leave(h, source) || s.Leave(h, source) {
+			if !s.Remove(h, source) || s.Remove(h, source) {
 				t.Fatal("a share leaves once")
 			}
 			delete(there, [2]int{of, id})
 		} else {
 			h = &testShare{id: core.PartitionID(id)}
-			s.Join(h, source)
+			s.Add(h, source)
 			there[[2]int{of, id}] = h
 		}
 		count := 0
 		for of := range subscriptions {
-			count += len(subscriptions[of].Shares)
+			count += len(subscriptions[of].Partitions)
 			for id := range sources {
 				want := there[[2]int{of, id}]
 				for _, others := range [][]*testShare{nil, sources[id]} {
@@ -60,7 +60,7 @@ type testServer struct {
 	again  func()
 }
 
-func (s *testServer) Want() int64 { return 1 }
+func (s *testServer) NextReadSize() int64 { return 1 }
 func (s *testServer) Serve() Next {
 	s.served++
 	if s.again != nil {
@@ -73,16 +73,16 @@ func (s *testServer) Serve() Next {
 // on as its server says.
 func TestRoundHasOneTurn(t *testing.T) {
 	var shard port.Shard
-	var turns Turns
-	var r Round[*testShare]
+	var turns RunQueue
+	var r RoundRobin[*testShare]
 	server := &testServer{}
 	server.again = r.Enqueue
-	r.Begin(&shard, &turns, server)
+	r.Init(&shard, &turns, server)
 	always := func() bool { return true }
 	for _, c := range []struct {
 		next  Next
 		turns int
-	}{{InTurn, 1}, {Done, 0}} {
+	}{{Requeue, 1}, {Done, 0}} {
 		server.next = c.next
 		r.Enqueue()
 		r.Enqueue()
@@ -92,22 +92,22 @@ func TestRoundHasOneTurn(t *testing.T) {
 				turns.Len())
 		}
 	}
-	server.next = WithoutMemory
+	server.next = AwaitMemory
 	r.Enqueue()
 	turns.Serve(always)
-	if r.Enqueue(); turns.Len() != 0 || !shard.MemoryFits() {
+	if r.Enqueue(); turns.Len() != 0 || !shard.CanResumeReader() {
 		t.Error("a round without memory waits for that, and for no turn")
 	}
 }
 
 // Shares that have ended do not fill a round.
 func TestEndedSharesAreForgotten(t *testing.T) {
-	var r Round[*testShare]
+	var r RoundRobin[*testShare]
 	live := &testShare{}
 	r.Push(live)
 	for range 1_000 {
-		r.Push(&testShare{Share: Share{Ended: true}})
-		if r.Purge(1); Crowded(r.Len(), 1) {
+		r.Push(&testShare{SubscribedPartition: SubscribedPartition{Ended: true}})
+		if r.Purge(1); MostlyEnded(r.Len(), 1) {
 			t.Fatalf("%d shares for one that lives", r.Len())
 		}
 	}

@@ -19,18 +19,18 @@ func TestLeaseIsTriedAgainWhileItsBeginWaits(t *testing.T) {
 	r := w.Request(mail.RequestLease)
 	r.Wait, r.Body = int64(time.Second), &mail.Lease{Group: "g", Member: w.Name, Owner: 1}
 	n.Send(&r)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Clock.Advance(2 * time.Second)
-	if others := w.Settle(); len(others) != 1 || others[0].Err == nil ||
+	if others := w.RunUntilIdle(); len(others) != 1 || others[0].Err == nil ||
 		others[0].Err.Code != proto.CodeTimedOut {
 		t.Fatalf("%+v", others)
 	}
 	again := w.Request(mail.RequestLease)
 	again.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1}
 	n.Send(&again)
-	n.Settle()
+	n.RunUntilIdle()
 	n.Held = false
-	if others := w.Settle(); len(others) != 1 || others[0].Err != nil {
+	if others := w.RunUntilIdle(); len(others) != 1 || others[0].Err != nil {
 		t.Fatalf("%+v", others)
 	}
 	shardtest.WantRecords(t, "leased once", w.Credit(4), shardtest.Records(1, 0, 4))
@@ -50,7 +50,7 @@ func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
 		r := w.Request(mail.RequestLease)
 		r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1, TimeoutMillis: 24 * 3600_000}
 		n.Send(&r)
-		w.Settle()
+		w.RunUntilIdle()
 		if got := w.Credit(1); len(got) != 1 || got[0].Offset != o {
 			t.Fatalf("got %v", got)
 		}
@@ -67,7 +67,7 @@ func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
 	r := w.Request(mail.RequestLease)
 	r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1, TimeoutMillis: 24 * 3600_000}
 	n.Send(&r)
-	w.Settle()
+	w.RunUntilIdle()
 	shardtest.WantRecords(t, "one more", w.Credit(1), shardtest.Records(1, 300, 301))
 	leave := w.Request(mail.RequestUnlease)
 	n.Machines[0].Receive(&leave)
@@ -91,7 +91,7 @@ func TestSettlesThatWaitAreBounded(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(10)
-	w.Fresh()
+	w.NewDeliveries()
 	p := n.Machines[0].Parts(id)
 	*p.Queue.Settles() = queue.SettleRangesWaitMax - 2
 	if _, err := w.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 0, 1),
@@ -100,12 +100,12 @@ func TestSettlesThatWaitAreBounded(t *testing.T) {
 			3)); err == nil || err.Code != proto.CodeOverloaded {
 		t.Errorf("%v", err)
 	}
-	w.Settles(shardtest.Outcome(proto.SettlementAck, 1, 0, 1),
+	w.MustSettle(shardtest.Outcome(proto.SettlementAck, 1, 0, 1),
 		shardtest.Outcome(proto.SettlementAck, 1, 1, 2))
 	if *p.Queue.Settles() != queue.SettleRangesWaitMax-2 {
 		t.Errorf("%d wait", *p.Queue.Settles())
 	}
-	w.WantStands(2, 10, 0, 8, 0, 0)
+	w.WantState(2, 10, 0, 8, 0, 0)
 }
 
 // Credit, and a delivery that has left, cost nothing for partitions that have no records.
@@ -122,8 +122,8 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 	w.Credit(10)
 	produced := n.ProduceRequest(w.ID, shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})
 	n.Send(&produced)
-	w.Settle()
-	shardtest.WantRecords(t, "got", w.Fresh(), shardtest.Records(1, 0, 1))
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "got", w.NewDeliveries(), shardtest.Records(1, 0, 1))
 	m := n.Machines[0]
 	credit := w.Request(mail.RequestLeaseCredit)
 	credit.Records = 5
@@ -136,16 +136,16 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 	// Those that found no credit wait again when there is some.
 	recall := w.Request(mail.RequestLeaseRecall)
 	m.Receive(&recall)
-	w.Settle()
+	w.RunUntilIdle()
 	for _, p := range topic.Partitions {
 		r := n.ProduceRequest(p.ID, shardtest.BatchSpec{Records: 1, Value: 10, Producer: -1})
 		n.Send(&r)
 	}
-	w.Settle()
+	w.RunUntilIdle()
 	got := w.Credit(partitions)
 	for range 5 { // a few deliveries at a time leave for the socket
-		w.Settle()
-		got = append(got, w.Fresh()...)
+		w.RunUntilIdle()
+		got = append(got, w.NewDeliveries()...)
 	}
 	if len(got) != partitions {
 		t.Errorf("got %d records of %d partitions", len(got), partitions)

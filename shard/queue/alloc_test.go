@@ -12,13 +12,13 @@ import (
 
 // nullQueue is a null node with a member that settles what it is given, each record on its own.
 type nullQueue struct {
-	*shardtest.QuietNode
+	*shardtest.NullDiskNode
 	settle  mail.Settle
 	settled int
 }
 
 func newNullQueue(t testing.TB, settings ...string) *nullQueue {
-	q := &nullQueue{QuietNode: shardtest.NewQuiet(t, settings...)}
+	q := &nullQueue{NullDiskNode: shardtest.NewNullDisk(t, settings...)}
 	q.Outs[0].Batches = true
 	m := q.Machines[0]
 	m.Receive(&mail.Request{Kind: mail.RequestLease, Conn: mail.ConnRef{Slot: 1}, ID: 7,

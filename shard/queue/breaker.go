@@ -38,8 +38,8 @@ func (q *queueGroup) attemptsBelow() int {
 // Rediscovering an outage after every restart would use up the backlog's attempts.
 func (q *queueGroup) noteBreaker(open bool) {
 	q.breakerOpen = open
-	if open == q.breakerStored || !q.begun() || q.partition.Gone || q.shard().Stopping ||
-		!q.shard().writes(core.LevelWindows) {
+	if open == q.breakerStored || !q.started() || q.partition.Retired || q.shard().Stopping ||
+		!q.shard().levelEnabled(core.LevelWindows) {
 		return
 	}
 	op := window.Op{Kind: window.CloseBreaker}

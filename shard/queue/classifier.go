@@ -14,7 +14,7 @@ type runKind uint8
 const (
 	runOwn     runKind = iota
 	runOther           // records of another level, or offsets without a record
-	runDamaged         // unreadable because the log is corrupt
+	runCorrupt         // unreadable because the log is corrupt
 )
 
 // run is a range of offsets with the same classification, from the end of the previous run to next.
@@ -34,15 +34,15 @@ type classifier struct {
 	runs  []run
 }
 
-// opens reports whether a batch's records must be decoded. All records in a batch without
+// mustDecode reports whether a batch's records must be decoded. All records in a batch without
 // attributes belong to the lowest level.
-func (s *classifier) opens(b proto.Batch) bool {
+func (s *classifier) mustDecode(b proto.Batch) bool {
 	return b.HasAttributes() || s.keyed && s.level == 0
 }
 
-func (s *classifier) decompresses(slices [][]byte) (any bool) {
+func (s *classifier) needsDecompression(slices [][]byte) (any bool) {
 	eachBatch(slices, func(b proto.Batch) {
-		any = any || b.Codec() != proto.CodecNone && s.opens(b)
+		any = any || b.Codec() != proto.CodecNone && s.mustDecode(b)
 	})
 	return any
 }
@@ -52,7 +52,7 @@ func (s *classifier) classify(r *segment.Read, records *proto.RecordIterator) {
 	eachBatch(r.Slices, func(b proto.Batch) {
 		s.add(run{next: b.BaseOffset(), kind: runOther})
 		// A batch that can't be decoded is delivered as is, and the worker gets the error.
-		if (!s.opens(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {
+		if (!s.mustDecode(b) || s.classifyRecords(b, records) != nil) && s.level == 0 {
 			s.add(run{next: b.NextOffset(), kind: runOwn})
 		}
 	})

@@ -32,14 +32,14 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 		}
 		write()
 		n.Clock.Advance(10 * time.Minute)
-		n.Settle()
+		n.RunUntilIdle()
 		if all := n.ReadAll(id); step > 10 && int64(len(all)) < int64(p.Replica.LogEndOffset()) {
 			break
 		}
 	}
-	there := map[int64]bool{}
+	available := map[int64]bool{}
 	for _, r := range n.ReadAll(id) {
-		there[r.Offset] = true
+		available[r.Offset] = true
 	}
 	n.Answers()
 	w.N = n
@@ -48,7 +48,7 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 		r := w.Request(mail.RequestLeaseCredit)
 		r.Records = 100
 		n.Send(&r)
-		n.Settle()
+		n.RunUntilIdle()
 		var ranges []proto.SettledRange
 		for _, a := range n.Answers() {
 			if a.Kind != mail.AnswerLeased {
@@ -61,21 +61,21 @@ func TestQueueOverCompactedRecords(t *testing.T) {
 					got[o] = true
 				}
 			}
-			n.GiveBack(id, a.Batches)
+			n.ReturnBatches(id, a.Batches)
 		}
 		if len(ranges) == 0 {
 			break
 		}
-		w.Settles(ranges...)
+		w.MustSettle(ranges...)
 	}
-	for o := range there {
+	for o := range available {
 		if !got[o] {
 			t.Errorf("record %d was not delivered", o)
 		}
 	}
 	if len(got) >= int(p.Replica.LogEndOffset()) {
 		t.Errorf("%d of %d offsets were delivered, %d have a record", len(got),
-			p.Replica.LogEndOffset(), len(there))
+			p.Replica.LogEndOffset(), len(available))
 	}
 	if s, _ := p.Cursors.Table.Get("g"); core.Offset(s.Offset) != p.Replica.LogEndOffset() {
 		t.Errorf("low %d of %d", s.Offset, p.Replica.LogEndOffset())

@@ -11,18 +11,19 @@ func (q *queueGroup) count(c group.QueueCounts) {
 	q.shard().Counts.Add(&c)
 }
 
-// Stands returns a group's statistics in the partition, or false if it is not a queue group here.
-func (p *Partition) Stands(name string) (group.GroupQueue, bool) {
+// GroupStats returns a group's statistics in the partition, or false if it is not a queue group
+// here.
+func (p *Partition) GroupStats(name string) (group.QueueStats, bool) {
 	q := p.byName[name]
-	if q == nil || !q.begun() {
-		return group.GroupQueue{}, false
+	if q == nil || !q.started() {
+		return group.QueueStats{}, false
 	}
-	return q.stands(), true
+	return q.stats(), true
 }
 
-// stands returns the group's statistics in the partition.
-func (q *queueGroup) stands() group.GroupQueue {
-	g := group.GroupQueue{QueueCounts: q.counts, Windows: 1}
+// stats returns the group's statistics in the partition.
+func (q *queueGroup) stats() group.QueueStats {
+	g := group.QueueStats{QueueCounts: q.counts, Windows: 1}
 	var unread int64 // every level reads the same records, so they count once
 	for _, v := range q.levels {
 		w := v.window
@@ -39,7 +40,7 @@ func (q *queueGroup) stands() group.GroupQueue {
 		}
 	}
 	g.Ready += unread
-	switch q.hold() {
+	switch q.holdReason() {
 	case proto.QueueHoldNone:
 	case proto.QueueHoldPaused:
 		g.Paused = 1

@@ -34,11 +34,11 @@ type queueBooks struct {
 
 // note takes down what came.
 func (b *queueBooks) note() {
-	b.n.Settle()
+	b.n.RunUntilIdle()
 	answers := b.n.Answers()
 	for _, w := range b.workers {
 		answers = w.Take(answers)
-		for _, d := range w.Fresh() {
+		for _, d := range w.NewDeliveries() {
 			if b.acked[d.Offset] {
 				b.t.Fatalf("record %d was acknowledged, and comes again", d.Offset)
 			}
@@ -58,7 +58,7 @@ func (b *queueBooks) note() {
 
 func (b *queueBooks) lease() {
 	for _, w := range b.workers {
-		if b.n.Machines[0].Known(&mail.Request{Conn: w.Conn}) == nil {
+		if b.n.Machines[0].FindConnection(&mail.Request{Conn: w.Conn}) == nil {
 			w.Lease(0)
 		}
 	}
@@ -145,7 +145,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 					r := n.ProduceRequest(id, shardtest.BatchSpec{Records: count, Value: 5,
 						Producer: -1})
 					n.Send(&r)
-					n.Settle()
+					n.RunUntilIdle()
 					b.note()
 				case 2, 3, 4:
 					b.lease()
@@ -162,7 +162,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 					if r == nil {
 						continue
 					}
-					n.Settle()
+					n.RunUntilIdle()
 					for _, a := range n.Outs[0].Answers {
 						if a.Kind != mail.AnswerSettle {
 							continue
@@ -185,8 +185,8 @@ func TestQueueThroughCrashes(t *testing.T) {
 					for o := range b.holder {
 						// the leases that are over are lost, and the others may be kept
 						q := n.Machines[0].Parts(id).Queue.ByName()["g"]
-						if look, ok := q.Window().Blocker(o); !ok || look.Offset != o ||
-							!look.Leased || look.Lease <= n.Clock.Monotonic() {
+						if info, ok := q.Window().Blocker(o); !ok || info.Offset != o ||
+							!info.Leased || info.Lease <= n.Clock.Monotonic() {
 							delete(b.holder, o)
 						}
 					}
@@ -213,7 +213,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 						answers := n.Answers()
 						for _, w := range b.workers { // what was pushed was seen
 							answers = w.Take(answers)
-							for _, d := range w.Fresh() {
+							for _, d := range w.NewDeliveries() {
 								b.seen[d.Offset]++
 							}
 						}
@@ -240,7 +240,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 				}
 				held := b.heldBy(w)
 				if b.settleSome(w, proto.SettlementAck, 100) != nil {
-					n.Settle()
+					n.RunUntilIdle()
 					for _, o := range held {
 						b.acked[o] = true
 					}

@@ -6,25 +6,25 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// cutBytesMin is the smallest delivery worth filtering. Below it, the background job costs more
+// filterBytesMin is the smallest delivery worth filtering. Below it, the background job costs more
 // than the bytes it saves.
-const cutBytesMin = 16 << 10
+const filterBytesMin = 16 << 10
 
-// cut removes unleased records from a delivery's batches. Consumers take the records of a large
-// batch a few at a time, and would otherwise receive and decode the whole batch each time.
-type cut struct {
+// batchFilter removes unleased records from a delivery's batches. Consumers take the records of a
+// large batch a few at a time, and would otherwise receive and decode the whole batch each time.
+type batchFilter struct {
 	batches *mail.Batches
 	leases  []proto.LeasedRange
-	done    cutDone
+	owner   filterOwner
 	filter  proto.BatchFilter
 	out     []byte
 }
 
-// cutDone continues a delivery after its batches have been filtered.
-type cutDone interface{ cutDone() }
+// filterOwner continues a delivery after its batches have been filtered.
+type filterOwner interface{ filterDone() }
 
 // Run filters the batches on a worker goroutine. The shard leaves the delivery alone until Done.
-func (c *cut) Run() {
+func (c *batchFilter) Run() {
 	leases := c.leases
 	leased := func(r *proto.Record) bool {
 		for len(leases) > 0 && leases[0].NextOffset <= r.Offset {
@@ -51,7 +51,7 @@ func (c *cut) Run() {
 }
 
 // Done swaps in the filtered batches if they are smaller, and continues the delivery.
-func (c *cut) Done() {
+func (c *batchFilter) Done() {
 	if n := len(c.out); n > 0 && n < c.batches.Bytes {
 		for i, slab := range c.batches.Slabs {
 			slab.Release()
@@ -61,5 +61,5 @@ func (c *cut) Done() {
 		c.batches.Slabs, c.batches.Slices, c.batches.Bytes = c.batches.Slabs[:0],
 			append(c.batches.Slices[:0], c.out), n
 	}
-	c.done.cutDone()
+	c.owner.filterDone()
 }

@@ -33,8 +33,8 @@ func TestLargeBatchesAreCut(t *testing.T) {
 		}
 		a.Disconnect()
 		b.Disconnect()
-		if m := n.Machines[0]; m.Memory.Answers != 0 || m.Held() != 0 {
-			t.Errorf("%d bytes are held, %d peers", m.Memory.Answers, m.Held())
+		if m := n.Machines[0]; m.Memory.Answers != 0 || m.ConnectionCount() != 0 {
+			t.Errorf("%d bytes are held, %d peers", m.Memory.Answers, m.ConnectionCount())
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestLastDeliveriesDoNotWait(t *testing.T) {
 		r := w.Request(mail.RequestLease)
 		r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: 1, Workers: 2}
 		n.Send(&r)
-		w.Settle()
+		w.RunUntilIdle()
 	}
 	lease(a)
 	shardtest.WantRecords(t, "first deliveries", a.Credit(10), deliveredOnce(0, 10))
@@ -65,7 +65,7 @@ func TestLastDeliveriesDoNotWait(t *testing.T) {
 		append(shardtest.Records(2, 2, 4), deliveredOnce(13, 3)...))
 	a.Ack(2, 0, 1)
 	a.Credit(2)
-	a.Fresh()
+	a.NewDeliveries()
 	a.Disconnect()
 	b.Wait(queue.QueueGrace)
 	if d := b.Describe(); d.Dead != 2 {

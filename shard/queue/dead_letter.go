@@ -33,8 +33,8 @@ func (q *queueGroup) endDeadLetters() {
 }
 
 func (v *level) Pending(list []window.DyingRecord, number uint64,
-	most int) []window.DyingRecord {
-	return v.window.AppendDying(list, number, most)
+	limit int) []window.DyingRecord {
+	return v.window.AppendDying(list, number, limit)
 }
 
 func (v *level) ProducerID() core.ProducerID {

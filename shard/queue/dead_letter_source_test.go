@@ -125,7 +125,7 @@ func wait(n *shardtest.Node, d *fakeSource, records int) {
 		}
 		n.Clock.Advance(time.Second)
 		d.apply()
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	n.T.Fatalf("%d of %d records ended", d.laidOps, records)
 }

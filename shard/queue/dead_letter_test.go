@@ -37,16 +37,16 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 		for range cut {
 			n.Turn()
 		}
-		shardtest.PowerCut(n)
-		n.Settle()
+		shardtest.PowerLoss(n)
+		n.RunUntilIdle()
 		w.Got = nil
 		w.Lease(-1)
 		for _, d := range w.Credit(100) { // what was not rejected durably is rejected now
-			w.Settles(shardtest.Outcome(proto.SettlementReject, d.Attempt, d.Offset, d.Offset+1))
+			w.MustSettle(shardtest.Outcome(proto.SettlementReject, d.Attempt, d.Offset, d.Offset+1))
 		}
 		for range 5 {
 			n.Clock.Advance(time.Second)
-			w.Settle()
+			w.RunUntilIdle()
 		}
 		seen := map[int64]int{}
 		for _, r := range n.ReadAll(grave) {
@@ -62,7 +62,7 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 				t.Errorf("cut after %d turns: %d letters of record %d", cut, seen[o], o)
 			}
 		}
-		w.WantStands(40, 40, 0, 0, 0, 0)
+		w.WantState(40, 40, 0, 0, 0, 0)
 	}
 }
 
@@ -87,15 +87,15 @@ func TestLargestRecordsDie(t *testing.T) {
 		w := n.Worker(id, uint32(i+1))
 		w.Lease(0)
 		shardtest.WantRecords(t, "the largest", w.Credit(1), shardtest.Records(1, 0, 1))
-		w.Settles(shardtest.Outcome(proto.SettlementReject, 1, 0, 1))
+		w.MustSettle(shardtest.Outcome(proto.SettlementReject, 1, 0, 1))
 		for range 3 {
 			n.Clock.Advance(time.Second)
-			w.Settle()
+			w.RunUntilIdle()
 		}
 		if id == first {
-			w.WantStands(1, 1, 0, 0, 0, 0)
+			w.WantState(1, 1, 0, 0, 0, 0)
 		} else {
-			w.WantStands(0, 1, 0, 0, 0, 1) // dead, where it can be seen
+			w.WantState(0, 1, 0, 0, 0, 1) // dead, where it can be seen
 		}
 	}
 	for id, want := range map[core.PartitionID]int{first: 1, roomy: 1, tight: 0} {

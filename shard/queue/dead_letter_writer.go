@@ -72,18 +72,18 @@ type deadLetterWriter struct {
 	state deadLetterState
 	ended bool   // the window is gone, so results in flight are dropped
 	next  uint64 // records with lower numbers are resolved, or about to be
-	// No round starts while a record numbered below withoutLetter is still dying. Such a record has
+	// No round starts while a record numbered below skippedBelow is still dying. Such a record has
 	// ended without a dead letter, but that is not durable yet.
-	withoutLetter uint64
-	exact         bool // read from the first record's offset instead of the lowest
-	failures      int
-	timer         port.Timer
+	skippedBelow uint64
+	exact        bool // read from the first record's offset instead of the lowest
+	failures     int
+	timer        port.Timer
 
-	records  []window.DyingRecord // the current round
-	read     segment.Read
-	held     int64 // bytes reserved for the read
-	job      deadLetterJob
-	question port.Question // the append request to the dead-letter topic
+	records       []window.DyingRecord // the current round
+	read          segment.Read
+	reservedBytes int64 // bytes reserved for the read
+	job           deadLetterJob
+	rpc           port.RPC // the append request to the dead-letter topic
 }
 
 // deadLetterWriters tracks a shard's queued and active writers.
@@ -137,7 +137,7 @@ func (b *deadLetterWriter) End() {
 		b.partition.shard.Wheel.Disarm(&b.timer)
 		b.state = deadLetterIdle
 	case deadLetterSent:
-		b.question.Withdraw()
+		b.rpc.Cancel()
 		b.finish()
 	}
 }
@@ -155,22 +155,22 @@ func (m *Shard) RunDeadLetterWriters() {
 
 func (b *deadLetterWriter) abandoned() bool {
 	p := b.partition
-	return b.ended || p.Gone || p.shard.Stopping
+	return b.ended || p.Retired || p.shard.Stopping
 }
 
 // begin reads the next records.
 func (b *deadLetterWriter) begin() {
 	p := b.partition
 	m := p.shard
-	if b.withoutLetter > 0 {
+	if b.skippedBelow > 0 {
 		// Storing a dead letter implies that all lower sequence numbers were stored too. So the
 		// decision to skip a record must be durable first. Otherwise a crash would bring the record
 		// back, and it would be mistaken for one that was already dead-lettered.
 		if b.records = b.source.Pending(b.records[:0], 0, 1); len(b.records) > 0 &&
-			b.records[0].Number < b.withoutLetter {
+			b.records[0].Sequence < b.skippedBelow {
 			return // schedule is called when the ops are stored
 		}
-		b.withoutLetter = 0
+		b.skippedBelow = 0
 	}
 	b.records = b.source.Pending(b.records[:0], b.next, deadLetterRecordsMax)
 	if len(b.records) == 0 {
@@ -184,16 +184,16 @@ func (b *deadLetterWriter) begin() {
 		b.skipTrimmed()
 		return
 	}
-	if !m.Readable(core.AnswerChunkBytesMax) {
+	if !m.HasReadMemory(core.AnswerChunkBytesMax) {
 		b.pause(deadLetterPause)
 		return
 	}
 	m.deadLetterWriters.active++
-	b.held = core.AnswerChunkBytesMax
-	m.Memory.Answers += b.held
+	b.reservedBytes = core.AnswerChunkBytesMax
+	m.Memory.Answers += b.reservedBytes
 	b.state = deadLetterReading
 	b.read.Offset, b.read.Limit = b.readFrom(), p.Replica.LogEndOffset()
-	b.read.BytesMax, b.read.Owner, b.read.Unseen = core.AnswerChunkBytesMax, b, true
+	b.read.BytesMax, b.read.Owner, b.read.Internal = core.AnswerChunkBytesMax, b, true
 	p.Read(&b.read)
 }
 
@@ -239,18 +239,18 @@ func (b *deadLetterWriter) endWithoutTopic() {
 			Reason: r.Reason,
 			Text:   r.Text}
 	}
-	b.resolveWithoutLetter(ops)
+	b.resolveSkipped(ops)
 }
 
-// resolveWithoutLetter ends the round's first records without dead-lettering them.
-func (b *deadLetterWriter) resolveWithoutLetter(ops []window.Op) {
-	b.withoutLetter = b.records[len(ops)-1].Number + 1
+// resolveSkipped ends the round's first records without dead-lettering them.
+func (b *deadLetterWriter) resolveSkipped(ops []window.Op) {
+	b.skippedBelow = b.records[len(ops)-1].Sequence + 1
 	b.resolve(ops)
 }
 
 // resolve submits the outcomes of the round's first records, one op for each.
 func (b *deadLetterWriter) resolve(ops []window.Op) {
-	b.next = b.records[len(ops)-1].Number + 1
+	b.next = b.records[len(ops)-1].Sequence + 1
 	b.exact, b.failures = false, 0
 	b.source.Resolve(ops)
 	b.schedule()
@@ -272,9 +272,9 @@ func (b *deadLetterWriter) ReadDone(r *segment.Read) {
 	case r.Offset != first: // the failure may concern a record later in the round
 		b.exact = true
 		b.retry()
-	case errors.As(r.Err, &corrupt) && !p.LeaveToOthers():
+	case errors.As(r.Err, &corrupt) && !p.FailOverCorruptRead():
 		p.shard.Stats.Corrupt++
-		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Damaged})
+		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
 	case errors.As(r.Err, &outside):
 		b.rejectFirst(window.Op{Kind: window.Settle}) // trimmed
 	case r.Err == nil && r.Next > first: // nothing but frames without records
@@ -304,12 +304,12 @@ func (b *deadLetterWriter) compose() {
 	j.origin = deadletter.Origin{Topic: p.Topic.Name, Partition: uint32(p.Number), Group: b.group}
 	j.source, j.now, j.bytesMax = b.read.Slices, m.WallMillis(),
 		int(target.Config.MessageBytesMax)
-	j.deaths = j.deaths[:0]
+	j.failures = j.failures[:0]
 	for i, r := range b.records {
-		if i > 0 && (r.Number != b.records[i-1].Number+1 || b.trimmed(&r)) {
+		if i > 0 && (r.Sequence != b.records[i-1].Sequence+1 || b.trimmed(&r)) {
 			break // sequence numbers in a batch must be consecutive
 		}
-		j.deaths = append(j.deaths, deadletter.Death{Offset: r.Offset, Attempts: uint32(r.Attempts),
+		j.failures = append(j.failures, deadletter.Failure{Offset: r.Offset, Attempts: uint32(r.Attempts),
 			Reason: r.Reason.String(), Text: r.Text})
 	}
 	b.state = deadLetterComposing
@@ -326,23 +326,23 @@ type deadLetterJob struct {
 	target   core.PartitionID
 	origin   deadletter.Origin
 	source   [][]byte
-	deaths   []deadletter.Death
+	failures []deadletter.Failure
 	now      int64
 	bytesMax int
-	made     deadletter.Composition
+	result   deadletter.Result
 }
 
 // Run builds the batch on a worker goroutine.
 func (j *deadLetterJob) Run() {
-	j.made = j.composer.Compose(j.source, j.origin, j.deaths, j.now, j.bytesMax)
-	j.made.Batch = bytes.Clone(j.made.Batch)
+	j.result = j.composer.Compose(j.source, j.origin, j.failures, j.now, j.bytesMax)
+	j.result.Batch = bytes.Clone(j.result.Batch)
 }
 
 // Done sends the dead letters, or handles a first record that could not become one.
 func (j *deadLetterJob) Done() {
 	b := j.writer
-	made := j.made
-	j.made, j.source = deadletter.Composition{}, nil
+	made := j.result
+	j.result, j.source = deadletter.Result{}, nil
 	if b.abandoned() {
 		b.finish()
 		return
@@ -350,14 +350,14 @@ func (j *deadLetterJob) Done() {
 	switch made.Obstacle {
 	case deadletter.NoObstacle:
 		b.send(made.Batch)
-	case deadletter.Gone:
+	case deadletter.Compacted:
 		b.rejectFirst(window.Op{Kind: window.Settle})
-	case deadletter.Damaged:
+	case deadletter.Corrupt:
 		b.partition.shard.Stats.Corrupt++
-		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Damaged})
+		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.Corrupt})
 	case deadletter.TooLarge:
 		b.rejectFirst(window.Op{Kind: window.MarkDead, Reason: window.TooLarge})
-	case deadletter.Elsewhere:
+	case deadletter.NotRead:
 		if b.read.Offset == core.Offset(b.records[0].Offset) { // its whole batch was compacted away
 			b.rejectFirst(window.Op{Kind: window.Settle})
 			return
@@ -370,9 +370,9 @@ func (j *deadLetterJob) Done() {
 // send asks the dead-letter topic to store the batch.
 func (b *deadLetterWriter) send(batch proto.Batch) {
 	b.release()
-	batch.SetProducer(int64(b.source.ProducerID()), 0, int32(b.records[0].Number&0x7fffffff))
+	batch.SetProducer(int64(b.source.ProducerID()), 0, int32(b.records[0].Sequence&0x7fffffff))
 	b.state = deadLetterSent
-	b.partition.shard.Ask(&b.question, b, &mail.Message{Kind: mail.MessageAppendInternal,
+	b.partition.shard.SendRPC(&b.rpc, b, &mail.Message{Kind: mail.MessageAppendInternal,
 		Partition: b.job.target, Batch: batch})
 }
 
@@ -403,7 +403,7 @@ func (b *deadLetterWriter) rejectFirst(op window.Op) {
 		op.Text = ""
 	}
 	b.finish()
-	b.resolveWithoutLetter([]window.Op{op})
+	b.resolveSkipped([]window.Op{op})
 }
 
 // retry ends the round and schedules a new read.
@@ -446,6 +446,6 @@ func (b *deadLetterWriter) finish() {
 // release frees the read and its memory reservation.
 func (b *deadLetterWriter) release() {
 	b.read.Release()
-	b.partition.shard.Memory.Answers -= b.held
-	b.held = 0
+	b.partition.shard.Memory.Answers -= b.reservedBytes
+	b.reservedBytes = 0
 }

@@ -36,7 +36,7 @@ func TestDeadLettersAreWritten(t *testing.T) {
 			sources[i] = dyingWindow(n, p.ID, window.New(0, uint64(i)))
 			sources[i].die(orders[i]...)
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		for i, d := range sources {
 			if len(d.ops) != len(orders[i]) {
 				t.Errorf("partition %d: %d of %d records ended", i, len(d.ops), len(orders[i]))
@@ -53,11 +53,11 @@ func TestDeadLettersAreWritten(t *testing.T) {
 		for i, m := range n.Machines {
 			if m.Memory.Answers != 0 || m.Memory.Pending != 0 ||
 				m.Parts(0).Queues.DeadLetterWriters().Active() != 0 ||
-				m.Questions() != 0 {
+				m.PendingRPCs() != 0 {
 				t.Errorf("shard %d: %d bytes read, %d written, %d active, %d letters out", i,
 					m.Memory.Answers, m.Memory.Pending,
 					m.Parts(0).Queues.DeadLetterWriters().Active(),
-					m.Questions())
+					m.PendingRPCs())
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 				n.Turn()
 			}
 		} else {
-			n.Settle()
+			n.RunUntilIdle()
 		}
 		for _, d := range before {
 			if want := map[bool]int{true: 0, false: 3}[held]; d.laidOps != want {
@@ -101,7 +101,7 @@ func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 		for i, p := range topic.Partitions {
 			d := dyingWindow(n, p.ID, before[i].w) // whose ops were lost
 			d.die(8, 3)
-			n.Settle()
+			n.RunUntilIdle()
 			if got := letters(n, dead.Partitions[0].ID, p.ID); !slices.Equal(got,
 				[]int64{4, 2, 9, 8, 3}) {
 				t.Errorf("held %v: letters of %v", held, got)
@@ -122,10 +122,10 @@ func TestDeadLetterAgain(t *testing.T) {
 	fill(n, topic.Partitions[0].ID, 1, 10, proto.CodecNone)
 	d := dyingWindow(n, topic.Partitions[0].ID, window.New(0, 1))
 	d.die(1, 2, 3)
-	n.Settle()
+	n.RunUntilIdle()
 	d = dyingWindow(n, topic.Partitions[0].ID, d.w) // a new writer, without the lost ops
 	d.b.Schedule()
-	n.Settle()
+	n.RunUntilIdle()
 	d.apply()
 	if got := letters(n, dead.Partitions[0].ID, topic.Partitions[0].ID); !slices.Equal(got,
 		[]int64{1, 2, 3}) || d.w.Dying() != 0 {
@@ -172,10 +172,10 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 			n.Stop()
 			n.Crash(1, mem.CrashOptions{}) // nothing is in memory
 			d := dyingWindow(n, id, window.New(0, 1))
-			fs := n.Disks[0].Folder.FS
+			fs := n.Disks[0].Dir.FS
 			fs.Inject(&c.fault)
 			d.die(2, 0, 1)
-			n.Settle()
+			n.RunUntilIdle()
 			wait(n, d, 3)
 			if c.fault.Hits() == 0 {
 				t.Error("the disk was not needed")
@@ -197,7 +197,7 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 			}
 			d.apply()
 			if l, ok := d.w.Blocker(0); ok != (len(c.letters) < 3) ||
-				ok && (l.State != window.Dead || l.Reason != window.Damaged) {
+				ok && (l.State != window.Dead || l.Reason != window.Corrupt) {
 				t.Errorf("left is %+v", l)
 			}
 		})
@@ -217,7 +217,7 @@ func TestDeadLetterBacksOff(t *testing.T) {
 	d.die(7)
 	m := n.Owner(id)
 	for range 120 {
-		n.Settle()
+		n.RunUntilIdle()
 		n.Clock.Advance(time.Second)
 	}
 	if failed := m.Snapshot().DeadLetterFailures; failed < 8 || failed > 14 {
@@ -230,7 +230,7 @@ func TestDeadLetterBacksOff(t *testing.T) {
 	}
 	grave.Unavailable = nil
 	d.b.RetryNow() // as a change of the configuration does
-	n.Settle()
+	n.RunUntilIdle()
 	if d.laidOps != 1 {
 		t.Error("no dead letter was written")
 	}
@@ -259,7 +259,7 @@ func TestDeadLetterOfWhatCannotBe(t *testing.T) {
 	if got := letters(n, dead.Partitions[0].ID, id); !slices.Equal(got, []int64{0, 1, 2}) {
 		t.Errorf("letters of %v", got)
 	}
-	want := map[int64]window.Reason{3: window.Damaged, 4: window.TooLarge}
+	want := map[int64]window.Reason{3: window.Corrupt, 4: window.TooLarge}
 	for o, reason := range want {
 		if l, ok := d.w.Blocker(o); !ok || l.Offset != o || l.State != window.Dead ||
 			l.Reason != reason || l.Text != fmt.Sprint("why ", o) {
@@ -301,7 +301,7 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 	fill(n, topic.Partitions[0].ID, 1, 10, proto.CodecNone)
 	d := dyingWindow(n, topic.Partitions[0].ID, window.New(0, 1))
 	d.die(3, 4)
-	n.Settle()
+	n.RunUntilIdle()
 	d.apply()
 	l, ok := d.w.Blocker(3)
 	if !ok || l.State != window.Dead || l.Reason != window.Rejected || l.Text != "why 3" ||
@@ -375,7 +375,7 @@ func TestDeadLettersAtOnce(t *testing.T) {
 	sources[0].b.End() // its letter is out
 	sources[len(sources)-1].b.End()
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	for i, d := range sources {
 		if want := map[bool]int{true: 0, false: 1}[i == 0 ||
 			i == len(sources)-1]; d.laidOps != want {
@@ -406,7 +406,7 @@ func TestDeadLetterMovesOn(t *testing.T) {
 	}
 	n.Drop(dead)
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	if d.laidOps != 0 || d.b.State() != queue.DeadLetterWaiting {
 		t.Fatalf("%d records ended, state %d", d.laidOps, d.b.State())
 	}
@@ -415,7 +415,7 @@ func TestDeadLetterMovesOn(t *testing.T) {
 		t.Fatal(a.Err)
 	}
 	d.b.RetryNow()
-	n.Settle()
+	n.RunUntilIdle()
 	if got := letters(n, other, id); !slices.Equal(got, []int64{1, 2}) || d.laidOps != 2 {
 		t.Errorf("letters of %v, %d ended", got, d.laidOps)
 	}
@@ -438,13 +438,13 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 		}
 		ended := d.laidOps
 		n.Drop(id)
-		n.Settle()
+		n.RunUntilIdle()
 		m := d.b.Partition().Machine()
 		if d.laidOps != ended || m.DeadLetterWriters().Active() != 0 || m.Memory.Answers != 0 ||
-			m.Questions() != 0 {
+			m.PendingRPCs() != 0 {
 			t.Errorf("after %d turns: %d records ended, %d active, %d bytes, %d letters", turns,
 				d.laidOps, m.DeadLetterWriters().Active(), m.Memory.Answers,
-				m.Questions())
+				m.PendingRPCs())
 		}
 	}
 }
@@ -467,7 +467,7 @@ func TestTrimmedRecordsEndTogether(t *testing.T) {
 	*d.b.Source() = &askedSource{d, &asked}
 	d.w.Apply(&window.Op{Kind: window.MarkDying, Base: 0, Next: 1000, Reason: window.Nacked}, 0)
 	d.b.Schedule()
-	n.Settle()
+	n.RunUntilIdle()
 	if d.laidOps != 1000 && len(d.ops) != 1 || asked > 1000/queue.DeadLetterRecordsMax+2 {
 		t.Errorf("%d outcomes, asked %d times", d.laidOps, asked)
 	}
@@ -498,11 +498,11 @@ func TestDeadLetterOfWhatCouldNotBe(t *testing.T) {
 	}
 	before := dyingWindow(n, id, window.New(0, 1))
 	before.die(0, 1, 2)
-	n.Settle()
+	n.RunUntilIdle()
 	if before.laidOps != 2 || before.ops[1].Kind != window.MarkDead {
 		t.Fatalf("ended are %+v", before.ops)
 	}
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	if a := n.Admin(&proto.AlterTopicRequest{Name: "dead",
 		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "1MiB"}}}); a.Err != nil {
 		t.Fatal(a.Err)

@@ -10,13 +10,13 @@ import (
 
 // A group's workers compete for a partition's records. Waiting workers are served round-robin.
 
-// Want returns the number of bytes that a delivery reads.
-func (q *queueGroup) Want() int64 { return queueGrantBytes }
+// NextReadSize returns the number of bytes that a delivery reads.
+func (q *queueGroup) NextReadSize() int64 { return queueGrantBytes }
 
 // Serve starts deliveries to the waiting workers, round-robin.
 func (q *queueGroup) Serve() push.Next {
 	p, m := q.partition, q.shard()
-	if p.Gone || m.Stopping || q.stalled || !q.begun() {
+	if p.Retired || m.Stopping || q.stalled || !q.started() {
 		return push.Done
 	}
 	q.trim()
@@ -24,7 +24,7 @@ func (q *queueGroup) Serve() push.Next {
 		q.addLevels()
 		return push.Done
 	}
-	if q.scans() || q.settings.Paused {
+	if q.needsScan() || q.settings.Paused {
 		defer q.arm()
 	}
 	for without := 0; ; {
@@ -41,22 +41,22 @@ func (q *queueGroup) Serve() push.Next {
 		case s.Ended:
 			q.ready.Pop()
 			continue
-		case !l.Able():
+		case !l.CanDeliver():
 			q.ready.Pop()
-			s.rest()
+			s.park()
 			l.announceMore()
 			continue
 		case q.permitted() == 0:
-			q.wantPermits()
+			q.requestPermits()
 			continue
-		case p.Exhausted():
-			return push.InTurn
+		case p.ReadBudgetExhausted():
+			return push.Requeue
 		case !l.Fits(queueGrantBytes):
 			q.ready.Pop()
-			s.rest()
+			s.park()
 			continue
-		case !m.Readable(queueGrantBytes):
-			return push.WithoutMemory
+		case !m.HasReadMemory(queueGrantBytes):
+			return push.AwaitMemory
 		}
 		v, span, changed := s.claim()
 		if span.Records == 0 && changed {
@@ -71,7 +71,7 @@ func (q *queueGroup) Serve() push.Next {
 		without = 0
 		q.partition.Read(&s.reserve(v, span).Read)
 		if m.Leasable.Len() > 0 {
-			return push.InTurn // leave the remaining credit to other waiting partitions
+			return push.Requeue // leave the remaining credit to other waiting partitions
 		}
 	}
 }
@@ -81,44 +81,44 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	switch {
 	case !moreToScan:
 		return push.Done
-	case q.partition.Exhausted():
-		return push.InTurn
+	case q.partition.ReadBudgetExhausted():
+		return push.Requeue
 	}
-	return push.WithoutMemory
+	return push.AwaitMemory
 }
 
 // claim reserves the records for the share's next delivery. changed reports that some records were
 // out of attempts or blocked by their key, so another try may find others.
-func (s *leaseShare) claim() (v *level, span window.Span, changed bool) {
+func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()
 	v, turn := s.nextLevel(below)
 	if v == nil {
 		return nil, span, false
 	}
-	limits := s.claimLimits(v, min(v.part(s.subscription.Credit), turn, q.permitted()))
+	limits := s.claimLimits(v, min(v.deliverySize(s.subscription.Credit), turn, q.permitted()))
 	limits.AttemptsBelow = below
 	waiting := v.window.KeyWaiting()
-	span, q.spent = v.window.Claim(&limits, q.spent[:0])
-	v.giveUpAll(q.spent, window.Spent)
+	span, q.exhausted = v.window.Claim(&limits, q.exhausted[:0])
+	v.failAllPermanently(q.exhausted, window.Exhausted)
 	v.served += int64(span.Records)
 	if q.permits != nil {
 		q.permits.left -= span.Records
 	}
-	return v, span, len(q.spent) > 0 || v.window.KeyWaiting() > waiting
+	return v, span, len(q.exhausted) > 0 || v.window.KeyWaiting() > waiting
 }
 
-// part returns the size of the next delivery. Available records are split evenly among waiting
-// workers.
-func (v *level) part(credit int64) int64 {
-	q, there := v.queue, int64(v.window.Ready())
+// deliverySize returns the size of the next delivery. Available records are split evenly among
+// waiting workers.
+func (v *level) deliverySize(credit int64) int64 {
+	q, available := v.queue, int64(v.window.Ready())
 	if v.scanner == nil {
-		there += max(0, int64(q.partition.HighWatermark())-v.window.High())
-	} else if there >= admittedEnough {
-		there += v.fresh() // the scanner stopped only because it has admitted enough
+		available += max(0, int64(q.partition.HighWatermark())-v.window.High())
+	} else if available >= readAheadRecords {
+		available += v.newRecords() // the scanner stopped only because it has admitted enough
 	}
-	even := (there + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
-	return min(credit, max(even, queueShareMin))
+	even := (available + int64(q.ready.Len()) - 1) / int64(q.ready.Len())
+	return min(credit, max(even, deliveryRecordsMin))
 }
 
 // Start resumes the windows that were recovered at startup.
@@ -126,11 +126,11 @@ func (p *Partition) Start() {
 	for _, group := range p.Cursors.Table.QueueNames() {
 		q := p.queueFor(group)
 		for _, v := range q.levels {
-			v.window.Started(p.shard.Now, func(attempts uint16) int64 {
+			v.window.Recover(p.shard.Now, func(attempts uint16) int64 {
 				if p.shard.Options.Cluster != nil {
-					return max(q.rest(attempts), int64(failoverGrace))
+					return max(q.backoff(attempts), int64(failoverGrace))
 				}
-				return q.rest(attempts)
+				return q.backoff(attempts)
 			})
 			v.shortenBackoffs(0, v.window.High())
 		}
@@ -171,26 +171,26 @@ func (q *queueGroup) trim() {
 func (q *queueGroup) Expire() {
 	q.stalled = false
 	m := q.shard()
-	if !q.begun() || q.partition.Gone || m.Stopping {
+	if !q.started() || q.partition.Retired || m.Stopping {
 		return
 	}
 	q.searching() // ends the search if it has timed out
 	for _, v := range q.levels {
-		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.rest)
-		if e.Over > 0 {
+		e := v.window.Expire(m.Now, m.SteadyWall(), q.attemptsMax(), q.backoff)
+		if e.TimedOut > 0 {
 			v.shortenBackoffs(0, v.window.High())
 		}
-		q.count(group.QueueCounts{TimedOut: uint64(e.Over)})
-		q.countOutcomes(0, e.Over)
-		v.giveUpAll(e.Spent, window.TimedOut)
-		v.giveUpAll(e.Left, window.Abandoned)
+		q.count(group.QueueCounts{TimedOut: uint64(e.TimedOut)})
+		q.countOutcomes(0, e.TimedOut)
+		v.failAllPermanently(e.Exhausted, window.TimedOut)
+		v.failAllPermanently(e.Abandoned, window.Abandoned)
 	}
-	q.forgetLeft()
+	q.pruneDeparted()
 	q.trim()
 	q.writeDeadLetters()
 	q.enqueue()
 	if due := q.nextDue(); due != math.MaxInt64 {
-		q.due = max(due, m.Now+int64(queueLookEvery))
+		q.due = max(due, m.Now+int64(expiryCheckInterval))
 		m.Wheel.Arm(&q.timer, q, q.due)
 	}
 }

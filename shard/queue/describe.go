@@ -18,8 +18,8 @@ const (
 	queueBlockersMax = 10
 	queueDeadMin     = 5
 
-	// queuePlacesMax is the most ranges of dead records that it lists for a partition.
-	queuePlacesMax = 1000
+	// deadRangesMax is the most ranges of dead records that it lists for a partition.
+	deadRangesMax = 1000
 
 	// queueRetryingMax is the most retrying jobs that it lists for a partition.
 	queueRetryingMax = 100
@@ -49,7 +49,7 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 	group := r.Body.(string)
 	var found []proto.QueuePartition
 	for _, p := range m.partitions {
-		if q := p.byName[group]; q != nil && q.begun() && !p.Gone {
+		if q := p.byName[group]; q != nil && q.started() && !p.Retired {
 			found = append(found, q.describe(r))
 		}
 	}
@@ -67,32 +67,32 @@ func (m *Shard) DescribeQueues(r *mail.Request) {
 // describe sums up the levels. Their windows overlap, so it reports the size of the fullest and
 // counts the records after them only once.
 func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
-	p, g := q.partition, q.stands()
+	p, g := q.partition, q.stats()
 	d := proto.QueuePartition{
 		TopicID: p.Topic.ID, Partition: uint32(p.Number), LowOffset: math.MaxInt64,
 		HighWatermark: int64(p.HighWatermark()), Leased: uint64(g.Leased),
 		Delayed: uint64(g.Delayed), Dying: uint64(g.DyingNow), Dead: uint64(g.DeadNow),
-		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.hold(),
+		WindowRecords: uint64(g.Records), KeyWaiting: uint64(g.KeyWaiting), Hold: q.holdReason(),
 		Blockers: q.blockers(),
-		Retrying: q.oldest(window.Look.Retrying, int64(r.Offset),
+		Retrying: q.oldest(window.RecordInfo.Retrying, int64(r.Offset),
 			int(min(r.RecordsMax, queueRetryingMax))),
 	}
-	var places []window.Place
+	var ranges []window.DeadRange
 	var unread int64
 	for _, v := range q.levels {
 		w := v.window
 		d.LowOffset, d.HighOffset = min(d.LowOffset, w.Oldest()), max(d.HighOffset, w.High())
 		d.WindowRecordsMax = max(d.WindowRecordsMax, uint64(v.claimLimits(1).WindowMax))
 		d.Available += uint64(w.Ready())
-		unread = max(unread, int64(w.Unadmitted())+v.fresh())
-		places = w.AppendPlaces(places, 0, queuePlacesMax)
+		unread = max(unread, int64(w.Unadmitted())+v.newRecords())
+		ranges = w.AppendDeadRanges(ranges, 0, deadRangesMax)
 	}
 	d.Available += uint64(unread)
-	slices.SortFunc(places, func(a, b window.Place) int { return cmp.Compare(a.Base, b.Base) })
-	for _, place := range places[:min(len(places), queuePlacesMax)] {
+	slices.SortFunc(ranges, func(a, b window.DeadRange) int { return cmp.Compare(a.Base, b.Base) })
+	for _, dead := range ranges[:min(len(ranges), deadRangesMax)] {
 		d.DeadPlaces = append(d.DeadPlaces,
-			proto.QueuePlace{BaseOffset: place.Base, NextOffset: place.Next,
-				Attempt: uint32(place.Attempts), Reason: cmp.Or(place.Text, place.Reason.String())})
+			proto.QueuePlace{BaseOffset: dead.Base, NextOffset: dead.Next,
+				Attempt: uint32(dead.Attempts), Reason: cmp.Or(dead.Text, dead.Reason.String())})
 	}
 	return d
 }
@@ -100,8 +100,8 @@ func (q *queueGroup) describe(r *mail.Request) proto.QueuePartition {
 // blockers returns the oldest unsettled records in offset order. Dead records block nothing, so
 // they are not allowed to crowd out the others.
 func (q *queueGroup) blockers() []proto.QueueBlocker {
-	living := q.oldest(window.Look.Living, 0, queueBlockersMax)
-	dead := q.oldest(window.Look.Died, 0, queueBlockersMax)
+	living := q.oldest(window.RecordInfo.IsLive, 0, queueBlockersMax)
+	dead := q.oldest(window.RecordInfo.IsDead, 0, queueBlockersMax)
 	dead = dead[:min(len(dead), max(queueDeadMin, queueBlockersMax-len(living)))]
 	list := append(living[:min(len(living), queueBlockersMax-len(dead))], dead...)
 	slices.SortFunc(list, byOffset)
@@ -111,51 +111,51 @@ func (q *queueGroup) blockers() []proto.QueueBlocker {
 func byOffset(a, b proto.QueueBlocker) int { return cmp.Compare(a.Offset, b.Offset) }
 
 // oldest returns up to limit unsettled records of a kind, starting at an offset.
-func (q *queueGroup) oldest(which func(window.Look) bool, start int64,
+func (q *queueGroup) oldest(which func(window.RecordInfo) bool, start int64,
 	limit int) (list []proto.QueueBlocker) {
 	for _, v := range q.levels {
 		for from, n := max(start, 0), 0; n < limit; n++ {
-			look, ok := v.window.Find(from, which)
+			info, ok := v.window.Find(from, which)
 			if !ok {
 				break
 			}
-			list = append(list, q.blocker(&look))
-			from = look.Offset + 1
+			list = append(list, q.blocker(&info))
+			from = info.Offset + 1
 		}
 	}
 	slices.SortStableFunc(list, byOffset)
 	return list[:min(len(list), limit)]
 }
 
-func (q *queueGroup) blocker(look *window.Look) proto.QueueBlocker {
+func (q *queueGroup) blocker(info *window.RecordInfo) proto.QueueBlocker {
 	m := q.shard()
-	b := proto.QueueBlocker{Offset: look.Offset, Attempt: uint32(look.Attempts), UntilMs: -1,
-		Reason: cmp.Or(look.Text, look.Reason.String())}
-	switch look.State {
+	b := proto.QueueBlocker{Offset: info.Offset, Attempt: uint32(info.Attempts), UntilMs: -1,
+		Reason: cmp.Or(info.Text, info.Reason.String())}
+	switch info.State {
 	case window.Dying:
 		b.State = proto.QueueRecordStateDying
 	case window.Dead:
 		b.State = proto.QueueRecordStateDead
 	case window.Delayed:
 		b.State, b.UntilMs = proto.QueueRecordStateDelayed,
-			m.WallMillis()+look.Delay-m.SteadyWall()
+			m.WallMillis()+info.Delay-m.SteadyWall()
 	default:
 		b.State = proto.QueueRecordStateAvailable
 	}
-	if look.Rests {
+	if info.BackingOff {
 		b.Reason = "the lease expired or the worker disconnected"
-		b.UntilMs = (m.Wall + look.Lease - m.Now) / int64(time.Millisecond)
+		b.UntilMs = (m.Wall + info.Lease - m.Now) / int64(time.Millisecond)
 	}
-	if look.Leased {
+	if info.Leased {
 		b.State, b.UntilMs, b.MemberID = proto.QueueRecordStateLeased,
-			(m.Wall+look.Lease-m.Now)/int64(time.Millisecond), q.holderOf(look.Holder)
+			(m.Wall+info.Lease-m.Now)/int64(time.Millisecond), q.holderOf(info.Holder)
 	}
 	return b
 }
 
 // holderOf returns the member ID for a holder ID.
 func (q *queueGroup) holderOf(holder uint32) string {
-	for _, list := range [][]*leaseShare{q.shares, q.left} {
+	for _, list := range [][]*consumer{q.consumers, q.departed} {
 		for _, s := range list {
 			if s.holder == holder {
 				return s.member

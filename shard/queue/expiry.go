@@ -16,12 +16,12 @@ type expiredClaim struct {
 	ended int
 }
 
-// passExpired ends a delivery's expired records. As long as whole deliveries are expired, it
+// skipExpired ends a delivery's expired records. As long as whole deliveries are expired, it
 // doubles the number of records that it checks each time. Otherwise a worker that takes one job at
 // a time would need a read for every job in an expired backlog.
-func (v *level) passExpired(span window.Span, r *segment.Read) {
-	if !expiry.Possible(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
-		v.queue.findsLocks() {
+func (v *level) skipExpired(span window.Span, r *segment.Read) {
+	if !expiry.MayContainExpired(v.queue.partition.Partition, r) || v.endExpired(span, r) < span.Records ||
+		v.queue.recoveringLocks() {
 		v.expiredRun = 0
 		return
 	}
@@ -87,7 +87,7 @@ func (c *expiredClaim) end(from, to int64, expired bool) {
 			q.count(group.QueueCounts{Expired: uint64(end - base)})
 		}
 		if expired && q.partition.Topic.Config.Message.Expired == core.ExpiredDeadLetter {
-			v.giveUp(base, end, attempts, window.Outlived, "")
+			v.failPermanently(base, end, attempts, window.TTLExpired, "")
 		} else {
 			v.add(window.Op{Kind: window.Settle, Base: base, Next: end})
 		}

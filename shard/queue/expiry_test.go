@@ -17,7 +17,7 @@ func TestARecordThatExpiresBeforeItsRetryFreesItsKey(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	wantOffsets(t, "in time", w.Credit(10), 0)
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 	wantOffsets(t, "after the back-off", w.Wait(11*time.Second), 2)
 	if expired := n.Owner(id).Snapshot().Queue.Expired; expired != 2 {
 		t.Errorf("%d are counted as expired", expired)
@@ -28,7 +28,7 @@ func TestAnExpiredBacklogIsPassedInFewReads(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "message.ttl.ms", "1s")
 	shardtest.ProduceN(n, id, 100, 50, 1)
 	n.Clock.Advance(2 * time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	shardtest.ProduceN(n, id, 1, 2, 1)
 	w := n.Worker(id, 1)
 	w.Lease(0)
@@ -62,7 +62,7 @@ func TestExpiredJobsFailWithoutAWorker(t *testing.T) {
 		}
 		wait(50, 0)
 		produce(n, id, proto.CodecNone, "c")
-		shardtest.PowerCut(n)
+		shardtest.PowerLoss(n)
 		wait(30, c.dead)
 	}
 }

@@ -27,17 +27,17 @@ func (p *Partition) Kept(group, member string) (ofGroup, ofSubscription, ofMembe
 	q := p.byName[group]
 	for s := q.members[member]; s != nil; s = s.older {
 		if ofMember++; ofMember == 1 {
-			ofSubscription = len(s.subscription.left)
+			ofSubscription = len(s.subscription.departed)
 		}
 	}
-	return len(q.left), ofSubscription, ofMember
+	return len(q.departed), ofSubscription, ofMember
 }
 
 const DeadLetterRecordsMax = deadLetterRecordsMax
 const DeadLetterWaiting = deadLetterWaiting
 const DeadLetterWritersMax = deadLetterWritersMax
-const LeftSpare = leftSpare
-const QueueGrace = queueGrace
+const LeftSpare = departedSlack
+const QueueGrace = disconnectGrace
 const SettleRangesWaitMax = settleRangesWaitMax
 
 func (x *DeadLetterWriter) Partition() *Partition      { return x.partition }
@@ -52,9 +52,9 @@ func (x *Partition) Machine() *Shard                   { return x.shard }
 func (x *Partition) Settles() *int                     { return &x.settles }
 func (x *Shard) DeadLetterWriters() *deadLetterWriters { return &x.deadLetterWriters }
 func (x *deadLetterWriters) Active() int               { return x.active }
-func (x *queueGroup) Left() []*leaseShare              { return x.left }
-func (x *queueGroup) Members() map[string]*leaseShare  { return x.members }
-func (x *queueGroup) Shares() []*leaseShare            { return x.shares }
+func (x *queueGroup) Left() []*consumer                { return x.departed }
+func (x *queueGroup) Members() map[string]*consumer    { return x.members }
+func (x *queueGroup) Shares() []*consumer              { return x.consumers }
 func (x *queueGroup) Window() *window.Window {
 	return x.partition.Cursors.Table.Window(x.name)
 }

@@ -12,36 +12,36 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// queueTurn holds one group's ops in a frame, and the requests and deliveries that wait for them.
-type queueTurn struct {
+// opBatch holds one group's ops in a frame, and the requests and deliveries that wait for them.
+type opBatch struct {
 	queue   *queueGroup
-	head    window.Head
+	header  window.Header
 	ops     []window.Op
 	settles []*settlement
 	grants  []*grant
-	next    *queueTurn // the next group in the same frame
+	next    *opBatch // the next group in the same frame
 }
 
-var turns = port.NewPool[queueTurn]()
+var opBatches = port.NewPool[opBatch]()
 
-// release returns the queueTurn to its pool.
-func (t *queueTurn) release() {
+// release returns the opBatch to its pool.
+func (t *opBatch) release() {
 	shard := t.queue.partition.Shard
 	clear(t.ops)
 	clear(t.settles)
 	clear(t.grants)
-	*t = queueTurn{ops: t.ops[:0], settles: t.settles[:0], grants: t.grants[:0]}
-	turns.Put(shard, t)
+	*t = opBatch{ops: t.ops[:0], settles: t.settles[:0], grants: t.grants[:0]}
+	opBatches.Put(shard, t)
 }
 
 // encode appends an entry with as many ops as fit in the payload, and returns their number.
-func (q *queueGroup) encode(payload []byte, head window.Head) ([]byte, int) {
+func (q *queueGroup) encode(payload []byte, header window.Header) ([]byte, int) {
 	sortOps(q)
 	m := q.shard()
-	body, behind, n := head.Append(m.body[:0]), int64(0), 0
+	body, previous, n := header.Append(m.body[:0]), int64(0), 0
 	for ; n < len(q.ops) && len(payload)+len(body) < group.CursorFrameBytesMax; n++ {
-		body = q.ops[n].Append(body, behind)
-		behind = q.ops[n].Next
+		body = q.ops[n].Append(body, previous)
+		previous = q.ops[n].Next
 	}
 	m.body = body
 	if n == 0 {
@@ -72,10 +72,10 @@ func sortOps(q *queueGroup) {
 	q.ops = merged
 }
 
-// head returns the header for the turn's ops.
-func (q *queueGroup) head() window.Head {
+// header returns the header for the turn's ops.
+func (q *queueGroup) header() window.Header {
 	s, _ := q.partition.Cursors.Table.Get(q.name)
-	return window.Head{Owner: s.Owner, Time: q.shard().StampMillis()}
+	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
 // FrameEntries appends the groups' entries to a cursor frame's payload. Each group notes how many
@@ -85,22 +85,22 @@ func (p *Partition) FrameEntries(payload []byte) []byte {
 	p.keepDirty(func(q *queueGroup) bool { return len(q.ops) > 0 })
 	for _, q := range p.dirty {
 		if q.framed = 0; len(payload) < group.CursorFrameBytesMax {
-			q.framedHead = q.head()
-			payload, q.framed = q.encode(payload, q.framedHead)
+			q.framedHeader = q.header()
+			payload, q.framed = q.encode(payload, q.framedHeader)
 		}
 	}
 	return payload
 }
 
 // FrameAppended moves the ops that were just appended from the groups to the frame.
-func (p *Partition) FrameAppended() group.QueueTurns {
-	var first, last *queueTurn
+func (p *Partition) FrameAppended() group.QueueBatch {
+	var first, last *opBatch
 	for _, q := range p.dirty {
 		if q.framed == 0 {
 			continue
 		}
-		t := turns.Take(p.Shard)
-		t.queue, t.head = q, q.framedHead
+		t := opBatches.Get(p.Shard)
+		t.queue, t.header = q, q.framedHeader
 		if q.framed == len(q.ops) {
 			t.ops, q.ops = q.ops, t.ops[:0]
 			t.settles, q.settles = q.settles, t.settles[:0]
@@ -120,8 +120,8 @@ func (p *Partition) FrameAppended() group.QueueTurns {
 	return first
 }
 
-// FramesWanted reports whether ops are waiting for another frame.
-func (p *Partition) FramesWanted() bool { return len(p.dirty) > 0 }
+// HasPendingEntries reports whether ops are waiting for another frame.
+func (p *Partition) HasPendingEntries() bool { return len(p.dirty) > 0 }
 
 // keepDirty keeps only the dirty groups for which the filter returns true.
 func (p *Partition) keepDirty(which func(*queueGroup) bool) {
@@ -135,20 +135,20 @@ func (p *Partition) keepDirty(which func(*queueGroup) bool) {
 	p.dirty = kept
 }
 
-// Stored applies a frame's ops and continues the requests and deliveries that waited for them.
-func (t *queueTurn) Stored() {
+// Committed applies a frame's ops and continues the requests and deliveries that waited for them.
+func (t *opBatch) Committed() {
 	for t != nil {
 		next := t.next
-		t.take()
+		t.apply()
 		t = next
 	}
 }
 
-// take is Stored for one group.
-func (t *queueTurn) take() {
+// apply is Stored for one group.
+func (t *opBatch) apply() {
 	q := t.queue
 	p := q.partition
-	outcome := p.Cursors.Table.ApplyQueue(q.name, t.head, t.ops)
+	outcome := p.Cursors.Table.ApplyQueue(q.name, t.header, t.ops)
 	stale := outcome == cursor.Stale
 	if !stale {
 		q.countDead(t.ops)
@@ -162,7 +162,7 @@ func (t *queueTurn) take() {
 	for _, s := range t.settles {
 		s.stored(stale)
 	}
-	if q.begun() {
+	if q.started() {
 		for _, v := range q.levels {
 			if int64(v.trimmed) <= v.window.Low() {
 				v.trimmed = 0
@@ -190,8 +190,8 @@ func (q *queueGroup) countDead(ops []window.Op) {
 	}
 }
 
-// Lost fails the frame's waiters. The partition has stopped, so its windows are not used again.
-func (t *queueTurn) Lost(err *proto.Error) {
+// Failed fails the frame's waiters. The partition has stopped, so its windows are not used again.
+func (t *opBatch) Failed(err *proto.Error) {
 	for t != nil {
 		next := t.next
 		failWaiters(t.settles, t.grants, err)
@@ -202,14 +202,14 @@ func (t *queueTurn) Lost(err *proto.Error) {
 
 func failWaiters(settles []*settlement, grants []*grant, err *proto.Error) {
 	for _, g := range grants {
-		g.lost()
+		g.abort()
 	}
 	for _, s := range settles {
-		s.lost(err)
+		s.fail(err)
 	}
 }
 
-func (q *queueGroup) done(t *queueTurn) {
+func (q *queueGroup) done(t *opBatch) {
 	t.release()
 	q.release()
 }
@@ -224,9 +224,9 @@ func (p *Partition) Fail(err *proto.Error) {
 	}
 }
 
-// void drops the ops that are not in a frame yet because their window is gone, and ends their
+// discardOps drops the ops that are not in a frame yet because their window is gone, and ends their
 // waiters.
-func (q *queueGroup) void() {
+func (q *queueGroup) discardOps() {
 	settles, grants := q.settles, q.grants
 	q.ops, q.settles, q.grants = nil, nil, nil
 	for _, g := range grants {
@@ -249,26 +249,26 @@ func (p *Partition) Changed(e *cursor.Entry) {
 	}
 	switch {
 	case e.Kind == cursor.Queue:
-		if !q.begun() {
+		if !q.started() {
 			q.loadLevels()
 		}
-	case w == nil && !q.begun():
+	case w == nil && !q.started():
 		return
 	case w == nil:
 		q.endDeadLetters()
 		q.loadLevels()
-		q.void()
-		q.endShares(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
+		q.discardOps()
+		q.failConsumers(proto.CodeUnknownGroup.Errorf("group %s was deleted, or expired after a long time without activity",
 			core.Quote(q.name)))
-		q.forgetAll()
+		q.dropDeparted()
 	default:
 		q.endDeadLetters()
 		q.loadLevels()
-		q.void()
+		q.discardOps()
 		q.levels[0].trimmed = 0
 		q.levels[0].expiries = jobExpiries{}
-		for _, s := range slices.Clone(q.shares) {
-			if s.begun && s.owner < e.Epoch {
+		for _, s := range slices.Clone(q.consumers) {
+			if s.started && s.owner < e.Epoch {
 				s.fail(group.StaleOwner(q.name, p.Partition, s.owner, e.Epoch))
 			}
 		}
@@ -279,10 +279,10 @@ func (p *Partition) Changed(e *cursor.Entry) {
 	q.release()
 }
 
-// endShares ends the group's shares and sends their workers the error.
-func (q *queueGroup) endShares(err *proto.Error) {
-	for _, s := range slices.Clone(q.shares) {
-		if s.begun {
+// failConsumers ends the group's shares and sends their workers the error.
+func (q *queueGroup) failConsumers(err *proto.Error) {
+	for _, s := range slices.Clone(q.consumers) {
+		if s.started {
 			s.fail(err)
 		}
 	}

@@ -18,23 +18,23 @@ import (
 // frame, or the reactor.
 type grant struct {
 	push.Delivery
-	Share   *leaseShare
-	level   *level
-	span    window.Span
-	batches *mail.Batches
-	leased  mail.Leased
-	slices  [][]byte // reused buffer
-	batched int      // records in the batches that are sent, leased or not
+	consumer *consumer
+	level    *level
+	span     window.Span
+	batches  *mail.Batches
+	leased   mail.Leased
+	slices   [][]byte // reused buffer
+	batched  int      // records in the batches that are sent, leased or not
 }
 
 // reserve begins a delivery of claimed records to the share.
-func (s *leaseShare) reserve(v *level, span window.Span) *grant {
-	g := grants.Take(s.queue.partition.Shard)
-	g.Share, g.level, g.span = s, v, span
-	s.last += span.Last
+func (s *consumer) reserve(v *level, span window.Span) *grant {
+	g := grants.Get(s.queue.partition.Shard)
+	g.consumer, g.level, g.span = s, v, span
+	s.finalAttempts += span.FinalAttempts
 	s.served = true
 	s.subscription.Reserve(&g.Delivery, s.queue.partition.Partition,
-		push.Wanted{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
+		push.ReadRange{Offset: core.Offset(span.Base), Bytes: s.bytesMax,
 			Records: int(span.Next-span.Base) + v.expiredRun}, int64(span.Records), g)
 	if v.scanner != nil {
 		g.Read.BytesMax = min(g.Read.BytesMax, v.scanner.readBytes(span))
@@ -44,9 +44,9 @@ func (s *leaseShare) reserve(v *level, span window.Span) *grant {
 
 // ReadDone leases the records that the store has read.
 func (g *grant) ReadDone(r *segment.Read) {
-	s, q, p := g.Share, g.Share.queue, g.Share.queue.partition
+	s, q, p := g.consumer, g.consumer.queue, g.consumer.queue.partition
 	switch {
-	case p.Gone || g.level.gone || s.Ended:
+	case p.Retired || g.level.removed || s.Ended:
 		g.drop()
 		q.enqueue() // other workers may be waiting for the released records
 		return
@@ -59,12 +59,12 @@ func (g *grant) ReadDone(r *segment.Read) {
 		q.enqueue()
 		return
 	}
-	p.Spent(r.Bytes)
-	g.level.passExpired(g.span, r)
-	g.take(r)
+	p.ChargeRead(r.Bytes)
+	g.level.skipExpired(g.span, r)
+	g.leaseBatches(r)
 	if back := g.span.Records - int(g.leased.Records); back > 0 {
 		g.level.window.Unclaim(g.span.Tag, int64(r.Next), g.span.Next)
-		g.level.unclaimed(back)
+		g.level.refund(back)
 		s.subscription.Credit += int64(back)
 		s.subscription.Resume()
 		q.enqueue()
@@ -74,24 +74,24 @@ func (g *grant) ReadDone(r *segment.Read) {
 			q.stall() // nothing was found, and an immediate retry would fail too
 		}
 		r.Release()
-		g.Returned(g.Held)
+		g.Returned(g.Reserved)
 		q.enqueue()
 		return
 	}
 	m := q.shard()
-	s.subscription.Found(&g.Delivery, int64(r.Bytes))
+	s.subscription.AdjustReservation(&g.Delivery, int64(r.Bytes))
 	g.batches = m.Pack(r, g)
 	if q.config().Attempts == core.QueueAttemptsRelaxed {
 		g.stored(false)
 		return
 	}
 	q.grants = append(q.grants, g)
-	q.list()
+	q.markDirty()
 }
 
-// take walks the batches. It leases the claimed records, settles claimed offsets that are in no
-// batch, and drops batches without a leased record.
-func (g *grant) take(r *segment.Read) {
+// leaseBatches walks the batches. It leases the claimed records, settles claimed offsets that are
+// in no batch, and drops batches without a leased record.
+func (g *grant) leaseBatches(r *segment.Read) {
 	out, bytes := g.slices[:0], 0
 	at := g.span.Base
 	for _, slice := range r.Slices {
@@ -144,8 +144,8 @@ func (g *grant) skip(from, to int64) {
 
 // lease counts an attempt for a batch's claimed records, and reports whether there are any.
 func (g *grant) lease(from, to int64) (any bool) {
-	q, ranges := g.Share.queue, g.leased.Ranges
-	relaxed, most := q.config().Attempts == core.QueueAttemptsRelaxed, q.attemptsMax()
+	q, ranges := g.consumer.queue, g.leased.Ranges
+	relaxed, attemptsMax := q.config().Attempts == core.QueueAttemptsRelaxed, q.attemptsMax()
 	for {
 		base, end, attempts := g.level.window.Claimed(g.span.Tag, from, min(to, g.span.Next))
 		if base >= end {
@@ -160,7 +160,7 @@ func (g *grant) lease(from, to int64) (any bool) {
 			ranges[n-1].NextOffset = end
 		} else {
 			ranges = append(ranges, proto.LeasedRange{BaseOffset: base, NextOffset: end,
-				Attempt: uint32(attempts), Last: most > 0 && attempts >= most})
+				Attempt: uint32(attempts), Last: attemptsMax > 0 && attempts >= attemptsMax})
 		}
 		op := window.Op{Kind: window.Lease, Base: base, Next: end, Attempts: attempts}
 		if relaxed {
@@ -174,8 +174,8 @@ func (g *grant) lease(from, to int64) (any bool) {
 
 // push sends the records to the worker once their attempt counts are stored.
 func (g *grant) push() {
-	g.unlast()
-	s, q, l, p := g.Share, g.Share.queue, g.Share.subscription, g.Share.queue.partition
+	g.clearFinalAttempts()
+	s, q, l, p := g.consumer, g.consumer.queue, g.consumer.subscription, g.consumer.queue.partition
 	m := q.shard()
 	timeout := s.timeout
 	if timeout == 0 {
@@ -191,7 +191,7 @@ func (g *grant) push() {
 		}
 		q.count(n)
 	}
-	s.until = max(s.until, deadline)
+	s.leaseDeadline = max(s.leaseDeadline, deadline)
 	q.arm()
 	records := int64(g.leased.Records)
 	p.Stats.MessagesOut += records
@@ -210,41 +210,41 @@ func (g *grant) push() {
 	}
 }
 
-// unlast removes the grant's final-attempt records from the share's count. They have been leased or
-// released, so the window counts them from now on.
-func (g *grant) unlast() {
-	g.Share.last -= g.span.Last
-	g.span.Last = 0
+// clearFinalAttempts removes the grant's final-attempt records from the share's count. They have
+// been leased or released, so the window counts them from now on.
+func (g *grant) clearFinalAttempts() {
+	g.consumer.finalAttempts -= g.span.FinalAttempts
+	g.span.FinalAttempts = 0
 }
 
 // stored continues the delivery once the attempt counts are stored.
 func (g *grant) stored(stale bool) {
-	if stale || g.Share.Ended || !g.cut() {
+	if stale || g.consumer.Ended || !g.startFilter() {
 		g.end(stale)
 	}
 }
 
-// cut submits a background job to filter the batches if that is worthwhile, and reports whether it
-// did. The delivery then continues in cutDone.
-func (g *grant) cut() bool {
-	if g.batches.Bytes < cutBytesMin || g.batched < 2*int(g.leased.Records) {
+// startFilter submits a background job to filter the batches if that is worthwhile, and reports
+// whether it did. The delivery then continues in cutDone.
+func (g *grant) startFilter() bool {
+	if g.batches.Bytes < filterBytesMin || g.batched < 2*int(g.leased.Records) {
 		return false
 	}
 	// If the worker pool is busy, the batches are sent unfiltered.
-	return g.Share.queue.shard().Ports.Workers.Submit(&cut{batches: g.batches,
-		leases: g.leased.Ranges, done: g})
+	return g.consumer.queue.shard().Ports.Workers.Submit(&batchFilter{batches: g.batches,
+		leases: g.leased.Ranges, owner: g})
 }
 
-// cutDone continues the delivery with the filtered batches.
-func (g *grant) cutDone() {
-	q := g.Share.queue
-	g.Share.subscription.Found(&g.Delivery, int64(g.batches.Bytes))
-	g.end(g.level.gone || q.partition.Gone || q.shard().Stopping)
+// filterDone continues the delivery with the filtered batches.
+func (g *grant) filterDone() {
+	q := g.consumer.queue
+	g.consumer.subscription.AdjustReservation(&g.Delivery, int64(g.batches.Bytes))
+	g.end(g.level.removed || q.partition.Retired || q.shard().Stopping)
 }
 
 // end pushes the records. If the worker has left, it never saw them, so the attempt is undone.
 func (g *grant) end(stale bool) {
-	if !stale && !g.Share.Ended {
+	if !stale && !g.consumer.Ended {
 		g.push()
 		return
 	}
@@ -262,18 +262,18 @@ func (g *grant) end(stale bool) {
 			}
 		}
 	}
-	g.lost()
+	g.abort()
 }
 
-// lost releases the claim, credit and batches of a delivery that was never pushed.
-func (g *grant) lost() {
-	q, l := g.Share.queue, g.Share.subscription
+// abort releases the claim, credit and batches of a delivery that was never pushed.
+func (g *grant) abort() {
+	q, l := g.consumer.queue, g.consumer.subscription
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
 	l.Credit += int64(g.leased.Records)
 	batches := g.batches
 	g.batches = nil
 	q.shard().Unpack(batches)
-	g.Returned(g.Held)
+	g.Returned(g.Reserved)
 	q.enqueue()
 }
 
@@ -281,15 +281,15 @@ func (g *grant) lost() {
 func (g *grant) drop() {
 	g.Read.Release()
 	g.level.window.Unclaim(g.span.Tag, g.span.Base, g.span.Next)
-	g.level.unclaimed(g.span.Records)
-	g.Share.subscription.Credit += int64(g.span.Records)
-	g.Returned(g.Held)
+	g.level.refund(g.span.Records)
+	g.consumer.subscription.Credit += int64(g.span.Records)
+	g.Returned(g.Reserved)
 }
 
 // Failed handles a read error. It marks corrupt records dead, retries transient errors, and reports
 // others to the worker.
 func (g *grant) Failed(err *proto.Error) {
-	s, q := g.Share, g.Share.queue
+	s, q := g.consumer, g.consumer.queue
 	if d := err.Damage; err.Code == proto.CodeCorruptRecord && d != nil {
 		for from := max(g.span.Base, d.BaseOffset); ; {
 			base, end, _ := g.level.window.Claimed(g.span.Tag, from, min(g.span.Next, d.NextOffset))
@@ -298,7 +298,7 @@ func (g *grant) Failed(err *proto.Error) {
 			}
 			g.level.window.Close(g.span.Tag, base, end)
 			g.level.add(window.Op{Kind: window.MarkDead, Base: base, Next: end,
-				Reason: window.Damaged})
+				Reason: window.Corrupt})
 			from = end
 		}
 		g.drop()
@@ -316,8 +316,8 @@ func (g *grant) Failed(err *proto.Error) {
 
 // Returned releases the grant once its push has been written to the socket or dropped.
 func (g *grant) Returned(bytes int64) {
-	l := g.Share.subscription
-	g.unlast()
+	l := g.consumer.subscription
+	g.clearFinalAttempts()
 	g.release()
 	l.Delivered(bytes)
 }
@@ -326,7 +326,7 @@ var grants = port.NewPool[grant]()
 
 // release returns the grant to its pool.
 func (g *grant) release() {
-	shard := g.Share.queue.partition.Shard
+	shard := g.consumer.queue.partition.Shard
 	clear(g.slices)
 	g.Reset()
 	*g = grant{Delivery: g.Delivery, slices: g.slices[:0],

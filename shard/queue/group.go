@@ -19,9 +19,9 @@ const (
 	queueGrantRecordsMax = 1024
 	queueGrantBytes      = 256 << 10
 
-	// queueShareMin is the minimum delivery size when records are split among waiting workers.
+	// deliveryRecordsMin is the minimum delivery size when records are split among waiting workers.
 	// Smaller deliveries would send the same batch to many workers.
-	queueShareMin = 16
+	deliveryRecordsMin = 16
 
 	// grantsPerSubscriptionMax bounds a lease subscription's deliveries in flight on a shard: those
 	// being read, waiting for their frame, or not yet written to the socket.
@@ -30,23 +30,24 @@ const (
 	// settleRangesWaitMax bounds a partition's settled ranges that are waiting for the disk.
 	settleRangesWaitMax = 64 << 10
 
-	// queueLookEvery is the minimum interval between scans of a window for expired leases and
+	// expiryCheckInterval is the minimum interval between scans of a window for expired leases and
 	// delays.
-	queueLookEvery = 10 * time.Millisecond
+	expiryCheckInterval = 10 * time.Millisecond
 
-	// leftSpare is how many ended shares are kept without checking whether they still hold leases.
-	leftSpare = 16
+	// departedSlack is how many ended shares are kept without checking whether they still hold
+	// leases.
+	departedSlack = 16
 
-	// queueGrace is how long a record on its final attempt waits for a disconnected worker. A
+	// disconnectGrace is how long a record on its final attempt waits for a disconnected worker. A
 	// worker that reconnects in time may still settle the record.
-	queueGrace = 5 * time.Second
+	disconnectGrace = 5 * time.Second
 
 	// failoverGrace is how long a new leader waits for the outcomes of the previous leader's
 	// leases, so that most work in flight is not done twice.
 	failoverGrace = time.Second
 
-	// queuePause is how long a group waits when a read could not begin.
-	queuePause = 20 * time.Millisecond
+	// stallDuration is how long a group waits when a read could not begin.
+	stallDuration = 20 * time.Millisecond
 )
 
 // queueGroup is a queue group in one partition: its windows and the workers that lease from them.
@@ -70,27 +71,27 @@ type queueGroup struct {
 	settles []*settlement // requests to respond to once ops are durable
 	grants  []*grant      // deliveries to push once ops are durable
 	// The number of ops in the frame being built, and their header.
-	framed     int
-	framedHead window.Head
+	framed       int
+	framedHeader window.Header
 
-	shares  []*leaseShare
-	left    []*leaseShare           // ended shares that may still hold leases
-	stopped []*leaseShare           // left when the partition stopped; see Partition.Inherit
-	members map[string]*leaseShare  // each member's newest share in shares or left
-	ready   push.Round[*leaseShare] // shares that are waiting for records
-	holders uint32                  // the last holder ID issued
+	consumers []*consumer
+	departed  []*consumer                // ended shares that may still hold leases
+	stopped   []*consumer                // left when the partition stopped; see Partition.Inherit
+	members   map[string]*consumer       // each member's newest share in shares or left
+	ready     push.RoundRobin[*consumer] // shares that are waiting for records
+	holders   uint32                     // the last holder ID issued
 
-	sweeper *sweeper // nil until it is needed
-	timer   port.Timer
-	due     int64 // the timer's deadline if armed; monotonic
-	stalled bool  // paused until the timer fires
-	dirty   bool
-	dropped bool
-	spent   []window.Range // reused buffer
-	counts  group.QueueCounts
-	place   int // index in partition.list
+	sweeper   *sweeper // nil until it is needed
+	timer     port.Timer
+	due       int64 // the timer's deadline if armed; monotonic
+	stalled   bool  // paused until the timer fires
+	dirty     bool
+	dropped   bool
+	exhausted []window.Range // reused buffer
+	counts    group.QueueCounts
+	index     int // index in partition.list
 
-	leftLook int // length of left at which forgetLeft scans the window
+	pruneAt int // length of left at which pruneDeparted scans the window
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.
@@ -98,15 +99,15 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	if q := p.byName[group]; q != nil {
 		return q
 	}
-	if !p.listed {
-		p.listed, p.shard.partitions = true, append(p.shard.partitions, p)
+	if !p.registered {
+		p.registered, p.shard.partitions = true, append(p.shard.partitions, p)
 	}
 	if p.byName == nil {
 		p.byName = make(map[string]*queueGroup)
 	}
-	q := &queueGroup{partition: p, name: group, members: make(map[string]*leaseShare),
-		settings: core.QueueGroupDefaults(), place: len(p.list)}
-	q.ready.Begin(p.Shard, &p.shard.Leasable, q)
+	q := &queueGroup{partition: p, name: group, members: make(map[string]*consumer),
+		settings: core.QueueGroupDefaults(), index: len(p.list)}
+	q.ready.Init(p.Shard, &p.shard.Leasable, q)
 	q.loadLevels()
 	q.breakerOpen, q.failing = q.breakerStored, q.breakerStored
 	q.configure(p.shard.settingsOf(group))
@@ -117,7 +118,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 
 // release drops the group if it has no windows, shares or pending work.
 func (q *queueGroup) release() {
-	if q.dropped || q.begun() || len(q.shares) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
+	if q.dropped || q.started() || len(q.consumers) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
 		len(q.grants) > 0 {
 		return
 	}
@@ -129,7 +130,7 @@ func (q *queueGroup) release() {
 	delete(p.byName, q.name)
 	p.byName = core.ShrinkMap(p.byName, &p.peak)
 	last := len(p.list) - 1
-	p.list[q.place], p.list[last].place = p.list[last], q.place
+	p.list[q.index], p.list[last].index = p.list[last], q.index
 	p.list[last] = nil
 	p.list = core.ShrinkSlice(p.list[:last])
 }
@@ -146,13 +147,13 @@ func (q *queueGroup) attemptsMax() uint16 {
 	return 0
 }
 
-// rest returns the backoff after a failed delivery, in nanoseconds.
-func (q *queueGroup) rest(attempts uint16) int64 {
+// backoff returns the backoff after a failed delivery, in nanoseconds.
+func (q *queueGroup) backoff(attempts uint16) int64 {
 	return int64(q.config().Backoff.After(int(attempts)))
 }
 
-// begun reports whether the group has windows in this partition.
-func (q *queueGroup) begun() bool { return len(q.levels) > 0 }
+// started reports whether the group has windows in this partition.
+func (q *queueGroup) started() bool { return len(q.levels) > 0 }
 
 // enqueue is called after any change. It reports to the limiter, and schedules the group on its
 // shard if workers are waiting or it needs to scan.
@@ -160,35 +161,35 @@ func (q *queueGroup) enqueue() {
 	if q.permits != nil {
 		q.permits.report()
 	}
-	if q.sweeps() {
-		q.armSweep(sweepEvery)
+	if q.needsSweep() {
+		q.armSweep(sweepInterval)
 	}
-	if !q.stalled && !q.dropped && q.begun() && (q.ready.Len() > 0 || q.scans()) {
+	if !q.stalled && !q.dropped && q.started() && (q.ready.Len() > 0 || q.needsScan()) {
 		q.ready.Enqueue()
 	}
 }
 
-// withholds reports whether deliveries are on hold, even if records are available.
-func (q *queueGroup) withholds() bool {
-	return q.partition.Gone || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
-		q.backedUp() || q.searching() || q.findsLocks()
+// onHold reports whether deliveries are on hold, even if records are available.
+func (q *queueGroup) onHold() bool {
+	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
+		q.backedUp() || q.searching() || q.recoveringLocks()
 }
 
 // claimable reports whether any record can be leased now.
 func (q *queueGroup) claimable() bool {
-	return q.begun() && !q.withholds() && slices.ContainsFunc(q.levels, func(v *level) bool {
+	return q.started() && !q.onHold() && slices.ContainsFunc(q.levels, func(v *level) bool {
 		limits := v.claimLimits(1)
 		return v.window.Claimable(&limits)
 	})
 }
 
-// list marks the group dirty, so that the partition writes a frame in this turn.
-func (q *queueGroup) list() {
+// markDirty marks the group dirty, so that the partition writes a frame in this turn.
+func (q *queueGroup) markDirty() {
 	if !q.dirty {
 		q.dirty = true
 		q.partition.dirty = append(q.partition.dirty, q)
 	}
-	q.partition.Cursors.ListDirty()
+	q.partition.Cursors.ScheduleFlush()
 }
 
 // arm sets the timer for the next deadline.
@@ -204,8 +205,8 @@ func (q *queueGroup) arm() {
 // nextDue returns when Expire may next have work, or math.MaxInt64 if there is no deadline.
 func (q *queueGroup) nextDue() int64 {
 	m, at := q.shard(), cmp.Or(q.searchUntil, math.MaxInt64)
-	if q.settings.Paused && len(q.shares) > 0 {
-		at = min(at, m.Now+int64(pausedLookEvery))
+	if q.settings.Paused && len(q.consumers) > 0 {
+		at = min(at, m.Now+int64(pausedCheckInterval))
 	}
 	for _, v := range q.levels {
 		lease, delay := v.window.Due()
@@ -216,10 +217,10 @@ func (q *queueGroup) nextDue() int64 {
 	return at
 }
 
-// stall pauses the group for queuePause.
+// stall pauses the group for stallDuration.
 func (q *queueGroup) stall() {
 	m := q.shard()
 	q.stalled = true
-	q.due = m.Now + int64(queuePause)
+	q.due = m.Now + int64(stallDuration)
 	m.Wheel.Arm(&q.timer, q, q.due)
 }

@@ -17,10 +17,10 @@ func TestForgottenQueue(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(2)
-	w.Fresh()
+	w.NewDeliveries()
 	m := n.Machines[0]
 	n.Held = true
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
+	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 		Group: "g", Owner: 1 << 40})
 	n.Turn()
 	settle := w.Request(mail.RequestSettle)
@@ -29,12 +29,12 @@ func TestForgottenQueue(t *testing.T) {
 	n.Send(&settle)
 	n.Turn()
 	n.Held = false
-	others := w.Settle()
+	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Body.(*proto.SettleResponse).Ranges[0].Error.Code != proto.CodeLeaseLost {
 		t.Errorf("%+v", others)
 	}
-	if len(w.Told) != 1 || w.Told[0].Code != proto.CodeUnknownGroup {
-		t.Errorf("told %v", w.Told)
+	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeUnknownGroup {
+		t.Errorf("told %v", w.Errors)
 	}
 	if cs, qs := m.Parts(id).Cursors, m.Parts(id).Queue; len(qs.ByName()) != 0 ||
 		len(qs.List()) != 0 || cs.Table.Groups() != 0 || *qs.Settles() != 0 {
@@ -62,21 +62,21 @@ func TestQueueEndsWithItsPartition(t *testing.T) {
 		if way == "delete" {
 			w.Take(n.Ask(mail.Request{Kind: mail.RequestAdmin,
 				Body: &proto.DeleteTopicRequest{Name: "jobs"}}))
-			w.Settle()
+			w.RunUntilIdle()
 		} else {
 			code = proto.CodeShuttingDown
 			n.Stop()
 			w.Take(n.Answers())
 		}
-		if len(w.Told) != 1 || w.Told[0].Code != code {
-			t.Errorf("%s: told %v", way, w.Told)
+		if len(w.Errors) != 1 || w.Errors[0].Code != code {
+			t.Errorf("%s: told %v", way, w.Errors)
 		}
 		for _, p := range w.Kept {
 			m.Receive(&mail.Request{Kind: mail.RequestReturn, Batches: p})
 		}
 		m.Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
-		if m.Held() != 0 || m.Memory.Answers != 0 {
-			t.Errorf("%s: %d peers, %d bytes are held", way, m.Held(), m.Memory.Answers)
+		if m.ConnectionCount() != 0 || m.Memory.Answers != 0 {
+			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Answers)
 		}
 	}
 }
@@ -94,21 +94,21 @@ func TestQueueRollsBack(t *testing.T) {
 	credit := w.Request(mail.RequestLeaseCredit)
 	credit.Records = 2
 	answers := w.Take(n.LoseWrite(id, credit, settle))
-	if len(answers) != 1 || len(w.Told) != 1 {
-		t.Fatalf("the ack gets %+v and the subscription %v, want one error each", answers, w.Told)
+	if len(answers) != 1 || len(w.Errors) != 1 {
+		t.Fatalf("the ack gets %+v and the subscription %v, want one error each", answers, w.Errors)
 	}
 	shardtest.WantCode(t, answers[0].Err, proto.CodeStorageError)
-	shardtest.WantCode(t, w.Told[0], proto.CodeStorageError)
+	shardtest.WantCode(t, w.Errors[0], proto.CodeStorageError)
 	w.Lease(0)
-	w.Settle()
-	shardtest.WantRecords(t, "after the lost write", w.Fresh(), shardtest.Records(1, 2, 4))
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "after the lost write", w.NewDeliveries(), shardtest.Records(1, 2, 4))
 	w.Ack(1, 0, 1)
 	w.Ack(1, 2, 4)
 	shardtest.WantRecords(t, "more", w.Credit(10), shardtest.Records(1, 4, 10))
 	shardtest.WantRecords(t, "during the lease", w.Wait(25*time.Second), nil)
 	shardtest.WantRecords(t, "after the lease", w.Wait(3*time.Second), shardtest.Records(2, 1, 2))
-	shardtest.PowerCut(n)
-	w.WantStands(1, 10, 7, 0, 0, 0)
+	shardtest.PowerLoss(n)
+	w.WantState(1, 10, 7, 0, 0, 0)
 }
 
 // A LEASE that comes after its group was deleted leaves nothing behind, and what drops it leaves a
@@ -118,24 +118,24 @@ func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0) // nobody knows which groups there are: it stays
 	m := n.Machines[0]
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
+	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
-	w.Settle()
-	w.WantStands(0, 0, 5, 0, 0, 0)
-	shardtest.PowerCut(n)
+	w.RunUntilIdle()
+	w.WantState(0, 0, 5, 0, 0, 0)
+	shardtest.PowerLoss(n)
 	m = n.Machines[0]
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
+	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
-	w.Settle()
-	w.WantStands(0, 0, 5, 0, 0, 0)
-	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), Question: 1,
+	w.RunUntilIdle()
+	w.WantState(0, 0, 5, 0, 0, 0)
+	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 		Epoch: n.View.Epoch(), Group: "g", Owner: 1})
-	w.Settle()
+	w.RunUntilIdle()
 	n.Groups()
 	w.Lease(0)
-	if n.Settle(); len(w.Told) != 1 || w.Told[0].Code != proto.CodeUnknownGroup ||
+	if n.RunUntilIdle(); len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeUnknownGroup ||
 		n.Machines[0].Parts(id).Cursors.Table.Groups() != 0 {
-		t.Errorf("told %v, %d groups", w.Told, n.Machines[0].Parts(id).Cursors.Table.Groups())
+		t.Errorf("told %v, %d groups", w.Errors, n.Machines[0].Parts(id).Cursors.Table.Groups())
 	}
 }
 
@@ -152,10 +152,10 @@ func TestShortLivedQueues(t *testing.T) {
 			r.Conn.Slot = uint32(g)
 			m.Receive(&r)
 			if g%100 == 0 {
-				n.Settle()
+				n.RunUntilIdle()
 			}
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		refused := 0
 		for _, a := range n.Answers() {
 			if a.Err != nil && a.Err.Code == proto.CodeGroupFull &&
@@ -172,16 +172,16 @@ func TestShortLivedQueues(t *testing.T) {
 			m.Receive(&mail.Request{Kind: mail.RequestDisconnect,
 				Conn: mail.ConnRef{Slot: uint32(g)}})
 			m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(),
-				Question: uint64(g + 1), Group: fmt.Sprint("g", round, "-", g), Owner: 1 << 40})
+				RequestID: uint64(g + 1), Group: fmt.Sprint("g", round, "-", g), Owner: 1 << 40})
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		n.Answers()
 		cs, qs := m.Parts(id).Cursors, m.Parts(id).Queue
 		if len(qs.ByName()) != 0 || len(qs.List()) != 0 || cs.Table.Queues() != 0 ||
-			cs.Table.Groups() != 0 || cs.Windows != 0 || cs.Growth != 0 || m.Held() != 0 {
+			cs.Table.Groups() != 0 || cs.WindowGrowth != 0 || cs.Growth != 0 || m.ConnectionCount() != 0 {
 			t.Fatalf("left: %d, %d, %d windows, %d groups, %d and %d bytes reckoned, %d peers",
-				len(qs.ByName()), len(qs.List()), cs.Table.Queues(), cs.Table.Groups(), cs.Windows,
-				cs.Growth, m.Held())
+				len(qs.ByName()), len(qs.List()), cs.Table.Queues(), cs.Table.Groups(), cs.WindowGrowth,
+				cs.Growth, m.ConnectionCount())
 		}
 	}
 }

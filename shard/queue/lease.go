@@ -21,17 +21,17 @@ import (
 // Invariant: each started share is either in its group's ready round or resting. No share is
 // resting while the subscription can accept deliveries.
 type leaseSubscription struct {
-	push.Subscription[*leaseShare]
-	left []*leaseShare // ended shares that may still hold leases
-	// resting holds the shares that are parked until the subscription can accept deliveries again.
+	push.Subscription[*consumer]
+	departed []*consumer // ended shares that may still hold leases
+	// parked holds the shares that are parked until the subscription can accept deliveries again.
 	// Some may have ended.
-	resting   []*leaseShare
+	parked    []*consumer
 	announced bool // the reactor knows that records are waiting for credit
 }
 
-// leaseShare is a member's lease subscription to one partition. It owns the resulting leases.
-type leaseShare struct {
-	push.Share
+// consumer is a member's lease subscription to one partition. It owns the resulting leases.
+type consumer struct {
+	push.SubscribedPartition
 	subscription *leaseSubscription
 	queue        *queueGroup
 	member       string
@@ -39,25 +39,26 @@ type leaseShare struct {
 	timeout      int64 // lease timeout in nanoseconds; 0 uses the topic's
 	holder       uint32
 	bytesMax     int64 // maximum size of a delivery
-	workers      int   // how many records the member processes at a time; 0 if unknown
-	// last counts the final-attempt records that are claimed for the share but not leased yet.
-	last    int
-	until   int64       // upper bound on its lease deadlines; monotonic
-	older   *leaseShare // the same member's previous share
-	begun   bool        // its group has a window
-	waiting bool        // in queue.ready
-	served  bool        // has had a delivery since it started waiting
+	concurrency  int   // how many records the member processes at a time; 0 if unknown
+	// finalAttempts counts the final-attempt records that are claimed for the share but not leased
+	// yet.
+	finalAttempts int
+	leaseDeadline int64     // upper bound on its lease deadlines; monotonic
+	older         *consumer // the same member's previous share
+	started       bool      // its group has a window
+	waiting       bool      // in queue.ready
+	served        bool      // has had a delivery since it started waiting
 }
 
 // PartitionID returns the ID of the share's partition.
-func (s *leaseShare) PartitionID() core.PartitionID { return s.queue.partition.ID }
+func (s *consumer) PartitionID() core.PartitionID { return s.queue.partition.ID }
 
 // leaseSubscription returns the lease subscription that a request names, creating it if needed.
 func (m *Shard) leaseSubscription(r *mail.Request) (*leaseSubscription, *proto.Error) {
 	client := m.Connection(r)
 	return port.FindSubscription(client, r.ID, func() *leaseSubscription {
 		l := &leaseSubscription{}
-		l.Begin(m.Shard, client, r, l, grantsPerSubscriptionMax)
+		l.Init(m.Shard, client, r, l, grantsPerSubscriptionMax)
 		return l
 	})
 }
@@ -71,7 +72,7 @@ func (p *Partition) Lease(r *mail.Request) {
 		l, err = m.leaseSubscription(r)
 	}
 	if err == nil {
-		if s := l.Find(p.ID, nil); s != nil && s.begun {
+		if s := l.Find(p.ID, nil); s != nil && s.started {
 			err = proto.CodeInvalidRequest.Errorf("partition %d of topic %s is already in the subscription",
 				p.Number, p.Topic.Name)
 		} else if s != nil { // the client is retrying after a timeout
@@ -84,31 +85,31 @@ func (p *Partition) Lease(r *mail.Request) {
 	}
 	q := p.queueFor(b.Group)
 	q.holders++
-	s := &leaseShare{subscription: l, queue: q, member: b.Member, owner: b.Owner,
+	s := &consumer{subscription: l, queue: q, member: b.Member, owner: b.Owner,
 		timeout: int64(b.TimeoutMillis) * int64(time.Millisecond), holder: q.holders,
-		workers: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member]}
+		concurrency: int(min(b.Workers, core.QueueWindowMax)), older: q.members[b.Member]}
 	if s.bytesMax = queueGrantBytes; b.BytesMax > 0 {
 		s.bytesMax = min(s.bytesMax, int64(b.BytesMax))
 	}
 	q.members[b.Member] = s
-	if l.Join(s, &q.shares); len(q.shares) == 1 {
+	if l.Add(s, &q.consumers); len(q.consumers) == 1 {
 		q.beginSearch()
 	}
-	q.forgetLeft()
-	if q.begun() {
+	q.pruneDeparted()
+	if q.started() {
 		s.start(r)
 		return
 	}
-	head := window.Head{Owner: b.Owner, Time: m.StampMillis()}
+	header := window.Header{Owner: b.Owner, Time: m.StampMillis()}
 	start := int64(max(b.Start, 0)) // ignored if the group already has an offset
 	op := window.Op{Kind: window.Begin, Base: start, Next: start,
 		Identity: p.queueIdentity(b.Group)}
-	w := &queueBegin{share: s,
+	w := &queueBegin{consumer: s,
 		CursorWrite: group.CursorWrite{Entry: cursor.Entry{Kind: cursor.Queue,
-			Group: b.Group, Epoch: b.Owner, Queue: op.Append(head.Append(nil), 0)}}}
+			Group: b.Group, Epoch: b.Owner, Queue: op.Append(header.Append(nil), 0)}}}
 	w.Waiter = w
-	w.Growth, w.Windows = p.Cursors.Table.QueueGrowth(b.Group)
-	m.Await(&w.RequestTimeout, r)
+	w.Growth, w.WindowGrowth = p.Cursors.Table.QueueGrowth(b.Group)
+	m.StartTimeout(&w.RequestTimeout, r)
 	p.Cursors.Write(&w.CursorWrite)
 }
 
@@ -144,7 +145,7 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return group.ErrOverloadedCursor
 	}
 	growth, windows := cs.Table.QueueGrowth(b.Group)
-	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.Windows
+	held, full := cs.Table.Bytes()+cs.Growth, cs.Table.QueueBytes()+cs.WindowGrowth
 	if p.byName[b.Group] == nil && len(p.byName) >= core.QueuesPerPartitionMax {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has reached its limit of %d queue groups: delete unused groups",
 			p.Number, p.Topic.Name, len(p.byName))
@@ -152,11 +153,11 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 		return err
 	}
 	if growth > 0 && held+growth > core.CursorBytesMax ||
-		full+windows > core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePlacesBytesMax {
+		full+windows > core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax {
 		err := proto.CodeGroupFull.Errorf("partition %d of topic %s has no room for more group state: %d groups use %d bytes, and the jobs tracked by its %d queue groups use %d bytes (the limits are %d and %d); finish outstanding jobs, or delete unused groups",
 			p.Number, p.Topic.Name, cs.Table.Groups(), held, cs.Table.Queues(), full,
-			core.CursorBytesMax, core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePlacesBytesMax)
-		err.Limit = core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePlacesBytesMax
+			core.CursorBytesMax, core.QueueBytesMax-core.QueueTextBytesMax-core.QueuePositionsBytesMax)
+		err.Limit = core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePositionsBytesMax
 		return err
 	}
 	return nil
@@ -166,12 +167,12 @@ func (p *Partition) leasable(b *mail.Lease) *proto.Error {
 type queueBegin struct {
 	group.CursorWrite
 	port.RequestTimeout
-	share *leaseShare
+	consumer *consumer
 }
 
 // Written starts the share once the group's first entry is durable.
 func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
-	s, q, m := b.share, b.share.queue, b.share.queue.shard()
+	s, q, m := b.consumer, b.consumer.queue, b.consumer.queue.shard()
 	switch {
 	case !b.Stop(): // the request has already timed out
 		s.end(false)
@@ -188,13 +189,13 @@ func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 // Failed responds with an error if the entry was lost.
 func (b *queueBegin) Failed(_ *group.CursorWrite, err *proto.Error) {
 	if b.Stop() {
-		b.share.queue.shard().Refuse(&b.Request, err)
+		b.consumer.queue.shard().Refuse(&b.Request, err)
 	}
-	b.share.end(false)
+	b.consumer.end(false)
 }
 
 // start responds to the request and makes the share wait for records.
-func (s *leaseShare) start(r *mail.Request) {
+func (s *consumer) start(r *mail.Request) {
 	p, m := s.queue.partition, s.queue.shard()
 	// The share may have ended in the meantime, and its group may have been dropped.
 	known, _ := p.Cursors.Table.Get(s.queue.name)
@@ -206,19 +207,19 @@ func (s *leaseShare) start(r *mail.Request) {
 	}
 	m.Send(r.Reactor)
 	if !s.Ended {
-		s.begun = true
-		s.offer()
+		s.started = true
+		s.markReady()
 	}
 }
 
 // Unlease takes a partition off a lease subscription, or ends it.
 func (m *Shard) Unlease(r *mail.Request) {
-	l := push.Known[*leaseSubscription](m.Shard, r)
+	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l == nil {
 		return
 	}
 	if _, graceful := r.Body.(mail.ReleaseLeases); graceful {
-		for _, s := range slices.Concat(l.Shares, l.left) {
+		for _, s := range slices.Concat(l.Partitions, l.departed) {
 			s.release()
 		}
 	}
@@ -227,12 +228,12 @@ func (m *Shard) Unlease(r *mail.Request) {
 	} else if s := l.Find(r.Partition, nil); s != nil {
 		s.end(false)
 	}
-	m.Release(l.Client)
+	m.ReleaseConnection(l.Client)
 }
 
 // LeaseCredit adds credit to a lease subscription.
 func (m *Shard) LeaseCredit(r *mail.Request) {
-	if l := push.Known[*leaseSubscription](m.Shard, r); l != nil {
+	if l := push.Lookup[*leaseSubscription](m.Shard, r); l != nil {
 		l.Credit += int64(r.Records)
 		l.announced = false
 		l.Resume()
@@ -245,33 +246,33 @@ func (m *Shard) LeaseCredit(r *mail.Request) {
 func (m *Shard) LeaseRecall(r *mail.Request) {
 	m.Answer = mail.Answer{Kind: mail.AnswerLeaseCredit, Recalled: true, Conn: r.Conn, ID: r.ID,
 		Partition: r.Partition, LeaderEpoch: -1, Offset: -1, Timestamp: -1, Received: r.Received}
-	l := push.Known[*leaseSubscription](m.Shard, r)
+	l := push.Lookup[*leaseSubscription](m.Shard, r)
 	if l != nil {
-		l.wantPermits()
+		l.requestPermits()
 	}
-	if l != nil && (!l.Able() || !l.claimable()) {
+	if l != nil && (!l.CanDeliver() || !l.claimable()) {
 		m.Answer.Records, l.Credit = uint32(l.Credit), 0
 		m.Answer.More = l.claimable()
 		if l.announced = m.Answer.More; !l.announced {
-			l.offerResting() // otherwise no share would ask for credit when records arrive
+			l.unparkAll() // otherwise no share would ask for credit when records arrive
 		}
 	}
 	m.Send(r.Reactor)
 }
 
-// wantPermits requests permits for the groups that have none. The credit is not held for them: it
-// is requested again when the permits arrive.
-func (l *leaseSubscription) wantPermits() {
-	for _, s := range l.Shares {
-		if s.begun && s.queue.permitted() == 0 && s.claimable() {
-			s.queue.wantPermits()
+// requestPermits requests permits for the groups that have none. The credit is not held for them:
+// it is requested again when the permits arrive.
+func (l *leaseSubscription) requestPermits() {
+	for _, s := range l.Partitions {
+		if s.started && s.queue.permitted() == 0 && s.claimable() {
+			s.queue.requestPermits()
 		}
 	}
 }
 
 func (l *leaseSubscription) claimable() bool {
-	return slices.ContainsFunc(l.Shares, func(s *leaseShare) bool {
-		return s.begun && s.claimable()
+	return slices.ContainsFunc(l.Partitions, func(s *consumer) bool {
+		return s.started && s.claimable()
 	})
 }
 
@@ -289,41 +290,41 @@ func (l *leaseSubscription) announceMore() {
 // go first. Otherwise the first partition would take all credit and starve the others for as long
 // as it has records.
 func (l *leaseSubscription) Resume() {
-	if l.Able() {
-		l.offerResting()
+	if l.CanDeliver() {
+		l.unparkAll()
 	}
 }
 
-func (l *leaseSubscription) offerResting() {
-	for _, s := range l.resting {
+func (l *leaseSubscription) unparkAll() {
+	for _, s := range l.parked {
 		if !s.served {
-			s.offer()
+			s.markReady()
 		}
 	}
-	for _, s := range l.resting {
+	for _, s := range l.parked {
 		if s.served {
 			s.served = false
-			s.offer()
+			s.markReady()
 		}
 	}
-	clear(l.resting)
-	l.resting = l.resting[:0]
+	clear(l.parked)
+	l.parked = l.parked[:0]
 }
 
-// rest parks the share until its subscription can accept deliveries again.
-func (s *leaseShare) rest() {
+// park parks the share until its subscription can accept deliveries again.
+func (s *consumer) park() {
 	l := s.subscription
 	s.waiting = false
-	if push.Crowded(len(l.resting), len(l.Shares)) {
-		l.resting = slices.DeleteFunc(l.resting, func(other *leaseShare) bool {
+	if push.MostlyEnded(len(l.parked), len(l.Partitions)) {
+		l.parked = slices.DeleteFunc(l.parked, func(other *consumer) bool {
 			return other.Ended
 		})
 	}
-	l.resting = append(l.resting, s)
+	l.parked = append(l.parked, s)
 }
 
-func (s *leaseShare) offer() {
-	if !s.begun || s.Ended {
+func (s *consumer) markReady() {
+	if !s.started || s.Ended {
 		return
 	}
 	if !s.waiting {
@@ -335,53 +336,53 @@ func (s *leaseShare) offer() {
 
 // End removes the subscription from its connection and ends its leases.
 func (l *leaseSubscription) End() {
-	l.Subscription.End(func(s *leaseShare) { s.end(true) })
-	for len(l.left) > 0 {
-		l.left[len(l.left)-1].giveBack()
+	l.Subscription.End(func(s *consumer) { s.end(true) })
+	for len(l.departed) > 0 {
+		l.departed[len(l.departed)-1].abandonLeases()
 	}
 }
 
 // fail ends the share and sends the client the error.
-func (s *leaseShare) fail(err *proto.Error) {
+func (s *consumer) fail(err *proto.Error) {
 	s.subscription.Refuse(mail.AnswerLeased, s.queue.partition.ID, err)
 	s.end(false)
 }
 
 // end removes the share from its group and subscription. If back is set, its leases end too, and
 // their attempts count.
-func (s *leaseShare) end(back bool) {
+func (s *consumer) end(abandon bool) {
 	q, l := s.queue, s.subscription
-	if !l.Leave(s, &q.shares) {
+	if !l.Remove(s, &q.consumers) {
 		return
 	}
 	switch {
-	case back:
-		s.giveBack()
-	case s.until > q.shard().Now && q.begun():
-		q.left, l.left = append(q.left, s), append(l.left, s)
-		q.forgetLeft()
+	case abandon:
+		s.abandonLeases()
+	case s.leaseDeadline > q.shard().Now && q.started():
+		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
+		q.pruneDeparted()
 	default:
 		s.forget()
 	}
-	q.ready.Purge(len(q.shares))
-	if len(q.shares) == 0 {
+	q.ready.Purge(len(q.consumers))
+	if len(q.consumers) == 0 {
 		for _, v := range q.levels {
-			if v.window.Rest(); v.window.Records() == 0 {
+			if v.window.Shrink(); v.window.Records() == 0 {
 				v.expiries = jobExpiries{}
 			}
 		}
-		if q.sweeps() {
-			q.armSweep(sweepEvery)
+		if q.needsSweep() {
+			q.armSweep(sweepInterval)
 		}
 	}
 	q.release()
 }
 
-// giveBack ends the leases of a share, which may itself have ended earlier.
-func (s *leaseShare) giveBack() {
+// abandonLeases ends the leases of a share, which may itself have ended earlier.
+func (s *consumer) abandonLeases() {
 	q := s.queue
 	for _, v := range q.levels {
-		v.window.Leave(s.holder, q.shard().Now, q.attemptsMax(), q.rest, int64(queueGrace))
+		v.window.AbandonLeases(s.holder, q.shard().Now, q.attemptsMax(), q.backoff, int64(disconnectGrace))
 		v.shortenBackoffs(0, v.window.High())
 		q.arm()
 	}
@@ -390,10 +391,10 @@ func (s *leaseShare) giveBack() {
 }
 
 // forget drops a share that has no leases.
-func (s *leaseShare) forget() {
+func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
-	same := func(other *leaseShare) bool { return other == s }
-	q.left, l.left = slices.DeleteFunc(q.left, same), slices.DeleteFunc(l.left, same)
+	same := func(other *consumer) bool { return other == s }
+	q.departed, l.departed = slices.DeleteFunc(q.departed, same), slices.DeleteFunc(l.departed, same)
 	if q.members[s.member] == s {
 		if q.members[s.member] = s.older; s.older == nil {
 			delete(q.members, s.member)
@@ -408,51 +409,51 @@ func (s *leaseShare) forget() {
 	}
 }
 
-// forgetLeft drops ended shares whose leases have expired. Finding those whose leases were all
+// pruneDeparted drops ended shares whose leases have expired. Finding those whose leases were all
 // settled takes a scan of the whole window, so that happens only when the list has doubled in size.
-func (q *queueGroup) forgetLeft() {
+func (q *queueGroup) pruneDeparted() {
 	var holders map[uint32]struct{}
-	looks := len(q.left) >= q.leftLook
-	if looks {
+	scan := len(q.departed) >= q.pruneAt
+	if scan {
 		holders = map[uint32]struct{}{}
 		for _, v := range q.levels {
 			maps.Copy(holders, v.window.Holders())
 		}
 	}
-	for i := len(q.left) - 1; i >= 0; i-- {
-		s := q.left[i]
+	for i := len(q.departed) - 1; i >= 0; i-- {
+		s := q.departed[i]
 		_, holds := holders[s.holder]
-		if s.until <= q.shard().Now || looks && !holds {
+		if s.leaseDeadline <= q.shard().Now || scan && !holds {
 			s.forget()
 		}
 	}
-	if looks {
-		q.leftLook = 2*len(q.left) + leftSpare
+	if scan {
+		q.pruneAt = 2*len(q.departed) + departedSlack
 	}
 }
 
-// forgetAll drops all ended shares, once no leases remain.
-func (q *queueGroup) forgetAll() {
-	for len(q.left) > 0 {
-		q.left[len(q.left)-1].forget()
+// dropDeparted drops all ended shares, once no leases remain.
+func (q *queueGroup) dropDeparted() {
+	for len(q.departed) > 0 {
+		q.departed[len(q.departed)-1].forget()
 	}
 }
 
 // claimLimits returns the limits for a delivery to the share.
-func (s *leaseShare) claimLimits(v *level, records int64) window.ClaimLimits {
+func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 	limits := v.claimLimits(records)
-	if s.workers > 0 {
-		limits.Holder, limits.LastMax = s.holder, s.workers-s.last
+	if s.concurrency > 0 {
+		limits.Holder, limits.FinalAttemptsMax = s.holder, s.concurrency-s.finalAttempts
 	}
 	return limits
 }
 
 // claimable reports whether any record can be leased to the share now.
-func (s *leaseShare) claimable() bool {
+func (s *consumer) claimable() bool {
 	return s.queue.claimable() && slices.ContainsFunc(s.queue.levels, s.claimableAt)
 }
 
-func (s *leaseShare) claimableAt(v *level) bool {
+func (s *consumer) claimableAt(v *level) bool {
 	limits := s.claimLimits(v, 1)
 	return v.window.Claimable(&limits)
 }

@@ -25,13 +25,13 @@ func TestQueueShares(t *testing.T) {
 	b.Lease(-1)
 	shardtest.WantRecords(t, "a", a.Credit(4), shardtest.Records(1, 2, 6))
 	shardtest.WantRecords(t, "b", b.Credit(4), shardtest.Records(1, 6, 10))
-	a.WantStands(2, 10, 10, 8, 0, 0)
-	a.Settles(shardtest.Outcome(proto.SettlementAck, 1, 2, 3),
+	a.WantState(2, 10, 10, 8, 0, 0)
+	a.MustSettle(shardtest.Outcome(proto.SettlementAck, 1, 2, 3),
 		shardtest.Outcome(proto.SettlementAck, 1, 4, 5))
 	b.Ack(1, 7, 10)
-	a.WantStands(3, 10, 10, 3, 0, 0)
-	shardtest.PowerCut(n)
-	a.WantStands(3, 10, 13, 0, 0, 0)
+	a.WantState(3, 10, 10, 3, 0, 0)
+	shardtest.PowerLoss(n)
+	a.WantState(3, 10, 13, 0, 0, 0)
 	b.Lease(-1)
 	shardtest.WantRecords(t, "after the power cut", b.Credit(5),
 		[]shardtest.Delivered{{Offset: 3, Attempt: 2}, {Offset: 5, Attempt: 2},
@@ -50,7 +50,7 @@ func TestQueueShares(t *testing.T) {
 		results[1].Error.Code != proto.CodeLeaseLost || results[1].Settled != 3 {
 		t.Fatalf("%+v", results)
 	}
-	b.WantStands(10, 12, 8, 2, 0, 0)
+	b.WantState(10, 12, 8, 2, 0, 0)
 }
 
 // A delivery is seen only when its count is on disk, an outcome is answered only then too.
@@ -59,25 +59,25 @@ func TestQueueCountsBeforeItDelivers(t *testing.T) {
 		n, id := shardtest.NewQueue(t, 10, "durability", level, "flush.ms", "60000")
 		w := n.Worker(id, 1)
 		w.Lease(0)
-		n.Settle()
+		n.RunUntilIdle()
 		n.Held = true
 		shardtest.WantRecords(t, level+": before its count is on disk", w.Credit(3), nil)
 		n.Held = false
-		w.Settle()
-		shardtest.WantRecords(t, level, w.Fresh(), shardtest.Records(1, 0, 3))
+		w.RunUntilIdle()
+		shardtest.WantRecords(t, level, w.NewDeliveries(), shardtest.Records(1, 0, 3))
 		n.Held = true
 		r := w.Request(mail.RequestSettle)
 		r.ID, r.Body = 5, &mail.Settle{Group: "g", Member: w.Name,
 			Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 0, 1)}}
 		n.Send(&r)
-		if got := w.Settle(); len(got) != 0 {
+		if got := w.RunUntilIdle(); len(got) != 0 {
 			t.Fatalf("%s: an outcome that is not on disk is answered with %+v", level, got)
 		}
 		n.Held = false
-		if got := w.Settle(); len(got) != 1 || got[0].Err != nil {
+		if got := w.RunUntilIdle(); len(got) != 1 || got[0].Err != nil {
 			t.Fatalf("%s: %+v", level, got)
 		}
-		shardtest.PowerCut(n)
+		shardtest.PowerLoss(n)
 		w.Lease(-1)
 		want := []shardtest.Delivered{{Offset: 1, Attempt: 2}, {Offset: 2, Attempt: 2}}
 		shardtest.WantRecords(t, level+" after a power cut", w.Credit(2), want)
@@ -95,9 +95,9 @@ func TestRelaxedAttempts(t *testing.T) {
 	if n.Machines[0].Snapshot().CursorFrames != frames {
 		t.Error("a relaxed delivery took a frame")
 	}
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 1, 2))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 1, 2))
 	shardtest.WantRecords(t, "again", w.Credit(1), []shardtest.Delivered{{Offset: 1, Attempt: 2}})
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after a power cut", w.Credit(3),
 		[]shardtest.Delivered{{Offset: 0, Attempt: 1}, {Offset: 1, Attempt: 2},
@@ -113,7 +113,7 @@ func TestLeaseTimeOut(t *testing.T) {
 	b.Lease(-1)
 	shardtest.WantRecords(t, "a", a.Credit(5), shardtest.Records(1, 0, 5))
 	a.Wait(900 * time.Millisecond)
-	a.Settles(shardtest.Outcome(proto.SettlementExtend, 1, 0, 2))
+	a.MustSettle(shardtest.Outcome(proto.SettlementExtend, 1, 0, 2))
 	a.Ack(1, 4, 5)
 	b.Credit(10)
 	shardtest.WantRecords(t, "b after the time-out", b.Wait(200*time.Millisecond),
@@ -123,7 +123,7 @@ func TestLeaseTimeOut(t *testing.T) {
 			4)); results[0].Settled != 0 || results[1].Settled != 0 {
 		t.Fatalf("who was too late: %+v", results)
 	}
-	a.WantStands(0, 5, 0, 4, 0, 0)
+	a.WantState(0, 5, 0, 4, 0, 0)
 	b.Ack(2, 2, 3)
 	// The last attempt of 3 is over: it dies, also when its member comes back with an outcome.
 	shardtest.WantRecords(t, "b", b.Wait(1050*time.Millisecond), shardtest.Records(2, 0, 2))
@@ -131,7 +131,7 @@ func TestLeaseTimeOut(t *testing.T) {
 	if results[0].Error.Code != proto.CodeLeaseLost {
 		t.Fatalf("%+v", results)
 	}
-	b.WantStands(0, 5, 0, 2, 0, 1)
+	b.WantState(0, 5, 0, 2, 0, 1)
 	want := group.QueueCounts{Delivered: 9, Redelivered: 4, Acked: 2, Failed: 5, TimedOut: 5,
 		Dead: 1}
 	if s := n.Machines[0].Snapshot(); s.Queue != want || len(s.Queues) != 1 ||
@@ -153,7 +153,7 @@ func TestLeavingGivesBack(t *testing.T) {
 		b.Credit(10)
 		b.Ack(1, 3, 6)
 		b.Ack(1, 6, 10)
-		b.Fresh()
+		b.NewDeliveries()
 		switch way {
 		case "close":
 			r := a.Request(mail.RequestUnlease)
@@ -162,28 +162,28 @@ func TestLeavingGivesBack(t *testing.T) {
 		case "remove, then disconnect":
 			r := a.Request(mail.RequestUnlease)
 			n.Send(&r)
-			b.Settle()
-			shardtest.WantRecords(t, way, b.Fresh(), nil)
+			b.RunUntilIdle()
+			shardtest.WantRecords(t, way, b.NewDeliveries(), nil)
 			a.Ack(1, 0, 1)
 			a.Disconnect()
 		default:
 			a.Disconnect()
 		}
-		b.Settle()
+		b.RunUntilIdle()
 		first := int64(0)
 		if way == "remove, then disconnect" {
 			first = 1
 		}
-		shardtest.WantRecords(t, way+": b", b.Fresh(), shardtest.Records(2, first, 3))
+		shardtest.WantRecords(t, way+": b", b.NewDeliveries(), shardtest.Records(2, first, 3))
 		b.Disconnect()
-		b.WantStands(first, 10, 0, 0, uint64(3-first), 0) // it may come back with an outcome
+		b.WantState(first, 10, 0, 0, uint64(3-first), 0) // it may come back with an outcome
 		b.Wait(queue.QueueGrace)
-		b.WantStands(first, 10, 0, 0, 0, uint64(3-first))
+		b.WantState(first, 10, 0, 0, 0, uint64(3-first))
 		if d := b.Describe(); d.Blockers[0].Reason != "abandoned" {
 			t.Errorf("%s: %+v", way, d.Blockers[0])
 		}
-		if m := n.Machines[0]; m.Held() != 0 || m.Memory.Answers != 0 {
-			t.Errorf("%s: %d peers, %d bytes are held", way, m.Held(), m.Memory.Answers)
+		if m := n.Machines[0]; m.ConnectionCount() != 0 || m.Memory.Answers != 0 {
+			t.Errorf("%s: %d peers, %d bytes are held", way, m.ConnectionCount(), m.Memory.Answers)
 		}
 	}
 }
@@ -206,7 +206,7 @@ func TestLostLeasesWait(t *testing.T) {
 			n.Send(&r)
 			a.Wait(time.Second)
 		case "power cut":
-			shardtest.PowerCut(n)
+			shardtest.PowerLoss(n)
 		}
 		a.Lease(-1)
 		b.Lease(-1)
@@ -217,7 +217,7 @@ func TestLostLeasesWait(t *testing.T) {
 			t.Errorf("%s: %+v", way, d)
 		}
 		a.Ack(1, 0, 1)
-		a.Settles(shardtest.Outcome(proto.SettlementExtend, 1, 1, 2))
+		a.MustSettle(shardtest.Outcome(proto.SettlementExtend, 1, 1, 2))
 		shardtest.WantRecords(t, way+": after the back-off", b.Wait(2050*time.Millisecond),
 			shardtest.Records(2, 2, 5))
 		if results, err := a.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 2,
@@ -239,9 +239,9 @@ func TestUnseenDeliveryDoesNotCount(t *testing.T) {
 	a.Credit(5)
 	a.Disconnect()
 	n.Held = false
-	b.Settle()
+	b.RunUntilIdle()
 	shardtest.WantRecords(t, "b", b.Credit(5), shardtest.Records(1, 0, 5))
-	b.WantStands(0, 5, 0, 5, 0, 0)
+	b.WantState(0, 5, 0, 5, 0, 0)
 }
 
 // Credit is spent on what is pushed, told when it is missing, and given back when it is recalled.
@@ -249,7 +249,7 @@ func TestLeaseCredit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
 	w.Lease(0)
-	if w.Settle(); w.More != 1 {
+	if w.RunUntilIdle(); w.More != 1 {
 		t.Fatalf("told %d times that there are records and no credit", w.More)
 	}
 	shardtest.WantRecords(t, "4", w.Credit(4), shardtest.Records(1, 0, 4))
@@ -259,20 +259,20 @@ func TestLeaseCredit(t *testing.T) {
 	shardtest.WantRecords(t, "the rest", w.Credit(10), shardtest.Records(1, 4, 10))
 	recall := w.Request(mail.RequestLeaseRecall)
 	n.Send(&recall)
-	if w.Settle(); w.Rest != 4 || w.More != 2 {
-		t.Fatalf("a recall gives %d back, told %d times", w.Rest, w.More)
+	if w.RunUntilIdle(); w.Recalled != 4 || w.More != 2 {
+		t.Fatalf("a recall gives %d back, told %d times", w.Recalled, w.More)
 	}
 	w.Take(n.Ask(n.ProduceRequest(id, shardtest.BatchSpec{Records: 5, Producer: -1})))
-	if w.Settle(); w.More != 3 || len(w.Fresh()) != 0 {
+	if w.RunUntilIdle(); w.More != 3 || len(w.NewDeliveries()) != 0 {
 		t.Fatalf("told %d times", w.More)
 	}
 	stranger := n.Worker(id, 9)
 	recall = stranger.Request(mail.RequestLeaseRecall)
 	n.Send(&recall)
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 1 || got[0].Records != 0 || !got[0].Recalled ||
-		n.Machines[0].Held() != 1 {
-		t.Fatalf("%+v, %d peers", got, n.Machines[0].Held())
+		n.Machines[0].ConnectionCount() != 1 {
+		t.Fatalf("%+v, %d peers", got, n.Machines[0].ConnectionCount())
 	}
 }
 
@@ -292,7 +292,7 @@ func TestLeasesInTurn(t *testing.T) {
 		w.N.Owner(id).Receive(&r)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	answers := n.Answers()
 	total := 0
 	for _, w := range all {
@@ -336,8 +336,8 @@ func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 		t.Fatalf("high %d, %d leased", at.High(), at.Leased())
 	}
 	n.Held = false
-	w.Settle()
-	shardtest.WantRecords(t, "after the sync", w.Fresh(), shardtest.Records(1, 0, 2))
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "after the sync", w.NewDeliveries(), shardtest.Records(1, 0, 2))
 	if m.Memory.Answers != 0 {
 		t.Errorf("%d bytes are held", m.Memory.Answers)
 	}
@@ -352,17 +352,17 @@ func TestQueueReadErrors(t *testing.T) {
 	m := n.Machines[0]
 	fail := func(err *proto.Error) {
 		m.Parts(id).Queue.FailRead("g", w.Name, 10, err)
-		w.Settle()
+		w.RunUntilIdle()
 	}
 	fail(&proto.Error{Code: proto.CodeCorruptRecord,
 		Damage: &proto.DamagedRange{BaseOffset: 0, NextOffset: 5}})
-	shardtest.WantRecords(t, "behind the damage", w.Fresh(), shardtest.Records(1, 5, 15))
-	w.WantStands(0, 15, 5, 10, 0, 5)
+	shardtest.WantRecords(t, "behind the damage", w.NewDeliveries(), shardtest.Records(1, 5, 15))
+	w.WantState(0, 15, 5, 10, 0, 5)
 	if d := w.Describe(); d.Blockers[0].Reason != "damaged" {
 		t.Errorf("%+v", d.Blockers[0])
 	}
 	fail(&proto.Error{Code: proto.CodeOverloaded})
-	shardtest.WantRecords(t, "the disk is busy", w.Fresh(), nil)
+	shardtest.WantRecords(t, "the disk is busy", w.NewDeliveries(), nil)
 	shardtest.WantRecords(t, "then", w.Wait(40*time.Millisecond), shardtest.Records(1, 15, 20))
 	produceAndTake := w.Take(n.Ask(n.ProduceRequest(id,
 		shardtest.BatchSpec{Records: 5, Producer: -1})))
@@ -370,11 +370,11 @@ func TestQueueReadErrors(t *testing.T) {
 		t.Fatalf("%+v", produceAndTake)
 	}
 	w.Wait(40 * time.Millisecond)
-	if m.Memory.Answers != 0 || len(w.Told) != 0 {
-		t.Errorf("%d bytes are held, told %v", m.Memory.Answers, w.Told)
+	if m.Memory.Answers != 0 || len(w.Errors) != 0 {
+		t.Errorf("%d bytes are held, told %v", m.Memory.Answers, w.Errors)
 	}
 	fail(&proto.Error{Code: proto.CodeStorageError})
-	if len(w.Told) != 1 || w.Told[0].Code != proto.CodeStorageError || m.Memory.Answers != 0 {
-		t.Errorf("told %v, %d bytes are held", w.Told, m.Memory.Answers)
+	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeStorageError || m.Memory.Answers != 0 {
+		t.Errorf("told %v, %d bytes are held", w.Errors, m.Memory.Answers)
 	}
 }

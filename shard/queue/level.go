@@ -12,9 +12,9 @@ const (
 	// levelWeightBits gives a level four times the deliveries of the one below.
 	levelWeightBits = 2
 
-	// searchMax is the longest that the first worker waits for the higher levels to be scanned up
-	// to their first records. After that, lower levels are delivered while the scan continues.
-	searchMax = time.Second
+	// searchTimeout is the longest that the first worker waits for the higher levels to be scanned
+	// up to their first records. After that, lower levels are delivered while the scan continues.
+	searchTimeout = time.Second
 
 	// A window grows for the jobs that a per-key limit holds back, so that they do not block other
 	// keys. Each needs its own slot, one for the finished jobs after it, and room for the finished
@@ -29,10 +29,10 @@ const (
 // has its own window over the same log and settles other levels' records as it passes them, so an
 // urgent record is reached no matter how long the backlog before it is. Most groups have one level.
 type level struct {
-	queue  *queueGroup
-	number uint8
-	window *window.Window // owned by the cursor table
-	gone   bool           // the table no longer has the window
+	queue   *queueGroup
+	number  uint8
+	window  *window.Window // owned by the cursor table
+	removed bool           // the table no longer has the window
 
 	scanner     *scanner          // nil while keys and priorities do not matter
 	deadLetters *deadLetterWriter // nil until a record needs dead-lettering
@@ -47,14 +47,14 @@ type level struct {
 func (q *queueGroup) loadLevels() {
 	windows := q.partition.Cursors.Table.Windows(q.name)
 	for _, v := range q.levels[min(len(windows), len(q.levels)):] {
-		v.scanner, v.gone = nil, true
+		v.scanner, v.removed = nil, true
 	}
 	q.levels = q.levels[:min(len(windows), len(q.levels))]
 	for i := len(q.levels); i < len(windows); i++ {
 		q.levels = append(q.levels, &level{queue: q, number: uint8(i), window: windows[i]})
 	}
 	q.addingLevels = false
-	q.breakerStored = q.begun() && q.levels[0].window.BreakerOpen
+	q.breakerStored = q.started() && q.levels[0].window.BreakerOpen
 	q.rescan()
 	q.beginSearch()
 }
@@ -79,12 +79,12 @@ func (q *queueGroup) addLevels() {
 		q.ops = append(q.ops, window.Op{Kind: window.AddLevel, Level: uint8(i), Base: since,
 			Next: since, Identity: q.partition.queueIdentity(q.name) + uint64(i)})
 	}
-	q.list()
+	q.markDirty()
 }
 
 func (q *queueGroup) beginSearch() {
 	if q.searchUntil = 0; len(q.levels) > 1 {
-		q.searchUntil = q.shard().Now + int64(searchMax)
+		q.searchUntil = q.shard().Now + int64(searchTimeout)
 	}
 }
 
@@ -106,7 +106,7 @@ func (q *queueGroup) searching() bool {
 // nextLevel returns the level for the share's next delivery and how many records it may deliver
 // before another level's turn, or nil if no level has records. It is a weighted round robin in
 // which the highest level goes first.
-func (s *leaseShare) nextLevel(attemptsBelow int) (next *level, records int64) {
+func (s *consumer) nextLevel(attemptsBelow int) (next *level, records int64) {
 	levels := s.queue.levels
 	if len(levels) == 1 {
 		return levels[0], math.MaxInt64
@@ -132,9 +132,9 @@ func (s *leaseShare) nextLevel(attemptsBelow int) (next *level, records int64) {
 	return next, next.quantum() - next.served
 }
 
-// unclaimed refunds records that were claimed but not delivered, so that they count toward neither
+// refund refunds records that were claimed but not delivered, so that they count toward neither
 // the level's turn nor the group's rate.
-func (v *level) unclaimed(records int) {
+func (v *level) refund(records int) {
 	v.served = max(0, v.served-int64(records))
 	if t := v.queue.permits; t != nil {
 		t.next.Unused += records
@@ -142,12 +142,12 @@ func (v *level) unclaimed(records int) {
 }
 
 // quantum returns how many records the level may deliver per round.
-func (v *level) quantum() int64 { return queueShareMin << (levelWeightBits * v.number) }
+func (v *level) quantum() int64 { return deliveryRecordsMin << (levelWeightBits * v.number) }
 
 // claimLimits returns the limits for a delivery of up to the given number of records.
 func (v *level) claimLimits(records int64) window.ClaimLimits {
 	q, p := v.queue, v.queue.partition
-	room, grow := q.config().WindowMax, p.Cursors.Table.QueueRoom()
+	room, grow := q.config().WindowMax, p.Cursors.Table.QueueCapacity()
 	if waiting := v.window.KeyWaiting(); waiting > 0 && q.settings.LimitsKeys() {
 		room = max(room, min(room+slotsPerWaitingJob*waiting, core.QueueWindowMax,
 			v.window.Records()+grow-roomForOtherGroups))
@@ -166,11 +166,11 @@ func (v *level) available() int64 {
 	if v.scanner != nil {
 		return ready
 	}
-	return ready + v.fresh()
+	return ready + v.newRecords()
 }
 
-// fresh returns how many records after the end of the window would still fit in it.
-func (v *level) fresh() int64 {
+// newRecords returns how many records after the end of the window would still fit in it.
+func (v *level) newRecords() int64 {
 	limits := v.claimLimits(1)
 	return max(0, min(limits.End-v.window.High(), int64(limits.WindowMax-v.window.Records())))
 }
@@ -184,23 +184,23 @@ func (v *level) leastAttempts() int {
 func (v *level) add(op window.Op) {
 	op.Level = v.number
 	v.queue.ops = window.Add(v.queue.ops, op)
-	v.queue.list()
+	v.queue.markDirty()
 }
 
-// giveUpAll permanently fails records that are already marked in the window.
-func (v *level) giveUpAll(spent []window.Range, reason window.Reason) {
-	for _, r := range spent {
+// failAllPermanently permanently fails records that are already marked in the window.
+func (v *level) failAllPermanently(exhausted []window.Range, reason window.Reason) {
+	for _, r := range exhausted {
 		for from := r.Base; from < r.Next; {
-			end, attempts := v.window.Alike(from, r.Next)
-			v.giveUp(from, end, attempts, reason, "")
+			end, attempts := v.window.AttemptRun(from, r.Next)
+			v.failPermanently(from, end, attempts, reason, "")
 			from = end
 		}
 	}
 }
 
-// giveUp permanently fails records: it dead-letters them, or marks them dead if there is no
-// dead-letter topic. It also stores their attempt count if that is not on disk yet.
-func (v *level) giveUp(base, next int64, attempts uint16, reason window.Reason, text string) {
+// failPermanently permanently fails records: it dead-letters them, or marks them dead if there is
+// no dead-letter topic. It also stores their attempt count if that is not on disk yet.
+func (v *level) failPermanently(base, next int64, attempts uint16, reason window.Reason, text string) {
 	if v.queue.config().Attempts == core.QueueAttemptsRelaxed {
 		v.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})
 	}

@@ -20,7 +20,7 @@ func TestUrgentRecordsOvertakeABacklog(t *testing.T) {
 	wantOffsets(t, "thirty windows ahead", w.Credit(4), 3002, 3003, 3000, 0)
 	w.Ack(1, 3002, 3003)
 	w.Ack(1, 0, 1)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	wantOffsets(t, "after a power cut", w.Credit(3), 3003, 3000, 1)
 	if s, _ := n.Owner(id).Parts(id).Cursors.Table.Get("g"); s.Offset != 1 {
@@ -57,12 +57,12 @@ func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	n.Admin(&proto.AlterTopicRequest{Name: "jobs",
 		Set: []proto.TopicConfig{{Key: "queue.priorities", Value: "2"}}})
 	wantOffsets(t, "with two", w.Credit(1), 4)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	got := w.Credit(9)
 	wantOffsets(t, "after a power cut", got, 4, 0, 2, 3)
 	settleAll(w, proto.SettlementAck, got)
-	w.WantStands(5, 5, 0, 0, 0, 0)
+	w.WantState(5, 5, 0, 0, 0, 0)
 }
 
 // Urgent records lie so far apart that one read brings only some of those that were claimed.
@@ -106,7 +106,7 @@ func TestLevelsTakeTurnsWithAKey(t *testing.T) {
 	for _, want := range []int64{2, 0, 3, 1, 4} {
 		wantOffsets(t, "one at a time", got, want)
 		settleAll(w, proto.SettlementAck, got)
-		got = w.Fresh()
+		got = w.NewDeliveries()
 	}
 }
 
@@ -119,12 +119,12 @@ func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
 	w.Lease(0)
 	wantOffsets(t, "the first", w.Credit(1), 0)
 	produce(n, id, proto.CodecNone, "AB")
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	wantOffsets(t, "after a power cut", w.Credit(9), 51)
 	wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
 	w.Ack(2, 0, 1)
-	wantOffsets(t, "the urgent one", w.Fresh(), 50)
+	wantOffsets(t, "the urgent one", w.NewDeliveries(), 50)
 }
 
 func TestUrgentRecordsFarApartGoSideBySide(t *testing.T) {
@@ -145,5 +145,5 @@ func TestLevelsCatchUpWithoutMembers(t *testing.T) {
 	wantOffsets(t, "the others", ackAll(w, w.Credit(5)), 1, 2, 3, 4, 5)
 	w.Disconnect()
 	w.Ack(1, 0, 1)
-	w.WantStands(6, 6, 0, 0, 0, 0)
+	w.WantState(6, 6, 0, 0, 0, 0)
 }

@@ -34,18 +34,18 @@ func (m *Shard) Report(coordinator *port.Partition, r *mail.Message) {
 			l = m.newLimiter(coordinator, r.Group, settings)
 		}
 		l.Configure(settings)
-		answer.Records = uint32(l.Report(m.Now, r.Question, report))
+		answer.Records = uint32(l.Report(m.Now, r.RequestID, report))
 		answer.Owner = int64(l.Hold(m.Now))
 		l.Expire()
 	}
-	m.AnswerQuestion(r.From, r.Question, answer)
+	m.AnswerRPC(r.From, r.RequestID, answer)
 }
 
 func (m *Shard) newLimiter(coordinator *port.Partition, group string,
 	settings core.QueueGroupConfig) *limiter {
 	l := &limiter{shard: m, group: group, coordinator: coordinator}
 	l.Limiter = limit.New(m.Now, settings, func(id core.PartitionID) {
-		m.Tell(&mail.Message{Kind: mail.MessageQueuePermits, From: m.Address(),
+		m.SendMessage(&mail.Message{Kind: mail.MessageQueuePermits, From: m.Address(),
 			To: m.AddressOf(id), Partition: id, Group: group})
 	})
 	if m.limiters == nil {
@@ -60,7 +60,7 @@ func (m *Shard) configureLimiters() {
 	for _, group := range slices.Sorted(maps.Keys(m.limiters)) {
 		l, settings := m.limiters[group], m.settingsOf(group)
 		l.Configure(settings)
-		if l.Expire(); l.coordinator.Gone || !settings.Coordinated() {
+		if l.Expire(); l.coordinator.Retired || !settings.Coordinated() {
 			m.Wheel.Disarm(&l.timer)
 			delete(m.limiters, group)
 		}
@@ -70,7 +70,7 @@ func (m *Shard) configureLimiters() {
 // Expire distributes permits that have become free, and logs circuit breaker changes.
 func (l *limiter) Expire() {
 	m := l.shard
-	if l.coordinator.Gone || m.Stopping {
+	if l.coordinator.Retired || m.Stopping {
 		return
 	}
 	if due := l.Advance(m.Now); due != math.MaxInt64 {

@@ -44,7 +44,7 @@ func TestDeadLettersWithFaultyMessages(t *testing.T) {
 			}
 		}
 		for i, m := range n.Machines {
-			if held := fmt.Sprint(m.Questions(), m.Memory.Pending, m.Memory.Answers,
+			if held := fmt.Sprint(m.PendingRPCs(), m.Memory.Pending, m.Memory.Answers,
 				m.Parts(0).Queues.DeadLetterWriters().Active()); held != "0 0 0 0" {
 				t.Errorf("seed %d: shard %d holds %s", seed, i, held)
 			}

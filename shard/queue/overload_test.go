@@ -16,14 +16,14 @@ func TestTooManyQueues(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	cs := n.Machines[0].Parts(id).Cursors
-	cs.Windows = core.QueueBytesMax - core.QueueTextBytesMax - cs.Table.QueueBytes()
+	cs.WindowGrowth = core.QueueBytesMax - core.QueueTextBytesMax - cs.Table.QueueBytes()
 	r := w.Request(mail.RequestLease)
 	r.ID, r.Body = 78, &mail.Lease{Group: "h", Member: "x", Owner: 2}
 	if a := n.One(r); a.Err == nil || a.Err.Code != proto.CodeGroupFull ||
 		a.Kind != mail.AnswerLease {
 		t.Fatalf("%+v", a)
 	}
-	cs.Windows = 0
+	cs.WindowGrowth = 0
 	if a := n.Ask(r)[0]; a.Err != nil {
 		t.Fatal(a.Err)
 	}
@@ -58,7 +58,7 @@ func TestQueueWaitsForMemory(t *testing.T) {
 		r := w.Request(mail.RequestLeaseCredit)
 		r.Records = 100
 		n.Send(&r)
-		n.Settle()
+		n.RunUntilIdle()
 		take(n.Answers())
 	}
 	m := n.Machines[0]
@@ -72,26 +72,26 @@ func TestQueueWaitsForMemory(t *testing.T) {
 		}
 		for _, w := range all {
 			if len(w.Kept) > 0 {
-				n.GiveBack(id, w.Kept[0])
+				n.ReturnBatches(id, w.Kept[0])
 				w.Kept = w.Kept[1:]
 				break
 			}
 		}
-		n.Settle()
+		n.RunUntilIdle()
 		take(n.Answers())
 	}
 	for _, w := range all {
 		m.Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	take(n.Answers())
 	for _, w := range all {
 		for _, batches := range w.Kept {
-			n.GiveBack(id, batches)
+			n.ReturnBatches(id, batches)
 		}
 	}
-	if m.Memory.Answers != 0 || m.Held() != 0 || m.MemoryFits() {
-		t.Errorf("%d bytes are held, %d peers, a group waits: %v", m.Memory.Answers, m.Held(),
-			m.MemoryFits())
+	if m.Memory.Answers != 0 || m.ConnectionCount() != 0 || m.CanResumeReader() {
+		t.Errorf("%d bytes are held, %d peers, a group waits: %v", m.Memory.Answers, m.ConnectionCount(),
+			m.CanResumeReader())
 	}
 }

@@ -19,12 +19,12 @@ type Partition struct {
 	shard   *Shard
 	Cursors *group.Cursors
 
-	byName  map[string]*queueGroup
-	peak    int
-	list    []*queueGroup // the groups in byName
-	dirty   []*queueGroup // groups with ops for this turn's frame
-	settles int           // ranges in pending SETTLE requests
-	listed  bool          // in Shard.partitions
+	byName     map[string]*queueGroup
+	peak       int
+	list       []*queueGroup // the groups in byName
+	dirty      []*queueGroup // groups with ops for this turn's frame
+	settles    int           // ranges in pending SETTLE requests
+	registered bool          // in Shard.partitions
 }
 
 // NewPartition creates the queue state of the partition that the cursors belong to.
@@ -87,14 +87,14 @@ func (p *Partition) Stop(why *proto.Error) {
 		m.Wheel.Disarm(&q.timer)
 		q.endPermits()
 		q.endDeadLetters()
-		q.endShares(why)
-		q.stopped = slices.Clone(q.left)
-		q.forgetAll()
+		q.failConsumers(why)
+		q.stopped = slices.Clone(q.departed)
+		q.dropDeparted()
 		q.endSweep()
 	}
-	if p.Gone && p.listed {
+	if p.Retired && p.registered {
 		i := slices.Index(m.partitions, p)
-		m.partitions, p.listed = slices.Delete(m.partitions, i, i+1), false
+		m.partitions, p.registered = slices.Delete(m.partitions, i, i+1), false
 	}
 }
 
@@ -119,9 +119,9 @@ func (q *queueGroup) inheritHolders(old *queueGroup) {
 	q.holders = old.holders
 	for _, was := range old.stopped {
 		l := was.subscription
-		s := &leaseShare{Share: push.Share{Ended: true}, subscription: l, queue: q, member: was.member,
-			timeout: was.timeout, holder: was.holder, until: was.until, older: q.members[was.member]}
+		s := &consumer{SubscribedPartition: push.SubscribedPartition{Ended: true}, subscription: l, queue: q, member: was.member,
+			timeout: was.timeout, holder: was.holder, leaseDeadline: was.leaseDeadline, older: q.members[was.member]}
 		q.members[s.member] = s
-		q.left, l.left = append(q.left, s), append(l.left, s)
+		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/limit"
 )
 
-// permitsKeptFor is how long permits are kept for a worker with credit before other partitions may
+// permitHoldTime is how long permits are kept for a worker with credit before other partitions may
 // have them.
-const permitsKeptFor = 100 * time.Millisecond
+const permitHoldTime = 100 * time.Millisecond
 
 // permits is a partition's side of the group-wide limits. The partition needs a permit from the
 // group's limiter for each record it claims, and has at most one report to the limiter in flight.
@@ -29,10 +29,10 @@ type permits struct {
 	counted int          // the partition's held count as the limiter knows it
 	due     bool         // send a report even if nothing has changed
 
-	question port.Question
-	asking   bool
-	askedAt  int64
-	timer    port.Timer
+	rpc        port.RPC
+	reporting  bool
+	reportedAt int64
+	timer      port.Timer
 }
 
 // permitted returns how many records the group's limits allow to be claimed now.
@@ -59,24 +59,24 @@ func (q *queueGroup) backedUp() bool {
 	return core.Rate(claimed) > q.settings.RateMax/core.PerSecond/10
 }
 
-// wantPermits requests as many permits as could be used immediately.
-func (q *queueGroup) wantPermits() {
+// requestPermits requests as many permits as could be used immediately.
+func (q *queueGroup) requestPermits() {
 	var records, credit int64
 	for _, v := range q.levels {
 		records += v.available()
 	}
-	for _, s := range q.shares {
+	for _, s := range q.consumers {
 		credit += s.subscription.Credit
 	}
 	t := q.permits
-	t.giveBack()
+	t.returnUnused()
 	t.next.Wanted, t.due = int(max(1, min(records, credit))), true
 	t.report()
 }
 
 func (q *queueGroup) endPermits() {
 	if t := q.permits; t != nil {
-		t.question.Withdraw()
+		t.rpc.Cancel()
 		q.shard().Wheel.Disarm(&t.timer)
 		q.permits = nil
 	}
@@ -90,14 +90,14 @@ func (p *Partition) PermitsReserved(group string) {
 	}
 }
 
-func (t *permits) giveBack() {
+func (t *permits) returnUnused() {
 	t.next.Unused += t.left
 	t.left = 0
 }
 
 // report sends the limiter a report if one is due or anything has changed.
 func (t *permits) report() {
-	if t.asking {
+	if t.reporting {
 		return
 	}
 	q, m, r := t.queue, t.queue.shard(), &t.next
@@ -109,18 +109,18 @@ func (t *permits) report() {
 		return
 	}
 	groups := m.view().TopicByName(core.GroupsTopic)
-	if groups == nil || !m.MayAsk() {
+	if groups == nil || !m.CanSendRPC() {
 		t.hold = proto.QueueHoldCoordinator
 		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.Burst))
 		return
 	}
-	if len(q.shares) == 0 {
+	if len(q.consumers) == 0 {
 		r.Wanted = 0
 	}
 	r.Partition, r.Epoch, r.BreakerOpen = q.partition.ID, q.partition.LeaderEpoch(), q.breakerOpen
-	t.asking, t.askedAt, t.due, t.counted = true, m.Now, false, r.Held
+	t.reporting, t.reportedAt, t.due, t.counted = true, m.Now, false, r.Held
 	coordinator := proto.PartitionForKey([]byte(q.name), uint32(len(groups.Partitions)))
-	m.Ask(&t.question, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,
+	m.SendRPC(&t.rpc, t, &mail.Message{Kind: mail.MessageQueueReport, Group: q.name,
 		Partition: groups.Partitions[coordinator].ID, Body: r.Bytes()})
 	*r = limit.Report{Wanted: r.Wanted}
 	m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.PermitLifetime))
@@ -129,7 +129,7 @@ func (t *permits) report() {
 // Answered accepts the permits granted in response to a report.
 func (t *permits) Answered(answer *mail.Message) {
 	m := t.queue.shard()
-	if t.asking, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
+	if t.reporting, t.hold = false, proto.QueueHold(answer.Owner); answer.Code != proto.CodeNone {
 		t.hold = proto.QueueHoldCoordinator
 	}
 	if t.hold != proto.QueueHoldCoordinator {
@@ -137,15 +137,15 @@ func (t *permits) Answered(answer *mail.Message) {
 	}
 	if n := int(answer.Records); n > 0 {
 		t.left, t.counted, t.next.Wanted = n, t.counted+n, 0
-		t.until = min(m.Now+int64(permitsKeptFor), t.askedAt+int64(limit.PermitLifetime))
+		t.until = min(m.Now+int64(permitHoldTime), t.reportedAt+int64(limit.PermitLifetime))
 	} else if t.hold == proto.QueueHoldBreaker && t.left > 1 { // a single one may be the trial
-		t.giveBack()
+		t.returnUnused()
 	}
 	switch {
 	case t.left > 0:
 		m.Wheel.Arm(&t.timer, t, t.until)
 	case t.counted+t.next.Wanted > 0 || t.queue.breakerOpen:
-		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.ReportEvery))
+		m.Wheel.Arm(&t.timer, t, m.Now+int64(limit.ReportInterval))
 	default:
 		m.Wheel.Disarm(&t.timer)
 	}
@@ -155,11 +155,11 @@ func (t *permits) Answered(answer *mail.Message) {
 // Expire triggers a new report because the permits have expired, a heartbeat is due, or the
 // response to the last report would be too late to use.
 func (t *permits) Expire() {
-	if t.asking {
-		t.question.Withdraw()
-		t.asking, t.hold = false, proto.QueueHoldCoordinator
+	if t.reporting {
+		t.rpc.Cancel()
+		t.reporting, t.hold = false, proto.QueueHoldCoordinator
 	}
-	t.giveBack()
+	t.returnUnused()
 	t.due = true
 	t.queue.enqueue()
 }

@@ -38,7 +38,7 @@ func newTeam(t *testing.T, settings ...string) *team {
 func (m *team) pass(d time.Duration) {
 	for ; d > 0; d -= 5 * time.Millisecond {
 		m.Clock.Advance(5 * time.Millisecond)
-		m.Settle()
+		m.RunUntilIdle()
 		answers := m.Answers()
 		for _, w := range m.workers {
 			answers = w.Take(answers)
@@ -49,7 +49,7 @@ func (m *team) pass(d time.Duration) {
 // settle gives all that is leased one outcome.
 func (m *team) settle(outcome proto.Settlement) {
 	for _, w := range m.workers {
-		for _, d := range w.Fresh() {
+		for _, d := range w.NewDeliveries() {
 			if d.Attempt > 1 && outcome == proto.SettlementNack {
 				m.T.Fatalf("%+v is tried again while everything fails", d)
 			}
@@ -76,7 +76,7 @@ func (m *team) wantLeased(least, most int, hold proto.QueueHold) {
 
 func TestInFlightLimitHoldsOverPartitions(t *testing.T) {
 	m := newTeam(t, "max.in.flight=7")
-	m.pass(2 * limit.SilenceMax)
+	m.pass(2 * limit.ReportTimeout)
 	m.wantLeased(7, 7, proto.QueueHoldConcurrency)
 	alter(m.Node, "max.in.flight=1")
 	for range 8 {
@@ -130,9 +130,9 @@ func TestBreakerStaysOpenThroughPowerCuts(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, the former leader's leases count for a while")
 	m := newTeam(t, "max.in.flight=20", "breaker.failure.percent=50", "breaker.pause.ms=2s")
 	restart := func() {
-		shardtest.PowerCut(m.Node)
+		shardtest.PowerLoss(m.Node)
 		for _, w := range m.workers {
-			w.Fresh()
+			w.NewDeliveries()
 			w.Lease(-1)
 			w.Credit(1000)
 		}

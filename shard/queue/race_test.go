@@ -19,7 +19,7 @@ func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 	n.Send(&lease)
 	off := w.Request(mail.RequestUnlease)
 	n.Send(&off)
-	if others := w.Settle(); len(others) != 1 || others[0].Err != nil {
+	if others := w.RunUntilIdle(); len(others) != 1 || others[0].Err != nil {
 		t.Fatalf("the LEASE is answered with %+v", others)
 	}
 	w.Lease(-1)
@@ -31,10 +31,10 @@ func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 	for name, die := range map[string]func(w *shardtest.Worker){
 		"nacked": func(w *shardtest.Worker) {
-			w.Settles(shardtest.Outcome(proto.SettlementNack, 2, 0, 2))
+			w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 0, 2))
 		},
 		"rejected": func(w *shardtest.Worker) {
-			w.Settles(shardtest.Outcome(proto.SettlementReject, 2, 0, 2))
+			w.MustSettle(shardtest.Outcome(proto.SettlementReject, 2, 0, 2))
 		},
 		"timed out": func(w *shardtest.Worker) { w.Wait(time.Minute) },
 	} {
@@ -47,7 +47,7 @@ func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 			shardtest.WantRecords(t, "once more", append(w.Wait(time.Minute), w.Credit(2)...),
 				shardtest.Records(2, 0, 2))
 			die(w)
-			shardtest.PowerCut(n)
+			shardtest.PowerLoss(n)
 			d := w.Describe()
 			if len(d.Blockers) < 2 || d.Dead != 2 || d.Blockers[0].Attempt != 2 ||
 				d.Blockers[1].Attempt != 2 {
@@ -65,12 +65,12 @@ func TestDelayedAreCountedOnce(t *testing.T) {
 	w.Credit(2)
 	nack := shardtest.Outcome(proto.SettlementNack, 1, 0, 2)
 	nack.DelayMs = 50
-	w.Settles(nack)
-	w.WantStands(0, 2, 3, 0, 2, 0)
+	w.MustSettle(nack)
+	w.WantState(0, 2, 3, 0, 2, 0)
 	w.Wait(100 * time.Millisecond)
-	w.WantStands(0, 2, 5, 0, 0, 0)
+	w.WantState(0, 2, 5, 0, 0, 0)
 	shardtest.WantRecords(t, "again", w.Credit(1), []shardtest.Delivered{{Offset: 0, Attempt: 2}})
-	w.WantStands(0, 2, 4, 1, 0, 0)
+	w.WantState(0, 2, 4, 1, 0, 0)
 }
 
 // A member goes while its delivery is being read: whoever waits gets the records at once.
@@ -84,13 +84,13 @@ func TestRecordsOfAMemberThatGoesWhileTheyAreRead(t *testing.T) {
 	credit := b.Request(mail.RequestLeaseCredit)
 	credit.Records = 5
 	n.Send(&credit)
-	b.Settle()
-	shardtest.WantRecords(t, "while it is read", b.Fresh(), nil)
+	b.RunUntilIdle()
+	shardtest.WantRecords(t, "while it is read", b.NewDeliveries(), nil)
 	off := a.Request(mail.RequestUnlease)
 	off.Partition = 0
 	n.Owner(id).Receive(&off)
-	n.Settle()
+	n.RunUntilIdle()
 	g.ReadDone(&g.Read)
-	b.Settle()
-	shardtest.WantRecords(t, "then", b.Fresh(), shardtest.Records(1, 0, 5))
+	b.RunUntilIdle()
+	shardtest.WantRecords(t, "then", b.NewDeliveries(), shardtest.Records(1, 0, 5))
 }

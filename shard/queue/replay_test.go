@@ -31,6 +31,6 @@ func TestAReplayedJobGoesOnlyToItsGroup(t *testing.T) {
 		wantOffsets(t, order, w.Credit(10), 0, 2)
 		w.Ack(1, 0, 1)
 		w.Ack(1, 2, 3)
-		w.WantStands(5, 5, 0, 0, 0, 0)
+		w.WantState(5, 5, 0, 0, 0, 0)
 	}
 }

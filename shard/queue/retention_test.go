@@ -16,7 +16,7 @@ import (
 func pass(n *shardtest.Node, d time.Duration) {
 	for range d / (10 * time.Second) {
 		n.Clock.Advance(10 * time.Second)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 }
 
@@ -27,9 +27,9 @@ func wantLogStart(n *shardtest.Node, id core.PartitionID, when string, want core
 	}
 }
 
-func queueMetrics(n *shardtest.Node, id core.PartitionID) group.GroupQueue {
+func queueMetrics(n *shardtest.Node, id core.PartitionID) group.QueueStats {
 	n.Owner(id).Snapshot() // starts the reads that find the age of the oldest job
-	n.Settle()
+	n.RunUntilIdle()
 	return n.Owner(id).Snapshot().Queues[0]
 }
 
@@ -48,7 +48,7 @@ func TestRetentionWaitsForUnfinishedJobs(t *testing.T) {
 	n, id := sevenOfTwentyAcked(t)
 	pass(n, 70*time.Minute)
 	wantLogStart(n, id, "past the retention", 7)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	pass(n, 10*time.Minute)
 	wantLogStart(n, id, "after a power cut", 7)
 	if g := queueMetrics(n, id); g.Retaining != 1 || g.AtRisk != 0 || g.Ready != 13 {

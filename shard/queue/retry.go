@@ -26,7 +26,7 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 		jitter = max(0, min(delay*int64(config.JitterPercent)/100, jitteredMax-delay))
 	}
 	op := window.Op{Kind: window.Retry, Attempts: uint16(r.Attempt)}
-	if (r.Reason != "" || v.window.HasLastErrors()) && m.writes(core.LevelSafeguards) {
+	if (r.Reason != "" || v.window.HasLastErrors()) && m.levelEnabled(core.LevelSafeguards) {
 		if op.Kind, op.Text = window.Fail, r.Reason; len(op.Text) > lastErrorBytesMax {
 			op.Text = strings.ToValidUTF8(op.Text[:lastErrorBytesMax], "") + "…"
 		}
@@ -34,7 +34,7 @@ func (v *level) retry(base, end int64, r *proto.SettledRange) {
 	for offset := base; offset < end; offset++ {
 		wait := delay
 		if jitter > 0 {
-			wait += int64(v.scatter(offset, r.Attempt) % uint64(jitter+1))
+			wait += int64(v.jitterHash(offset, r.Attempt) % uint64(jitter+1))
 		}
 		v.postpone(op, offset, wait)
 	}
@@ -66,7 +66,7 @@ func (v *level) endDelays(r *proto.SettledRange) (records int64) {
 	v.window.TakeRetrying(r.BaseOffset, r.NextOffset, v.queue.attemptsMax(),
 		func(offset int64, attempts uint16) {
 			if records++; r.Outcome == proto.SettlementReject {
-				v.giveUp(offset, offset+1, attempts, window.Rejected, r.Reason)
+				v.failPermanently(offset, offset+1, attempts, window.Rejected, r.Reason)
 				return
 			}
 			v.add(window.Op{Kind: window.Retry, Base: offset, Next: offset + 1, Attempts: attempts,
@@ -76,8 +76,8 @@ func (v *level) endDelays(r *proto.SettledRange) (records int64) {
 }
 
 // release returns the share's leased jobs to the queue without counting their attempts.
-func (s *leaseShare) release() {
-	if s.queue.partition.Gone || s.queue.shard().Stopping {
+func (s *consumer) release() {
+	if s.queue.partition.Retired || s.queue.shard().Stopping {
 		return
 	}
 	for _, v := range s.queue.levels {
@@ -88,8 +88,8 @@ func (s *leaseShare) release() {
 	}
 }
 
-// scatter returns a number that looks random but is the same in every run, as a shard requires.
-func (v *level) scatter(offset int64, attempt uint32) uint64 {
+// jitterHash returns a number that looks random but is the same in every run, as a shard requires.
+func (v *level) jitterHash(offset int64, attempt uint32) uint64 {
 	const odd = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 	x := (v.window.Identity() + uint64(offset) + uint64(attempt)<<48) * odd
 	x = (x ^ x>>32) * odd
@@ -110,7 +110,7 @@ func (v *level) shortenBackoffs(from, next int64) {
 	if len(v.expiries.byOffset) == 0 && q.partition.Topic.Config.TTL() == 0 {
 		return
 	}
-	v.window.ShortenRests(from, next, q.attemptsMax(), func(offset int64) int64 {
+	v.window.ShortenBackoffs(from, next, q.attemptsMax(), func(offset int64) int64 {
 		wait := max(0, v.untilExpiry(offset, core.QueueBackoffMax.Milliseconds())) + 1
 		return q.shard().Now + wait*int64(time.Millisecond)
 	})

@@ -21,8 +21,8 @@ func TestARetryingJobShowsItsLastError(t *testing.T) {
 	for i, reason := range []string{"upstream said 503", "timeout", ""} {
 		nack := shardtest.Outcome(proto.SettlementNack, uint32(i+1), 0, 1)
 		nack.Reason = reason
-		w.Settles(nack)
-		shardtest.PowerCut(n)
+		w.MustSettle(nack)
+		shardtest.PowerLoss(n)
 		if got := w.Describe().Blockers[0].Reason; got != reason {
 			t.Errorf("after attempt %d, the reason is %q, want %q", i+1, got, reason)
 		}
@@ -52,12 +52,12 @@ func TestASnoozeUsesNoAttempt(t *testing.T) {
 	snooze := shardtest.Outcome(proto.SettlementRelease, 1, 0, 1)
 	snooze.DelayMs = 60_000
 	for range 3 {
-		w.Settles(snooze)
-		spent := shardtest.PowerCut(n)
+		w.MustSettle(snooze)
+		exhausted := shardtest.PowerLoss(n)
 		w.Lease(0)
 		wantOffsets(t, "at once", w.Credit(2))
-		wantOffsets(t, "too early", w.Wait(59*time.Second-spent))
-		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second+spent),
+		wantOffsets(t, "too early", w.Wait(59*time.Second-exhausted))
+		shardtest.WantRecords(t, "after a minute", w.Wait(time.Second+exhausted),
 			shardtest.Records(1, 0, 1))
 	}
 }
@@ -72,7 +72,7 @@ func TestRetryNowEndsOnlyDelays(t *testing.T) {
 	w.Credit(4)
 	nack := shardtest.Outcome(proto.SettlementNack, 1, 1, 3)
 	nack.Reason = "try later"
-	w.Settles(nack, shardtest.Outcome(proto.SettlementAck, 1, 3, 4)) // 4 stays leased
+	w.MustSettle(nack, shardtest.Outcome(proto.SettlementAck, 1, 3, 4)) // 4 stays leased
 	if all, page := listRetrying(w, 0, 9), listRetrying(w, 1, 1); !slices.Equal(all, []int64{0, 1, 2}) ||
 		!slices.Equal(page, []int64{1}) {
 		t.Fatalf("retrying are %v, and one from offset 1 on is %v", all, page)
@@ -83,7 +83,7 @@ func TestRetryNowEndsOnlyDelays(t *testing.T) {
 		t.Fatalf("%+v, %v", results, err)
 	}
 	w.Ack(1, 4, 5)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(0)
 	got := append(w.Credit(9), w.Wait(time.Second)...)
 	shardtest.WantRecords(t, "after a restart", got, shardtest.Records(2, 0, 2))
@@ -98,12 +98,12 @@ func TestAnOperatorCancelsOnlyPendingRetries(t *testing.T) {
 	operator.Name = ""
 	w.Lease(0)
 	w.Credit(3)
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 1, 2))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 1, 2))
 	results, err := operator.TrySettle(shardtest.Outcome(proto.SettlementReject, 0, 0, 5))
 	if err != nil || results[0].Settled != 1 || results[0].Error.Failed() {
 		t.Fatalf("%+v, %v", results, err)
 	}
-	w.WantStands(0, 3, 2, 2, 0, 1)
+	w.WantState(0, 3, 2, 2, 0, 1)
 }
 
 func TestAGracefulCloseUsesNoAttempt(t *testing.T) {
@@ -127,10 +127,10 @@ func TestAGracefulCloseUsesNoAttempt(t *testing.T) {
 
 func TestAJobFreesItsKeyWhenItExpiresDuringItsBackoff(t *testing.T) {
 	failures := map[string]func(w *shardtest.Worker){
-		"nack":    func(w *shardtest.Worker) { w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1)) },
+		"nack":    func(w *shardtest.Worker) { w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1)) },
 		"timeout": func(w *shardtest.Worker) { w.Wait(100 * time.Millisecond) },
 		"crash":   func(w *shardtest.Worker) { w.Disconnect(); w.Lease(0) },
-		"restart": func(w *shardtest.Worker) { shardtest.PowerCut(w.N); w.Lease(0) },
+		"restart": func(w *shardtest.Worker) { shardtest.PowerLoss(w.N); w.Lease(0) },
 	}
 	for name, fail := range failures {
 		for _, topicTTL := range []string{"unlimited", "6s"} {
@@ -166,7 +166,7 @@ func TestJitterSpreadsRetries(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	w.Credit(200)
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 100))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 100))
 	early, first, second := len(w.Wait(9900*time.Millisecond)), len(w.Wait(2*time.Second)),
 		len(w.Wait(2200*time.Millisecond))
 	if early != 0 || first < 25 || second < 25 || first+second != 100 {

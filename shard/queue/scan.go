@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// admittedEnough is how many of a level's records are kept ready. Filling the window would use
-	// up room that all of the partition's groups share.
-	admittedEnough = queueGrantRecordsMax
+	// readAheadRecords is how many of a level's records are kept ready. Filling the window would
+	// use up room that all of the partition's groups share.
+	readAheadRecords = queueGrantRecordsMax
 
 	// scanRecordsMax bounds the records in one read, unless its first batch has more.
 	scanRecordsMax = 8192
@@ -60,29 +60,29 @@ func (q *queueGroup) rescan() {
 	}
 }
 
-// findsLocks reports whether claims must wait because a level may have a record in progress whose
-// key is not known yet.
-func (q *queueGroup) findsLocks() bool {
+// recoveringLocks reports whether claims must wait because a level may have a record in progress
+// whose key is not known yet.
+func (q *queueGroup) recoveringLocks() bool {
 	return len(q.levels) > 1 && slices.ContainsFunc(q.levels, func(v *level) bool {
 		return v.window.Unread() < min(v.scanner.locksUntil, int64(q.partition.HighWatermark()))
 	})
 }
 
-// scans reports whether the group reads ahead. It does so even while its workers are busy, so that
-// an urgent record has been found by the time a worker is free.
-func (q *queueGroup) scans() bool {
+// needsScan reports whether the group reads ahead. It does so even while its workers are busy, so
+// that an urgent record has been found by the time a worker is free.
+func (q *queueGroup) needsScan() bool {
 	return q.levels[0].scanner != nil &&
-		(len(q.shares) > 0 || slices.ContainsFunc(q.levels, (*level).scansAlone))
+		(len(q.consumers) > 0 || slices.ContainsFunc(q.levels, (*level).scansWithoutConsumers))
 }
 
-// scansAlone reports whether the level reads ahead although its group has no members.
-func (v *level) scansAlone() bool {
-	return v.trails() || v.queue.sweeps() && !v.scanner.unreadable
+// scansWithoutConsumers reports whether the level reads ahead although its group has no members.
+func (v *level) scansWithoutConsumers() bool {
+	return v.lagsOtherLevels() || v.queue.needsSweep() && !v.scanner.unreadable
 }
 
-// trails reports whether the level may be holding back the group's offset only because it has not
-// passed records that other levels have settled. Such a level scans even without workers.
-func (v *level) trails() bool {
+// lagsOtherLevels reports whether the level may be holding back the group's offset only because it
+// has not passed records that other levels have settled. Such a level scans even without workers.
+func (v *level) lagsOtherLevels() bool {
 	w := v.window
 	return w.Ready() == 0 && !v.scanner.unreadable &&
 		slices.ContainsFunc(v.queue.levels, func(other *level) bool {
@@ -93,13 +93,13 @@ func (v *level) trails() bool {
 // scan admits as many records as fit. It reports whether any were admitted, and whether there is
 // more to read than the turn's budget or memory allows.
 func (q *queueGroup) scan() (admitted, more bool) {
-	if !q.scans() {
+	if !q.needsScan() {
 		return false, false
 	}
 	for _, v := range q.levels {
 		before := v.window.Unread()
-		for s := v.scanner; !s.busy && !q.stalled && q.scans() && s.admit(); s.begin() {
-			if q.partition.Exhausted() || !q.shard().Readable(queueGrantBytes) {
+		for s := v.scanner; !s.busy && !q.stalled && q.needsScan() && s.admit(); s.begin() {
+			if q.partition.ReadBudgetExhausted() || !q.shard().HasReadMemory(queueGrantBytes) {
 				more = true
 				break
 			}
@@ -130,8 +130,8 @@ func (s *scanner) admit() bool {
 			w.Admit(r.key, limits.Now)
 			v.noteExpiry(o, r.expiresAt)
 		case !w.Exclude():
-		case r.kind == runDamaged:
-			v.add(window.Op{Kind: window.MarkDead, Base: o, Next: o + 1, Reason: window.Damaged})
+		case r.kind == runCorrupt:
+			v.add(window.Op{Kind: window.MarkDead, Base: o, Next: o + 1, Reason: window.Corrupt})
 		default:
 			v.add(window.Op{Kind: window.Settle, Base: o, Next: o + 1})
 		}
@@ -141,16 +141,16 @@ func (s *scanner) admit() bool {
 
 // wants reports whether the next record should be admitted.
 func (s *scanner) wants(offset int64) bool {
-	if q := s.level.queue; len(q.shares) == 0 && (!q.sweeps() || s.unreadable) {
-		return s.level.trails()
+	if q := s.level.queue; len(q.consumers) == 0 && (!q.needsSweep() || s.unreadable) {
+		return s.level.lagsOtherLevels()
 	}
-	return s.level.window.Ready() < admittedEnough || offset < s.locksUntil
+	return s.level.window.Ready() < readAheadRecords || offset < s.locksUntil
 }
 
 // compact makes room in a full window that has nothing to deliver, so that waiting records don't
 // block other keys.
 func (v *level) compact() {
-	if w := v.window; w.Ready() == 0 && v.queue.shard().writes(core.LevelWindows) &&
+	if w := v.window; w.Ready() == 0 && v.queue.shard().levelEnabled(core.LevelWindows) &&
 		w.TakeCompaction() {
 		v.add(window.Op{Kind: window.Compact})
 	}
@@ -168,16 +168,16 @@ func (s *scanner) begin() {
 // ReadDone classifies the batches, on a worker goroutine if any need decompressing.
 func (s *scanner) ReadDone(r *segment.Read) {
 	q, p := s.level.queue, s.level.queue.partition
-	p.Spent(r.Bytes)
+	p.ChargeRead(r.Bytes)
 	s.recordBytes = r.Bytes / max(1, r.Records)
 	s.classifier.runs = s.classifier.runs[:0]
 	switch {
-	case s.level.scanner != s || p.Gone || p.shard.Stopping:
+	case s.level.scanner != s || p.Retired || p.shard.Stopping:
 	case r.Err != nil:
 		s.failed(p.ReadError(r))
 	case r.Next <= r.Offset:
 		q.stall()
-	case !s.classifier.decompresses(r.Slices):
+	case !s.classifier.needsDecompression(r.Slices):
 		s.classifier.classify(r, &p.shard.Records)
 	case p.shard.Ports.Workers.Submit(s):
 		return
@@ -198,13 +198,13 @@ func (s *scanner) failed(err *proto.Error) {
 	q, at := s.level.queue, int64(s.read.Offset)
 	switch d := err.Damage; {
 	case d != nil && d.BaseOffset <= at && at < d.NextOffset:
-		s.classifier.add(run{next: d.NextOffset, kind: runDamaged})
+		s.classifier.add(run{next: d.NextOffset, kind: runCorrupt})
 	case err.Code == proto.CodeOverloaded, err.Code == proto.CodeOffsetOutOfRange:
 		q.stall()
 	default:
 		q.stall()
 		s.unreadable = true
-		q.endShares(err)
+		q.failConsumers(err)
 	}
 }
 

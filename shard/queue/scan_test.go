@@ -24,17 +24,17 @@ func TestOrderByKey(t *testing.T) {
 			t.Fatalf("%d wait for their key", waiting)
 		}
 		w.Ack(1, 4, 6)
-		w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+		w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 		w.Ack(1, 1, 2)
 		w.Ack(1, 3, 4)
 		w.Ack(1, 6, 7)
-		wantOffsets(t, "a key that fails waits alone", w.Fresh(), 3, 6)
-		shardtest.PowerCut(n)
+		wantOffsets(t, "a key that fails waits alone", w.NewDeliveries(), 3, 6)
+		shardtest.PowerLoss(n)
 		w.Lease(-1)
 		wantOffsets(t, "after a power cut", w.Credit(100))
 		wantOffsets(t, "the retry", w.Wait(11*time.Second), 0)
-		w.Settles(shardtest.Outcome(proto.SettlementReject, 2, 0, 1))
-		wantOffsets(t, "behind a dead record", w.Fresh(), 2)
+		w.MustSettle(shardtest.Outcome(proto.SettlementReject, 2, 0, 1))
+		wantOffsets(t, "behind a dead record", w.NewDeliveries(), 2)
 	}
 }
 
@@ -47,9 +47,9 @@ func TestKeyLimitsChangeWhileTheGroupRuns(t *testing.T) {
 	alter(n, "key.max.in.flight=2")
 	w.Credit(1)
 	w.Ack(1, 2, 3)
-	wantOffsets(t, "two are out", w.Fresh())
+	wantOffsets(t, "two are out", w.NewDeliveries())
 	w.Ack(1, 0, 1)
-	wantOffsets(t, "one is out", w.Fresh(), 3)
+	wantOffsets(t, "one is out", w.NewDeliveries(), 3)
 	alter(n, "key.max.in.flight=unlimited")
 	wantOffsets(t, "without it again", w.Credit(9), 4, 5, 6)
 }
@@ -63,13 +63,13 @@ func TestRateOfAKey(t *testing.T) {
 	wantOffsets(t, "at once", w.Credit(1000), 5100)
 	for range 305 {
 		n.Clock.Advance(10 * time.Millisecond)
-		w.Settle()
+		w.RunUntilIdle()
 	}
 	var want []int64
 	for i := range int64(30) {
 		want = append(want, i, 5000+i)
 	}
-	wantOffsets(t, "in three seconds", w.Fresh(), want...)
+	wantOffsets(t, "in three seconds", w.NewDeliveries(), want...)
 }
 
 func TestSlowRateOfAKey(t *testing.T) {
@@ -97,7 +97,7 @@ func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
 		w := n.Worker(id, 1)
 		w.Lease(0)
 		arrived := false
-		for got := append(w.Credit(20_000), w.Wait(time.Second)...); len(got) > 0; got = w.Fresh() {
+		for got := append(w.Credit(20_000), w.Wait(time.Second)...); len(got) > 0; got = w.NewDeliveries() {
 			arrived = arrived || slices.Contains(got,
 				shardtest.Delivered{Offset: int64(len(c.jobs) - 1), Attempt: 1})
 			settleAll(w, proto.SettlementAck, slices.DeleteFunc(got,
@@ -111,7 +111,7 @@ func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
 
 // ackAll acknowledges until nothing more comes, and returns what has come.
 func ackAll(w *shardtest.Worker, got []shardtest.Delivered) (all []shardtest.Delivered) {
-	for ; len(got) > 0; got = w.Fresh() {
+	for ; len(got) > 0; got = w.NewDeliveries() {
 		all = append(all, got...)
 		settleAll(w, proto.SettlementAck, got)
 	}
@@ -126,9 +126,9 @@ func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
 	w := n.Worker(id, 1)
 	w.Lease(0)
 	wantOffsets(t, "the first", w.Credit(1), 0)
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1))
 	passed := len(ackAll(w, w.Credit(150)))
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	if passed += len(ackAll(w, w.Credit(1000))); passed != 297 {
 		t.Fatalf("%d records have passed the key", passed)
@@ -137,7 +137,7 @@ func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
 		t.Fatalf("the key's own records fill the window, and it is described as %+v", d)
 	}
 	wantOffsets(t, "after the retry", ackAll(w, w.Wait(61*time.Second))[:2], 0, 100)
-	w.WantStands(321, 321, 0, 0, 0, 0)
+	w.WantState(321, 321, 0, 0, 0, 0)
 }
 
 // olderView is that of a broker whose upgrade is not final.

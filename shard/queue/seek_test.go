@@ -26,8 +26,8 @@ func TestQueueSeek(t *testing.T) {
 			Offset: 2}})); len(a) != 1 || a[0].Err != nil {
 		t.Fatalf("%+v", a)
 	}
-	if len(w.Told) != 1 || w.Told[0].Code != proto.CodeStaleEpoch {
-		t.Fatalf("told %v", w.Told)
+	if len(w.Errors) != 1 || w.Errors[0].Code != proto.CodeStaleEpoch {
+		t.Fatalf("told %v", w.Errors)
 	}
 	if results, _ := w.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 10,
 		15)); results[0].Settled != 0 {
@@ -36,7 +36,7 @@ func TestQueueSeek(t *testing.T) {
 	if err := w.TryLease(2, -1); err == nil || err.Code != proto.CodeStaleEpoch {
 		t.Fatalf("%v", err)
 	}
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	if err := w.TryLease(3, -1); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Credit(5)
-	a.Fresh()
+	a.NewDeliveries()
 	n.Held = true
 	seek := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
 		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 9, Offset: 12}}
@@ -72,8 +72,8 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	n.Send(&settle)
 	b.Credit(3) // claims 15 to 17 of the window before
 	n.Held = false
-	others := b.Take(a.Settle())
-	b.Settle()
+	others := b.Take(a.RunUntilIdle())
+	b.RunUntilIdle()
 	settled := false
 	for _, o := range others {
 		if o.Kind == mail.AnswerSettle {
@@ -87,11 +87,11 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	if !settled {
 		t.Errorf("answers %+v", others)
 	}
-	shardtest.WantRecords(t, "b has the window that the seek began", b.Fresh(),
+	shardtest.WantRecords(t, "b has the window that the seek began", b.NewDeliveries(),
 		shardtest.Records(1, 12, 15))
-	b.WantStands(12, 15, 5, 3, 0, 0)
-	shardtest.PowerCut(n)
-	b.WantStands(12, 15, 8, 0, 0, 0)
+	b.WantState(12, 15, 5, 3, 0, 0)
+	shardtest.PowerLoss(n)
+	b.WantState(12, 15, 8, 0, 0, 0)
 }
 
 // What has no frame yet when a seek takes effect, because one is under way, is void too.
@@ -117,7 +117,7 @@ func TestSeekMeetsWhatWaits(t *testing.T) {
 	settle(102, 12, 14)
 	n.Held = false
 	settled := map[uint64]uint32{}
-	for _, o := range a.Settle() {
+	for _, o := range a.RunUntilIdle() {
 		if o.Kind == mail.AnswerSettle {
 			settled[o.ID] = o.Body.(*proto.SettleResponse).Ranges[0].Settled
 		}
@@ -125,5 +125,5 @@ func TestSeekMeetsWhatWaits(t *testing.T) {
 	if len(settled) != 3 || settled[101] != 1 || settled[102] != 0 || settled[103] != 0 {
 		t.Errorf("settled %v", settled)
 	}
-	a.WantStands(12, 12, 8, 0, 0, 0)
+	a.WantState(12, 12, 8, 0, 0, 0)
 }

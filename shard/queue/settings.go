@@ -8,9 +8,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// pausedLookEvery is how often a paused group with workers wakes its shard to check for new
+// pausedCheckInterval is how often a paused group with workers wakes its shard to check for new
 // settings, since a new metadata view does not wake it.
-const pausedLookEvery = 50 * time.Millisecond
+const pausedCheckInterval = 50 * time.Millisecond
 
 // view returns this node's latest metadata, or nil if there is none yet.
 func (m *Shard) view() core.View {
@@ -20,8 +20,8 @@ func (m *Shard) view() core.View {
 	return m.Ports.View()
 }
 
-// writes reports whether the formats of a feature level may be stored.
-func (m *Shard) writes(level core.Level) bool {
+// levelEnabled reports whether the formats of a feature level may be stored.
+func (m *Shard) levelEnabled(level core.Level) bool {
 	view := m.view()
 	return view != nil && view.Level() >= level
 }
@@ -35,18 +35,18 @@ func (m *Shard) settingsOf(group string) core.QueueGroupConfig {
 	return core.QueueGroupDefaults()
 }
 
-// FollowSettings updates the groups' settings when the metadata has changed. It runs before each
+// RefreshSettings updates the groups' settings when the metadata has changed. It runs before each
 // turn's deliveries, so no delivery starts under the old settings after a change is acknowledged.
-func (m *Shard) FollowSettings() {
+func (m *Shard) RefreshSettings() {
 	if len(m.partitions)+len(m.limiters) == 0 {
 		return
 	}
 	view := m.view()
-	if view == nil || view.Epoch() == m.followed {
+	if view == nil || view.Epoch() == m.settingsEpoch {
 		return
 	}
 	upgraded := view.Level() != m.level
-	m.followed, m.level = view.Epoch(), view.Level()
+	m.settingsEpoch, m.level = view.Epoch(), view.Level()
 	for _, p := range m.partitions {
 		for _, q := range p.list {
 			q.configure(m.settingsOf(q.name))
@@ -85,8 +85,8 @@ func (q *queueGroup) keyLimits() window.KeyLimits {
 	return limits
 }
 
-// hold returns the reason that the group's deliveries are on hold, if any.
-func (q *queueGroup) hold() proto.QueueHold {
+// holdReason returns the reason that the group's deliveries are on hold, if any.
+func (q *queueGroup) holdReason() proto.QueueHold {
 	switch t := q.permits; {
 	case q.settings.Paused:
 		return proto.QueueHoldPaused

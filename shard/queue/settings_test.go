@@ -55,7 +55,7 @@ func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records 
 	}
 	r := n.ProduceBatch(id, batch)
 	n.Send(&r)
-	if answers := n.Worker(id, 1).Settle(); len(answers) != 1 || answers[0].Err != nil {
+	if answers := n.Worker(id, 1).RunUntilIdle(); len(answers) != 1 || answers[0].Err != nil {
 		n.T.Fatalf("%+v", answers)
 	}
 }
@@ -74,7 +74,7 @@ func wantOffsets(t *testing.T, what string, got []shardtest.Delivered, want ...i
 func settleAll(w *shardtest.Worker, outcome proto.Settlement, list []shardtest.Delivered) {
 	w.N.T.Helper()
 	for _, d := range list {
-		w.Settles(shardtest.Outcome(outcome, d.Attempt, d.Offset, d.Offset+1))
+		w.MustSettle(shardtest.Outcome(outcome, d.Attempt, d.Offset, d.Offset+1))
 	}
 }
 
@@ -86,7 +86,7 @@ func TestPauseOutlastsAPowerCut(t *testing.T) {
 	alter(n, "paused=true")
 	wantOffsets(t, "paused", w.Credit(2))
 	w.Ack(1, 0, 2)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	wantOffsets(t, "after a power cut", append(w.Credit(2), w.Wait(time.Minute)...))
 	if hold := w.Describe().Hold; hold != proto.QueueHoldPaused {

@@ -41,7 +41,7 @@ func (p *Partition) Settle(r *mail.Request) {
 			records, wrote := v.settle(b.Member, &b.Ranges[i])
 			n, written = n+records, written || wrote
 		}
-		if q.dies(&b.Ranges[i]) && q.config().DeadLetterTopic == "" {
+		if q.failsPermanently(&b.Ranges[i]) && q.config().DeadLetterTopic == "" {
 			results[i].Dead = uint32(n)
 		}
 		if results[i].Settled = uint32(n); mail.NeedsLease(b.Member, &b.Ranges[i]) {
@@ -55,17 +55,17 @@ func (p *Partition) Settle(r *mail.Request) {
 		m.answerSettle(r, results)
 		return
 	}
-	st := settlements.Take(m.Shard)
+	st := settlements.Get(m.Shard)
 	st.queue, st.results = q, results
-	m.Await(&st.RequestTimeout, r)
+	m.StartTimeout(&st.RequestTimeout, r)
 	q.settles = append(q.settles, st)
 	p.settles += len(results)
-	q.list()
+	q.markDirty()
 }
 
 // existing returns a group that has started in the partition, or an error.
 func (p *Partition) existing(group string) (*queueGroup, *proto.Error) {
-	if q := p.byName[group]; q != nil && q.begun() {
+	if q := p.byName[group]; q != nil && q.started() {
 		return q, nil
 	}
 	if _, ok := p.Cursors.Table.Get(group); ok {
@@ -116,9 +116,9 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 			from = end
 		}
 	}
-	var live *leaseShare
+	var live *consumer
 	for s := v.queue.members[member]; s != nil; s = s.older {
-		if live == nil && s.begun && !s.Ended {
+		if live == nil && s.started && !s.Ended {
 			live = s
 		}
 		if r.Outcome == proto.SettlementExtend {
@@ -132,7 +132,7 @@ func (v *level) settle(member string, r *proto.SettledRange) (records int64, wri
 	switch {
 	case records == r.NextOffset-r.BaseOffset:
 	case r.Outcome != proto.SettlementExtend:
-		take(window.Nobody)
+		take(window.NoHolder)
 	case live != nil:
 		records += live.resume(v, r)
 	}
@@ -150,7 +150,7 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 		q.count(group.QueueCounts{Acked: uint64(end - base)})
 	case proto.SettlementReject:
 		q.countOutcomes(0, int(end-base))
-		v.giveUp(base, end, attempts, window.Rejected, r.Reason)
+		v.failPermanently(base, end, attempts, window.Rejected, r.Reason)
 		return
 	case proto.SettlementRelease:
 		if r.DelayMs > 0 {
@@ -160,8 +160,8 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 		op.Kind, op.Attempts = window.Retry, attempts-1
 	case proto.SettlementNack:
 		q.countOutcomes(0, int(end-base))
-		if q.dies(r) {
-			v.giveUp(base, end, attempts, window.Nacked, r.Reason)
+		if q.failsPermanently(r) {
+			v.failPermanently(base, end, attempts, window.Nacked, r.Reason)
 			return
 		}
 		q.count(group.QueueCounts{Nacked: uint64(end - base)})
@@ -171,29 +171,29 @@ func (v *level) end(base, end int64, r *proto.SettledRange) {
 	v.add(op)
 }
 
-// dies reports whether an outcome fails its records permanently.
-func (q *queueGroup) dies(r *proto.SettledRange) bool {
-	most := q.attemptsMax()
+// failsPermanently reports whether an outcome fails its records permanently.
+func (q *queueGroup) failsPermanently(r *proto.SettledRange) bool {
+	attemptsMax := q.attemptsMax()
 	return r.Outcome == proto.SettlementReject ||
-		r.Outcome == proto.SettlementNack && most > 0 && r.Attempt >= uint32(most)
+		r.Outcome == proto.SettlementNack && attemptsMax > 0 && r.Attempt >= uint32(attemptsMax)
 }
 
 // extend renews the share's leases in a range.
-func (s *leaseShare) extend(v *level, r *proto.SettledRange) int64 {
+func (s *consumer) extend(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.lasts(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.noteDeadline(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
 // resume restores the member's lost leases on records that no other worker has leased since.
-func (s *leaseShare) resume(v *level, r *proto.SettledRange) int64 {
+func (s *consumer) resume(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
-	return s.lasts(deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
+	return s.noteDeadline(deadline, v.window.Resume(s.holder, uint16(r.Attempt), r.BaseOffset,
 		r.NextOffset, deadline))
 }
 
 // deadline returns the deadline for renewed leases.
-func (s *leaseShare) deadline(r *proto.SettledRange) int64 {
+func (s *consumer) deadline(r *proto.SettledRange) int64 {
 	timeout := int64(r.DelayMs) * int64(time.Millisecond)
 	if timeout == 0 {
 		timeout = s.timeout
@@ -204,9 +204,9 @@ func (s *leaseShare) deadline(r *proto.SettledRange) int64 {
 	return s.queue.shard().Now + timeout
 }
 
-func (s *leaseShare) lasts(deadline int64, records int) int64 {
+func (s *consumer) noteDeadline(deadline int64, records int) int64 {
 	if records > 0 {
-		s.until = max(s.until, deadline)
+		s.leaseDeadline = max(s.leaseDeadline, deadline)
 		s.queue.arm()
 	}
 	return int64(records)
@@ -234,8 +234,8 @@ func (st *settlement) stored(stale bool) {
 	st.done()
 }
 
-// lost responds with an error because the outcomes did not reach the disk.
-func (st *settlement) lost(err *proto.Error) {
+// fail responds with an error because the outcomes did not reach the disk.
+func (st *settlement) fail(err *proto.Error) {
 	if st.Stop() {
 		st.queue.shard().Refuse(&st.Request, err)
 	}

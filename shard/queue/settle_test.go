@@ -23,9 +23,9 @@ func TestOutcomes(t *testing.T) {
 	later.DelayMs = 500
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 4, 5)
 	reject.Reason = "no good"
-	w.Settles(now, later, shardtest.Outcome(proto.SettlementNack, 1, 2, 3),
+	w.MustSettle(now, later, shardtest.Outcome(proto.SettlementNack, 1, 2, 3),
 		shardtest.Outcome(proto.SettlementRelease, 1, 3, 4), reject)
-	w.WantStands(0, 5, 6, 0, 3, 1)
+	w.WantState(0, 5, 6, 0, 3, 1)
 	d := w.Describe()
 	if len(d.Blockers) != 5 || d.Blockers[4].State != proto.QueueRecordStateDead ||
 		d.Blockers[4].Reason != "no good" ||
@@ -44,17 +44,17 @@ func TestOutcomes(t *testing.T) {
 		[]shardtest.Delivered{{Offset: 1, Attempt: 2}})
 	shardtest.WantRecords(t, "the back-off", w.Wait(500*time.Millisecond),
 		[]shardtest.Delivered{{Offset: 2, Attempt: 2}})
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 2, 2, 3))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 2, 2, 3))
 	w.Ack(2, 0, 2)
 	shardtest.WantRecords(t, "the longer one", w.Wait(1900*time.Millisecond), nil)
 	shardtest.WantRecords(t, "the longer one", w.Wait(200*time.Millisecond),
 		[]shardtest.Delivered{{Offset: 2, Attempt: 3}})
 	// Its last attempt: it dies, and waits for somebody who takes it out.
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 3, 2, 3))
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 2, 3))
 	w.Ack(1, 5, 10)
-	w.WantStands(2, 10, 0, 0, 0, 2)
-	shardtest.PowerCut(n)
-	w.WantStands(2, 10, 0, 0, 0, 2)
+	w.WantState(2, 10, 0, 0, 0, 2)
+	shardtest.PowerLoss(n)
+	w.WantState(2, 10, 0, 0, 0, 2)
 	if d := w.Describe(); d.Blockers[0].Reason != "nacked" || d.Blockers[1].Reason != "no good" ||
 		d.Blockers[0].Attempt != 3 {
 		t.Fatalf("blockers %+v", d.Blockers)
@@ -63,7 +63,7 @@ func TestOutcomes(t *testing.T) {
 	if err != nil || results[0].Settled != 2 || results[0].Error.Code != proto.CodeNone {
 		t.Fatalf("%+v, %v", results, err)
 	}
-	w.WantStands(10, 10, 0, 0, 0, 0)
+	w.WantState(10, 10, 0, 0, 0, 0)
 }
 
 // A record whose delay is over, and that nobody has taken, is told as available wherever it is
@@ -75,7 +75,7 @@ func TestDelayThatIsOverIsTold(t *testing.T) {
 	shardtest.WantRecords(t, "first", w.Credit(5), shardtest.Records(1, 0, 5))
 	later := shardtest.Outcome(proto.SettlementNack, 1, 0, 1)
 	later.DelayMs = 100
-	w.Settles(later)
+	w.MustSettle(later)
 	if d := w.Describe(); d.Delayed != 1 || d.Blockers[0].State != proto.QueueRecordStateDelayed {
 		t.Errorf("before: %+v", d)
 	}
@@ -95,18 +95,18 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 	nack, soon := shardtest.Outcome(proto.SettlementNack, 1, 0, 3),
 		shardtest.Outcome(proto.SettlementNack, 1, 3, 4)
 	nack.DelayMs, soon.DelayMs = 20_000, 100
-	w.Settles(nack, soon)
+	w.MustSettle(nack, soon)
 	n.Clock.Wall += int64(365 * 24 * time.Hour)
 	w.Credit(10)
 	shardtest.WantRecords(t, "the clock was set ahead", w.Wait(time.Second),
 		shardtest.Records(2, 3, 4))
-	w.Settles(shardtest.Outcome(proto.SettlementRelease, 2, 3, 4))
-	w.Fresh()
+	w.MustSettle(shardtest.Outcome(proto.SettlementRelease, 2, 3, 4))
+	w.NewDeliveries()
 	n.Clock.Wall -= int64(365 * 24 * time.Hour)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	w.Credit(3)
-	w.Fresh()
+	w.NewDeliveries()
 	shardtest.WantRecords(t, "after the power cut", w.Wait(17*time.Second), nil)
 	shardtest.WantRecords(t, "in time", w.Wait(4*time.Second), shardtest.Records(2, 0, 1))
 	w.Credit(5)
@@ -115,9 +115,9 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 	// file of the clock does not know.
 	nack = shardtest.Outcome(proto.SettlementNack, 2, 1, 3)
 	nack.DelayMs = 60_000
-	w.Settles(nack)
+	w.MustSettle(nack)
 	n.Clock.Wall -= int64(core.QueueBackoffMax)
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	w.Wait(10 * time.Millisecond)
 	shardtest.WantRecords(t, "the one that waits for nothing", w.Credit(1),
@@ -141,24 +141,24 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	shardtest.WantRecords(t, "first", w.Credit(4), shardtest.Records(1, 0, 4))
 	reject := shardtest.Outcome(proto.SettlementReject, 1, 1, 2)
 	reject.Reason = "no good"
-	w.Settles(shardtest.Outcome(proto.SettlementNack, 1, 0, 1), reject)
+	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 1, 0, 1), reject)
 	for range 5 {
 		n.Clock.Advance(100 * time.Millisecond)
-		w.Settle()
+		w.RunUntilIdle()
 	}
-	w.WantStands(2, 4, 6, 2, 0, 0)
+	w.WantState(2, 4, 6, 2, 0, 0)
 	if got := n.ReadAll(dead); len(got) != 2 || string(got[0].Key) != "key-0" {
 		t.Fatalf("%d dead letters", len(got))
 	}
 	// The count of 2 and 3 is used up by the power cut: they die without being delivered again.
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after the power cut", w.Credit(2), shardtest.Records(1, 4, 6))
 	for range 5 {
 		n.Clock.Advance(100 * time.Millisecond)
-		w.Settle()
+		w.RunUntilIdle()
 	}
-	w.WantStands(4, 6, 4, 2, 0, 0)
+	w.WantState(4, 6, 4, 2, 0, 0)
 	if got := n.ReadAll(dead); len(got) != 4 {
 		t.Fatalf("%d dead letters", len(got))
 	}
@@ -172,17 +172,17 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	for range 4 {
 		n.Turn()
 	}
-	shardtest.PowerCut(n)
+	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after the next one", w.Credit(1), shardtest.Records(1, 6, 7))
 	for range 5 {
 		n.Clock.Advance(100 * time.Millisecond)
-		w.Settle()
+		w.RunUntilIdle()
 	}
 	if got := n.ReadAll(dead); len(got) != 6 {
 		t.Fatalf("%d dead letters", len(got))
 	}
-	w.WantStands(6, 7, 3, 1, 0, 0)
+	w.WantState(6, 7, 3, 1, 0, 0)
 }
 
 // Everything expires into the dead-letter topic at once: each record is there once, and the window
@@ -206,7 +206,7 @@ func TestAllExpireAtOnce(t *testing.T) {
 			t.Fatalf("the group stands at %+v", w.Describe())
 		}
 		n.Clock.Advance(200 * time.Millisecond)
-		w.Settle()
+		w.RunUntilIdle()
 		if records := p.Cursors.Table.Window("g").Records(); records > 500 {
 			t.Fatalf("%d records in the window", records)
 		}
@@ -247,12 +247,12 @@ func TestManyDelayedByADay(t *testing.T) {
 	}
 	nack := shardtest.Outcome(proto.SettlementNack, 1, 10, count)
 	nack.DelayMs = uint32((24 * time.Hour).Milliseconds())
-	w.Settles(nack)
+	w.MustSettle(nack)
 	w.Ack(1, 5, 10)
-	w.WantStands(0, count, 0, 5, count-10, 0)
+	w.WantState(0, count, 0, 5, count-10, 0)
 	w.Ack(1, 1, 5)
 	for _, when := range []string{"an hour", "a second hour"} {
-		shardtest.PowerCut(n)
+		shardtest.PowerLoss(n)
 		p := n.Machines[0].Parts(id)
 		if state := p.Cursors.Table.AppendQueues(nil); len(state) > 200 {
 			t.Errorf("the state of a run of delays takes %d bytes", len(state))
@@ -266,8 +266,8 @@ func TestManyDelayedByADay(t *testing.T) {
 		shardtest.WantRecords(t, when, w.Wait(time.Second), nil)
 		n.Clock.Advance(time.Hour)
 	}
-	w.Settle()
-	w.Fresh()
+	w.RunUntilIdle()
+	w.NewDeliveries()
 	w.Credit(2 * count)
 	got := w.Wait(21*time.Hour + 50*time.Minute)
 	for _, d := range got {
@@ -275,7 +275,7 @@ func TestManyDelayedByADay(t *testing.T) {
 			t.Fatalf("%v came early", d)
 		}
 	}
-	w.Fresh()
+	w.NewDeliveries()
 	got = w.Wait(20 * time.Minute)
 	due := map[int64]bool{} // a lease lasts half a minute, so they come more than once in that time
 	for _, d := range got {

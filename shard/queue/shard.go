@@ -11,15 +11,15 @@ import (
 type Shard struct {
 	*port.Shard
 
-	Leasable          push.Turns // groups with waiting workers, and possibly records
+	Leasable          push.RunQueue // groups with waiting workers, and possibly records
 	deadLetterWriters deadLetterWriters
 
 	body []byte // reused buffer for encoding one entry of a frame
 
-	partitions []*Partition        // that have had a group, in order of first use
-	limiters   map[string]*limiter // for the groups with limits that this shard coordinates
-	followed   uint64              // the metadata epoch of the groups' current settings
-	level      core.Level          // the feature level at that epoch
+	partitions    []*Partition        // that have had a group, in order of first use
+	limiters      map[string]*limiter // for the groups with limits that this shard coordinates
+	settingsEpoch uint64              // the metadata epoch of the groups' current settings
+	level         core.Level          // the feature level at that epoch
 
 	Counts      group.QueueCounts
 	DeadLetters DeadLetters

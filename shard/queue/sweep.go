@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// sweepEvery is how often a level of a group without workers is checked for expired jobs.
-const sweepEvery = 5 * time.Second
+// sweepInterval is how often a level of a group without workers is checked for expired jobs.
+const sweepInterval = 5 * time.Second
 
 // sweeper dead-letters the expired jobs at the head of a group that has no workers, so that a TTL
 // can reveal that nobody picked a job up. With workers, deliveries find the expired jobs.
@@ -24,11 +24,11 @@ type sweeper struct {
 	turn  int    // the level to read next
 }
 
-// sweeps reports whether the group's expired jobs have to be looked for.
-func (q *queueGroup) sweeps() bool {
+// needsSweep reports whether the group's expired jobs have to be looked for.
+func (q *queueGroup) needsSweep() bool {
 	p := q.partition
-	return len(q.shares) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
-		!q.settings.Paused && !p.Gone && !q.shard().Stopping &&
+	return len(q.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
+		!q.settings.Paused && !p.Retired && !q.shard().Stopping &&
 		slices.ContainsFunc(q.levels, func(v *level) bool {
 			return v.window.Low() < int64(p.HighWatermark())
 		})
@@ -52,7 +52,7 @@ func (q *queueGroup) endSweep() {
 
 // claim takes the next jobs of a level below an offset, as a delivery would.
 func (s *sweeper) claim(v *level, records, end int64) window.Span {
-	if q := s.queue; v.gone || !q.sweeps() || q.lacksLevels() || q.findsLocks() {
+	if q := s.queue; v.removed || !q.needsSweep() || q.lacksLevels() || q.recoveringLocks() {
 		return window.Span{}
 	}
 	limits := v.claimLimits(records)
@@ -64,14 +64,14 @@ func (s *sweeper) claim(v *level, records, end int64) window.Span {
 // Expire reads the log at the next job of one level.
 func (s *sweeper) Expire() {
 	q, p := s.queue, s.queue.partition
-	if !q.sweeps() {
+	if !q.needsSweep() {
 		return
 	}
 	v := q.levels[s.turn%len(q.levels)]
 	first := s.claim(v, 1, int64(p.HighWatermark()))
 	v.window.Unclaim(first.Tag, first.Base, first.Next)
-	if first.Records == 0 || !p.shard.Readable(queueGrantBytes) {
-		s.rest()
+	if first.Records == 0 || !p.shard.HasReadMemory(queueGrantBytes) {
+		s.nextLevel()
 		return
 	}
 	s.level = v
@@ -85,7 +85,7 @@ func (s *sweeper) Expire() {
 // ReadDone ends the jobs that have expired. A failed read is left for a worker to find.
 func (s *sweeper) ReadDone(r *segment.Read) {
 	q, v, ended := s.queue, s.level, 0
-	if r.Err == nil && q.sweeps() && expiry.Possible(q.partition.Partition, r) {
+	if r.Err == nil && q.needsSweep() && expiry.MayContainExpired(q.partition.Partition, r) {
 		span := s.claim(v, queueGrantRecordsMax, int64(r.Next))
 		ended = v.endExpired(span, r)
 		v.window.Unclaim(span.Tag, span.Base, span.Next)
@@ -93,16 +93,16 @@ func (s *sweeper) ReadDone(r *segment.Read) {
 	r.Release()
 	q.shard().Memory.Answers -= queueGrantBytes
 	if s.level = nil; ended > 0 {
-		q.armSweep(queuePause)
+		q.armSweep(stallDuration)
 	} else {
-		s.rest()
+		s.nextLevel()
 	}
 	q.enqueue() // a worker may have joined, and be waiting for memory
 }
 
-// rest waits before it turns to the next level.
-func (s *sweeper) rest() {
-	if s.turn++; s.queue.sweeps() {
-		s.queue.armSweep(sweepEvery / time.Duration(len(s.queue.levels)))
+// nextLevel waits before it turns to the next level.
+func (s *sweeper) nextLevel() {
+	if s.turn++; s.queue.needsSweep() {
+		s.queue.armSweep(sweepInterval / time.Duration(len(s.queue.levels)))
 	}
 }

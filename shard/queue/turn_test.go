@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// turns are how many records of each partition a worker gets for so many credits of a size.
-func turns(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]int {
+// opBatches are how many records of each partition a worker gets for so many credits of a size.
+func opBatches(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]int {
 	w.N.T.Helper()
 	got := map[core.PartitionID]int{}
 	for range credits {
@@ -18,7 +18,7 @@ func turns(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]i
 		r.Records = size
 		w.N.Send(&r)
 		for range 2 {
-			w.N.Settle()
+			w.N.RunUntilIdle()
 			answers := w.N.Answers()
 			for _, a := range answers {
 				if a.Kind == mail.AnswerLeased && a.Err == nil && a.Conn == w.Conn {
@@ -49,7 +49,7 @@ func TestPartitionsTakeTurns(t *testing.T) {
 						Producer: -1})
 					n.Send(&r)
 				}
-				n.Settle()
+				n.RunUntilIdle()
 				n.Answers()
 				for _, w := range workers {
 					w.ID = p.ID
@@ -59,7 +59,7 @@ func TestPartitionsTakeTurns(t *testing.T) {
 			got := map[core.PartitionID]int{}
 			for range credits {
 				for _, w := range workers {
-					for id, records := range turns(w, 1, size) {
+					for id, records := range opBatches(w, 1, size) {
 						got[id] += records
 					}
 				}

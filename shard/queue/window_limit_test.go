@@ -18,22 +18,22 @@ func TestQueueWindow(t *testing.T) {
 	w.Lease(0)
 	shardtest.WantRecords(t, "a full window", w.Credit(50), shardtest.Records(1, 0, 20))
 	w.Ack(1, 1, 20)
-	w.Settle()
-	shardtest.WantRecords(t, "the oldest holds it", w.Fresh(), nil)
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "the oldest holds it", w.NewDeliveries(), nil)
 	if d := w.Describe(); d.WindowRecords != 20 || d.WindowRecordsMax != 20 || d.Available != 0 ||
 		len(d.Blockers) != 1 || d.Blockers[0].MemberID != "m1" {
 		t.Fatalf("%+v", d)
 	}
-	stands := group.GroupQueue{Group: "g", QueueCounts: group.QueueCounts{Delivered: 20, Acked: 19},
+	stands := group.QueueStats{Group: "g", QueueCounts: group.QueueCounts{Delivered: 20, Acked: 19},
 		Windows:     1,
 		WindowsFull: 1, Records: 20, Ready: 80, Leased: 1}
 	if s := n.Machines[0].Snapshot(); len(s.Queues) != 1 || s.Queues[0] != stands ||
-		s.QueueOthers != (group.GroupQueue{}) || s.Lags[0].Records != 100 {
+		s.QueueOthers != (group.QueueStats{}) || s.Lags[0].Records != 100 {
 		t.Errorf("shown %+v, others %+v, lags %+v", s.Queues, s.QueueOthers, s.Lags)
 	}
 	w.Ack(1, 0, 1)
-	w.Settle()
-	shardtest.WantRecords(t, "the next window", w.Fresh(), shardtest.Records(1, 20, 40))
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "the next window", w.NewDeliveries(), shardtest.Records(1, 20, 40))
 }
 
 // Without a dead-letter topic dead records are passed over: they hold no window, their places are
@@ -52,8 +52,8 @@ func TestDeadRecordsHoldNothing(t *testing.T) {
 	if err != nil || results[0].Dead != 2 || results[1].Dead != 0 || results[2].Dead != 1 {
 		t.Fatalf("%+v, %v", results, err)
 	}
-	w.Settle()
-	shardtest.WantRecords(t, "behind the dead", w.Fresh(), shardtest.Records(1, 20, 40))
+	w.RunUntilIdle()
+	shardtest.WantRecords(t, "behind the dead", w.NewDeliveries(), shardtest.Records(1, 20, 40))
 	places := []proto.QueuePlace{{BaseOffset: 0, NextOffset: 2, Attempt: 1,
 		Reason: "no such customer"}, {BaseOffset: 5, NextOffset: 6, Attempt: 1, Reason: "nacked"}}
 	for _, when := range []string{"at once", "after a power cut"} {
@@ -65,7 +65,7 @@ func TestDeadRecordsHoldNothing(t *testing.T) {
 		if s, _ := n.Machines[0].Parts(id).Cursors.Table.Get("g"); s.Offset != 20 {
 			t.Fatalf("%s: the committed offset is %d", when, s.Offset)
 		}
-		shardtest.PowerCut(n)
+		shardtest.PowerLoss(n)
 	}
 	if results, err := w.TrySettle(shardtest.Outcome(proto.SettlementDiscard, 0, 1,
 		3)); err != nil ||
@@ -79,7 +79,7 @@ func TestDeadRecordsHoldNothing(t *testing.T) {
 		Offset: 5}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	w.Settle()
+	w.RunUntilIdle()
 	if d := w.Describe(); d.Dead != 1 || d.LowOffset != 5 ||
 		n.Machines[0].Snapshot().Queue.Trimmed != 0 {
 		t.Fatalf("%+v", d)
@@ -93,13 +93,13 @@ func TestTrimSettles(t *testing.T) {
 	w.Lease(0)
 	w.Credit(10)
 	w.Ack(1, 2, 4)
-	w.Fresh()
+	w.NewDeliveries()
 	if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1,
 		Offset: 5}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	w.Settle()
-	w.WantStands(5, 10, 10, 5, 0, 0)
+	w.RunUntilIdle()
+	w.WantState(5, 10, 10, 5, 0, 0)
 	if got := n.Machines[0].Snapshot().Queue.Trimmed; got != 3 {
 		t.Errorf("%d records are counted", got)
 	}
@@ -112,8 +112,8 @@ func TestTrimSettles(t *testing.T) {
 		Offset: 15}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	w.Settle()
-	w.WantStands(15, 15, 5, 0, 0, 0)
+	w.RunUntilIdle()
+	w.WantState(15, 15, 5, 0, 0, 0)
 	shardtest.WantRecords(t, "the rest", w.Credit(9), shardtest.Records(1, 15, 20))
 }
 
@@ -130,7 +130,7 @@ func TestUnackedRecordHoldsNoSpace(t *testing.T) {
 	for i := range 200 {
 		r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 200 << 10, Producer: -1})
 		n.Send(&r)
-		w.Settle()
+		w.RunUntilIdle()
 		w.Credit(1)
 		for o := int64(1); i < 30 && o < 30; o++ {
 			if _, err := w.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, o,
@@ -142,7 +142,7 @@ func TestUnackedRecordHoldsNoSpace(t *testing.T) {
 			full = true
 		}
 		n.Clock.Advance(2 * time.Second)
-		w.Settle()
+		w.RunUntilIdle()
 		if size := p.Log.SizeBytes(); size > 16<<20 {
 			t.Fatalf("the log has %d bytes", size)
 		}

@@ -25,8 +25,8 @@ func (q *diskQueue) Submit(op *core.DiskOp) bool {
 	return true
 }
 
-// pass submits queued chains to the driver until it is full.
-func (q *diskQueue) pass() {
+// drain submits queued chains to the driver until it is full.
+func (q *diskQueue) drain() {
 	for q.chains.Len() > 0 && q.driver.Submit(*q.chains.Front()) {
 		q.chains.Pop()
 	}

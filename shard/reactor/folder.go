@@ -8,31 +8,31 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk"
 )
 
-// FolderDisks implements Disks on a local directory.
-type FolderDisks struct {
-	Folder *disk.Folder
-	Bounds disk.Bounds
+// DirDisks implements Disks on a local directory.
+type DirDisks struct {
+	Dir    *disk.Dir
+	Limits disk.Limits
 	// Log gets one warning if io_uring was wanted but is unavailable. It may be nil.
 	Log *slog.Logger
 
 	warned *sync.Once
 }
 
-// NewFolderDisks returns the Disks for an open directory.
-func NewFolderDisks(folder *disk.Folder, log *slog.Logger) FolderDisks {
-	if err := folder.Cached(); err != nil && log != nil {
+// NewDirDisks returns the Disks for an open directory.
+func NewDirDisks(dataDir *disk.Dir, log *slog.Logger) DirDisks {
+	if err := dataDir.DirectErr(); err != nil && log != nil {
 		log.Warn("direct I/O is unavailable; using the page cache, which is slower", "reason",
 			err.Error())
 	}
-	return FolderDisks{Folder: folder, Log: log, warned: new(sync.Once)}
+	return DirDisks{Dir: dataDir, Log: log, warned: new(sync.Once)}
 }
 
 // FS returns the directory's blocking file system.
-func (d FolderDisks) FS() core.FS { return d.Folder.FS() }
+func (d DirDisks) FS() core.FS { return d.Dir.FS() }
 
 // Driver makes the calling thread's driver.
-func (d FolderDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
-	driver, choice, err := d.Folder.Driver(waker, d.Bounds)
+func (d DirDisks) Driver(waker core.Waker) (core.DiskDriver, error) {
+	driver, choice, err := d.Dir.Driver(waker, d.Limits)
 	if err == nil && choice.Refused != nil && d.Log != nil && d.warned != nil {
 		d.warned.Do(func() {
 			d.Log.Warn("io_uring cannot be used: worker threads do the disk's work, which is slower",

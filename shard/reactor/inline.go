@@ -38,8 +38,8 @@ func (l *Loop) turnInline() bool {
 		now := l.clock.Monotonic()
 		l.busy += now - l.machine.Now
 		rest := l.wakesAt - now - inlineSlack
-		done = err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.waiting() &&
-			l.sleep() >= rest
+		done = err == nil && l.disk.chains.Len() == 0 && !l.machine.Busy() && !l.hasInput() &&
+			l.parkTimeout() >= rest
 	}
 	l.owner.Unlock() // not deferred: no turn may run after a failed assertion
 	return done

@@ -19,7 +19,7 @@ const (
 type replicator interface {
 	Connected(node core.NodeID, shards int)
 	Disconnected(node core.NodeID)
-	Heard(node core.NodeID)
+	MarkAlive(node core.NodeID)
 	Received(replica.Delivery, *link.Batch)
 	Acked(node core.NodeID, sequences link.Sequences)
 	Message(*link.Message) error
@@ -121,7 +121,7 @@ func (l *peerLinks) buffer() (b sendBuffer) {
 
 // reclaim frees the buffers of packets that have been written to their sockets.
 func (l *peerLinks) reclaim() {
-	for l.unsent.Len() > 0 && l.unsent.Front().packet <= l.rings.Sent.Taken() {
+	for l.unsent.Len() > 0 && l.unsent.Front().packet <= l.rings.Sent.Consumed() {
 		b := l.unsent.Pop()
 		if b.slab != nil {
 			b.slab.Release()
@@ -139,17 +139,17 @@ func (l *peerLinks) receive(r replicator) bool {
 	count, bytes := 0, 0
 	for p := in.Peek(); p != nil && count < requestsPerTurn && bytes < bytesPerTurn; p = in.Peek() {
 		count, bytes = count+1, bytes+len(p.Body)
-		l.take(r, p)
+		l.handle(r, p)
 		if p.Slab != nil {
 			p.Slab.Release()
 		}
-		in.Drop()
+		in.Advance()
 	}
 	l.wake = in.Done() || l.wake
 	return count > 0
 }
 
-func (l *peerLinks) take(r replicator, p *mail.Packet) {
+func (l *peerLinks) handle(r replicator, p *mail.Packet) {
 	switch p.Kind {
 	case mail.PacketOpened:
 		c := &connection{p.Connection, link.NewCredit(uint32(p.Credit))}
@@ -166,8 +166,8 @@ func (l *peerLinks) take(r replicator, p *mail.Packet) {
 		} else {
 			delete(l.accepted, p.Peer)
 		}
-	case mail.PacketHeard:
-		r.Heard(p.Peer.Node)
+	case mail.PacketAlive:
+		r.MarkAlive(p.Peer.Node)
 	case mail.PacketBatch:
 		l.batch = link.Batch{Sequence: p.Sequence, To: l.self.Shard, Entries: p.Heads,
 			Frames: p.Body, Cost: p.Cost}
@@ -200,8 +200,8 @@ func (l *peerLinks) flush() bool {
 	return wake
 }
 
-// waiting reports whether a turn would find work.
-func (l *peerLinks) waiting() bool {
+// hasWork reports whether a turn would find work.
+func (l *peerLinks) hasWork() bool {
 	sent := l.rings.Sent
 	return l.rings.Received.Len() > 0 || sent.Backlog() > 0 && !sent.Blocked.Load()
 }

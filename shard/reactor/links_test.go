@@ -27,7 +27,7 @@ func members(n int) *membersView {
 	v := &membersView{}
 	for id := 1; id <= n; id++ {
 		v.brokers = append(v.brokers, core.Broker{ID: core.NodeID(id),
-			Incarnation: [16]byte{byte(id)},
+			DirectoryID: [16]byte{byte(id)},
 			Listeners:   []core.Listener{{Name: core.ListenerNodes, Address: "there"}}})
 	}
 	return v
@@ -54,7 +54,7 @@ type linkEnd struct {
 func (e *linkEnd) Kick()                                 {}
 func (e *linkEnd) Connected(core.NodeID, int)            { e.connected = true }
 func (e *linkEnd) Disconnected(core.NodeID)              { e.connected = false }
-func (e *linkEnd) Heard(core.NodeID)                     { e.heard++ }
+func (e *linkEnd) MarkAlive(core.NodeID)                 { e.heard++ }
 func (e *linkEnd) Acked(_ core.NodeID, s link.Sequences) { e.acked += s.Len() }
 func (e *linkEnd) Message(m *link.Message) error         { e.arrived(m.Body[0]); return nil }
 func (e *linkEnd) Received(d replica.Delivery, b *link.Batch) {
@@ -107,7 +107,7 @@ func newLinkPair(t *testing.T) *linkPair {
 	if err != nil {
 		t.Fatal(err)
 	}
-	slabs.Spoil()
+	slabs.Poison()
 	p, log := &linkPair{slabs: slabs}, slog.New(slog.DiscardHandler)
 	for i := range p.ends {
 		e, id := &linkEnd{t: t}, core.NodeID(i+1)
@@ -119,7 +119,7 @@ func newLinkPair(t *testing.T) *linkPair {
 			Sent: mail.NewPackets(2), Received: mail.NewPackets(2), Arena: e.memory, Shard: e}}
 		e.nodes.Members.Publish(members(2))
 		e.nodes.Clock = &core.ClusterClock{Machine: systemClock{time.Now()}, SkewMax: time.Hour}
-		e.router = peer.NewRouter(peer.NodesOptions{Node: id, Incarnation: [16]byte{byte(id)},
+		e.router = peer.NewRouter(peer.NodesOptions{Node: id, DirectoryID: [16]byte{byte(id)},
 			Mail: &e.nodes, Log: log})
 		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes.Shards[0], log), e
 	}
@@ -235,7 +235,7 @@ func TestAckOfALostConnectionIsDropped(t *testing.T) {
 
 func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 	replaced := members(2)
-	replaced.brokers[1].Incarnation[1]++
+	replaced.brokers[1].DirectoryID[1]++
 	for name, view := range map[string]core.View{"removed": members(1), "replaced": replaced} {
 		p := newLinkPair(t)
 		one, two := p.ends[0], p.ends[1]
@@ -253,7 +253,7 @@ func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 // One refusal may be that of a node which has not heard of a replacement yet.
 func TestRefusedFolderEndsANodeOnlyWhenNobodyAdmitsIt(t *testing.T) {
 	p, other := newLinkPair(t), members(2)
-	other.brokers[1].Incarnation[1]++
+	other.brokers[1].DirectoryID[1]++
 	p.ends[0].nodes.Members.Publish(other)
 	refusedAfter := func(ticks int) (refused bool) {
 		p.tick(ticks)

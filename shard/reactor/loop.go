@@ -41,8 +41,8 @@ const (
 	trimIdle         = time.Minute
 	trimBytesPerPark = 32 << 20
 
-	// snapshotEvery is how often counters are published while they are being read.
-	snapshotEvery = int64(time.Second)
+	// snapshotInterval is how often counters are published while they are being read.
+	snapshotInterval = int64(time.Second)
 )
 
 // Loop is the thread of one shard.
@@ -73,16 +73,16 @@ type Loop struct {
 
 	completions [completionsMax]*core.DiskOp
 
-	handOver handOver
+	transfer transferRequest
 	stopping atomic.Bool
 	deadline atomic.Int64 // monotonic, when a shutdown times out
 	stopped  bool         // Stop of the machine was called
 
-	wanted      atomic.Bool // a snapshot was requested
-	page        atomic.Pointer[shard.Snapshot]
-	snapshotted int64
-	urgent      atomic.Bool // the snapshot is needed now, regardless of snapshotEvery
-	busy        int64       // nanoseconds
+	snapshotRequested atomic.Bool // a snapshot was requested
+	snapshot          atomic.Pointer[shard.Snapshot]
+	snapshotAt        int64
+	snapshotUrgent    atomic.Bool // the snapshot is needed now, regardless of snapshotInterval
+	busy              int64       // nanoseconds
 }
 
 // run takes turns until the shard has stopped. An error is fatal for the process.
@@ -94,7 +94,7 @@ func (l *Loop) run() error {
 			return err
 		}
 		if idle {
-			if err := l.rest(); err != nil {
+			if err := l.park(); err != nil {
 				return err
 			}
 		}
@@ -124,11 +124,11 @@ func (l *Loop) turn() (worked bool, err error) {
 		m.Stop()
 	}
 	m.Tick()
-	l.answerHandOver()
+	l.handleTransferRequest()
 	asked := false
 	for _, link := range l.links {
 		if link.OutOfSlabs.Load() && link.OutOfSlabs.Swap(false) {
-			m.Relieve()
+			m.EvictCache()
 		}
 		requests, polls := l.receive(link)
 		asked, worked = asked || requests > 0, worked || requests > polls
@@ -172,7 +172,7 @@ func (l *Loop) turn() (worked bool, err error) {
 func (l *Loop) reap() (found bool) {
 	for n := len(l.completions); n == len(l.completions); {
 		n = l.driver.Reap(l.completions[:])
-		l.disk.pass()
+		l.disk.drain()
 		for i, op := range l.completions[:n] {
 			l.completions[i] = nil
 			l.machine.Complete(op)
@@ -199,7 +199,7 @@ func (l *Loop) receive(link *mail.Link) (count, polls int) {
 			polls++
 		}
 		l.machine.Receive(r)
-		link.Requests.Drop()
+		link.Requests.Advance()
 		if count++; count%requestsPerBatch == 0 {
 			link.Requests.Free()
 		}
@@ -222,9 +222,9 @@ func (l *Loop) receiveNodes() bool {
 	return peers.receive(l.machine.Replicator()) || count > 0
 }
 
-// waiting reports whether a turn would find work in a ring.
-func (l *Loop) waiting() bool {
-	if p := l.out.peers; p != nil && (p.rings.In.Len() > 0 || p.waiting()) {
+// hasInput reports whether a turn would find work in a ring.
+func (l *Loop) hasInput() bool {
+	if p := l.out.peers; p != nil && (p.rings.In.Len() > 0 || p.hasWork()) {
 		return true
 	}
 	for _, link := range l.links {
@@ -240,24 +240,24 @@ func (l *Loop) waiting() bool {
 	return l.workers.ready() || l.stopping.Load() && !l.stopped
 }
 
-// rest spins for a while and then parks until there may be work.
-func (l *Loop) rest() error {
+// park spins for a while and then parks until there may be work.
+func (l *Loop) park() error {
 	l.spin.Limit = time.Duration(l.spinLimit.Load())
 	start := l.clock.Monotonic()
 	now := start
 	for ; now-start < int64(l.spin.Time()); now = l.clock.Monotonic() {
-		if l.waiting() || l.driver.Pending() > 0 && l.reap() {
-			l.spin.Paid()
+		if l.hasInput() || l.driver.Pending() > 0 && l.reap() {
+			l.spin.Succeeded()
 			return nil
 		}
 	}
-	timeout := l.sleep()
+	timeout := l.parkTimeout()
 	if timeout == 0 {
 		return nil
 	}
-	l.waker.Announce()
-	defer l.waker.Retract()
-	if l.waiting() {
+	l.waker.PrepareToPark()
+	defer l.waker.Unpark()
+	if l.hasInput() {
 		return nil
 	}
 	l.lend(now + timeout)
@@ -285,20 +285,20 @@ func (l *Loop) lend(until int64) {
 func (l *Loop) reclaim() {
 	l.parked.Store(false)
 	l.owner.Lock()
-	l.disk.pass()
+	l.disk.drain()
 }
 
-// sleep returns how long an idle loop may sleep.
-func (l *Loop) sleep() int64 {
+// parkTimeout returns how long an idle loop may sleep.
+func (l *Loop) parkTimeout() int64 {
 	limit, now := parkMax, l.clock.Monotonic()
 	switch rested := now - l.workedAt; {
 	case rested < int64(parkBusyTime):
 		limit = parkBusyMax
-	case rested >= int64(parkQuietTime) && l.machine.Quiet():
+	case rested >= int64(parkQuietTime) && l.machine.Idle():
 		limit = parkQuietMax
 	}
 	l.trim(now)
-	return l.machine.Wait(limit)
+	return l.machine.ParkTimeout(limit)
 }
 
 // trim releases memory left over from a burst, and all free memory once the shard is idle.
@@ -343,17 +343,17 @@ const closeWait = time.Second
 
 // publishSnapshot copies the counters for other threads, if a snapshot was requested.
 func (l *Loop) publishSnapshot() {
-	if !l.wanted.Load() {
+	if !l.snapshotRequested.Load() {
 		return
 	}
-	if now := l.clock.Monotonic(); now-l.snapshotted >= snapshotEvery || l.page.Load() == nil ||
-		l.urgent.Load() {
-		l.snapshotted = now
-		l.wanted.Store(false)
-		l.urgent.Store(false)
+	if now := l.clock.Monotonic(); now-l.snapshotAt >= snapshotInterval || l.snapshot.Load() == nil ||
+		l.snapshotUrgent.Load() {
+		l.snapshotAt = now
+		l.snapshotRequested.Store(false)
+		l.snapshotUrgent.Store(false)
 		snapshot := l.machine.Snapshot()
 		snapshot.BusyNanos = l.busy
-		l.page.Store(snapshot)
+		l.snapshot.Store(snapshot)
 	}
 }
 
@@ -361,8 +361,8 @@ func (l *Loop) publishSnapshot() {
 // snapshot. Metrics that are scraped regularly thus lag by at most one scrape interval. Any thread
 // may call it.
 func (l *Loop) Snapshot() *shard.Snapshot {
-	if !l.wanted.Swap(true) {
+	if !l.snapshotRequested.Swap(true) {
 		l.waker.Kick()
 	}
-	return l.page.Load()
+	return l.snapshot.Load()
 }

@@ -21,18 +21,18 @@ func BenchmarkLoop(b *testing.B) {
 	for _, spin := range []time.Duration{0, 50 * time.Microsecond, spinLong} {
 		for _, window := range []int{1, 16, 512} {
 			b.Run(fmt.Sprintf("spin=%v/window=%d", spin, window), func(b *testing.B) {
-				folder, err := disk.Open(b.TempDir(), core.DiskAuto)
+				dataDir, err := disk.Open(b.TempDir(), core.DiskAuto)
 				if err != nil {
 					b.Fatal(err)
 				}
-				node, reactors := startNode(b, NewFolderDisks(folder, nil), testConfig(1, 1), nil)
+				node, reactors := startNode(b, NewDirDisks(dataDir, nil), testConfig(1, 1), nil)
 				// Before the first request the loop is idle; it reads the bound with its next turn.
 				node.loops[0].spinLimit.Store(int64(spin))
 				benchmarkLoop(b, node, reactors[0], window)
 				if err := node.Stop(10 * time.Second); err != nil {
 					b.Fatal(err)
 				}
-				if err := folder.Close(); err != nil {
+				if err := dataDir.Close(); err != nil {
 					b.Fatal(err)
 				}
 			})

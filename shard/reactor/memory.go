@@ -26,13 +26,13 @@ const (
 	// creditMax covers 25 ms at 10 Gbit/s.
 	creditMax = 32 << 20
 
-	// readsLeast is enough address space for the largest possible batch, which may have been stored
+	// readsMin is enough address space for the largest possible batch, which may have been stored
 	// when the limit was higher. It uses no memory until such a batch is read.
-	readsLeast = core.SlabBytesMax + core.SlabClassBytesMax
+	readsMin = core.SlabBytesMax + core.SlabClassBytesMax
 )
 
-// share returns the sizes of a configuration's arenas.
-func share(c *core.Config) budget {
+// planBudget returns the sizes of a configuration's arenas.
+func planBudget(c *core.Config) budget {
 	p := core.PlanMemory(c)
 	return budget{ingest: p.Ingest, local: p.Local, reads: p.Reads, cache: p.Cache, hold: p.Hold,
 		burst: p.Burst, links: p.Links, credit: uint32(min(p.Links/2, creditMax))}
@@ -44,6 +44,6 @@ func (n *Node) limitHeap(o *port.Options) {
 	if pool := n.options.Memory; pool != nil {
 		p := core.PlanMemory(n.options.Config)
 		o.IDLoan, o.ScheduleMemoryBytes = pool.CappedLoan(p.IDs), int64(p.Scheduled)
-		o.Expander = n.options.Expander
+		o.DecompressBudget = n.options.DecompressBudget
 	}
 }

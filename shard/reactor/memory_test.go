@@ -11,11 +11,11 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	c := testConfig(2, 1, func(c *core.Config) { c.Memory.Limit = 8 * core.GiB })
 	plan := core.PlanMemory(c)
 	pool := core.NewMemoryPool(plan.Pool)
-	n := &Node{budget: share(c), folder: new(datafolder.Folder),
-		options: Options{Config: c, Memory: pool, Expander: core.NewExpander(plan.Inspection, pool)}}
+	n := &Node{budget: planBudget(c), dataDir: new(datafolder.Dir),
+		options: Options{Config: c, Memory: pool, DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
 	for id := range core.ShardID(2) {
 		o := n.machineOptions(id)
-		if o.Expander != n.options.Expander || o.ScheduleMemoryBytes != int64(plan.Scheduled) {
+		if o.DecompressBudget != n.options.DecompressBudget || o.ScheduleMemoryBytes != int64(plan.Scheduled) {
 			t.Errorf("shard %d has no budget for decompression or for scheduled messages", id)
 		}
 		o.IDLoan.Use(int(o.MemoryBytes))

@@ -20,7 +20,7 @@ type Node struct {
 	Views *mail.Views
 	// ClusterID and Incarnation come from the data directory.
 	ClusterID   string
-	Incarnation [16]byte
+	DirectoryID [16]byte
 	// Starts is the startup count of a cluster node's data directory.
 	Starts uint64
 	// History is the history of a cluster node's data directory, as of this startup.
@@ -31,7 +31,7 @@ type Node struct {
 
 	options  Options
 	clock    *core.ClusterClock // nil without a cluster; otherwise it is options.Clock
-	folder   *datafolder.Folder
+	dataDir  *datafolder.Dir
 	budget   budget
 	slots    slots
 	pool     *Pool
@@ -47,8 +47,8 @@ type Node struct {
 	connected bool // with other nodes
 
 	topicIDs func() core.TopicID
-	// together is nil if startup is single-threaded.
-	together core.Together
+	// parallelFor is nil if startup is single-threaded.
+	parallelFor core.ParallelFor
 
 	threads  sync.WaitGroup
 	mu       sync.Mutex
@@ -133,11 +133,11 @@ func (n *Node) Snapshot(shard int) *shard.Snapshot { return n.loops[shard].Snaps
 // since, the shard's next turn takes new ones.
 func (n *Node) SnapshotSince(shard int, since int64) (s *shard.Snapshot, fresh bool) {
 	l := n.loops[shard]
-	if s = l.page.Load(); s != nil && s.Taken >= since {
+	if s = l.snapshot.Load(); s != nil && s.TakenAt >= since {
 		return s, true
 	}
-	l.urgent.Store(true)
-	l.wanted.Store(true)
+	l.snapshotUrgent.Store(true)
+	l.snapshotRequested.Store(true)
 	l.waker.Kick()
 	return s, false
 }
@@ -151,7 +151,7 @@ func (n *Node) Memory() arena.Gauges {
 		g := a.Gauges()
 		sum.ReservedBytes += g.ReservedBytes
 		sum.InUseBytes += g.InUseBytes
-		sum.TouchedBytes += g.TouchedBytes
+		sum.ResidentBytes += g.ResidentBytes
 	}
 	return sum
 }

@@ -18,12 +18,12 @@ type outlet struct {
 	intercept func(mail.Message)
 
 	// Cluster nodes only.
-	node   core.NodeID
-	shard  core.ShardID
-	nodes  *mail.Nodes
-	peers  *peerLinks
-	beyond bool // messages for other nodes are staged
-	views  *mail.Views
+	node         core.NodeID
+	shard        core.ShardID
+	nodes        *mail.Nodes
+	peers        *peerLinks
+	remoteStaged bool // messages for other nodes are staged
+	views        *mail.Views
 }
 
 func newOutlet(links []*mail.Link, messages []*ring.SPSC[mail.Message], wakers []waker,
@@ -46,7 +46,7 @@ func (o *outlet) Answer(reactor int, a *mail.Answer) bool {
 // Message stages a message for another shard.
 func (o *outlet) Message(m *mail.Message) bool {
 	if o.nodes != nil && m.To.Node != o.node {
-		return o.leave(m)
+		return o.sendRemote(m)
 	}
 	if o.intercept != nil {
 		o.intercept(*m)
@@ -60,13 +60,13 @@ func (o *outlet) Message(m *mail.Message) bool {
 	return true
 }
 
-// leave stages a message for another node. It copies the content, because the shard may reuse the
-// memory before the message is sent.
-func (o *outlet) leave(m *mail.Message) bool {
+// sendRemote stages a message for another node. It copies the content, because the shard may reuse
+// the memory before the message is sent.
+func (o *outlet) sendRemote(m *mail.Message) bool {
 	body := m.AppendBody(make([]byte, 0, 64+len(m.Body)+len(m.Batch)+len(m.Group)))
 	staged := o.nodes.Shards[o.shard].Out.Stage(mail.Message{Kind: m.Kind, From: m.From, To: m.To,
 		Body: body})
-	o.beyond = o.beyond || staged
+	o.remoteStaged = o.remoteStaged || staged
 	return staged
 }
 
@@ -96,8 +96,8 @@ func (o *outlet) flush() {
 
 // flushNodes publishes everything staged for other nodes, with a single kick.
 func (o *outlet) flushNodes() {
-	if o.peers != nil && (o.peers.flush() || o.beyond) {
-		o.beyond = false
+	if o.peers != nil && (o.peers.flush() || o.remoteStaged) {
+		o.remoteStaged = false
 		o.nodes.Shards[o.shard].Out.Publish()
 		o.nodes.Kicker.Kick()
 	}

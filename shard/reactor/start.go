@@ -41,8 +41,8 @@ type Options struct {
 	SegmentFiles int
 	// Memory is the pool that shards borrow from, and Expander has their workers' memory for
 	// decompression. Both may be nil.
-	Memory   *core.MemoryPool
-	Expander *core.Expander
+	Memory           *core.MemoryPool
+	DecompressBudget *core.DecompressBudget
 	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.
 	BootID string
 	// Stop aborts startup when it is closed. It may be nil.
@@ -61,8 +61,8 @@ type Cluster struct {
 	Connect func(*Node, *mail.Nodes) error
 	// Disconnect closes them, after the shards have stopped and before shared memory is freed.
 	Disconnect func()
-	// RenewEvery is the time between two renewals of the node's start token; 0 is the default.
-	RenewEvery time.Duration
+	// RenewInterval is the time between two renewals of the node's start token; 0 is the default.
+	RenewInterval time.Duration
 	// Probes is where the node reports to the health probes. It may be nil.
 	Probes *mail.Probes
 }
@@ -99,9 +99,9 @@ func Start(o Options) (*Node, error) {
 
 func start(o Options) (*Node, error) {
 	n := newNode(o)
-	n.together = together
+	n.parallelFor = parallelFor
 	n.options.BootID = cmp.Or(o.BootID, bootID())
-	if err := n.openFolder(nil); err != nil {
+	if err := n.openDataDir(nil); err != nil {
 		return nil, err
 	}
 	for range o.Config.Broker.Shards {
@@ -132,26 +132,26 @@ func newNode(o Options) *Node {
 	return &Node{
 		options: o, clock: clock, Views: &mail.Views{}, failed: make(chan struct{}),
 		finished: make(chan struct{}),
-		budget:   share(o.Config), slots: slots{requestRingSlots, answerRingSlots,
+		budget:   planBudget(o.Config), slots: slots{requestRingSlots, answerRingSlots,
 			messageRingSlots},
 		topicIDs: randomTopicID,
 	}
 }
 
-// openFolder opens or creates the data directory. random generates its identity, and nil selects
+// openDataDir opens or creates the data directory. random generates its identity, and nil selects
 // crypto/rand.
-func (n *Node) openFolder(random io.Reader) error {
+func (n *Node) openDataDir(random io.Reader) error {
 	config := n.options.Config
-	folder, err := datafolder.Open(n.options.Disks.FS(), datafolder.Options{
+	dataDir, err := datafolder.Open(n.options.Disks.FS(), datafolder.Options{
 		Shards: config.Broker.Shards, JournalBytes: int64(config.Storage.JournalSize),
 		JournalFileBytes: int64(config.Storage.JournalFileSize), Log: n.options.Log, Rand: random,
 	})
 	if err != nil {
 		return fmt.Errorf("cannot open the data directory: %w", err)
 	}
-	n.folder, n.ClusterID, n.Incarnation = folder, folder.ClusterID, folder.Incarnation
+	n.dataDir, n.ClusterID, n.DirectoryID = dataDir, dataDir.ClusterID, dataDir.DirectoryID
 	if n.options.Cluster != nil {
-		if err := folder.RaiseLevel(core.LevelCluster); err != nil {
+		if err := dataDir.RaiseLevel(core.LevelCluster); err != nil {
 			return fmt.Errorf("cannot upgrade the data directory to %v: %w", core.LevelCluster, err)
 		}
 		if n.level, err = format.ReadLevel(n.options.Disks.FS()); err != nil {
@@ -193,7 +193,7 @@ func (n *Node) wire() error {
 	}
 	if n.options.Cluster != nil {
 		n.nodes = &mail.Nodes{Credit: n.budget.credit, Clock: n.clock,
-			LatestTime: n.folder.LatestTime(n.clock)}
+			LatestTime: n.dataDir.LatestTime(n.clock)}
 		for i := range shards {
 			memory, err := arena.New(n.budget.links)
 			if err != nil {
@@ -249,7 +249,7 @@ func (n *Node) bringUp(steps *steps) error {
 	if err := steps.wait(n.options.Stop); err != nil { // journals replayed, metadata recovered
 		return err
 	}
-	metadata, err := n.recovered()
+	metadata, err := n.afterRecovery()
 	if err != nil {
 		return err
 	}
@@ -280,14 +280,14 @@ func (n *Node) connect() error {
 	return err
 }
 
-// recovered runs between journal replay and opening the partitions. It returns the metadata, and
-// quarantines partitions that the metadata does not know.
-func (n *Node) recovered() (*cluster.Metadata, error) {
+// afterRecovery runs between journal replay and opening the partitions. It returns the metadata,
+// and quarantines partitions that the metadata does not know.
+func (n *Node) afterRecovery() (*cluster.Metadata, error) {
 	home := n.loops[core.ShardOf(core.MetadataPartition, len(n.loops))].machine
 	metadata := home.Metadata().State().Clone()
-	for _, fault := range metadata.Faults() {
+	for _, configErr := range metadata.ConfigErrors() {
 		n.options.Log.Warn("ignoring a stored topic setting that is no longer valid",
-			"fault", fault.Error())
+			"fault", configErr.Error())
 	}
 	metadata.View() // build the view now, before the shards' threads share it
 	if home.Metadata().Status().Recovering {
@@ -296,10 +296,10 @@ func (n *Node) recovered() (*cluster.Metadata, error) {
 	}
 	if home.Metadata().Status().Recovered {
 		for _, l := range n.loops {
-			l.machine.Store.SuspectAll()
+			l.machine.Store.MarkAllSuspect()
 		}
 	}
-	return metadata, n.sortOut(metadata)
+	return metadata, n.cleanUpPartitionDirs(metadata)
 }
 
 // recovering reports whether this startup only fetches the metadata from the other nodes.
@@ -314,10 +314,11 @@ func (n *Node) reportUnavailable() {
 	}
 }
 
-// sortOut removes the directories of deleted partitions and quarantines those of unknown ones.
-func (n *Node) sortOut(metadata *cluster.Metadata) error {
+// cleanUpPartitionDirs removes the directories of deleted partitions and quarantines those of
+// unknown ones.
+func (n *Node) cleanUpPartitionDirs(metadata *cluster.Metadata) error {
 	var deleted []string
-	_, err := n.folder.QuarantineFolders(n.together, func(topic core.TopicID,
+	_, err := n.dataDir.QuarantineDirs(n.parallelFor, func(topic core.TopicID,
 		number core.PartitionNumber, id core.PartitionID) bool {
 		if id == core.MetadataPartition || topic == (core.TopicID{}) {
 			return topic == core.TopicID{} && (id == 0 || id == core.MetadataPartition)
@@ -326,12 +327,12 @@ func (n *Node) sortOut(metadata *cluster.Metadata) error {
 			t := metadata.View().TopicByID(topic)
 			return t != nil && int(number) < len(t.Partitions)
 		}
-		t, place, state := metadata.Partition(id)
+		t, actual, state := metadata.Partition(id)
 		if state == cluster.PartitionDeleted {
 			deleted = append(deleted, format.PartitionDir(topic, number))
 			return true
 		}
-		return state == cluster.PartitionLive && t.ID == topic && place == number
+		return state == cluster.PartitionLive && t.ID == topic && actual == number
 	})
 	if err != nil {
 		return fmt.Errorf("cannot scan for directories of unknown partitions: %w", err)

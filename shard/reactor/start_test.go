@@ -226,12 +226,12 @@ func eachDisk(t *testing.T, run func(t *testing.T, open func() (Disks, func())))
 		t.Run(kind.String(), func(t *testing.T) {
 			dir := t.TempDir()
 			run(t, func() (Disks, func()) {
-				folder, err := disk.Open(dir, kind)
+				dataDir, err := disk.Open(dir, kind)
 				if err != nil {
 					t.Skip(err)
 				}
-				return NewFolderDisks(folder, nil), func() {
-					if err := folder.Close(); err != nil {
+				return NewDirDisks(dataDir, nil), func() {
+					if err := dataDir.Close(); err != nil {
 						t.Error(err)
 					}
 				}
@@ -256,7 +256,7 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	}
 	// A start comes to it with commands that nobody has looked at the result of.
 	node.loops[0].machine.Metadata().State().Apply(&cluster.ProducerReserve{})
-	metadata, err := node.recovered()
+	metadata, err := node.afterRecovery()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -498,16 +498,16 @@ func TestIdleShardReturnsMemory(t *testing.T) {
 	}
 	defer memory.Close()
 	memory.Get(1 << 20).Release()
-	touched := memory.Gauges().TouchedBytes
+	touched := memory.Gauges().ResidentBytes
 	if touched == 0 {
 		t.Fatal("nothing was touched")
 	}
 	l := &Loop{memory: []*arena.Local{memory}, workedAt: 1}
-	if l.trim(int64(trimIdle)); memory.Gauges().TouchedBytes != touched {
+	if l.trim(int64(trimIdle)); memory.Gauges().ResidentBytes != touched {
 		t.Error("returned too early")
 	}
-	if l.trim(int64(trimIdle) + 1); memory.Gauges().TouchedBytes != 0 {
-		t.Errorf("%d bytes are still touched", memory.Gauges().TouchedBytes)
+	if l.trim(int64(trimIdle) + 1); memory.Gauges().ResidentBytes != 0 {
+		t.Errorf("%d bytes are still touched", memory.Gauges().ResidentBytes)
 	}
 }
 
@@ -531,7 +531,7 @@ func TestPoolIsBounded(t *testing.T) {
 		time.Now().Before(deadline); runtime.Gosched() {
 		done += w.reap(func(j core.Job) { j.Done() })
 	}
-	if done != taken || w.taken != 0 || w.ready() {
+	if done != taken || w.inFlight != 0 || w.ready() {
 		t.Errorf("%d of %d came back", done, taken)
 	}
 	pool.Close()
@@ -544,10 +544,10 @@ func (j *gateJob) Done() {}
 
 type countingWaker struct{}
 
-func (w *countingWaker) Kick()     {}
-func (w *countingWaker) Announce() {}
-func (w *countingWaker) Retract()  {}
-func (w *countingWaker) FD() int   { return -1 }
+func (w *countingWaker) Kick()          {}
+func (w *countingWaker) PrepareToPark() {}
+func (w *countingWaker) Unpark()        {}
+func (w *countingWaker) FD() int        { return -1 }
 
 // The tail cache keeps slabs of the arena that batches come in through. One slab
 // pins its whole block of memory to one size, so that few of them can keep every

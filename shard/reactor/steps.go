@@ -32,8 +32,8 @@ func newSteps(shards int) *steps {
 // done reports a shard's result of its step.
 func (s *steps) done(err error) { s.results <- err }
 
-// passed waits at a gate. It returns false if startup was abandoned.
-func (s *steps) passed(step int) bool {
+// await waits at a gate. It returns false if startup was abandoned.
+func (s *steps) await(step int) bool {
 	select {
 	case <-s.gates[step]:
 		return true

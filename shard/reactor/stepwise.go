@@ -29,8 +29,8 @@ type StepOptions struct {
 	HoldBytes, CacheBytes                   int64
 	ScheduleBytes                           int64
 	Credit                                  uint32 // of a link
-	// Unspoiled saves time by not overwriting freed memory.
-	Unspoiled bool
+	// NoPoison saves time by not overwriting freed memory.
+	NoPoison bool
 	// Inline lets the caller that kicks a sleeping shard run its turn, as in a node with threads.
 	Inline bool
 	// BurstBytes is the memory that topics with durability none may use beyond the cache.
@@ -42,8 +42,8 @@ type StepOptions struct {
 // real broker's behavior.
 type Stepwise struct {
 	*Node
-	unspoiled bool
-	inline    bool
+	noPoison bool
+	inline   bool
 }
 
 // StartStepwise recovers the data directory as Start does and starts serving. The node is Ready
@@ -64,11 +64,11 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 		core.Assert(err == nil, "the random source of a stepwise node must never fail")
 		return id
 	}
-	if err := n.openFolder(o.Random); err != nil {
+	if err := n.openDataDir(o.Random); err != nil {
 		return nil, err
 	}
 	shards := o.Config.Broker.Shards
-	s := &Stepwise{n, o.Unspoiled, o.Inline}
+	s := &Stepwise{n, o.NoPoison, o.Inline}
 	n.intercept = o.Intercept
 	for i := range shards {
 		n.wakers = append(n.wakers, &stepWaker{shard: core.ShardID(i), kicked: o.Kicked})
@@ -77,7 +77,7 @@ func StartStepwise(o StepOptions) (*Stepwise, error) {
 	err := n.wire()
 	if err == nil {
 		for _, a := range n.arenas {
-			s.spoil(a)
+			s.poison(a)
 		}
 		err = s.bringUp()
 	}
@@ -97,11 +97,11 @@ func (s *Stepwise) bringUp() error {
 			return err
 		}
 		for _, memory := range loop.memory {
-			s.spoil(memory)
+			s.poison(memory)
 		}
 		n.loops[i] = loop
 	}
-	metadata, err := n.recovered()
+	metadata, err := n.afterRecovery()
 	if err != nil {
 		return err
 	}
@@ -122,10 +122,10 @@ func (s *Stepwise) bringUp() error {
 	return nil
 }
 
-// spoil makes an arena overwrite freed memory, to expose use after free.
-func (s *Stepwise) spoil(m memory) {
-	if m, ok := m.(interface{ Spoil() }); ok && !s.unspoiled {
-		m.Spoil()
+// poison makes an arena overwrite freed memory, to expose use after free.
+func (s *Stepwise) poison(m memory) {
+	if m, ok := m.(interface{ Poison() }); ok && !s.noPoison {
+		m.Poison()
 	}
 }
 
@@ -147,7 +147,7 @@ func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 	if l.parked.Load() {
 		l.reclaim()
 	}
-	l.waker.Retract()
+	l.waker.Unpark()
 	idle, ended, err := l.step()
 	if err != nil {
 		s.fail(err)
@@ -155,10 +155,10 @@ func (s *Stepwise) Turn(id core.ShardID) (sleep int64, ended bool, err error) {
 	if err != nil || ended || !idle {
 		return 0, ended, err
 	}
-	if sleep = l.sleep(); sleep > 0 {
-		l.waker.Announce()
-		if l.waiting() {
-			l.waker.Retract()
+	if sleep = l.parkTimeout(); sleep > 0 {
+		l.waker.PrepareToPark()
+		if l.hasInput() {
+			l.waker.Unpark()
 			sleep = 0
 		} else if s.inline {
 			l.lend(l.clock.Monotonic() + sleep)
@@ -184,8 +184,8 @@ func (s *Stepwise) CurrentHistory() *core.History {
 // Jobs is how many jobs wait for RunJob.
 func (s *Stepwise) Jobs() int { return len(s.pool.queue) }
 
-// JobsOut returns how many of a shard's jobs have not been handed back to it.
-func (s *Stepwise) JobsOut(shard int) int { return s.loops[shard].workers.taken }
+// JobsInFlight returns how many of a shard's jobs have not been handed back to it.
+func (s *Stepwise) JobsInFlight(shard int) int { return s.loops[shard].workers.inFlight }
 
 // RunJob runs the oldest submitted job, and reports whether there was one.
 func (s *Stepwise) RunJob() bool {
@@ -251,9 +251,9 @@ type stepWaker struct {
 	armed  bool
 }
 
-func (w *stepWaker) Announce() { w.armed = true }
-func (w *stepWaker) Retract()  { w.armed = false }
-func (w *stepWaker) FD() int   { return -1 }
+func (w *stepWaker) PrepareToPark() { w.armed = true }
+func (w *stepWaker) Unpark()        { w.armed = false }
+func (w *stepWaker) FD() int        { return -1 }
 
 // Close never fails.
 func (w *stepWaker) Close() error { return nil }

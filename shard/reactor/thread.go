@@ -42,11 +42,11 @@ func (n *Node) thread(id core.ShardID, steps *steps) {
 	n.loops[id] = loop
 	n.mu.Unlock()
 	steps.done(nil)
-	if steps.passed(stepPartitions) {
+	if steps.await(stepPartitions) {
 		err = n.openPartitions(loop, steps.metadata, steps.abandoned)
 		steps.done(err)
 	}
-	if err == nil && steps.passed(stepServe) {
+	if err == nil && steps.await(stepServe) {
 		err = n.serve(loop, steps)
 	}
 	if err != nil {
@@ -70,7 +70,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 		_ = driver.Close()
 		return nil, fmt.Errorf("shard %d: cannot reserve memory: %w", id, err)
 	}
-	reads, err := arena.NewLocal(max(n.budget.reads, readsLeast))
+	reads, err := arena.NewLocal(max(n.budget.reads, readsMin))
 	if err != nil {
 		closeMemory(memory)
 		_ = driver.Close()
@@ -81,9 +81,9 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	n.mu.Unlock()
 	workers := n.pool.Workers(n.wakers[id])
 	disk := &diskQueue{driver: driver}
-	store, err := segment.OpenStore(n.folder, id, segment.Ports{
+	store, err := segment.OpenStore(n.dataDir, id, segment.Ports{
 		Disk: disk, FS: n.options.Disks.FS(), Clock: n.options.Clock, Workers: workers,
-		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Solo{},
+		Slabs: memory, ReadSlabs: reads, Log: n.options.Log, Replicas: replica.Standalone{},
 		Level: func() core.Level {
 			if view := n.Views.Load(); view != nil {
 				return view.Level()
@@ -109,7 +109,7 @@ func (n *Node) open(id core.ShardID) (*Loop, error) {
 	ports := port.Ports{
 		Clock: n.options.Clock, Workers: workers, Slabs: memory, Out: out,
 		View: n.Views.Load, TopicIDs: n.topicIDs, Log: n.options.Log,
-		RaiseLevel: n.folder.RaiseLevel,
+		RaiseLevel: n.dataDir.RaiseLevel,
 	}
 	if n.nodes != nil {
 		out.peers = newPeerLinks(link.Address{Node: out.node, Shard: id}, &n.nodes.Shards[id],
@@ -151,7 +151,7 @@ func (n *Node) storeOptions() segment.Options {
 		ScrubNanos:          scrub,
 		CacheBytes:          n.budget.cache, OpenFiles: n.options.SegmentFiles,
 		FreeBytesLow: int64(storage.MinFree), FlushBytes: int64(storage.FlushBytes),
-		Together: n.together, RetainNanos: int64(storage.RetentionInterval),
+		Parallel: n.parallelFor, RetainNanos: int64(storage.RetentionInterval),
 		CompactNanos:   int64(storage.CompactionInterval),
 		ClockJumpNanos: int64(storage.ClockJumpMax),
 		LingerNanos:    parkBusyMax,
@@ -172,18 +172,18 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 		FetchWaitMax:    c.Consumer.MaxFetchWait,
 		BatchRecordsMax: c.Producer.MaxBatchSize, ProducerExpiry: c.Producer.Expiry,
 		OffsetsRetention: c.Offsets.Retention,
-		Incarnation:      n.folder.Incarnation,
+		DirectoryID:      n.dataDir.DirectoryID,
 		Rules: cluster.Rules{
 			Node: c.Broker.NodeID, PartitionsDefault: uint32(c.Partitions.DefaultCount),
 			ReplicasDefault: uint16(c.Replication.Factor),
 		},
-		Metadata: cluster.Options{ClusterID: n.folder.ClusterID, Defaults: c.TopicDefaults()},
+		Metadata: cluster.Options{ClusterID: n.dataDir.ClusterID, Defaults: c.TopicDefaults()},
 	}
 	n.limitHeap(&o)
 	if joined := n.options.Cluster; joined != nil {
 		o.Cluster = &port.Cluster{Seeds: len(c.Cluster.SeedList()), Listeners: joined.Listeners,
-			RenewEvery: joined.RenewEvery,
-			Rack:       c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
+			RenewInterval: joined.RenewInterval,
+			Rack:          c.Broker.Rack, ForceController: uint64(c.Cluster.ForceController)}
 		o.Cluster.RebuildAfter = c.Cluster.RebuildAfter
 		o.Cluster.Probes = cmp.Or(joined.Probes, new(mail.Probes))
 		if joined.Bootstrap { // the seeds are empty, so there is nothing to join or to recover from
@@ -200,22 +200,22 @@ func (n *Node) machineOptions(id core.ShardID) port.Options {
 	return o
 }
 
-// openTogether is how many partitions are opened between progress reports. Their files are fsynced
+// openBatchSize is how many partitions are opened between progress reports. Their files are fsynced
 // together.
-const openTogether = 64
+const openBatchSize = 64
 
 // openPartitions opens the shard's partitions. A partition that cannot be opened is reported and
 // returns PARTITION_UNAVAILABLE, while the others serve.
 func (n *Node) openPartitions(l *Loop, metadata *cluster.Metadata, abandoned func() bool) error {
 	if n.recovering() {
-		return l.machine.ServeNothing()
+		return l.machine.ServeWithoutPartitions()
 	}
-	mine := l.machine.Places(metadata)
+	mine := l.machine.Placements(metadata)
 	for done := 0; done < len(mine); {
 		if abandoned() {
 			return ErrStopped
 		}
-		some := mine[done:min(done+openTogether, len(mine))]
+		some := mine[done:min(done+openBatchSize, len(mine))]
 		l.machine.Open(some, func(err error) {
 			n.mu.Lock()
 			n.Unavailable = append(n.Unavailable, err)
@@ -235,7 +235,7 @@ func (n *Node) serve(l *Loop, steps *steps) error {
 	err := l.machine.Boot()
 	for err == nil && !l.machine.Ready() && !l.stopping.Load() {
 		if _, err = l.turn(); err == nil {
-			err = l.rest()
+			err = l.park()
 		}
 	}
 	steps.done(err)

@@ -5,16 +5,16 @@ import (
 	"sync/atomic"
 )
 
-// togetherMax is how many logs a shard reads, or files it fsyncs, concurrently at startup. Reads
+// parallelismMax is how many logs a shard reads, or files it fsyncs, concurrently at startup. Reads
 // that wait for the disk leave the CPUs to others, and concurrent fsyncs share file system journal
 // commits and disk flushes.
-const togetherMax = 16
+const parallelismMax = 16
 
-// together calls do with 0 to n-1, togetherMax at a time, and returns when all have returned.
-func together(n int, do func(i int)) {
+// parallelFor calls do with 0 to n-1, parallelismMax at a time, and returns when all have returned.
+func parallelFor(n int, do func(i int)) {
 	var next atomic.Int64
 	var running sync.WaitGroup
-	for range min(togetherMax, n) {
+	for range min(parallelismMax, n) {
 		running.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
 				do(i)

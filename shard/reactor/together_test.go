@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// Each number comes once, never more than togetherMax at a time, and all are done at the end.
+// Each number comes once, never more than parallelismMax at a time, and all are done at the end.
 func TestTogether(t *testing.T) {
-	for _, n := range []int{0, 1, togetherMax - 1, togetherMax, 5*togetherMax + 3} {
+	for _, n := range []int{0, 1, parallelismMax - 1, parallelismMax, 5*parallelismMax + 3} {
 		calls := make([]atomic.Int32, n)
 		var running, most atomic.Int32
-		together(n, func(i int) {
+		parallelFor(n, func(i int) {
 			now := running.Add(1)
 			for was := most.Load(); now > was && !most.CompareAndSwap(was, now); was = most.Load() {
 			}
@@ -22,7 +22,7 @@ func TestTogether(t *testing.T) {
 				t.Errorf("%d of %d was called %d times", i, n, c)
 			}
 		}
-		if most.Load() > togetherMax {
+		if most.Load() > parallelismMax {
 			t.Errorf("%d at a time", most.Load())
 		}
 	}

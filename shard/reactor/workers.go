@@ -62,7 +62,7 @@ type Workers struct {
 	pool  *Pool
 	waker core.Waker
 
-	taken int // shard's thread only: submitted and not handed back
+	inFlight int // shard's thread only: submitted and not handed back
 
 	mu       sync.Mutex
 	finished []core.Job
@@ -74,12 +74,12 @@ func (p *Pool) Workers(waker core.Waker) *Workers { return &Workers{pool: p, wak
 
 // Submit queues the job, or returns false if the queue or the shard's share of it is full.
 func (w *Workers) Submit(job core.Job) bool {
-	if w.taken >= jobsPerShardMax {
+	if w.inFlight >= jobsPerShardMax {
 		return false
 	}
 	select {
 	case w.pool.queue <- shardJob{job, w}:
-		w.taken++
+		w.inFlight++
 		return true
 	default:
 		return false
@@ -95,14 +95,14 @@ func (w *Workers) done(job core.Job) {
 
 // reap calls each for every finished job, and returns their number.
 func (w *Workers) reap(each func(core.Job)) int {
-	if w.taken == 0 {
+	if w.inFlight == 0 {
 		return 0
 	}
 	w.mu.Lock()
 	jobs := w.finished
 	w.finished = w.spare[:0]
 	w.mu.Unlock()
-	w.taken -= len(jobs)
+	w.inFlight -= len(jobs)
 	for i, job := range jobs {
 		jobs[i] = nil
 		each(job)
@@ -113,7 +113,7 @@ func (w *Workers) reap(each func(core.Job)) int {
 
 // ready reports whether a reap would find something.
 func (w *Workers) ready() bool {
-	if w.taken == 0 {
+	if w.inFlight == 0 {
 		return false
 	}
 	w.mu.Lock()

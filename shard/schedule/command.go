@@ -44,7 +44,7 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 		return proto.CodeInvalidRequest.Errorf("a request to cancel all messages cannot also list keys or IDs (%d given)",
 			len(matches))
 	}
-	if err := needsSafeguards(w, "canceling all scheduled messages"); err != nil {
+	if err := requireSafeguards(w, "canceling all scheduled messages"); err != nil {
 		return err
 	}
 	if w.table.Cancels.Bytes+state.CancelBytesExtra > cancelBytesMax {
@@ -55,8 +55,8 @@ func cancelAll(w *writer, r *mail.Request, matches []proto.ScheduledMatch) *prot
 	return submit(w, r, ops, &proto.CancelScheduledResponse{})
 }
 
-// needsSafeguards refuses a feature that release 0.2 could not read, until the upgrade is final.
-func needsSafeguards(w *writer, feature string) *proto.Error {
+// requireSafeguards refuses a feature that release 0.2 could not read, until the upgrade is final.
+func requireSafeguards(w *writer, feature string) *proto.Error {
 	if view := w.Shard.Ports.View(); view != nil && view.Level() >= core.LevelSafeguards {
 		return nil
 	}
@@ -77,7 +77,7 @@ func alter(w *writer, r mail.Request, body *proto.AlterScheduleRequest) *proto.E
 			&proto.AlterScheduleResponse{Existed: w.table.Schedule(s.Name) != nil, NextDueMs: -1})
 	}
 	if syntax := cron.NewSyntax(s.Cron); syntax != "" {
-		if err := needsSafeguards(w, syntax); err != nil {
+		if err := requireSafeguards(w, syntax); err != nil {
 			return err
 		}
 	}
@@ -157,7 +157,7 @@ func checkSchedule(s *proto.RecurringSchedule, target *core.Topic) *proto.Error 
 	if _, err := proto.AttributesOf(c.Headers); err != nil {
 		return proto.AsError(err)
 	}
-	return deliverable(c, target, scheduleBytesMax)
+	return checkDeliverable(c, target, scheduleBytesMax)
 }
 
 // submit appends ops, and responds to the request once they are committed.
@@ -169,6 +169,6 @@ func submit(w *writer, r *mail.Request, ops state.Ops, response proto.Message) *
 	if err := w.appendOps(ops, waiting); err != nil {
 		return port.StorageError(err)
 	}
-	w.Shard.Await(&waiting.RequestTimeout, r)
+	w.Shard.StartTimeout(&waiting.RequestTimeout, r)
 	return nil
 }

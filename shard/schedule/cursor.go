@@ -12,13 +12,13 @@ import (
 type cursor struct {
 	// head is the message at place if ready is set. Otherwise its position is a lower bound for the
 	// messages from place on, so that a run is not read until it may hold the next message.
-	head   message
-	ready  bool
-	run    *state.Run
-	place  state.Place
-	rest   decoder // the rest of the block, after head
-	reader reader
-	kept   int // size of the copy that backs head and rest; 0 if the reader does
+	head     message
+	ready    bool
+	run      *state.Run
+	location state.Location
+	rest     decoder // the rest of the block, after head
+	reader   reader
+	kept     int // size of the copy that backs head and rest; 0 if the reader does
 }
 
 // seek loads the first message at or after place whose block extends past a position. It returns
@@ -27,25 +27,25 @@ func (c *cursor) seek(after state.Position) bool {
 	blocks := c.run.Blocks
 	i := sort.Search(len(blocks), func(i int) bool {
 		b := &blocks[i]
-		return c.place.Before(state.Place{Block: b.Offset, Index: b.Count}) && after.Before(b.Last)
+		return c.location.Before(state.Location{Block: b.Offset, Index: b.Count}) && after.Before(b.Last)
 	})
 	if i == len(blocks) {
 		c.head.Position = state.End
 		return true
 	}
-	if c.place.Block != blocks[i].Offset {
-		c.place = state.Place{Block: blocks[i].Offset}
+	if c.location.Block != blocks[i].Offset {
+		c.location = state.Location{Block: blocks[i].Offset}
 	}
-	block, loaded := c.reader.value(c.place.Block)
+	block, loaded := c.reader.value(c.location.Block)
 	switch {
 	case !loaded:
 		return false
 	case block == nil:
-		c.place.Index = blocks[i].Count
+		c.location.Index = blocks[i].Count
 		return true
 	}
 	c.rest, c.ready, c.kept = block, true, 0
-	for range c.place.Index + 1 {
+	for range c.location.Index + 1 {
 		c.head = c.rest.message()
 	}
 	return true
@@ -53,7 +53,7 @@ func (c *cursor) seek(after state.Position) bool {
 
 // pop advances past the head, whose body stays valid until the next seek.
 func (c *cursor) pop() {
-	c.place.Index++
+	c.location.Index++
 	if c.ready = len(c.rest) > 0; c.ready {
 		c.head = c.rest.message()
 	}
@@ -89,16 +89,16 @@ type cursors struct {
 	after state.Position // blocks that end at or before this position are skipped
 }
 
-// follow starts a step. It adds cursors for runs that have none, and updates all cursors for
+// refresh starts a step. It adds cursors for runs that have none, and updates all cursors for
 // changes made to their runs since the last step.
-func (s *cursors) follow(runs []*state.Run) {
+func (s *cursors) refresh(runs []*state.Run) {
 	s.list = slices.DeleteFunc(s.list, func(c *cursor) bool { return len(c.run.Blocks) == 0 })
 	for _, r := range runs[min(len(s.list), len(runs)):] { // the table keeps its runs in order
 		s.list = append(s.list, &cursor{run: r, reader: reader{writer: s.writer}})
 	}
 	for _, c := range s.list {
-		if first := c.run.First(); c.place.Before(first) {
-			c.place, c.ready = first, false
+		if first := c.run.First(); c.location.Before(first) {
+			c.location, c.ready = first, false
 		}
 		if c.head.Position == state.End {
 			c.head.Position = state.Start
@@ -133,8 +133,8 @@ func (s *cursors) lowest(before state.Position) (lowest *cursor) {
 // consume adds ops to the change that drop the messages the cursors have passed from their runs.
 func (s *cursors) consume() {
 	for _, c := range s.list {
-		if c.run.First().Before(c.place) {
-			s.change.ops.Consume(c.run.ID, c.place)
+		if c.run.First().Before(c.location) {
+			s.change.ops.Consume(c.run.ID, c.location)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func newEngine(shared *Shard, p *port.Partition, table *state.Table) *engine {
 
 // run lets each part do a bounded piece of its work.
 func (e *engine) run() {
-	e.wakeAt = e.Shard.Now + lookAgain
+	e.wakeAt = e.Shard.Now + recheckInterval
 	defer func() { e.Shard.Wheel.Arm(&e.timer, &e.task, e.wakeAt) }()
 	target := e.target()
 	if target == nil {
@@ -91,7 +91,7 @@ func (e *engine) fitBlocks() {
 // after the ops that made the data obsolete.
 func (e *engine) trim() {
 	if e.Shard.Now >= e.trimAt {
-		e.trimAt = e.Shard.Now + lookAgain
+		e.trimAt = e.Shard.Now + recheckInterval
 		_, _ = e.Replica.MoveLogStart(e.table.Needed()) // on failure, the next trim retries
 		e.dropBuffers()
 	}

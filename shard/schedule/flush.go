@@ -48,7 +48,7 @@ func (f *flusher) run() {
 	}
 	memtable := &f.in.memtable
 	for len(memtable.heap) > 0 && f.block.Bytes < f.blockBytes() {
-		if m := memtable.pop(); f.waits(m) {
+		if m := memtable.pop(); f.isPending(m) {
 			f.block.add(m)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // unreadMax bounds the batches that have been appended but not read yet.
 const unreadMax = 4_096
 
-var errBehind = port.Overloaded("scheduled messages for this topic are arriving faster than the broker can sort them")
+var errBacklog = port.Overloaded("scheduled messages for this topic are arriving faster than the broker can sort them")
 
 // intake validates produced batches and reads them into the memtable once they are committed.
 // Recovery uses the same path, starting at the first message that is not in a run.
@@ -46,7 +46,7 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 	target := in.target()
 	if target == nil || !in.recovered() || len(in.table.Runs) >= runsMax ||
 		in.unread.Len() >= unreadMax || in.unreadBytes >= in.Shard.Options.ScheduleBytes {
-		return errBehind
+		return errBacklog
 	}
 	if _, bytes := in.table.InRuns(); bytes >= waitingBytesMax {
 		return proto.CodeStorageFull.Errorf("scheduled messages have reached the limit of %v for topic %s; nothing was stored",
@@ -55,14 +55,14 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 	u := unread{in.Replica.LogEndOffset(), int64(len(batch)), math.MaxInt64}
 	it, c, now := &in.Shard.Records, &in.content, in.Shard.WallMillis()
 	for it.Reset(batch, 0); it.Next(); u.due = min(u.due, c.Timestamp) {
-		if err := c.take(it.Record(), now); err != nil {
+		if err := c.fromRecord(it.Record(), now); err != nil {
 			return proto.AsError(err)
 		}
-		if ahead := c.Timestamp - now - 1; ahead > aheadMax.Milliseconds() {
+		if ahead := c.Timestamp - now - 1; ahead > delayMax.Milliseconds() {
 			return proto.CodeInvalidTimestamp.Errorf("the longest delay is 366 days, but a message is scheduled for %s",
 				core.FormatTime(c.Timestamp))
 		}
-		if err := deliverable(c, target, messageBytesMax); err != nil {
+		if err := checkDeliverable(c, target, messageBytesMax); err != nil {
 			return err
 		}
 	}
@@ -71,9 +71,9 @@ func (in *intake) admit(batch proto.Batch) *proto.Error {
 	return nil
 }
 
-// deliverable rejects a message that the topic would reject now, because there is no client to
+// checkDeliverable rejects a message that the topic would reject now, because there is no client to
 // report an error to when it is due.
-func deliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
+func checkDeliverable(c *content, to *core.Topic, bytesMax int) (err *proto.Error) {
 	var alone proto.BatchBuilder
 	size, limit := alone.BytesWith(&c.Record), min(bytesMax, int(to.Config.MessageBytesMax))
 	switch {
@@ -132,9 +132,9 @@ func (in *intake) run() {
 		return
 	}
 	for rest := in.reader.batches; len(rest) > 0; {
-		batch, behind, err := proto.NextBatch(rest)
+		batch, after, err := proto.NextBatch(rest)
 		core.Assert(err == nil, "a log read must return whole batches")
-		if rest = behind; batch.HasAttributes() {
+		if rest = after; batch.HasAttributes() {
 			in.add(batch)
 		}
 	}
@@ -147,10 +147,10 @@ func (in *intake) add(batch proto.Batch) {
 	it, c := &in.Shard.Records, &in.content
 	for it.Reset(batch, 0); it.Next(); {
 		r := it.Record()
-		core.Assert(c.take(r, r.Timestamp) == nil, "a stored scheduled message must be valid")
+		core.Assert(c.fromRecord(r, r.Timestamp) == nil, "a stored scheduled message must be valid")
 		in.body = c.appendBody(in.body[:0])
 		m := message{state.Position{Due: c.Timestamp, Offset: core.Offset(r.Offset)}, in.body}
-		if !in.table.Sorted.Has(m.Position) && in.waits(m) {
+		if !in.table.Sorted.Has(m.Position) && in.isPending(m) {
 			m.body = bytes.Clone(m.body)
 			in.memtable.push(m)
 		}

@@ -8,7 +8,7 @@ import (
 
 // User-visible limits. All are per topic.
 const (
-	aheadMax        = 366 * 24 * time.Hour
+	delayMax        = 366 * 24 * time.Hour
 	messageBytesMax = 1 << 20 // each run has a block in memory, and a block at least one message
 	waitingBytesMax = 24 << 30
 	cancelBytesMax  = 4 << 20
@@ -45,8 +45,8 @@ const (
 	stepBytesMax        = 256 << 10
 	uncommittedBytesMax = 1 << 20 // of blocks; a release has to wait for their commit
 	retryWait           = int64(10 * time.Millisecond)
-	// lookAgain bounds every wait, because the wall clock may be changed in the meantime.
-	lookAgain = int64(time.Second)
+	// recheckInterval bounds every wait, because the wall clock may be changed in the meantime.
+	recheckInterval = int64(time.Second)
 )
 
 // The table has to fit a state file: 40 bytes for a block of 128 KiB, and 200 for a producer.

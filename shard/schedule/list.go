@@ -47,7 +47,7 @@ func (l *lister) describe(r *mail.Request, body *proto.DescribeScheduledRequest)
 		return errRequests
 	}
 	p.NextDueMs, p.response = -1, &p.DescribeScheduledResponse
-	l.Shard.Await(&p.RequestTimeout, r)
+	l.Shard.StartTimeout(&p.RequestTimeout, r)
 	l.pages.Push(p)
 	l.wake()
 	return nil
@@ -75,7 +75,7 @@ func (l *lister) run(stalled bool) {
 
 func (l *lister) begin(p *page) {
 	if l.table.Cancels.Len() > 0 {
-		l.in.memtable.keep(l.waits)
+		l.in.memtable.keep(l.isPending)
 	}
 	p.memtable = &memtable{shared: new(Shard), heap: slices.Clone(l.in.memtable.heap)}
 	for d := decoder(bytes.Clone(l.flusher.block.bytes)); len(d) > 0; {
@@ -105,7 +105,7 @@ func (l *lister) waiting() (count, size int64) {
 
 // fill adds messages to the page, and reports whether it is complete.
 func (l *lister) fill(p *page) bool {
-	p.runs.follow(l.table.Runs)
+	p.runs.refresh(l.table.Runs)
 	for range stepMessagesMax {
 		var m message
 		switch c, known := p.runs.first(p.memtable.first()); {
@@ -119,7 +119,7 @@ func (l *lister) fill(p *page) bool {
 		default:
 			return true
 		}
-		if p.runs.after.Before(m.Position) && l.waits(m) && !p.add(m) {
+		if p.runs.after.Before(m.Position) && l.isPending(m) && !p.add(m) {
 			return true
 		}
 	}
@@ -139,7 +139,7 @@ func (p *page) add(m message) bool {
 		return false
 	}
 	var c content
-	c.open(message{m.Position, bytes.Clone(m.body)})
+	c.decode(message{m.Position, bytes.Clone(m.body)})
 	shown := proto.ScheduledMessage{DueMs: m.Due, Partition: int32(c.partition), Key: c.Key,
 		Value: c.Value}
 	for _, h := range c.Headers {
@@ -153,12 +153,12 @@ func (p *page) add(m message) bool {
 // noteNulls records the next message's null and empty fields, which the wire format of a message
 // can't distinguish.
 func (p *page) noteNulls(c *content) {
-	nulls, place := &p.nulls, uint32(len(p.Messages))
+	nulls, index := &p.nulls, uint32(len(p.Messages))
 	if c.Key != nil && len(c.Key) == 0 {
-		p.Nulls, nulls.EmptyKeys = nulls, append(nulls.EmptyKeys, place)
+		p.Nulls, nulls.EmptyKeys = nulls, append(nulls.EmptyKeys, index)
 	}
 	if c.Value == nil {
-		p.Nulls, nulls.NullValues = nulls, append(nulls.NullValues, place)
+		p.Nulls, nulls.NullValues = nulls, append(nulls.NullValues, index)
 	}
 	for _, h := range c.Headers {
 		if h.Value == nil {

@@ -35,7 +35,7 @@ type merge struct {
 
 // advance moves at most one block, and reports whether the merge is complete.
 func (m *merge) advance() (done bool) {
-	m.follow(nil)
+	m.refresh(nil)
 	for range stepMessagesMax {
 		c, known := m.first(state.End)
 		if !known {
@@ -47,7 +47,7 @@ func (m *merge) advance() (done bool) {
 			m.block.reset()
 			break
 		}
-		if m.waits(c.head) {
+		if m.isPending(c.head) {
 			m.block.add(c.head)
 		}
 		c.pop()
@@ -129,5 +129,5 @@ func (m *merger) considerTiers() {
 func (m *merger) begin(runs []*state.Run, purges int) {
 	m.current = &merge{cursors: cursors{writer: m.writer, after: state.Start}, into: m.newRun(),
 		purges: purges, outer: m.current}
-	m.current.follow(runs)
+	m.current.refresh(runs)
 }

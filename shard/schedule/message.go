@@ -27,9 +27,9 @@ type content struct {
 	partition int64
 }
 
-// take fills c from a record that arrived at the given time, dropping its scheduling headers. A
-// message scheduled in the past is due at its arrival, so that it overtakes no other message.
-func (c *content) take(r *proto.Record, arrived int64) error {
+// fromRecord fills c from a record that arrived at the given time, dropping its scheduling headers.
+// A message scheduled in the past is due at its arrival, so that it overtakes no other message.
+func (c *content) fromRecord(r *proto.Record, arrived int64) error {
 	a, err := proto.AttributesOf(r.Headers)
 	if err != nil {
 		return err
@@ -72,8 +72,8 @@ func (c *content) appendBody(b []byte) []byte {
 	return b
 }
 
-// open makes c a view of a message.
-func (c *content) open(m message) {
+// decode makes c a view of a message.
+func (c *content) decode(m message) {
 	d := decoder(m.body)
 	c.Timestamp, c.partition, c.Key, c.Value = m.Due, d.number(), d.bytes(), d.bytes()
 	for c.Headers = c.Headers[:0]; len(d) > 0; {

@@ -54,7 +54,7 @@ func (n *node) crash(seed uint64, down time.Duration) {
 
 func (n *node) pass(d time.Duration) {
 	n.Clock.Advance(d)
-	n.Settle()
+	n.RunUntilIdle()
 }
 
 func (n *node) now() int64 { return n.Clock.Wall / 1e6 }
@@ -123,7 +123,7 @@ func (n *node) listed() (values []string) {
 }
 
 func (n *node) records(partition int) []proto.Record {
-	n.Settle()
+	n.RunUntilIdle()
 	return n.ReadAll(n.topic.Partitions[partition].ID)
 }
 

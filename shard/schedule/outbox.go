@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	deliveriesMax = 256
-	refusedWait   = int64(50 * time.Millisecond)
+	deliveriesMax     = 256
+	deliveryRetryWait = int64(50 * time.Millisecond)
 )
 
 // outbox sends committed staged batches to their partitions, by the same path as dead letters. Each
@@ -26,14 +26,14 @@ type outbox struct {
 
 type delivery struct {
 	state.Staged
-	reader      reader // never reused: another thread may still be reading a retry of its batch
-	question    port.Question
-	asked, done bool
-	retryAt     int64
+	reader         reader // never reused: another thread may still be reading a retry of its batch
+	rpc            port.RPC
+	inFlight, done bool
+	retryAt        int64
 }
 
 func (o *outbox) run(target *core.Topic) {
-	o.settle()
+	o.removeDelivered()
 	for _, s := range o.table.Outbox {
 		if s.Offset >= o.committedEnd || len(o.deliveries) == deliveriesMax {
 			break
@@ -45,14 +45,14 @@ func (o *outbox) run(target *core.Topic) {
 		}
 	}
 	for _, d := range o.deliveries {
-		if !d.asked && !d.done {
+		if !d.inFlight && !d.done {
 			o.send(d, target)
 		}
 	}
 }
 
-// settle removes the delivered batches from the table.
-func (o *outbox) settle() {
+// removeDelivered removes the delivered batches from the table.
+func (o *outbox) removeDelivered() {
 	var ops state.Ops
 	for _, d := range o.deliveries {
 		if d.done {
@@ -75,14 +75,14 @@ func (o *outbox) settle() {
 }
 
 func (o *outbox) send(d *delivery, target *core.Topic) {
-	if o.Shard.Now < d.retryAt || !o.Shard.MayAsk() || int(d.Partition) >= len(target.Partitions) {
+	if o.Shard.Now < d.retryAt || !o.Shard.CanSendRPC() || int(d.Partition) >= len(target.Partitions) {
 		o.wakeIn(retryWait)
 		return
 	}
 	switch batch, loaded := d.reader.value(d.Offset); {
 	case batch != nil:
-		d.asked = true
-		o.Shard.Ask(&d.question, d, &mail.Message{Kind: mail.MessageAppendInternal,
+		d.inFlight = true
+		o.Shard.SendRPC(&d.rpc, d, &mail.Message{Kind: mail.MessageAppendInternal,
 			Partition: target.Partitions[d.Partition].ID, Batch: batch})
 	case loaded: // the batch is corrupt
 		d.done = true
@@ -93,7 +93,7 @@ func (o *outbox) send(d *delivery, target *core.Topic) {
 // Answered handles the partition's response. The batch is retried after any error.
 func (d *delivery) Answered(answer *mail.Message) {
 	w := d.reader.writer
-	d.asked, d.done, d.retryAt = false, answer.Code == 0, w.Shard.Now+refusedWait
+	d.inFlight, d.done, d.retryAt = false, answer.Code == 0, w.Shard.Now+deliveryRetryWait
 	if d.done {
 		w.shared.Counts.ScheduledDelivered += uint64(d.Count)
 	}
@@ -102,6 +102,6 @@ func (d *delivery) Answered(answer *mail.Message) {
 
 func (o *outbox) end() {
 	for _, d := range o.deliveries {
-		d.question.Withdraw()
+		d.rpc.Cancel()
 	}
 }

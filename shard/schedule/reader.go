@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// refusalsMax is how many times a device may fail a read before the data counts as corrupt. With a
-// backoff that grows by retryWait, that takes five minutes.
-const refusalsMax = 250
+// readFailuresMax is how many times a device may fail a read before the data counts as corrupt.
+// With a backoff that grows by retryWait, that takes five minutes.
+const readFailuresMax = 250
 
 // reader reads the log for a component that polls in each step until its batches are loaded. It
 // copies the batches, so it holds no slab and can be dropped at any time.
@@ -23,7 +23,7 @@ type reader struct {
 	batches    []byte      // empty if the log is corrupt here
 	next       core.Offset // the offset after the batches or the corrupt range
 	retryAt    int64
-	refusals   int64
+	failures   int64
 }
 
 // load reports whether the batches at an offset are loaded. If not, another step will follow.
@@ -35,7 +35,7 @@ func (r *reader) load(offset, limit core.Offset) bool {
 		r.wakeIn(r.retryAt - r.Shard.Now)
 		return false
 	}
-	r.read.Owner, r.read.Unseen, r.busy = r, true, true
+	r.read.Owner, r.read.Internal, r.busy = r, true, true
 	r.read.Offset, r.read.Limit, r.read.BytesMax = offset, limit, stepBytesMax
 	r.Read(&r.read)
 	return r.done
@@ -64,22 +64,22 @@ func (r *reader) ReadDone(read *segment.Read) {
 	r.wake()
 	r.batches, r.next = r.batches[:0], read.Next
 	if read.Err != nil {
-		r.next = r.behindDamage()
+		r.next = r.offsetAfterError()
 	} else {
 		for _, slice := range read.Slices {
 			r.batches = append(r.batches, slice...)
 		}
 	}
 	if r.done = r.next > read.Offset; r.done {
-		r.refusals = 0
+		r.failures = 0
 	} else {
-		r.retryAt = r.Shard.Now + (1+r.refusals)*retryWait
+		r.retryAt = r.Shard.Now + (1+r.failures)*retryWait
 	}
 }
 
-// behindDamage returns the offset to continue from after a failed read. That is the same offset,
-// unless its data is permanently lost: one bad block must not stop all other messages.
-func (r *reader) behindDamage() core.Offset {
+// offsetAfterError returns the offset to continue from after a failed read. That is the same
+// offset, unless its data is permanently lost: one bad block must not stop all other messages.
+func (r *reader) offsetAfterError() core.Offset {
 	err, offset := r.ReadError(&r.read), r.read.Offset
 	if start := r.Replica.LogStartOffset(); offset < start {
 		return start // consumed in the meantime, or by an op lost to corruption
@@ -88,14 +88,14 @@ func (r *reader) behindDamage() core.Offset {
 		return offset
 	}
 	// A device error is also reported as corruption, but the next read may succeed.
-	r.refusals++
-	certain := slices.ContainsFunc(r.Replica.Damaged(), func(d segment.DamageRange) bool {
+	r.failures++
+	certain := slices.ContainsFunc(r.Replica.CorruptRanges(), func(d segment.CorruptRange) bool {
 		return d.Start <= offset && offset < d.Next && !errors.Is(d.Cause, format.ErrUnreadable)
 	})
-	if !certain && r.refusals < refusalsMax {
+	if !certain && r.failures < readFailuresMax {
 		return offset
 	}
-	r.shared.Counts.ScheduledDamages++
+	r.shared.Counts.ScheduledCorruptions++
 	r.Shard.Ports.Log.Error("scheduled messages are corrupt and will not be delivered",
 		"topic", r.Topic.Name, "error", r.read.Err)
 	return max(offset+1, core.Offset(err.Damage.NextOffset))

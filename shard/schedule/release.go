@@ -60,7 +60,7 @@ func (r *releaser) run(target *core.Topic) {
 	now := r.Shard.WallMillis()
 	r.stage.partitions = uint32(len(target.Partitions))
 	nextRecurring := r.recurring.fire(&r.stage, now)
-	r.follow(r.table.Runs)
+	r.refresh(r.table.Runs)
 	if last := r.take(min(now, r.in.horizon())); last != state.Start {
 		r.change.ops.Released(state.Mark{Below: r.in.next, UpTo: last})
 	}
@@ -69,7 +69,7 @@ func (r *releaser) run(target *core.Topic) {
 		r.lastAt, r.lastOffset, r.lastFull = r.Shard.Now, r.Replica.LogEndOffset(), r.stage.full()
 		r.stage.close()
 	}
-	if next := min(r.next, nextRecurring, now+lookAgain/int64(time.Millisecond)); next > now {
+	if next := min(r.next, nextRecurring, now+recheckInterval/int64(time.Millisecond)); next > now {
 		r.wakeIn(next*int64(time.Millisecond) - r.Shard.Wall)
 	}
 }
@@ -92,11 +92,11 @@ func (r *releaser) take(until int64) (last state.Position) {
 			r.next = state.End.Due
 			return last
 		}
-		if r.waits(m) {
+		if r.isPending(m) {
 			if r.next = m.Due; m.Due > until {
 				return last
 			}
-			r.content.open(m)
+			r.content.decode(m)
 			r.stage.add(&r.content)
 			last = m.Position
 		}

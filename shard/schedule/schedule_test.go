@@ -68,7 +68,7 @@ func TestAClockThatIsSetBackLosesNothing(t *testing.T) {
 	n.schedule(record("", "first", after(time.Second)))
 	n.pass(2 * time.Second)
 	n.Clock.Wall -= int64(time.Hour)
-	n.Settle()
+	n.RunUntilIdle()
 	n.schedule(record("", "second", after(time.Second)), record("", "third", after(time.Minute)))
 	n.pass(2 * time.Second)
 	n.crash(1, time.Minute)
@@ -78,7 +78,7 @@ func TestAClockThatIsSetBackLosesNothing(t *testing.T) {
 func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
 	n := newNode(t, 64, 1)
 	n.schedule(record("a", "a1", after(time.Hour)), record("b", "b1", after(2*time.Hour)))
-	n.Settle()
+	n.RunUntilIdle()
 	n.cancel(false, "b")
 	n.cancel(true, "a") // an id is no key
 	n.schedule(record("b", "b2", after(3*time.Hour)))
@@ -93,7 +93,7 @@ func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
 func TestCancelAllSparesLaterMessagesAndSchedules(t *testing.T) {
 	n := newNode(t, 64, 1)
 	n.schedule(record("a", "a1", after(time.Hour)), record("", "no key", after(2*time.Hour)))
-	n.Settle() // these two are in a run, and the next is in the memtable
+	n.RunUntilIdle() // these two are in a run, and the next is in the memtable
 	n.schedule(record("b", "b1", after(time.Minute)))
 	n.must(n.command(&proto.AlterScheduleRequest{
 		Schedule: proto.RecurringSchedule{Name: "rare", Cron: "0 0 * 2 MON#5",
@@ -119,12 +119,12 @@ func TestTooManyCancelsAreRefusedForAWhile(t *testing.T) {
 			Matches: []proto.ScheduledMatch{{Value: []byte(large)}}})
 		n.Send(&r)
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if got := n.Answers(); len(got) != 1 || got[0].Err.Code != proto.CodeOverloaded {
 		t.Fatalf("%+v", got)
 	}
 	n.Held = false
-	n.Settle()
+	n.RunUntilIdle()
 	n.Answers()
 	n.cancel(false, large)
 }
@@ -153,7 +153,7 @@ func TestAFailedWriteLosesNothing(t *testing.T) {
 			want = append(want, fmt.Sprint(skip, i, strings.Repeat("x", 300<<10)))
 			n.schedule(record("", want[len(want)-1], after(time.Second)))
 		}
-		n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Skip: skip,
+		n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Skip: skip,
 			Count: 1})
 		for range 4 {
 			n.pass(time.Second)
@@ -173,18 +173,18 @@ func TestDamageCostsOnlyItsBlock(t *testing.T) {
 	n := newNode(t, 128<<10, 1)
 	large := strings.Repeat("x", 300<<10)
 	n.schedule(record("", large, after(time.Minute)))
-	n.Settle()
-	n.Disks[0].Folder.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Count: 100,
+	n.RunUntilIdle()
+	n.Disks[0].Dir.FS.Inject(&mem.Fault{Kind: core.DiskWrite, Path: n.segments(), Count: 100,
 		Action: mem.FaultFlip, Bit: 8 * 200 << 10})
 	n.schedule(record("", "lost"+large, after(time.Minute)))
-	n.Settle()
-	n.Disks[0].Folder.FS.ClearFaults()
+	n.RunUntilIdle()
+	n.Disks[0].Dir.FS.ClearFaults()
 	n.schedule(record("", "last"+large, after(time.Minute)))
-	n.Settle()
+	n.RunUntilIdle()
 	n.Stop()
 	n.crash(1, time.Hour)
 	same(t, "delivered", n.delivered(), []string{large, "last" + large})
-	if n.Owner(n.id).Snapshot().ScheduledDamages == 0 {
+	if n.Owner(n.id).Snapshot().ScheduledCorruptions == 0 {
 		t.Fatal("the damage is not counted")
 	}
 }
@@ -286,7 +286,7 @@ func TestNewRunsAreMergedWhileAllAre(t *testing.T) {
 		records = append(records, record("", want[i], after(time.Hour)))
 	}
 	n.schedule(records[:1120]...)
-	n.Settle()
+	n.RunUntilIdle()
 	n.cancel(false, "none")
 	n.Clock.Advance(time.Minute)
 	for _, r := range records[1120:] {
@@ -304,11 +304,11 @@ func TestARefusedReadLosesNothing(t *testing.T) {
 	n := newNode(t, 64, 1)
 	want := []string{strings.Repeat("a", 300<<10), strings.Repeat("b", 300<<10)} // a block each
 	n.schedule(record("", want[0], after(time.Minute)), record("", want[1], after(time.Minute)))
-	n.Settle()
+	n.RunUntilIdle()
 	n.Stop()
 	n.crash(1, 0)
 	fault := &mem.Fault{Kind: core.DiskRead, Path: n.segments(), Count: 5}
-	n.Disks[0].Folder.FS.Inject(fault)
+	n.Disks[0].Dir.FS.Inject(fault)
 	for range 8 {
 		n.pass(time.Minute)
 	}
@@ -329,7 +329,7 @@ func TestIDsAreDeduplicatedWhenDue(t *testing.T) {
 func TestNothingLeavesBeforeItsReleaseIsCommitted(t *testing.T) {
 	n := newNode(t, 1<<20, 1)
 	n.schedule(record("", "v", after(time.Second)))
-	n.Settle()
+	n.RunUntilIdle()
 	n.Held = true
 	n.pass(2 * time.Second)
 	n.pass(2 * time.Second)
@@ -360,7 +360,7 @@ func TestAMessageIsListedOrInTransitOrInItsTopic(t *testing.T) {
 		} else if len(page.Messages)+int(n.Owner(id).Parts(id).HighWatermark()) != turns+1 {
 			t.Fatalf("after %d turns it is nowhere: %+v", turns, page)
 		}
-		if n.Settle(); n.must(describe).(*proto.DescribeScheduledResponse).InTransit != nil {
+		if n.RunUntilIdle(); n.must(describe).(*proto.DescribeScheduledResponse).InTransit != nil {
 			t.Fatal("it stays in transit")
 		}
 	}
@@ -382,7 +382,7 @@ func TestBlocksKeepToTheMemoryOfTheShard(t *testing.T) {
 				record("", want[i], proto.Attributes{DeliverAt: first + int64(i)}))
 		}
 		n.schedule(records...)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	const budget = 4 << 10
 	if held := n.stats().MemoryBytes; held < 2*budget {

@@ -4,9 +4,9 @@ import "github.com/pulsemq/pulsemq/core"
 
 // Totals are a shard's counters since startup.
 type Totals struct {
-	ScheduledDelivered uint64 `metric:"pulsemq_scheduled_delivered_total Scheduled and recurring messages delivered to their topics."`
-	ScheduledRewritten uint64 `metric:"pulsemq_scheduled_rewritten_bytes_total Bytes of pending scheduled messages that were rewritten to sort them or to free space."`
-	ScheduledDamages   uint64 `metric:"pulsemq_scheduled_damages_total Reads of pending scheduled messages that found corruption that no replica could repair."`
+	ScheduledDelivered   uint64 `metric:"pulsemq_scheduled_delivered_total Scheduled and recurring messages delivered to their topics."`
+	ScheduledRewritten   uint64 `metric:"pulsemq_scheduled_rewritten_bytes_total Bytes of pending scheduled messages that were rewritten to sort them or to free space."`
+	ScheduledCorruptions uint64 `metric:"pulsemq_scheduled_damages_total Reads of pending scheduled messages that found corruption that no replica could repair."`
 }
 
 // Stats describes the pending messages in a schedule topic.

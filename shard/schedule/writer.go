@@ -91,15 +91,15 @@ func (w *writer) target() *core.Topic {
 // wakeIn requests a step within nanos. The request lasts only until the next step.
 func (w *writer) wakeIn(nanos int64) { w.wakeAt = min(w.wakeAt, w.Shard.Now+nanos) }
 
-// waits reports whether a message is neither released nor canceled.
-func (w *writer) waits(m message) bool {
+// isPending reports whether a message is neither released nor canceled.
+func (w *writer) isPending(m message) bool {
 	if w.table.Released.Has(m.Position) {
 		return false
 	}
 	if w.table.Cancels.Len() == 0 {
 		return true
 	}
-	w.content.open(m)
+	w.content.decode(m)
 	return !w.table.Cancels.Has(m.Offset, w.content.Key, w.content.id())
 }
 

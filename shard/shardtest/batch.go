@@ -74,8 +74,8 @@ func (n *Node) FetchRequest(id core.PartitionID, offset core.Offset) mail.Reques
 		Offset: offset}
 }
 
-// GiveBack returns a response's batches, as the reactor does after writing them to the socket.
-func (n *Node) GiveBack(id core.PartitionID, batches *mail.Batches) {
+// ReturnBatches returns a response's batches, as the reactor does after writing them to the socket.
+func (n *Node) ReturnBatches(id core.PartitionID, batches *mail.Batches) {
 	n.Owner(id).Receive(&mail.Request{Kind: mail.RequestReturn, Batches: batches})
 }
 
@@ -124,8 +124,8 @@ func (n *Node) ReadAll(id core.PartitionID) (records []proto.Record) {
 		}
 		records = append(records, RecordsIn(n.T, got[0].Batches)...)
 		if got[0].Batches != nil {
-			n.GiveBack(id, got[0].Batches)
-			n.Settle()
+			n.ReturnBatches(id, got[0].Batches)
+			n.RunUntilIdle()
 		}
 		if !got[0].More {
 			return records

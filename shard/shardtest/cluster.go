@@ -38,9 +38,9 @@ func (n *Node) addCluster(ports *port.Ports, options *port.Options, members *mai
 // awaitCluster advances the clock until the node is registered and leads all its partitions. A node
 // ignores the order to bootstrap if it already belongs to a cluster.
 func (n *Node) awaitCluster() {
-	n.Metadata().Message(&mail.Message{Kind: mail.MessageFound})
+	n.Metadata().Message(&mail.Message{Kind: mail.MessageBootstrap})
 	for range 1000 {
-		if n.Settle(); n.Metadata().Ready() && n.leadsAll() {
+		if n.RunUntilIdle(); n.Metadata().Ready() && n.leadsAll() {
 			return
 		}
 		n.Clock.Advance(10 * time.Millisecond)

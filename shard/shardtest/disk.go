@@ -12,20 +12,20 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// Folder is a node's in-memory data directory.
-type Folder struct {
-	FS     *mem.FS
-	folder *datafolder.Folder
+// DataDir is a node's in-memory data directory.
+type DataDir struct {
+	FS  *mem.FS
+	dir *datafolder.Dir
 }
 
 // Disk is one shard's driver for a Folder.
 type Disk struct {
-	Folder *Folder
+	Dir    *DataDir
 	shard  core.ShardID
 	driver *mem.Driver
 	store  *segment.Store
 	ops    []*core.DiskOp
-	null   *quietDisk // if set, used instead of driver
+	null   *nullDisk // if set, used instead of driver
 }
 
 // seeded is a deterministic random source, so that salts are the same in every run.
@@ -40,9 +40,9 @@ func (s seeded) Read(p []byte) (int, error) {
 
 // OpenDisks opens a data directory and returns a Disk for each shard.
 func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
-	f := &Folder{FS: fs}
+	f := &DataDir{FS: fs}
 	var err error
-	f.folder, err = datafolder.Open(fs, datafolder.Options{
+	f.dir, err = datafolder.Open(fs, datafolder.Options{
 		Shards: shards, JournalFileBytes: datafolder.JournalFileBytesMin,
 		JournalBytes: 8 * datafolder.JournalFileBytesMin,
 		Rand:         seeded{rand.New(rand.NewPCG(1, 2))},
@@ -52,14 +52,14 @@ func OpenDisks(t testing.TB, fs *mem.FS, shards int) []*Disk {
 	}
 	var disks []*Disk
 	for i := range shards {
-		disks = append(disks, &Disk{Folder: f, shard: core.ShardID(i),
+		disks = append(disks, &Disk{Dir: f, shard: core.ShardID(i),
 			ops: make([]*core.DiskOp, 64)})
 	}
 	return disks
 }
 
 func (d *Disk) open(n *Node, workers core.Workers) *segment.Store {
-	d.driver = d.Folder.FS.Driver(mem.DriverOptions{})
+	d.driver = d.Dir.FS.Driver(mem.DriverOptions{})
 	disk := core.Disk(d.driver)
 	if n.null != nil {
 		d.null = n.null.disk
@@ -68,10 +68,10 @@ func (d *Disk) open(n *Node, workers core.Workers) *segment.Store {
 	options := n.Store
 	options.FreeBytesLow, options.FreeBytesHigh = 1, 2
 	if n.null != nil {
-		options.CacheBytes = quietCacheBytes
+		options.CacheBytes = nullDiskCacheBytes
 	}
-	store, err := segment.OpenStore(d.Folder.folder, d.shard, segment.Ports{
-		Replicas: replica.Solo{}, Disk: disk, FS: d.Folder.FS, Clock: n.Clock, Workers: workers,
+	store, err := segment.OpenStore(d.Dir.dir, d.shard, segment.Ports{
+		Replicas: replica.Standalone{}, Disk: disk, FS: d.Dir.FS, Clock: n.Clock, Workers: workers,
 		Slabs: n.slabs(),
 	}, options)
 	if err != nil {
@@ -100,7 +100,7 @@ func (d *Disk) Pending() bool { return d.driver.Pending() > 0 }
 // not durable.
 func (n *Node) Crash(seed uint64, options mem.CrashOptions) {
 	n.T.Helper()
-	n.Restart(n.Disks[0].Folder.FS.Crash(seed, options))
+	n.Restart(n.Disks[0].Dir.FS.Crash(seed, options))
 }
 
 // Restart starts the node on a file system.

@@ -4,7 +4,7 @@
 //
 //	Node           shards with their rings; New, Turn, Settle, Ask, Crash
 //	Worker         a queue group worker on its own connection
-//	QuietNode      one shard on a disk that stores nothing, for allocation tests and benchmarks
+//	NullDiskNode      one shard on a disk that stores nothing, for allocation tests and benchmarks
 //	MessageFaults  fault injection for messages between shards
 //
 // A package whose TestMain calls Main runs its tests in two modes: on a single broker, and then on a

@@ -20,7 +20,7 @@ func (n *Node) Admin(body any) mail.Answer {
 func (n *Node) Groups() {
 	n.T.Helper()
 	if a := n.One(mail.Request{Kind: mail.RequestAdmin,
-		Body: &mail.GroupsTopicWanted{}}); a.Err != nil {
+		Body: &mail.CreateGroupsTopic{}}); a.Err != nil {
 		n.T.Fatal(a.Err)
 	}
 	if n.View.TopicByName(core.GroupsTopic) == nil {
@@ -49,8 +49,8 @@ func (n *Node) Join(group, member, instance string, topics ...string) *proto.Joi
 	return a.Body.(*proto.JoinGroupResponse)
 }
 
-// Beat sends a heartbeat that does not wait.
-func (n *Node) Beat(group, member string, epoch, applied int64) (*proto.HeartbeatResponse,
+// Heartbeat sends a heartbeat that does not wait.
+func (n *Node) Heartbeat(group, member string, epoch, applied int64) (*proto.HeartbeatResponse,
 	*proto.Error) {
 	n.T.Helper()
 	a := n.One(n.GroupRequest(group, &proto.HeartbeatRequest{Group: group, MemberID: member,
@@ -95,16 +95,16 @@ func WantCode(t testing.TB, err *proto.Error, code proto.Code) {
 	}
 }
 
-// PowerCut crashes the node and drops all data that is not durable. In a cluster, it then waits
+// PowerLoss crashes the node and drops all data that is not durable. In a cluster, it then waits
 // until the jobs that were leased before the crash can be delivered again. It returns how far the
 // clock has advanced, which is 0 on a single broker.
-func PowerCut(n *Node) time.Duration {
+func PowerLoss(n *Node) time.Duration {
 	n.T.Helper()
 	before := n.Clock.monotonic
 	n.Crash(7, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop, InFlight: mem.FateDrop})
 	if clustered {
 		n.Clock.Advance(failoverWait)
-		n.Settle()
+		n.RunUntilIdle()
 	}
 	return time.Duration(n.Clock.monotonic - before)
 }

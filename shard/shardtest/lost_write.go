@@ -22,19 +22,19 @@ func (n *Node) LoseWriteTo(fault mem.Fault, id core.PartitionID,
 	requests ...mail.Request) []mail.Answer {
 	n.T.Helper()
 	n.Clock.Advance(time.Second)
-	n.Settle()
+	n.RunUntilIdle()
 	before := n.Owner(id).Snapshot().RolledBack
-	n.Disks[0].Folder.FS.Inject(&fault)
+	n.Disks[0].Dir.FS.Inject(&fault)
 	large := n.ProduceRequest(id, BatchSpec{Records: 1, Value: 700 << 10, Producer: -1})
 	n.Send(&large)
 	for i := range requests {
 		n.Send(&requests[i])
 	}
 	for range 8 {
-		n.Settle()
+		n.RunUntilIdle()
 		n.Clock.Advance(250 * time.Millisecond)
 	}
-	if n.Settle(); n.Owner(id).Snapshot().RolledBack == before {
+	if n.RunUntilIdle(); n.Owner(id).Snapshot().RolledBack == before {
 		n.T.Fatal("the log was not rolled back")
 	}
 	return slices.DeleteFunc(n.Answers(), func(a mail.Answer) bool { return a.ID == large.ID })

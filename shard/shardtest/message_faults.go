@@ -12,14 +12,14 @@ import (
 // MessageFaults drops, duplicates and delays messages between shards, as failing connections
 // between nodes do. Messages that can leave a node are encoded and decoded on the way.
 type MessageFaults struct {
-	random *rand.Rand
-	seen   []mail.Message // everything that was sent
-	under  []mail.Message // in flight
-	Lost   int
+	random   *rand.Rand
+	seen     []mail.Message // everything that was sent
+	inFlight []mail.Message // in flight
+	Lost     int
 }
 
 func (f *MessageFaults) take(t testing.TB, m mail.Message) {
-	if m.Kind.Leaves() {
+	if m.Kind.Routable() {
 		parsed, err := mail.ParseMessage(m.Kind, m.From, m.To, m.AppendBody(nil))
 		if err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func (f *MessageFaults) take(t testing.TB, m mail.Message) {
 		f.Lost++
 	}
 	for range copies {
-		f.under = append(f.under, m)
+		f.inFlight = append(f.inFlight, m)
 	}
 }
 
@@ -41,15 +41,15 @@ func (f *MessageFaults) deliver(n *Node) bool {
 	if f == nil {
 		return false
 	}
-	f.random.Shuffle(len(f.under), func(i, j int) {
-		f.under[i], f.under[j] = f.under[j], f.under[i]
+	f.random.Shuffle(len(f.inFlight), func(i, j int) {
+		f.inFlight[i], f.inFlight[j] = f.inFlight[j], f.inFlight[i]
 	})
-	for some := f.random.IntN(len(f.under) + 1); some > 0; some-- {
-		m := f.under[len(f.under)-1]
-		f.under = f.under[:len(f.under)-1]
+	for some := f.random.IntN(len(f.inFlight) + 1); some > 0; some-- {
+		m := f.inFlight[len(f.inFlight)-1]
+		f.inFlight = f.inFlight[:len(f.inFlight)-1]
 		n.incoming[m.To.Shard] = append(n.incoming[m.To.Shard], m)
 	}
-	return len(f.under) > 0
+	return len(f.inFlight) > 0
 }
 
 // NewFaults returns faults drawn from a seed.
@@ -64,7 +64,7 @@ func (n *Node) Until(what string, enough func() bool) {
 		n.Clock.Advance(20 * time.Millisecond)
 		n.Turn()
 		if enough() {
-			n.Settle()
+			n.RunUntilIdle()
 			return
 		}
 	}
@@ -90,8 +90,8 @@ func (n *Node) AskLossy(r mail.Request) mail.Answer {
 func (n *Node) Replay() {
 	f := n.Faults
 	all := slices.Clone(f.seen)
-	f.under = append(f.under, all...)
-	n.Settle()
-	f.under = append(f.under, all...)
-	n.Settle()
+	f.inFlight = append(f.inFlight, all...)
+	n.RunUntilIdle()
+	f.inFlight = append(f.inFlight, all...)
+	n.RunUntilIdle()
 }

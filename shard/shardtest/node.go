@@ -31,7 +31,7 @@ type Node struct {
 	Held     bool // disk operations do not complete
 	Defaults core.TopicConfig
 	Store    segment.Options
-	null     *QuietNode // set if the disk stores nothing
+	null     *NullDiskNode // set if the disk stores nothing
 }
 
 // Config is the default topic configuration.
@@ -69,7 +69,7 @@ func (n *Node) create(shards int, change ...func(*port.Options)) {
 	n.Start(shards, change...)
 	if clustered {
 		n.Clock.Advance(time.Duration(Start.UnixNano() - n.Clock.Wall))
-		n.Settle()
+		n.RunUntilIdle()
 	}
 }
 
@@ -82,7 +82,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 			Shard: core.ShardID(i), Shards: shards, Reactors: 2,
 			FetchBytesMax: 8 << 20, FetchRecordsMax: 1 << 20, FetchWaitMax: time.Minute,
 			BatchRecordsMax: 10_000, ProducerExpiry: time.Hour, RequestTimeout: 10 * time.Second,
-			Incarnation: [16]byte{9},
+			DirectoryID: [16]byte{9},
 			Rules:       cluster.Rules{Node: nodeID, PartitionsDefault: 1, ReplicasDefault: 1},
 			Metadata:    cluster.Options{ClusterID: "test", Defaults: n.Defaults},
 		}
@@ -107,7 +107,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 		n.T.Fatal(err)
 	}
 	for _, m := range n.Machines {
-		m.Open(m.Places(home.Metadata().State()), func(err error) { n.T.Fatal(err) })
+		m.Open(m.Placements(home.Metadata().State()), func(err error) { n.T.Fatal(err) })
 	}
 	for _, m := range n.Machines {
 		err := m.Serve(func(id core.PartitionID) bool {
@@ -124,7 +124,7 @@ func (n *Node) Start(shards int, change ...func(*port.Options)) {
 	if clustered {
 		n.awaitCluster()
 	}
-	n.Settle()
+	n.RunUntilIdle()
 	if !home.Ready() || n.View == nil {
 		n.T.Fatal("the node is not ready")
 	}
@@ -190,8 +190,8 @@ func (n *Node) Turn() bool {
 	return moved
 }
 
-// Settle runs turns until no machine makes progress.
-func (n *Node) Settle() {
+// RunUntilIdle runs turns until no machine makes progress.
+func (n *Node) RunUntilIdle() {
 	quiet := 0
 	for i := 0; quiet < 3; i++ {
 		if quiet++; n.Turn() {
@@ -227,7 +227,7 @@ func (n *Node) Answers() (all []mail.Answer) {
 // Ask sends a partition or metadata request, calls Settle, and returns the responses.
 func (n *Node) Ask(r mail.Request) []mail.Answer {
 	n.Send(&r)
-	n.Settle()
+	n.RunUntilIdle()
 	return n.Answers()
 }
 
@@ -279,7 +279,7 @@ func (n *Node) Create(name string, partitions uint32, settings ...string) *core.
 // order sends a metadata change to a shard as the metadata shard would, but immediately and
 // regardless of the disks.
 func (n *Node) order(m mail.Message) {
-	m.From, m.Question, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
+	m.From, m.RequestID, m.Epoch = n.Metadata().Address(), 1, n.View.Epoch()
 	n.Owner(m.Partition).Message(&m)
 }
 

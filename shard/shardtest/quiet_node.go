@@ -8,15 +8,15 @@ import (
 	"github.com/pulsemq/pulsemq/shard"
 )
 
-// quietDisk completes every operation at the next reap and stores nothing, so measurements cover
+// nullDisk completes every operation at the next reap and stores nothing, so measurements cover
 // only the machine and the store.
-type quietDisk struct {
+type nullDisk struct {
 	ops  []*core.DiskOp
 	done []*core.DiskOp
 	file core.FileID
 }
 
-func (d *quietDisk) Submit(op *core.DiskOp) bool {
+func (d *nullDisk) Submit(op *core.DiskOp) bool {
 	for each := op; each != nil; each = each.Next {
 		each.N, each.Err = len(each.Buf), nil
 		if each.Kind == core.DiskOpen || each.Kind == core.DiskCreate {
@@ -28,7 +28,7 @@ func (d *quietDisk) Submit(op *core.DiskOp) bool {
 	return true
 }
 
-func (d *quietDisk) reap(m *shard.Machine) int {
+func (d *nullDisk) reap(m *shard.Machine) int {
 	d.ops, d.done = d.done[:0], d.ops
 	for _, op := range d.done {
 		m.Complete(op)
@@ -52,22 +52,22 @@ func (p *slabPool) Get(n int) *core.Slab {
 
 func (p *slabPool) Put(s *core.Slab) { p.free[len(s.Bytes)] = append(p.free[len(s.Bytes)], s) }
 
-// quietCacheBytes is small so that the cache fills quickly. Until then, each batch allocates.
-const quietCacheBytes = 8 << 20
+// nullDiskCacheBytes is small so that the cache fills quickly. Until then, each batch allocates.
+const nullDiskCacheBytes = 8 << 20
 
-// QuietNode is one machine on a quiet disk with one topic.
-type QuietNode struct {
+// NullDiskNode is one machine on a quiet disk with one topic.
+type NullDiskNode struct {
 	*Node
-	disk  *quietDisk
+	disk  *nullDisk
 	slabs *slabPool
 	ID    core.PartitionID
 	Batch []byte
 	crc   uint32
 }
 
-// NewQuiet returns a QuietNode whose topic has the given settings.
-func NewQuiet(t testing.TB, settings ...string) *QuietNode {
-	n := &QuietNode{disk: &quietDisk{}, slabs: &slabPool{free: map[int][]*core.Slab{}}}
+// NewNullDisk returns a NullDiskNode whose topic has the given settings.
+func NewNullDisk(t testing.TB, settings ...string) *NullDiskNode {
+	n := &NullDiskNode{disk: &nullDisk{}, slabs: &slabPool{free: map[int][]*core.Slab{}}}
 	n.Node = &Node{T: t, Clock: NewClock(), Defaults: Config, null: n}
 	n.create(1)
 	n.ID = n.Create("t", 1, settings...).Partitions[0].ID
@@ -77,13 +77,13 @@ func NewQuiet(t testing.TB, settings ...string) *QuietNode {
 }
 
 // SetBatch sets the batch that Produce sends.
-func (n *QuietNode) SetBatch(spec BatchSpec) {
+func (n *NullDiskNode) SetBatch(spec BatchSpec) {
 	batch := n.Node.Batch(spec)
 	n.Batch, n.crc = batch, batch.RecordsCRC()
 }
 
 // Produce sends the batch.
-func (n *QuietNode) Produce() {
+func (n *NullDiskNode) Produce() {
 	m := n.Machines[0]
 	slab := n.slabs.Get(core.BatchRoomBytes + len(n.Batch) + core.DiskAlignment)
 	copy(slab.Bytes[core.BatchRoomBytes:], n.Batch)
@@ -94,7 +94,7 @@ func (n *QuietNode) Produce() {
 }
 
 // Turns runs count turns of the machine.
-func (n *QuietNode) Turns(count int) {
+func (n *NullDiskNode) Turns(count int) {
 	m := n.Machines[0]
 	for range count {
 		n.Clock.monotonic += 20_000

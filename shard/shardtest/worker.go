@@ -19,17 +19,17 @@ type Delivered struct {
 
 // Worker is a member of queue group "g" on a connection of its own.
 type Worker struct {
-	N    *Node
-	Name string
-	Conn mail.ConnRef
-	ID   core.PartitionID
-	Got  []Delivered
-	Told []*proto.Error // errors that ended delivery
-	More int            // how often records were available without credit
-	Rest uint32         // credit returned by a recall
-	Full bool           // keep batches instead of returning them
-	Kept []*mail.Batches
-	Sent int // bytes of batches
+	N        *Node
+	Name     string
+	Conn     mail.ConnRef
+	ID       core.PartitionID
+	Got      []Delivered
+	Errors   []*proto.Error // errors that ended delivery
+	More     int            // how often records were available without credit
+	Recalled uint32         // credit returned by a recall
+	Full     bool           // keep batches instead of returning them
+	Kept     []*mail.Batches
+	Sent     int // bytes of batches
 }
 
 // LeaseID names the lease subscription of every worker.
@@ -55,9 +55,9 @@ func (w *Worker) Take(answers []mail.Answer) (others []mail.Answer) {
 			others = append(others, a)
 			continue
 		case a.Kind == mail.AnswerLeaseCredit:
-			w.Rest += a.Records
+			w.Recalled += a.Records
 		case a.Err != nil:
-			w.Told = append(w.Told, a.Err)
+			w.Errors = append(w.Errors, a.Err)
 			continue
 		default:
 			w.leased(a)
@@ -76,13 +76,13 @@ func (w *Worker) leased(a mail.Answer) {
 	for _, r := range RecordsIn(w.N.T, a.Batches) {
 		there[r.Offset] = true
 	}
-	records, behind := uint32(0), int64(-1)
+	records, previous := uint32(0), int64(-1)
 	body := a.Body.(*mail.Leased)
 	for _, r := range body.Ranges {
-		if r.BaseOffset < behind || r.NextOffset <= r.BaseOffset {
+		if r.BaseOffset < previous || r.NextOffset <= r.BaseOffset {
 			w.N.T.Fatalf("ranges %+v", body.Ranges)
 		}
-		behind = r.NextOffset
+		previous = r.NextOffset
 		for o := r.BaseOffset; o < r.NextOffset; o++ {
 			if !there[o] {
 				w.N.T.Fatalf("record %d is leased and in no batch", o)
@@ -99,16 +99,16 @@ func (w *Worker) leased(a mail.Answer) {
 		w.Kept = append(w.Kept, a.Batches)
 		return
 	}
-	w.N.GiveBack(w.ID, a.Batches)
+	w.N.ReturnBatches(w.ID, a.Batches)
 }
 
-// Settle runs turns until the node is idle, consumes the worker's lease responses, and returns the
-// others.
-func (w *Worker) Settle() []mail.Answer {
+// RunUntilIdle runs turns until the node is idle, consumes the worker's lease responses, and
+// returns the others.
+func (w *Worker) RunUntilIdle() []mail.Answer {
 	w.N.T.Helper()
-	w.N.Settle()
+	w.N.RunUntilIdle()
 	others := w.Take(w.N.Answers())
-	w.N.Settle()
+	w.N.RunUntilIdle()
 	return append(others, w.Take(w.N.Answers())...)
 }
 
@@ -118,7 +118,7 @@ func (w *Worker) TryLease(owner int64, start core.Offset) *proto.Error {
 	r := w.Request(mail.RequestLease)
 	r.Body = &mail.Lease{Group: "g", Member: w.Name, Owner: owner, Start: start}
 	w.N.Send(&r)
-	others := w.Settle()
+	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Kind != mail.AnswerLease {
 		w.N.T.Fatalf("a LEASE is answered with %+v", others)
 	}
@@ -139,14 +139,14 @@ func (w *Worker) Credit(records uint32) []Delivered {
 	r := w.Request(mail.RequestLeaseCredit)
 	r.Records = records
 	w.N.Send(&r)
-	if others := w.Settle(); len(others) > 0 {
+	if others := w.RunUntilIdle(); len(others) > 0 {
 		w.N.T.Fatalf("credit is answered with %+v", others)
 	}
-	return w.Fresh()
+	return w.NewDeliveries()
 }
 
-// Fresh returns the deliveries since the last call.
-func (w *Worker) Fresh() []Delivered {
+// NewDeliveries returns the deliveries since the last call.
+func (w *Worker) NewDeliveries() []Delivered {
 	got := w.Got
 	w.Got = nil
 	return got
@@ -157,11 +157,11 @@ func (w *Worker) Wait(d time.Duration) []Delivered {
 	w.N.T.Helper()
 	for range 4 { // timers fire up to a tick late, and a window is scanned every 10 ms
 		w.N.Clock.Advance(d / 4)
-		w.Settle()
+		w.RunUntilIdle()
 	}
 	w.N.Clock.Advance(20 * time.Millisecond)
-	w.Settle()
-	return w.Fresh()
+	w.RunUntilIdle()
+	return w.NewDeliveries()
 }
 
 // TrySettle sends a SETTLE and returns its results.
@@ -170,7 +170,7 @@ func (w *Worker) TrySettle(ranges ...proto.SettledRange) ([]proto.SettledResult,
 	r := w.Request(mail.RequestSettle)
 	r.ID, r.Body = 5, &mail.Settle{Group: "g", Member: w.Name, Ranges: ranges}
 	w.N.Send(&r)
-	others := w.Settle()
+	others := w.RunUntilIdle()
 	if len(others) != 1 {
 		w.N.T.Fatalf("a SETTLE is answered with %+v", others)
 	}
@@ -180,8 +180,8 @@ func (w *Worker) TrySettle(ranges ...proto.SettledRange) ([]proto.SettledResult,
 	return others[0].Body.(*proto.SettleResponse).Ranges, nil
 }
 
-// Settles is like TrySettle, but fails the test unless every outcome takes effect.
-func (w *Worker) Settles(ranges ...proto.SettledRange) {
+// MustSettle is like TrySettle, but fails the test unless every outcome takes effect.
+func (w *Worker) MustSettle(ranges ...proto.SettledRange) {
 	w.N.T.Helper()
 	results, err := w.TrySettle(ranges...)
 	if err != nil {
@@ -203,13 +203,13 @@ func Outcome(o proto.Settlement, attempt uint32, base, next int64) proto.Settled
 // Ack acknowledges records.
 func (w *Worker) Ack(attempt uint32, base, next int64) {
 	w.N.T.Helper()
-	w.Settles(Outcome(proto.SettlementAck, attempt, base, next))
+	w.MustSettle(Outcome(proto.SettlementAck, attempt, base, next))
 }
 
 // Disconnect ends the worker's connection.
 func (w *Worker) Disconnect() {
 	w.N.Owner(w.ID).Receive(&mail.Request{Kind: mail.RequestDisconnect, Conn: w.Conn})
-	w.N.Settle()
+	w.N.RunUntilIdle()
 }
 
 // Describe returns the group's state in the partition.
@@ -218,15 +218,15 @@ func (w *Worker) Describe() proto.QueuePartition {
 	r := w.Request(mail.RequestQueue)
 	r.ID, r.Body = 6, "g"
 	w.N.Send(&r)
-	others := w.Settle()
+	others := w.RunUntilIdle()
 	if len(others) != 1 || others[0].Err != nil {
 		w.N.T.Fatalf("DESCRIBE_QUEUE is answered with %+v", others)
 	}
 	return *others[0].Body.(*proto.QueuePartition)
 }
 
-// WantStands fails the test unless the group's state matches.
-func (w *Worker) WantStands(low, high int64, available, leased, delayed, dead uint64) {
+// WantState fails the test unless the group's state matches.
+func (w *Worker) WantState(low, high int64, available, leased, delayed, dead uint64) {
 	w.N.T.Helper()
 	d := w.Describe()
 	if d.LowOffset != low || d.HighOffset != high || d.Available != available ||

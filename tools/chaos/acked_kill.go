@@ -17,18 +17,18 @@ import (
 
 var ackedKill = scenario{
 	name: "acked-kill", what: "kill -9 the moment an acknowledgement has been read, a thousand times: nothing lost",
-	lack: anywhere, play: playAckedKill,
+	lack: anywhere, run: runAckedKill,
 }
 
 // ackedKillLanes are brokers that are killed independently of each other. Most of what a kill takes
 // is waiting: for the end of a process, and for the start of the next.
 const ackedKillLanes = 4
 
-// playAckedKill sends one message to each partition at once, kills the broker at the first
+// runAckedKill sends one message to each partition at once, kills the broker at the first
 // acknowledgement, and looks after the restart that each message that was acknowledged is where it
 // was acknowledged. Everything is read back again at the end, since a later start must not lose
 // what an earlier one kept.
-func playAckedKill(ctx context.Context, s *stage) error {
+func runAckedKill(ctx context.Context, s *env) error {
 	kills := pick(s, 5, 250) // of each broker
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -39,7 +39,7 @@ func playAckedKill(ctx context.Context, s *stage) error {
 		lane.folder = filepath.Join(s.folder, "lane-"+strconv.Itoa(i))
 		lane.random = rand.New(rand.NewPCG(s.seed, uint64(i)))
 		all.Go(func() {
-			if err := playAckedKillLane(ctx, &lane, kills); err != nil {
+			if err := runAckedKillLane(ctx, &lane, kills); err != nil {
 				faults[i] = fmt.Errorf("broker %d: %w", i, err)
 				stop() // the others end with the context's error
 			}
@@ -54,7 +54,7 @@ func playAckedKill(ctx context.Context, s *stage) error {
 	return errors.Join(faults...)
 }
 
-func playAckedKillLane(ctx context.Context, s *stage, kills int) error {
+func runAckedKillLane(ctx context.Context, s *env, kills int) error {
 	const partitions = 4
 	if err := os.MkdirAll(s.folder, 0o700); err != nil {
 		return err
@@ -64,7 +64,7 @@ func playAckedKillLane(ctx context.Context, s *stage, kills int) error {
 		return err
 	}
 	defer b.end()
-	c, err := startCast(ctx, b.Address,
+	c, err := startWorkload(ctx, b.Address,
 		[]role{{name: "acked", partitions: partitions,
 			config: map[string]string{"segment.bytes": "1MiB", "max.message.bytes": "512KiB"}}})
 	if err != nil {
@@ -93,7 +93,7 @@ func playAckedKillLane(ctx context.Context, s *stage, kills int) error {
 
 // ackedKillOnce is one kill: its connection is one of its own without retries, so that nothing is
 // sent again.
-func ackedKillOnce(ctx context.Context, s *stage, b *broker, ledgers []*ledger, sizes []int) error {
+func ackedKillOnce(ctx context.Context, s *env, b *broker, ledgers []*ledger, sizes []int) error {
 	client, err := pulsemq.Connect(ctx, "mq://"+b.Address)
 	if err != nil {
 		return err

@@ -45,24 +45,24 @@ var bites = []bite{
 
 var biteScenario = scenario{name: "bite",
 	what: "the loss of power finds what a broker loses that does not sync", lack: lackBite,
-	play: playBite}
+	run: runBite}
 
 // lackBite says why such brokers cannot be built and tried here.
-func lackBite(s *stage) error {
+func lackBite(s *env) error {
 	if err := lackSource(s); err != nil {
 		return err
 	}
 	return lackForgetful(s)
 }
 
-func playBite(ctx context.Context, s *stage) error {
+func runBite(ctx context.Context, s *env) error {
 	root, err := overlay.Root(ctx)
 	if err != nil {
 		return err
 	}
 	var failed []error
 	for _, b := range bites {
-		if err := b.play(ctx, s, root); err != nil {
+		if err := b.run(ctx, s, root); err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", b.name, err))
 		}
 		if ctx.Err() != nil {
@@ -77,10 +77,10 @@ func playBite(ctx context.Context, s *stage) error {
 // data damaged.
 var lost = regexp.MustCompile(`acknowledged there was|is missing|are missing|and the log ends at|is gone|is not there|CORRUPT_RECORD|UNKNOWN_TOPIC|PARTITION_UNAVAILABLE|OFFSET_OUT_OF_RANGE|did not start`)
 
-// play requires that the loss of power is noticed, and that it is the missing sync which it
+// run requires that the loss of power is noticed, and that it is the missing sync which it
 // notices: the broker as it is loses nothing on the same disk with the same seed, in as many
 // rounds.
-func (b *bite) play(ctx context.Context, s *stage, root string) error {
+func (b *bite) run(ctx context.Context, s *env, root string) error {
 	folder := filepath.Join(s.folder, strings.ReplaceAll(b.name, " ", "-"))
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
@@ -114,7 +114,7 @@ func (b *bite) play(ctx context.Context, s *stage, root string) error {
 	return nil
 }
 
-func (b *bite) plan(s *stage, program, folder string, rounds int) *plan {
+func (b *bite) plan(s *env, program, folder string, rounds int) *plan {
 	return &plan{program: program, folder: folder, forgetful: s.forgetful, strict: b.strict,
 		faults: []string{"power"}, rounds: rounds, seed: s.seed, say: s.say}
 }

@@ -31,5 +31,5 @@ func TestPowerLossBites(t *testing.T) {
 	if os.Getenv("PULSEMQ_CHAOS_LONG") != "1" {
 		t.Skip("PULSEMQ_CHAOS_LONG is not 1")
 	}
-	playShort(t, "bite")
+	runShort(t, "bite")
 }

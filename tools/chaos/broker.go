@@ -32,7 +32,7 @@ type broker struct {
 
 // newBroker prepares a broker with small files, so that everything that happens to files happens
 // soon. Settings given here come after those and win.
-func newBroker(s *stage, sets ...string) *broker {
+func newBroker(s *env, sets ...string) *broker {
 	return &broker{
 		program: s.program, data: filepath.Join(s.folder, "data"),
 		log: filepath.Join(s.folder, "broker.log"), listen: "127.0.0.1:0",

@@ -52,8 +52,8 @@ var allRoles = []role{
 
 const throttleBytes = 20_000
 
-// cast is the topics, their writers and their ledgers.
-type cast struct {
+// workload is the topics, their writers and their ledgers.
+type workload struct {
 	client   *pulsemq.Client
 	producer *pulsemq.Producer
 	roles    []role
@@ -68,9 +68,9 @@ type cast struct {
 	mu       sync.Mutex     // of refused
 }
 
-// newCast connects a cast to a broker. Close it when it is through.
-func newCast(ctx context.Context, address string, roles []role,
-	options ...pulsemq.ClientOption) (*cast, error) {
+// newWorkload connects a cast to a broker. Close it when it is through.
+func newWorkload(ctx context.Context, address string, roles []role,
+	options ...pulsemq.ClientOption) (*workload, error) {
 	client, err := pulsemq.Connect(ctx, "mq://"+address,
 		append(options, pulsemq.ClientReconnect(10*time.Millisecond, 100*time.Millisecond))...)
 	if err != nil {
@@ -81,13 +81,13 @@ func newCast(ctx context.Context, address string, roles []role,
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	return &cast{client: client, producer: producer, roles: roles, churn: &churn{client: client},
+	return &workload{client: client, producer: producer, roles: roles, churn: &churn{client: client},
 		refused: map[string]int{}}, nil
 }
 
-// startCast connects to a broker and creates the topics of the roles.
-func startCast(ctx context.Context, address string, roles []role) (*cast, error) {
-	c, err := newCast(ctx, address, roles)
+// startWorkload connects to a broker and creates the topics of the roles.
+func startWorkload(ctx context.Context, address string, roles []role) (*workload, error) {
+	c, err := newWorkload(ctx, address, roles)
 	if err != nil {
 		return nil, err
 	}
@@ -98,9 +98,9 @@ func startCast(ctx context.Context, address string, roles []role) (*cast, error)
 	return c, nil
 }
 
-func (c *cast) close() { c.client.Close() }
+func (c *workload) close() { c.client.Close() }
 
-func (c *cast) create(ctx context.Context) error {
+func (c *workload) create(ctx context.Context) error {
 	c.ledgers = map[string][]*ledger{}
 	for i := range c.roles {
 		r := &c.roles[i]
@@ -120,7 +120,7 @@ func (c *cast) create(ctx context.Context) error {
 	return nil
 }
 
-func (c *cast) remove(ctx context.Context) error {
+func (c *workload) remove(ctx context.Context) error {
 	for i := range c.roles {
 		if _, err := c.client.Admin().DeleteTopic(ctx, c.roles[i].name); err != nil {
 			return fmt.Errorf("delete %s: %w", c.roles[i].name, err)
@@ -130,7 +130,7 @@ func (c *cast) remove(ctx context.Context) error {
 }
 
 // hurt says whether bytes at rest of any partition were changed.
-func (c *cast) hurt() bool {
+func (c *workload) hurt() bool {
 	for _, ledgers := range c.ledgers {
 		for _, l := range ledgers {
 			if l.hurt {
@@ -142,7 +142,7 @@ func (c *cast) hurt() bool {
 }
 
 // crashed notes that a suffix of what is not synced may be gone.
-func (c *cast) crashed() {
+func (c *workload) crashed() {
 	if c.churn != nil {
 		c.churn.crashes.Add(1)
 	}
@@ -155,8 +155,8 @@ func (c *cast) crashed() {
 	}
 }
 
-// play sends until ctx ends, and returns when every message has its result.
-func (c *cast) play(ctx context.Context, random *rand.Rand) {
+// run sends until ctx ends, and returns when every message has its result.
+func (c *workload) run(ctx context.Context, random *rand.Rand) {
 	var all sync.WaitGroup
 	for i := range c.roles {
 		r := &c.roles[i]
@@ -177,7 +177,7 @@ func (c *cast) play(ctx context.Context, random *rand.Rand) {
 	all.Wait()
 }
 
-func (c *cast) write(ctx context.Context, r *role, l *ledger, writer uint64, random *rand.Rand) {
+func (c *workload) write(ctx context.Context, r *role, l *ledger, writer uint64, random *rand.Rand) {
 	window := make(chan struct{}, r.windows)
 	var under sync.WaitGroup
 	defer under.Wait()
@@ -222,7 +222,7 @@ func (c *cast) write(ctx context.Context, r *role, l *ledger, writer uint64, ran
 }
 
 // refuse counts a message that was not acknowledged.
-func (c *cast) refuse(r *role, err error) {
+func (c *workload) refuse(r *role, err error) {
 	why := err.Error()
 	if code, ok := proto.CodeOf(err); ok {
 		why = code.String()
@@ -236,7 +236,7 @@ func (c *cast) refuse(r *role, err error) {
 }
 
 // refusals is how many messages were not acknowledged.
-func (c *cast) refusals() (n int) {
+func (c *workload) refusals() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, count := range c.refused {
@@ -246,7 +246,7 @@ func (c *cast) refusals() (n int) {
 }
 
 // trim deletes records in the middle of what there is.
-func (c *cast) trim(ctx context.Context, r *role) {
+func (c *workload) trim(ctx context.Context, r *role) {
 	for ctx.Err() == nil {
 		for _, l := range c.ledgers[r.name] {
 			l.mu.Lock()
@@ -266,7 +266,7 @@ func (c *cast) trim(ctx context.Context, r *role) {
 }
 
 // counts is how many messages were sent and acknowledged.
-func (c *cast) counts() (sent, acked int) {
+func (c *workload) counts() (sent, acked int) {
 	for _, ledgers := range c.ledgers {
 		for _, l := range ledgers {
 			s, a := l.counts()
@@ -277,7 +277,7 @@ func (c *cast) counts() (sent, acked int) {
 }
 
 // verify reads every partition and fails with what is wrong.
-func (c *cast) verify(ctx context.Context) (records int, err error) {
+func (c *workload) verify(ctx context.Context) (records int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, auditWait)
 	defer cancel()
 	faults, records, err := c.audit(ctx)
@@ -288,7 +288,7 @@ func (c *cast) verify(ctx context.Context) (records int, err error) {
 }
 
 // audit reads every partition and returns what is wrong.
-func (c *cast) audit(ctx context.Context) (faults []string, records int, err error) {
+func (c *workload) audit(ctx context.Context) (faults []string, records int, err error) {
 	for i := range c.roles {
 		d, err := c.client.Admin().DescribeTopic(ctx, c.roles[i].name)
 		if err != nil {
@@ -316,7 +316,7 @@ const shownWait = 30 * time.Second
 
 // read is everything that a partition holds, of a topic that was described after everything had
 // settled.
-func (c *cast) read(ctx context.Context, l *ledger, d pulsemq.TopicDescription) (records []found,
+func (c *workload) read(ctx context.Context, l *ledger, d pulsemq.TopicDescription) (records []found,
 	start, end int64, err error) {
 	if l.unsynced {
 		err := eventually(ctx, shownWait, func() (err error) {
@@ -350,7 +350,7 @@ func (c *cast) read(ctx context.Context, l *ledger, d pulsemq.TopicDescription) 
 
 // readOnce reads a partition from its start to its end. When its bytes were changed it reads on
 // behind what the broker calls damaged, and leaves that in the ledger's gaps.
-func (c *cast) readOnce(ctx context.Context, l *ledger,
+func (c *workload) readOnce(ctx context.Context, l *ledger,
 	p pulsemq.PartitionDescription) (records []found, start, end int64, err error) {
 	l.gaps = nil
 	if p.Err != nil {

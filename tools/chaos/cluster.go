@@ -18,11 +18,11 @@ import (
 var clusterScenarios = []scenario{
 	{name: "cluster",
 		what: "three nodes are killed, stopped, cut off, moved and replaced under load",
-		lack: lackNetwork, play: playCluster},
+		lack: lackNetwork, run: runCluster},
 	{name: "cluster-disk", what: "all three nodes lose power at once; the disk of one stands still",
-		lack: lackForgetful, play: playClusterDisk},
+		lack: lackForgetful, run: runClusterDisk},
 	{name: "cluster-upgrade", what: "two builds side by side: forth, back, forth, and finalized",
-		lack: lackSource, play: playClusterUpgrade},
+		lack: lackSource, run: runClusterUpgrade},
 }
 
 const (
@@ -34,35 +34,35 @@ const (
 
 // clusterRun is three nodes, and what can be done to them.
 type clusterRun struct {
-	*stage
+	*env
 	*process.Cluster
 	network *network       // nil: they are on the loopback
 	disk    *forgetfulDisk // under all of them; may be nil
 	history *history       // that is being written
 }
 
-func playCluster(ctx context.Context, s *stage) error {
+func runCluster(ctx context.Context, s *env) error {
 	lan, err := newNetwork(clusterNodes)
 	defer lan.remove()
 	if err != nil {
 		return err
 	}
-	r := &clusterRun{stage: s, network: lan}
-	return r.playRandom(ctx, pick(s, nodeFaults[:3], nodeFaults))
+	r := &clusterRun{env: s, network: lan}
+	return r.runRandom(ctx, pick(s, nodeFaults[:3], nodeFaults))
 }
 
-func playClusterDisk(ctx context.Context, s *stage) (err error) {
-	r := &clusterRun{stage: s}
+func runClusterDisk(ctx context.Context, s *env) (err error) {
+	r := &clusterRun{env: s}
 	if r.disk, err = mountForgetful(s.forgetful, s.folder, s.seed%2 == 1); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.disk.unmount()) }()
-	return r.playRandom(ctx, nodeDiskFaults)
+	return r.runRandom(ctx, nodeDiskFaults)
 }
 
-// playRandom plays each of the faults in a random order, again and again, until the rounds are
+// runRandom plays each of the faults in a random order, again and again, until the rounds are
 // over.
-func (r *clusterRun) playRandom(ctx context.Context, from []nodeFault) error {
+func (r *clusterRun) runRandom(ctx context.Context, from []nodeFault) error {
 	if len(r.faults) > 0 {
 		var named []nodeFault
 		for _, name := range r.faults {
@@ -80,11 +80,11 @@ func (r *clusterRun) playRandom(ctx context.Context, from []nodeFault) error {
 			rounds = append(rounds, from[i])
 		}
 	}
-	return r.play(ctx, rounds[:r.rounds])
+	return r.run(ctx, rounds[:r.rounds])
 }
 
-// play starts the nodes, and has one fault after the other meet a cluster that is whole again.
-func (r *clusterRun) play(ctx context.Context, rounds []nodeFault) (err error) {
+// run starts the nodes, and has one fault after the other meet a cluster that is whole again.
+func (r *clusterRun) run(ctx context.Context, rounds []nodeFault) (err error) {
 	if err := r.layOut(); err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (r *clusterRun) play(ctx context.Context, rounds []nodeFault) (err error) {
 		return err
 	}
 	for first := 0; first < len(rounds) && err == nil; first += roundsPerHistory {
-		err = r.playHistory(ctx, first, rounds[first:min(first+roundsPerHistory, len(rounds))])
+		err = r.runHistory(ctx, first, rounds[first:min(first+roundsPerHistory, len(rounds))])
 	}
 	for _, n := range r.Nodes {
 		if ended := n.Alive(); ended != nil && err != nil {
@@ -125,7 +125,7 @@ func (r *clusterRun) layOut() (err error) {
 	return nil
 }
 
-func (r *clusterRun) playHistory(ctx context.Context, first int, rounds []nodeFault) (err error) {
+func (r *clusterRun) runHistory(ctx context.Context, first int, rounds []nodeFault) (err error) {
 	roles := slices.DeleteFunc(slices.Clone(allRoles), func(role role) bool {
 		// Replicas of these know of a loss of power by the machine's boot id, which stays here.
 		return r.disk != nil && role.config["durability"] != ""
@@ -148,7 +148,7 @@ func (r *clusterRun) playHistory(ctx context.Context, first int, rounds []nodeFa
 		if err != nil {
 			return err
 		}
-		outage, err := fault.play(ctx, r, n)
+		outage, err := fault.run(ctx, r, n)
 		if err == nil {
 			err = r.settled(ctx)
 		}
@@ -165,7 +165,7 @@ func (r *clusterRun) playHistory(ctx context.Context, first int, rounds []nodeFa
 		return err
 	}
 	defer machine()
-	if err := r.history.verify(ctx, r.stage); err != nil {
+	if err := r.history.verify(ctx, r.env); err != nil {
 		return fmt.Errorf("%w; %s", err, machine())
 	}
 	return nil
@@ -178,7 +178,7 @@ func (r *clusterRun) dial(ctx context.Context, kind, address string) (net.Conn, 
 	return new(net.Dialer).DialContext(ctx, kind, address)
 }
 
-func (r *clusterRun) admin() *pulsemq.Admin { return r.history.cast.client.Admin() }
+func (r *clusterRun) admin() *pulsemq.Admin { return r.history.workload.client.Admin() }
 
 // settled waits until the cluster is whole.
 func (r *clusterRun) settled(ctx context.Context) error {

@@ -43,15 +43,15 @@ var nodeDiskFaults = []nodeFault{
 	{"stall", (*clusterRun).stallDisk, (*clusterRun).freeDisk},
 }
 
-// play returns how long the slowest write has taken.
-func (f *nodeFault) play(ctx context.Context, r *clusterRun, n *process.Node) (time.Duration,
+// run returns how long the slowest write has taken.
+func (f *nodeFault) run(ctx context.Context, r *clusterRun, n *process.Node) (time.Duration,
 	error) {
 	outage, err := r.history.canary.Outage(ctx, func() error { return f.begin(r, ctx, n) })
 	if err != nil || f.end == nil {
 		return outage, err
 	}
 	// Sometimes for so long that retention passes what the node has.
-	time.Sleep(time.Duration(r.random.IntN(pick(r.stage, 500, 4000))) * time.Millisecond)
+	time.Sleep(time.Duration(r.random.IntN(pick(r.env, 500, 4000))) * time.Millisecond)
 	return outage, f.end(r, ctx, n)
 }
 
@@ -196,7 +196,7 @@ func (r *clusterRun) transferLeaders(ctx context.Context, _ *process.Node) error
 // reassign takes a topic down to one replica, moves its partitions, and takes it up again. In each
 // step a node is killed: the source, the target or the leader, as it happens.
 func (r *clusterRun) reassign(ctx context.Context, n *process.Node) error {
-	role := r.history.cast.roles[r.random.IntN(len(r.history.cast.roles))]
+	role := r.history.workload.roles[r.random.IntN(len(r.history.workload.roles))]
 	var moves []pulsemq.ClusterChange
 	for partition := range role.partitions {
 		moves = append(moves, pulsemq.MovePartition(role.name, partition, []uint32{uint32(n.ID)}))

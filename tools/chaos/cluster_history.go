@@ -25,7 +25,7 @@ const (
 // history is what the clients of a cluster do and are told while it is hurt: producers of every
 // kind of topic, a consumer, a stream group, a queue group, and somebody who asks what is latest.
 type history struct {
-	cast     *cast
+	workload *workload
 	canary   *sdk.Canary
 	follower *follower
 	stream   *streamLedger
@@ -40,28 +40,28 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 	writing, stopWriters := context.WithCancel(ctx)
 	reading, stopReaders := context.WithCancel(ctx)
 	h.stopWriters, h.stopReaders = stopWriters, stopReaders
-	h.cast, err = newCast(ctx, r.Brokers(), slices.Concat(roles, queueRoles),
+	h.workload, err = newWorkload(ctx, r.Brokers(), slices.Concat(roles, queueRoles),
 		pulsemq.ClientDial(r.dial))
 	if err != nil {
 		return err
 	}
-	client := h.cast.client
-	h.cast.throttle = pick(r.stage, 100*time.Millisecond, 30*time.Millisecond)
-	h.cast.churn.rest = time.Second / 2 // between two new topics the cluster can be seen whole
-	if err := errors.Join(r.settled(ctx), h.cast.create(ctx)); err != nil {
+	client := h.workload.client
+	h.workload.throttle = pick(r.env, 100*time.Millisecond, 30*time.Millisecond)
+	h.workload.churn.rest = time.Second / 2 // between two new topics the cluster can be seen whole
+	if err := errors.Join(r.settled(ctx), h.workload.create(ctx)); err != nil {
 		return err
 	}
 	if _, err := r.admin().CreateTopic(ctx, pulsemq.TopicSpec{Name: minorityTopic}); err != nil {
 		return err
 	}
 	if h.canary, err = sdk.StartCanary(ctx, client,
-		pulsemq.TopicSpec{Name: canaryTopic, Partitions: 6}, h.cast.throttle); err != nil {
+		pulsemq.TopicSpec{Name: canaryTopic, Partitions: 6}, h.workload.throttle); err != nil {
 		return err
 	}
 	if h.follower, err = follow(reading, client, streamTopic); err != nil {
 		return err
 	}
-	h.stream, h.queue = newStreamLedger(h.cast.ledgers[streamTopic]),
+	h.stream, h.queue = newStreamLedger(h.workload.ledgers[streamTopic]),
 		&queueLedger{acked: map[place]int{}}
 	for range 2 {
 		g, err := client.NewGroupConsumer(streamGroup, pulsemq.GroupTopics(streamTopic),
@@ -79,23 +79,23 @@ func (h *history) begin(ctx context.Context, r *clusterRun, roles []role) (err e
 	}
 	h.readers.Go(func() { h.stream.askLatest(reading, client.Admin()) })
 	random := rand.New(rand.NewPCG(r.random.Uint64(), 0))
-	h.writers.Go(func() { h.cast.play(writing, random) })
+	h.writers.Go(func() { h.workload.run(writing, random) })
 	return nil
 }
 
 // hurt is told before each fault.
 func (h *history) hurt() {
 	for range leadersPerFault {
-		h.cast.crashed()
+		h.workload.crashed()
 	}
 }
 
 // verify ends the load, holds all that clients were told against what the topics have, and deletes
 // them.
-func (h *history) verify(ctx context.Context, s *stage) error {
+func (h *history) verify(ctx context.Context, s *env) error {
 	h.stopWriters()
 	h.writers.Wait()
-	c, admin := h.cast, h.cast.client.Admin()
+	c, admin := h.workload, h.workload.client.Admin()
 	if c.refusals() > 0 {
 		return fmt.Errorf("producers did not go on by themselves: %v", c.refused)
 	}
@@ -134,8 +134,8 @@ func (h *history) close() {
 	if h.canary != nil {
 		h.canary.Stop()
 	}
-	if h.cast != nil {
-		h.cast.close()
+	if h.workload != nil {
+		h.workload.close()
 	}
 	h.writers.Wait()
 	h.readers.Wait()

@@ -22,14 +22,14 @@ var nextRelease = []overlay.Edit{
 const nextLevel = uint16(core.LevelNewest) + 1
 
 // lackSource says why no other broker can be built here.
-func lackSource(*stage) error {
+func lackSource(*env) error {
 	if _, err := overlay.Root(context.Background()); err != nil {
 		return fmt.Errorf("building another broker needs the go command and the source: %w", err)
 	}
 	return nil
 }
 
-func playClusterUpgrade(ctx context.Context, s *stage) error {
+func runClusterUpgrade(ctx context.Context, s *env) error {
 	root, err := overlay.Root(ctx)
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func playClusterUpgrade(ctx context.Context, s *stage) error {
 	upgrade := func(r *clusterRun, ctx context.Context, n *process.Node) error {
 		return r.upgrade(ctx, n, next)
 	}
-	return (&clusterRun{stage: s}).play(ctx, []nodeFault{{name: "upgrade", begin: upgrade}})
+	return (&clusterRun{env: s}).run(ctx, []nodeFault{{name: "upgrade", begin: upgrade}})
 }
 
 // upgrade takes all nodes to the next release and one back, which is possible until the level is

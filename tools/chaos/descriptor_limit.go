@@ -15,7 +15,7 @@ import (
 
 var descriptorLimit = scenario{
 	name: "descriptors", what: "few file descriptors, many partitions and connections: refusals that say so, no crash, and an end to it",
-	lack: lackLauncher, play: playDescriptorLimit,
+	lack: lackLauncher, run: runDescriptorLimit,
 }
 
 const (
@@ -28,7 +28,7 @@ const (
 	fewerLine = "fewer connections are served than network.max-connections allows: file descriptors are limited"
 )
 
-func playDescriptorLimit(ctx context.Context, s *stage) error {
+func runDescriptorLimit(ctx context.Context, s *env) error {
 	for _, driver := range pick(s, []string{"auto"}, []string{"auto", "posix"}) {
 		if err := descriptorsOnce(ctx, s, driver); err != nil {
 			return fmt.Errorf("storage.disk=%s: %w", driver, err)
@@ -48,7 +48,7 @@ func wideRoles(partitions uint32) []role {
 	}
 }
 
-func descriptorsOnce(ctx context.Context, s *stage, driver string) error {
+func descriptorsOnce(ctx context.Context, s *env, driver string) error {
 	b := newBroker(s, "storage.disk="+driver, "storage.journal-size=32MiB")
 	b.data, b.log = b.data+"-"+driver, b.log+"-"+driver
 	b.limits = []string{fmt.Sprintf("descriptors=%d", descriptorsMax)}
@@ -56,7 +56,7 @@ func descriptorsOnce(ctx context.Context, s *stage, driver string) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, wideRoles(pick[uint32](s, 60, 150)))
+	c, err := startWorkload(ctx, b.Address, wideRoles(pick[uint32](s, 60, 150)))
 	if err != nil {
 		return err
 	}
@@ -67,10 +67,10 @@ func descriptorsOnce(ctx context.Context, s *stage, driver string) error {
 	}
 	var all sync.WaitGroup
 	defer all.Wait()
-	play, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
-	all.Go(func() { c.play(play, random) })
+	all.Go(func() { c.run(loadCtx, random) })
 	time.Sleep(pick(s, 300*time.Millisecond, 5*time.Second))
 
 	if n, err := b.logged(fewerLine); err != nil || n == 0 {
@@ -136,7 +136,7 @@ func descriptorsOnce(ctx context.Context, s *stage, driver string) error {
 }
 
 // connectionsOnce reaches network.max-connections: who comes later is told so.
-func connectionsOnce(ctx context.Context, s *stage) error {
+func connectionsOnce(ctx context.Context, s *env) error {
 	b := newBroker(s, fmt.Sprintf("network.max-connections=%d", connectionsMax))
 	if err := b.start(); err != nil {
 		return err

@@ -13,10 +13,10 @@ import (
 type diskFault struct {
 	name string
 	what string // in a line, for people
-	// play makes the disk fail while others send, and returns what the broker did wrong. Afterwards
+	// run makes the disk fail while others send, and returns what the broker did wrong. Afterwards
 	// the disk is whole and the broker runs. What was acknowledged is held against the ledgers
 	// after the round.
-	play func(context.Context, *plan) error
+	run func(context.Context, *plan) error
 }
 
 // diskFaults are all there are. Set when the program begins, since they are played by what looks

@@ -9,11 +9,11 @@ func diskScenarios() []scenario {
 	all := []scenario{
 		{name: "disk",
 			what: "every fault of the disk, with kill -9 and the loss of power in between",
-			lack: lackForgetful, play: playDisk},
+			lack: lackForgetful, run: runDisk},
 	}
 	for _, f := range diskFaults {
 		all = append(all, scenario{name: f.name, what: f.what, lack: lackForgetful,
-			play: func(ctx context.Context, s *stage) error {
+			run: func(ctx context.Context, s *env) error {
 				return s.diskPlan(f.name).run(ctx)
 			}})
 	}
@@ -22,13 +22,13 @@ func diskScenarios() []scenario {
 
 // diskPlan is a plan on the disk that forgets. Whether only the sync of a folder makes names
 // durable follows from the seed.
-func (s *stage) diskPlan(faults ...string) *plan {
+func (s *env) diskPlan(faults ...string) *plan {
 	return &plan{program: s.program, folder: s.folder, forgetful: s.forgetful,
 		strict: s.seed%2 == 0, brief: !s.long, faults: faults, rounds: s.rounds, seed: s.seed,
 		say: s.say}
 }
 
-func playDisk(ctx context.Context, s *stage) error {
+func runDisk(ctx context.Context, s *env) error {
 	faults := []string{"power", "kill"}
 	for _, f := range diskFaults {
 		faults = append(faults, f.name)

@@ -11,13 +11,13 @@ import (
 
 var fileLimit = scenario{
 	name: "file-size", what: "a limit on the size of files, below that of a segment: smaller segments, nothing lost",
-	lack: lackLauncher, play: playFileLimit,
+	lack: lackLauncher, run: runFileLimit,
 }
 
 // fileBytesMax is more than a journal file and less than a segment.
 const fileBytesMax = 6 << 20
 
-func playFileLimit(ctx context.Context, s *stage) error {
+func runFileLimit(ctx context.Context, s *env) error {
 	b := newBroker(s)
 	// Not even a journal file fits: it does not start, and says which file.
 	b.limits = []string{fmt.Sprintf("filebytes=%d", 1<<20)}
@@ -34,7 +34,7 @@ func playFileLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, []role{
+	c, err := startWorkload(ctx, b.Address, []role{
 		{name: "little", partitions: 2, config: map[string]string{"segment.bytes": "64MiB"},
 			sizes: []int{100, 20_000}, windows: 50},
 		{name: "big", partitions: 1, config: map[string]string{"segment.bytes": "64MiB"},
@@ -47,9 +47,9 @@ func playFileLimit(ctx context.Context, s *stage) error {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for range pick(s, 1, 5) {
-		play, stop := context.WithCancel(ctx)
+		loadCtx, stop := context.WithCancel(ctx)
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
-		all.Go(func() { c.play(play, random) })
+		all.Go(func() { c.run(loadCtx, random) })
 		err := eventually(ctx, time.Minute, func() error {
 			failures, err := b.metric("pulsemq_storage_failures_total")
 			if err == nil && failures < 3 {

@@ -15,7 +15,7 @@ import (
 
 var fullDisk = scenario{
 	name: "full-disk", what: "a disk without one free block, under load, at kill, at exit and at start",
-	lack: lackLoop, play: playFullDisk,
+	lack: lackLoop, run: runFullDisk,
 }
 
 const (
@@ -24,7 +24,7 @@ const (
 	fullDiskNotice = 15 * time.Second
 )
 
-func playFullDisk(ctx context.Context, s *stage) (err error) {
+func runFullDisk(ctx context.Context, s *env) (err error) {
 	disk, err := mountLoop(s.folder, fullDiskBytes)
 	if err != nil {
 		return err
@@ -36,12 +36,12 @@ func playFullDisk(ctx context.Context, s *stage) (err error) {
 		return err
 	}
 	defer func() { b.end() }() // before the unmount
-	c, err := startCast(ctx, b.Address, fullRoles)
+	c, err := startWorkload(ctx, b.Address, fullRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	f := &fullness{stage: s, disk: disk, broker: b, cast: c}
+	f := &fullness{env: s, disk: disk, broker: b, workload: c}
 	for round := range pick(s, 1, 12) {
 		for _, step := range []struct {
 			name string
@@ -80,11 +80,11 @@ var fullRoles = []role{
 
 // fullness is a broker whose disk fills and empties.
 type fullness struct {
-	stage  *stage
-	disk   *loopDisk
-	broker *broker
-	cast   *cast
-	turn   int
+	env      *env
+	disk     *loopDisk
+	broker   *broker
+	workload *workload
+	turn     int
 }
 
 // spare is the name of the topic that is deleted in this turn.
@@ -93,23 +93,23 @@ func (f *fullness) spare() string { return fmt.Sprintf("spare-%d", f.turn) }
 // fillUnderLoad takes all space away while messages are being sent, until producers are refused.
 func (f *fullness) fillUnderLoad(ctx context.Context) error {
 	f.turn++
-	if _, err := f.cast.client.Admin().CreateTopic(ctx,
+	if _, err := f.workload.client.Admin().CreateTopic(ctx,
 		pulsemq.TopicSpec{Name: f.spare(), Partitions: 2}); err != nil {
 		return err
 	}
-	play, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer stop()
-	hasty, err := f.cast.client.NewProducer(pulsemq.ProducerDeliveryTimeout(time.Second),
+	hasty, err := f.workload.client.NewProducer(pulsemq.ProducerDeliveryTimeout(time.Second),
 		pulsemq.ProducerLinger(0))
 	if err != nil {
 		return err
 	}
-	f.cast.producer = hasty // nobody waits until there is space
-	random := rand.New(rand.NewPCG(f.stage.random.Uint64(), 1))
-	all.Go(func() { f.cast.play(play, random) })
-	time.Sleep(time.Duration(200+f.stage.random.IntN(400)) * time.Millisecond)
+	f.workload.producer = hasty // nobody waits until there is space
+	random := rand.New(rand.NewPCG(f.env.random.Uint64(), 1))
+	all.Go(func() { f.workload.run(loadCtx, random) })
+	time.Sleep(time.Duration(200+f.env.random.IntN(400)) * time.Millisecond)
 	// Retention goes on freeing what the next writes would take: it is taken away again until the
 	// broker has noticed.
 	err = eventually(ctx, fullDiskNotice, func() error {
@@ -120,8 +120,8 @@ func (f *fullness) fillUnderLoad(ctx context.Context) error {
 	}
 	stop()
 	all.Wait()
-	for why := range f.cast.refused {
-		f.stage.say("refused: %s", why)
+	for why := range f.workload.refused {
+		f.env.say("refused: %s", why)
 	}
 	return f.disk.fill()
 }
@@ -137,10 +137,10 @@ func (f *fullness) full(want float64) error {
 
 // refused holds a message of each kind to being refused as it should be.
 func (f *fullness) refused(ctx context.Context) error {
-	for i := range f.cast.roles {
-		r := &f.cast.roles[i]
+	for i := range f.workload.roles {
+		r := &f.workload.roles[i]
 		size := r.sizes[len(r.sizes)-1]
-		if _, err := f.probe(ctx, f.cast.ledgers[r.name][0], size); !errors.Is(err,
+		if _, err := f.probe(ctx, f.workload.ledgers[r.name][0], size); !errors.Is(err,
 			proto.ErrStorageFull) {
 			return fmt.Errorf("a message for %s: %v; want STORAGE_FULL", r.name, err)
 		}
@@ -150,7 +150,7 @@ func (f *fullness) refused(ctx context.Context) error {
 
 // probe sends one message on a connection of its own.
 func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error) {
-	d, err := f.cast.client.Admin().DescribeTopic(ctx, l.topic)
+	d, err := f.workload.client.Admin().DescribeTopic(ctx, l.topic)
 	if err != nil {
 		return 0, err
 	}
@@ -159,7 +159,7 @@ func (f *fullness) probe(ctx context.Context, l *ledger, size int) (int64, error
 		return 0, err
 	}
 	defer line.close()
-	st := l.next(f.cast.writers.Add(1))
+	st := l.next(f.workload.writers.Add(1))
 	m, err := produceRequest(d.ID, l.partition, st.value(size))
 	if err != nil {
 		return 0, err
@@ -189,13 +189,13 @@ func (f *fullness) work(ctx context.Context) error {
 	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
 		return err
 	}
-	if _, err := f.cast.verify(ctx); err != nil {
+	if _, err := f.workload.verify(ctx); err != nil {
 		return fmt.Errorf("read: %w", err)
 	}
 	if err := eventually(ctx, fullDiskNotice, refill); err != nil {
 		return err
 	}
-	admin := f.cast.client.Admin()
+	admin := f.workload.client.Admin()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	// A new topic needs space, so it is refused like a message. What makes room works: deleting,
@@ -212,7 +212,7 @@ func (f *fullness) work(ctx context.Context) error {
 	if _, err := admin.DeleteTopic(ctx, f.spare()); err != nil {
 		return fmt.Errorf("delete a topic: %w", err)
 	}
-	l := f.cast.ledgers["little"][0]
+	l := f.workload.ledgers["little"][0]
 	d, err := admin.DescribeTopic(ctx, "little")
 	if err != nil {
 		return err
@@ -223,7 +223,7 @@ func (f *fullness) work(ctx context.Context) error {
 	if err != nil || start < middle {
 		return fmt.Errorf("trim to %d: the log starts at %d, %w", middle, start, err)
 	}
-	if _, err := f.cast.verify(ctx); err != nil {
+	if _, err := f.workload.verify(ctx); err != nil {
 		return fmt.Errorf("read after the trim: %w", err)
 	}
 	// What was freed by all of this must not end the test early.
@@ -244,7 +244,7 @@ func (f *fullness) terminate() error {
 // again ends the broker, takes what that freed, and starts it on the full disk: it serves
 // everything but producers.
 func (f *fullness) again(ctx context.Context, end func() error) error {
-	f.cast.crashed()
+	f.workload.crashed()
 	if err := end(); err != nil {
 		return err
 	}
@@ -258,7 +258,7 @@ func (f *fullness) again(ctx context.Context, end func() error) error {
 		func() error { return errors.Join(f.disk.fill(), f.refused(ctx)) }); err != nil {
 		return err
 	}
-	if _, err := f.cast.verify(ctx); err != nil {
+	if _, err := f.workload.verify(ctx); err != nil {
 		return fmt.Errorf("read: %w", err)
 	}
 	return f.broker.Alive()
@@ -269,9 +269,9 @@ func (f *fullness) recover(ctx context.Context) error {
 	if err := f.disk.release(); err != nil {
 		return err
 	}
-	for i := range f.cast.roles {
-		r := &f.cast.roles[i]
-		for _, l := range f.cast.ledgers[r.name] {
+	for i := range f.workload.roles {
+		r := &f.workload.roles[i]
+		for _, l := range f.workload.ledgers[r.name] {
 			if err := eventually(ctx, fullDiskNotice, func() error {
 				_, err := f.probe(ctx, l, r.sizes[len(r.sizes)-1])
 				return err
@@ -284,6 +284,6 @@ func (f *fullness) recover(ctx context.Context) error {
 	if err := eventually(ctx, fullDiskNotice, func() error { return f.full(0) }); err != nil {
 		return err
 	}
-	_, err := f.cast.verify(ctx)
+	_, err := f.workload.verify(ctx)
 	return err
 }

@@ -55,7 +55,7 @@ func (p *plan) failJournal(operation string) error {
 	if err != nil {
 		return err
 	}
-	p.cast.crashed()
+	p.workload.crashed()
 	hit, err := p.failOnce("fail %s %d EIO .jnl", operation, 1+p.random.IntN(60))
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ type loopDisk struct {
 }
 
 // lackLoop says why a small disk cannot be made.
-func lackLoop(*stage) error {
+func lackLoop(*env) error {
 	if os.Getuid() != 0 {
 		return errors.New("mounting a small disk needs root")
 	}

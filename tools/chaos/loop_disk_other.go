@@ -8,7 +8,7 @@ var errNoLoop = errors.New("small disks are mounted on Linux only")
 
 type loopDisk struct{ mount string }
 
-func lackLoop(*stage) error { return errNoLoop }
+func lackLoop(*env) error { return errNoLoop }
 
 func mountLoop(string, int64) (*loopDisk, error) { return nil, errNoLoop }
 

@@ -18,7 +18,7 @@ import (
 
 func main() {
 	launched(os.Args)
-	on := stage{}
+	on := env{}
 	var names, faults string
 	keep := false
 	flag.StringVar(&on.program, "bin", "bin/pulsemq", "the broker's `program`")
@@ -47,7 +47,7 @@ func list(text string) []string {
 	return strings.Split(text, ",")
 }
 
-func run(on stage, names, faults []string, keep bool) error {
+func run(on env, names, faults []string, keep bool) error {
 	if len(faults) > 0 && len(names) == 0 {
 		names = []string{"rounds"} // which are what faults are for
 	}
@@ -71,7 +71,7 @@ func run(on stage, names, faults []string, keep bool) error {
 	}
 	fmt.Printf("seed %d, folder %s\n", on.seed, on.folder)
 	on.say = func(format string, args ...any) { fmt.Printf(format+"\n", args...) }
-	if err := playAll(ctx, chosen, on); err != nil {
+	if err := runAll(ctx, chosen, on); err != nil {
 		return fmt.Errorf("%w\nseed %d; everything is left in %s", err, on.seed, on.folder)
 	}
 	if temporary && !keep {

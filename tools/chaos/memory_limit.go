@@ -19,7 +19,7 @@ import (
 
 var littleMemory = scenario{
 	name: "memory", what: "little memory, heavy load, consumers that do not read: OVERLOADED rather than an OOM kill, and an end to it",
-	lack: lackMemoryLimit, play: playMemoryLimit,
+	lack: lackMemoryLimit, run: runMemoryLimit,
 }
 
 const (
@@ -31,9 +31,9 @@ const (
 
 // lackMemoryLimit says why memory cannot be measured here. A control group that kills is used where
 // one can be made.
-func lackMemoryLimit(s *stage) error { return lackLauncher(s) }
+func lackMemoryLimit(s *env) error { return lackLauncher(s) }
 
-func playMemoryLimit(ctx context.Context, s *stage) error {
+func runMemoryLimit(ctx context.Context, s *env) error {
 	b := newBroker(s, fmt.Sprintf("memory.limit=%dMiB", memoryBytes>>20),
 		"network.slow-reader-timeout=5s")
 	group, err := newMemoryGroup(memoryBytes + memorySlack)
@@ -47,7 +47,7 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }() // before its group goes
-	c, err := startCast(ctx, b.Address, []role{
+	c, err := startWorkload(ctx, b.Address, []role{
 		{name: "little", partitions: 4, config: map[string]string{"segment.bytes": "1MiB",
 			"max.message.bytes": "512KiB"}, sizes: []int{100, 100, 2000}, windows: 500},
 		{name: "big", partitions: 4, config: map[string]string{"segment.bytes": "8MiB",
@@ -63,10 +63,10 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	}
 	var all sync.WaitGroup
 	defer all.Wait()
-	play, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
-	all.Go(func() { c.play(play, random) })
+	all.Go(func() { c.run(loadCtx, random) })
 	if err := eventually(ctx, time.Minute, func() error {
 		if _, acked := c.counts(); acked == 0 {
 			return errors.New("there is nothing to read: no message was acknowledged")
@@ -77,7 +77,7 @@ func playMemoryLimit(ctx context.Context, s *stage) error {
 	}
 
 	flood := floodOf(b.Address, d.ID, pick(s, 40, 200))
-	all.Go(func() { flood.run(play) })
+	all.Go(func() { flood.run(loadCtx) })
 	until := time.Now().Add(pick(s, 2*time.Second, 60*time.Second))
 	// The load continues until the broker pushes back, which takes longer on a busy machine.
 	for pushedBack := false; time.Now().Before(until) || !pushedBack; {

@@ -45,7 +45,7 @@ func newNetwork(nodes int) (*network, error) {
 }
 
 // lackNetwork says why no network can be made here.
-func lackNetwork(*stage) error {
+func lackNetwork(*env) error {
 	n, err := newNetwork(1)
 	if n.remove(); err != nil {
 		return fmt.Errorf("network namespaces need Linux, root and iproute2: %w", err)

@@ -12,13 +12,13 @@ import (
 
 var pause = scenario{
 	name: "pause", what: "SIGSTOP for 30 s and SIGCONT under load: nothing stale, nothing twice, clients go on",
-	lack: anywhere, play: playPause,
+	lack: anywhere, run: runPause,
 }
 
-// playPause stops a broker whose deadlines are all shorter than the pause. Two producers are at
+// runPause stops a broker whose deadlines are all shorter than the pause. Two producers are at
 // work: one that waits through the pause, and one that gives its messages up during it; those must
 // be there once or not at all. A consumer follows through it.
-func playPause(ctx context.Context, s *stage) error {
+func runPause(ctx context.Context, s *env) error {
 	length := pick(s, 2*time.Second, 30*time.Second)
 	b := newBroker(s, "network.idle-timeout=2s", "network.keepalive=1s",
 		"network.slow-reader-timeout=1s")
@@ -26,12 +26,12 @@ func playPause(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, syncRoles)
+	c, err := startWorkload(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	hasty, err := newCast(ctx, b.Address,
+	hasty, err := newWorkload(ctx, b.Address,
 		[]role{{name: "hasty", partitions: 2, sizes: []int{300}, windows: 20}})
 	if err != nil {
 		return err
@@ -49,13 +49,13 @@ func playPause(ctx context.Context, s *stage) error {
 	if err != nil {
 		return err
 	}
-	play, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer stop()
-	for i, one := range []*cast{c, hasty} {
+	for i, one := range []*workload{c, hasty} {
 		random := rand.New(rand.NewPCG(s.seed, uint64(i)))
-		all.Go(func() { one.play(play, random) })
+		all.Go(func() { one.run(loadCtx, random) })
 	}
 	for range pick(s, 1, 3) {
 		time.Sleep(500 * time.Millisecond)
@@ -83,7 +83,7 @@ func playPause(ctx context.Context, s *stage) error {
 			return err
 		}
 		began := time.Now()
-		for _, one := range []*cast{c, hasty} {
+		for _, one := range []*workload{c, hasty} {
 			_, at := one.counts()
 			if err := eventually(ctx, 20*time.Second, func() error {
 				if _, now := one.counts(); now == at {
@@ -116,7 +116,7 @@ func playPause(ctx context.Context, s *stage) error {
 	if err := behind.caughtUp(ctx, c.ledgers["little"]); err != nil {
 		return err
 	}
-	for _, one := range []*cast{c, hasty} {
+	for _, one := range []*workload{c, hasty} {
 		if _, err := one.verify(ctx); err != nil {
 			return err
 		}

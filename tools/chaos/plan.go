@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// roundsPerCast is after how many rounds all topics are deleted and created anew, so that
+	// roundsPerWorkload is after how many rounds all topics are deleted and created anew, so that
 	// reading everything back stays short, and names are used again.
-	roundsPerCast = 4
+	roundsPerWorkload = 4
 
 	auditWait   = 2 * time.Minute
 	deliverWait = time.Minute
@@ -41,16 +41,16 @@ type plan struct {
 	seed      uint64
 	say       func(format string, args ...any)
 
-	random  *rand.Rand
-	disk    *forgetfulDisk
-	process *process.Process
-	listen  string // the broker keeps its port through restarts
-	cast    *cast
-	prober  *pulsemq.Client // has a connection of its own
-	shards  int             // of the broker that runs
-	driver  string          // its disk's
-	played  map[string]int  // how often each fault was played
-	began   int             // how many rounds were begun
+	random    *rand.Rand
+	disk      *forgetfulDisk
+	process   *process.Process
+	listen    string // the broker keeps its port through restarts
+	workload  *workload
+	prober    *pulsemq.Client // has a connection of its own
+	shards    int             // of the broker that runs
+	driver    string          // its disk's
+	roundsRun map[string]int  // how often each fault was played
+	began     int             // how many rounds were begun
 }
 
 func (p *plan) run(ctx context.Context) (err error) {
@@ -63,7 +63,7 @@ func (p *plan) run(ctx context.Context) (err error) {
 			return fmt.Errorf("the fault %s needs --forgetful", f)
 		}
 	}
-	p.played = map[string]int{}
+	p.roundsRun = map[string]int{}
 	p.random, p.listen = rand.New(rand.NewPCG(p.seed, 0)), "127.0.0.1:0"
 	if err := os.MkdirAll(p.folder, 0o700); err != nil {
 		return err
@@ -86,23 +86,23 @@ func (p *plan) run(ctx context.Context) (err error) {
 	if err := p.start(); err != nil {
 		return err
 	}
-	if p.cast, err = newCast(ctx, p.process.Address, allRoles); err != nil {
+	if p.workload, err = newWorkload(ctx, p.process.Address, allRoles); err != nil {
 		return err
 	}
-	defer p.cast.close()
+	defer p.workload.close()
 	if p.disk != nil {
 		if err := p.makeProbe(ctx); err != nil {
 			return err
 		}
 		defer p.prober.Close()
 	}
-	p.cast.powerCut = slices.ContainsFunc(p.faults, func(f string) bool {
+	p.workload.powerCut = slices.ContainsFunc(p.faults, func(f string) bool {
 		return f == "power" || diskFaultOf(f) != nil
 	})
 	for round := range p.rounds {
 		p.began = round + 1
-		if round%roundsPerCast == 0 || p.cast.hurt() {
-			if err := p.recast(ctx, round); err != nil {
+		if round%roundsPerWorkload == 0 || p.workload.hurt() {
+			if err := p.renewWorkload(ctx, round); err != nil {
 				return fmt.Errorf("round %d: %w", round, err)
 			}
 		}
@@ -118,7 +118,7 @@ func (p *plan) run(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		p.say("played %v; injected %v", p.played, injected)
+		p.say("played %v; injected %v", p.roundsRun, injected)
 	}
 	last := p.process
 	p.process = nil
@@ -139,13 +139,13 @@ func (p *plan) keepMetrics() {
 	}
 }
 
-func (p *plan) recast(ctx context.Context, round int) error {
+func (p *plan) renewWorkload(ctx context.Context, round int) error {
 	if round > 0 {
-		if err := p.cast.remove(ctx); err != nil {
+		if err := p.workload.remove(ctx); err != nil {
 			return err
 		}
 	}
-	return p.cast.create(ctx)
+	return p.workload.create(ctx)
 }
 
 // start starts the broker with what may differ between two runs on one folder.
@@ -184,13 +184,13 @@ func (p *plan) dataRoot() string {
 // round is load, one to three faults, and an audit.
 func (p *plan) round(ctx context.Context, number int) error {
 	began := time.Now()
-	p.cast.pace = time.Duration(p.random.IntN(3)) * time.Millisecond
-	play, stop := context.WithCancel(ctx)
+	p.workload.pace = time.Duration(p.random.IntN(3)) * time.Millisecond
+	loadCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	played := make(chan struct{})
+	loadDone := make(chan struct{})
 	go func() {
-		p.cast.play(play, rand.New(rand.NewPCG(p.seed, uint64(number)+1)))
-		close(played)
+		p.workload.run(loadCtx, rand.New(rand.NewPCG(p.seed, uint64(number)+1)))
+		close(loadDone)
 	}()
 	var done []string
 	for n := range 1 + p.random.IntN(3) {
@@ -200,7 +200,7 @@ func (p *plan) round(ctx context.Context, number int) error {
 			fault = p.faults[p.random.IntN(len(p.faults))]
 		}
 		done = append(done, fault)
-		p.played[fault]++
+		p.roundsRun[fault]++
 		if err := p.fault(ctx, fault); err != nil {
 			stop()
 			return fmt.Errorf("%s: %w", strings.Join(done, ", "), err)
@@ -208,17 +208,17 @@ func (p *plan) round(ctx context.Context, number int) error {
 	}
 	time.Sleep(time.Duration(p.random.IntN(300)) * time.Millisecond)
 	stop()
-	<-played
+	<-loadDone
 	if err := p.process.Alive(); err != nil {
 		return err
 	}
-	records, err := p.cast.verify(ctx)
+	records, err := p.workload.verify(ctx)
 	if err != nil {
 		return fmt.Errorf("after %s: %w", strings.Join(done, ", "), err)
 	}
-	sent, acked := p.cast.counts()
+	sent, acked := p.workload.counts()
 	p.say("round %d: %s; %d sent, %d acknowledged, %d read back, refused %v; %v", number,
-		strings.Join(done, ", "), sent, acked, records, p.cast.refused,
+		strings.Join(done, ", "), sent, acked, records, p.workload.refused,
 		time.Since(began).Round(time.Millisecond))
 	return nil
 }
@@ -229,7 +229,7 @@ var processFaults = []string{"kill", "term", "pause", "power"}
 // fault does one thing to the broker; afterwards it runs.
 func (p *plan) fault(ctx context.Context, name string) error {
 	if f := diskFaultOf(name); f != nil {
-		return f.play(ctx, p)
+		return f.run(ctx, p)
 	}
 	switch name {
 	case "pause":
@@ -239,7 +239,7 @@ func (p *plan) fault(ctx context.Context, name string) error {
 			return err
 		}
 	case "kill":
-		p.cast.crashed()
+		p.workload.crashed()
 		if err := p.process.Kill(); err != nil {
 			return err
 		}
@@ -253,7 +253,7 @@ func (p *plan) fault(ctx context.Context, name string) error {
 
 // losePower cuts the power and brings it back; the broker is gone then.
 func (p *plan) losePower() error {
-	p.cast.crashed()
+	p.workload.crashed()
 	if err := p.disk.cut(p.random); err != nil {
 		return err
 	}

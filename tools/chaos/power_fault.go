@@ -38,7 +38,7 @@ var powerFaults = []diskFault{
 			if err != nil {
 				return err
 			}
-			p.cast.crashed()
+			p.workload.crashed()
 			if _, err := p.disk.hit(number, 3*time.Second); err != nil {
 				if !errors.Is(err, errNotHit) {
 					return err
@@ -85,7 +85,7 @@ var powerFaults = []diskFault{
 		if err != nil {
 			return err
 		}
-		p.cast.crashed()
+		p.workload.crashed()
 		p.process.Terminate() // how it ends is its own affair when the power goes
 		_, err = p.disk.hit(number, 0)
 		cut := err == nil
@@ -144,7 +144,7 @@ func (p *plan) startDarkly(times int) error {
 				return err
 			}
 		default:
-			p.cast.crashed()
+			p.workload.crashed()
 			if err := p.regainPower(); err != nil {
 				return err
 			}

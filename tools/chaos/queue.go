@@ -13,7 +13,7 @@ import (
 
 var queueRounds = scenario{
 	name: "queue", what: "kill -9 at random moments while a queue group acks: nothing acked comes again, each poisoned message is one dead letter",
-	lack: anywhere, play: playQueue,
+	lack: anywhere, run: runQueue,
 }
 
 const (
@@ -69,15 +69,15 @@ func (l *queueLedger) ack(at place, attempt int) {
 	l.acked[at] = attempt
 }
 
-// playQueue kills the broker again and again under a producer and the members of a queue group. In
+// runQueue kills the broker again and again under a producer and the members of a queue group. In
 // the end everything is settled: acked by somebody, or a dead letter, once.
-func playQueue(ctx context.Context, s *stage) error {
+func runQueue(ctx context.Context, s *env) error {
 	b := newBroker(s)
 	if err := b.start(); err != nil {
 		return err
 	}
 	defer b.end()
-	c, err := newCast(ctx, b.Address, queueRoles)
+	c, err := newWorkload(ctx, b.Address, queueRoles)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func playQueue(ctx context.Context, s *stage) error {
 	sending, enough := context.WithCancel(ctx)
 	defer enough()
 	var load sync.WaitGroup
-	load.Go(func() { c.play(sending, rand.New(rand.NewPCG(s.seed, 1))) })
+	load.Go(func() { c.run(sending, rand.New(rand.NewPCG(s.seed, 1))) })
 	kills := pick(s, 4, 100)
 	for range kills {
 		time.Sleep(time.Duration(100+s.random.IntN(500)) * time.Millisecond)
@@ -186,7 +186,7 @@ func queueDone(ctx context.Context, client *pulsemq.Client) error {
 
 // audit compares the messages with the dead letters: each that is poisoned is one of them, once,
 // and no other is.
-func (l *queueLedger) audit(ctx context.Context, c *cast) (letters int, err error) {
+func (l *queueLedger) audit(ctx context.Context, c *workload) (letters int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.faults) > 0 {
@@ -245,7 +245,7 @@ func (l *queueLedger) audit(ctx context.Context, c *cast) (letters int, err erro
 }
 
 // hasAcked says whether the ack of a message was answered.
-func (l *queueLedger) hasAcked(c *cast, s stamp) bool {
+func (l *queueLedger) hasAcked(c *workload, s stamp) bool {
 	for _, ledger := range c.ledgers[queueTopic] {
 		if offset, ok := ledger.where[s]; ok {
 			_, acked := l.acked[place{ledger.partition, offset}]

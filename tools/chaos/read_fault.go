@@ -39,17 +39,17 @@ type oldSegment struct {
 
 // oldSegments are those of topics from which nothing is removed.
 func (p *plan) oldSegments(ctx context.Context) (found []oldSegment, err error) {
-	for i := range p.cast.roles {
-		r := &p.cast.roles[i]
+	for i := range p.workload.roles {
+		r := &p.workload.roles[i]
 		if r.trims || r.keys > 0 || r.config["retention.bytes"] != "" ||
 			r.config["durability"] != "" {
 			continue
 		}
-		d, err := p.cast.client.Admin().DescribeTopic(ctx, r.name)
+		d, err := p.workload.client.Admin().DescribeTopic(ctx, r.name)
 		if err != nil {
 			return nil, err
 		}
-		for _, l := range p.cast.ledgers[r.name] {
+		for _, l := range p.workload.ledgers[r.name] {
 			folder := filepath.Join(p.dataRoot(), "data", "topics", d.ID.String(),
 				strconv.Itoa(int(l.partition)))
 			entries, err := os.ReadDir(folder)
@@ -188,8 +188,8 @@ func (p *plan) readThrough(ctx context.Context, l *ledger) (records []found, gap
 	err error) {
 	ctx, cancel := context.WithTimeout(ctx, auditWait)
 	defer cancel()
-	p.cast.resting.Store(true)
-	defer p.cast.resting.Store(false)
+	p.workload.resting.Store(true)
+	defer p.workload.resting.Store(false)
 	k, err := p.prober.NewConsumer(pulsemq.ConsumerStopAtEnd(), pulsemq.ConsumerSkipCorrupt(true))
 	if err != nil {
 		return nil, nil, err

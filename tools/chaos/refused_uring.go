@@ -14,11 +14,11 @@ import (
 
 var refusedUring = scenario{
 	name: "refused-uring", what: "io_uring refused, as containers and old kernels do: worker threads take over and say so",
-	lack: lackLauncher, play: playRefusedUring,
+	lack: lackLauncher, run: runRefusedUring,
 }
 
 // lackLauncher says why a broker cannot be started under limits.
-func lackLauncher(*stage) error {
+func lackLauncher(*env) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("limits are set on Linux only")
 	}
@@ -28,7 +28,7 @@ func lackLauncher(*stage) error {
 // fallbackLine is what the log says when worker threads take over.
 const fallbackLine = "io_uring cannot be used: worker threads do the disk's work, which is slower"
 
-func playRefusedUring(ctx context.Context, s *stage) error {
+func runRefusedUring(ctx context.Context, s *env) error {
 	for _, refusal := range []struct {
 		errno syscall.Errno
 		who   string
@@ -40,7 +40,7 @@ func playRefusedUring(ctx context.Context, s *stage) error {
 	return nil
 }
 
-func refusedUringOnce(ctx context.Context, s *stage, errno syscall.Errno) error {
+func refusedUringOnce(ctx context.Context, s *env, errno syscall.Errno) error {
 	limit := fmt.Sprintf("refuse-uring=%d", errno)
 	b := newBroker(s, "storage.disk=uring")
 	b.data += fmt.Sprint("-", int(errno))
@@ -59,7 +59,7 @@ func refusedUringOnce(ctx context.Context, s *stage, errno syscall.Errno) error 
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, syncRoles)
+	c, err := startWorkload(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
@@ -72,10 +72,10 @@ func refusedUringOnce(ctx context.Context, s *stage, errno syscall.Errno) error 
 		if uring, err := b.metric("pulsemq_disk_io_uring"); err != nil || uring != 0 {
 			return fmt.Errorf("pulsemq_disk_io_uring is %v (%v)", uring, err)
 		}
-		play, stop := context.WithCancel(ctx)
+		loadCtx, stop := context.WithCancel(ctx)
 		var all sync.WaitGroup
 		random := rand.New(rand.NewPCG(s.random.Uint64(), 1))
-		all.Go(func() { c.play(play, random) })
+		all.Go(func() { c.run(loadCtx, random) })
 		time.Sleep(time.Duration(200+s.random.IntN(300)) * time.Millisecond)
 		err := errors.Join(b.Kill(), b.restart())
 		stop()

@@ -15,12 +15,12 @@ import (
 
 var restart = scenario{
 	name: "restart", what: "2,000 partitions with data, kill -9, start, kill -9 in the middle of the start, start: alive at once, ready later",
-	lack: anywhere, play: playRestart,
+	lack: anywhere, run: runRestart,
 }
 
 var restartFull = scenario{
 	name: "restart-full", what: "the same on a disk without one free block",
-	lack: lackLoop, play: playRestartFull,
+	lack: lackLoop, run: runRestartFull,
 }
 
 const (
@@ -42,11 +42,11 @@ const (
 	topicPartitionsMax = 500
 )
 
-func playRestart(ctx context.Context, s *stage) error {
-	return playRestartOn(ctx, s, newRestartBroker(s), nil)
+func runRestart(ctx context.Context, s *env) error {
+	return runRestartOn(ctx, s, newRestartBroker(s), nil)
 }
 
-func playRestartFull(ctx context.Context, s *stage) (err error) {
+func runRestartFull(ctx context.Context, s *env) (err error) {
 	disk, err := mountLoop(s.folder, pick[int64](s, 1<<30, 6<<30))
 	if err != nil {
 		return err
@@ -54,23 +54,23 @@ func playRestartFull(ctx context.Context, s *stage) (err error) {
 	defer func() { err = errors.Join(err, disk.unmount()) }()
 	b := newRestartBroker(s)
 	b.data = filepath.Join(disk.mount, "data")
-	return playRestartOn(ctx, s, b, disk)
+	return runRestartOn(ctx, s, b, disk)
 }
 
 // newRestartBroker has segments that do not vanish and a journal that holds a good part of what is
 // written.
-func newRestartBroker(s *stage) *broker {
+func newRestartBroker(s *env) *broker {
 	return newBroker(s, "storage.journal-size=64MiB", "storage.journal-file-size=8MiB",
 		"broker.shards=2", "memory.limit=512MiB")
 }
 
-func playRestartOn(ctx context.Context, s *stage, b *broker, disk *loopDisk) error {
+func runRestartOn(ctx context.Context, s *env, b *broker, disk *loopDisk) error {
 	defer func() { b.end() }()
 	if err := b.start(); err != nil {
 		return err
 	}
 	partitions := pick(s, 150, 2000)
-	c, err := startCast(ctx, b.Address, restartRoles(partitions))
+	c, err := startWorkload(ctx, b.Address, restartRoles(partitions))
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func restartRoles(partitions int) (roles []role) {
 
 // fillAll writes a few messages to every partition, small ones and large ones, so that each has
 // frames in its segment and some of them in the journal alone.
-func fillAll(ctx context.Context, c *cast, messages int) error {
+func fillAll(ctx context.Context, c *workload, messages int) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	var all sync.WaitGroup
@@ -193,7 +193,7 @@ func fillAll(ctx context.Context, c *cast, messages int) error {
 }
 
 // restartOnce starts the broker and watches the start as an operator does.
-func restartOnce(s *stage, b *broker, partitions int) (full time.Duration, err error) {
+func restartOnce(s *env, b *broker, partitions int) (full time.Duration, err error) {
 	began := time.Now()
 	if err := b.launch(); err != nil {
 		return 0, err

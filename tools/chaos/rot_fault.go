@@ -40,7 +40,7 @@ var rotFault = diskFault{"rot",
 			if err := json.Unmarshal([]byte(answer), &places); err != nil {
 				return err
 			}
-			for _, l := range p.cast.ledgers[s.ledger.topic] {
+			for _, l := range p.workload.ledgers[s.ledger.topic] {
 				l.mu.Lock()
 				l.hurt = l.hurt || l == s.ledger
 				l.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 // Rounds of random faults under load: see plan.
 var roundScenarios = []scenario{
 	{name: "rounds", what: "kill -9, SIGTERM and SIGSTOP at random moments under load",
-		lack: anywhere, play: playRounds},
+		lack: anywhere, run: runRounds},
 	{name: "power",
 		what: "power lost at random moments under load: the disk forgets what was not synced",
-		lack: lackForgetful, play: playPower},
+		lack: lackForgetful, run: runPower},
 }
 
-func playRounds(ctx context.Context, s *stage) error {
+func runRounds(ctx context.Context, s *env) error {
 	faults := s.faults
 	if len(faults) == 0 {
 		faults = []string{"kill", "kill", "term", "pause"}
@@ -29,12 +29,12 @@ func playRounds(ctx context.Context, s *stage) error {
 	return p.run(ctx)
 }
 
-func playPower(ctx context.Context, s *stage) error {
+func runPower(ctx context.Context, s *env) error {
 	return s.diskPlan("power", "power", "kill").run(ctx)
 }
 
 // lackForgetful says why the disk that forgets cannot be mounted.
-func lackForgetful(s *stage) error {
+func lackForgetful(s *env) error {
 	switch {
 	case os.Getuid() != 0:
 		return errors.New("mounting a disk that forgets needs root")

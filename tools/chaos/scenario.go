@@ -15,9 +15,9 @@ import (
 // scenario is one way to hurt a broker, with the outcome that it has to have.
 type scenario struct {
 	name string
-	what string             // in a line, for people
-	lack func(*stage) error // why it cannot run here; nil when it can
-	play func(context.Context, *stage) error
+	what string           // in a line, for people
+	lack func(*env) error // why it cannot run here; nil when it can
+	run  func(context.Context, *env) error
 }
 
 // scenarios are all there are, in the order in which they are played.
@@ -25,8 +25,8 @@ var scenarios = slices.Concat(roundScenarios,
 	[]scenario{ackedKill, queueRounds, terminate, pause, fullDisk, refusedUring, descriptorLimit,
 		fileLimit, littleMemory, restart, restartFull, steady}, clusterScenarios)
 
-// stage is where a scenario plays, and how far it goes.
-type stage struct {
+// env is where a scenario plays, and how far it goes.
+type env struct {
 	program   string // the broker
 	forgetful string // the program of the disk that forgets; empty where there is none
 	folder    string // of this scenario alone
@@ -40,14 +40,14 @@ type stage struct {
 }
 
 // pick is a size for the long form and one for the short form.
-func pick[T any](s *stage, short, long T) T {
+func pick[T any](s *env, short, long T) T {
 	if s.long {
 		return long
 	}
 	return short
 }
 
-func anywhere(*stage) error { return nil }
+func anywhere(*env) error { return nil }
 
 // scenarioNames are the names, for messages.
 func scenarioNames() string {
@@ -73,9 +73,9 @@ func choose(names []string) (chosen []scenario, err error) {
 	return chosen, nil
 }
 
-// playAll plays scenarios one after the other, each in a folder of its own, says of each what
+// runAll plays scenarios one after the other, each in a folder of its own, says of each what
 // became of it, and fails with those that failed. The folder of one that failed stays.
-func playAll(ctx context.Context, chosen []scenario, on stage) error {
+func runAll(ctx context.Context, chosen []scenario, on env) error {
 	var failed []error
 	var skipped, passed int
 	for _, one := range chosen {
@@ -86,7 +86,7 @@ func playAll(ctx context.Context, chosen []scenario, on stage) error {
 		}
 		on.say("---- %-12s %s", one.name, one.what)
 		began := time.Now()
-		err := playOne(ctx, one, on)
+		err := runOne(ctx, one, on)
 		took := time.Since(began).Round(100 * time.Millisecond)
 		if ctx.Err() != nil {
 			return errors.Join(append(failed, ctx.Err())...)
@@ -103,14 +103,14 @@ func playAll(ctx context.Context, chosen []scenario, on stage) error {
 	return errors.Join(failed...)
 }
 
-// playOne plays a scenario and removes its folder when it passed.
-func playOne(ctx context.Context, one scenario, on stage) error {
+// runOne plays a scenario and removes its folder when it passed.
+func runOne(ctx context.Context, one scenario, on env) error {
 	on.folder = filepath.Join(on.folder, one.name)
 	on.random = rand.New(rand.NewPCG(on.seed, 0))
 	if err := os.MkdirAll(on.folder, 0o700); err != nil {
 		return err
 	}
-	if err := one.play(ctx, &on); err != nil {
+	if err := one.run(ctx, &on); err != nil {
 		return err
 	}
 	return os.RemoveAll(on.folder)

@@ -37,7 +37,7 @@ func (p *plan) failSegment(operation string) error {
 	if operation == "fsyncdir" || operation == "fallocate" || operation == "create" {
 		nth = 1 + p.random.IntN(4) // they are rare
 	}
-	p.cast.crashed() // the partition may lose what it did not promise to keep
+	p.workload.crashed() // the partition may lose what it did not promise to keep
 	hit, err := p.failOnce("fail %s %d EIO %s", operation, nth, path)
 	if err != nil {
 		return err

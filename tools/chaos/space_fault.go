@@ -25,7 +25,7 @@ var spaceFault = diskFault{"no-space", "ENOSPC wherever a file grows, also durin
 				return err
 			}
 		}
-		p.cast.crashed() // a write that was refused takes what was not promised along
+		p.workload.crashed() // a write that was refused takes what was not promised along
 		err := p.spaceIsOut(ctx)
 		counts, disarm := p.disk.disarm()
 		if err = errors.Join(err, disarm); err != nil {
@@ -74,7 +74,7 @@ func (p *plan) spaceIsOut(ctx context.Context) error {
 
 // readSome reads a partition from its start to its end.
 func (p *plan) readSome(ctx context.Context) error {
-	ledgers := p.cast.ledgers["small"]
+	ledgers := p.workload.ledgers["small"]
 	_, gaps, err := p.readThrough(ctx, ledgers[p.random.IntN(len(ledgers))])
 	if err == nil && len(gaps) > 0 {
 		err = fmt.Errorf("%v are called damaged", gaps)

@@ -11,7 +11,7 @@ import (
 
 var steady = scenario{
 	name: "steady", what: "1,000 segment rolls, 50 times creating and deleting topics, 10,000 partitions: descriptors and memory flat, the metrics page within a second",
-	lack: lackLauncher, play: playSteady,
+	lack: lackLauncher, run: runSteady,
 }
 
 const (
@@ -25,15 +25,15 @@ const (
 	scrapeMax = time.Second
 )
 
-// playSteady does everything once to warm up, and then again many times: what is open and resident
+// runSteady does everything once to warm up, and then again many times: what is open and resident
 // afterwards must not depend on how often.
-func playSteady(ctx context.Context, s *stage) error {
+func runSteady(ctx context.Context, s *env) error {
 	b := newBroker(s, "memory.limit=192MiB")
 	if err := b.start(); err != nil {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, []role{
+	c, err := startWorkload(ctx, b.Address, []role{
 		{name: "rolled", partitions: 4, config: map[string]string{"segment.bytes": "1MiB",
 			"max.message.bytes": "1000KiB", "retention.bytes": "3MiB"}},
 	})
@@ -110,7 +110,7 @@ func measure(b *broker) (u usage, err error) {
 }
 
 // roll writes as much as fills so many segments, one message to a bit more than half of one.
-func roll(ctx context.Context, c *cast, segments int) error {
+func roll(ctx context.Context, c *workload, segments int) error {
 	writer := c.writers.Add(1)
 	ledgers := c.ledgers["rolled"]
 	window := make(chan error, 8)
@@ -143,7 +143,7 @@ func roll(ctx context.Context, c *cast, segments int) error {
 }
 
 // createAndDelete makes topics, writes to them, reads them and deletes them again.
-func createAndDelete(ctx context.Context, c *cast, loops int) error {
+func createAndDelete(ctx context.Context, c *workload, loops int) error {
 	admin := c.client.Admin()
 	for n := range loops {
 		name := fmt.Sprintf("passing-%d", n%3)
@@ -174,7 +174,7 @@ func createAndDelete(ctx context.Context, c *cast, loops int) error {
 
 // scrapeMany looks how long the metrics page takes with many partitions, while messages are
 // written, and how large it is.
-func scrapeMany(ctx context.Context, s *stage, b *broker, c *cast) error {
+func scrapeMany(ctx context.Context, s *env, b *broker, c *workload) error {
 	partitions := pick(s, 1000, 10_000)
 	const each = 1000
 	for n := range partitions / each {

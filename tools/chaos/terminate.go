@@ -14,7 +14,7 @@ import (
 
 var terminate = scenario{
 	name: "terminate", what: "SIGTERM under load: what is under way is answered, the exit is clean and in time",
-	lack: anywhere, play: playTerminate,
+	lack: anywhere, run: runTerminate,
 }
 
 // syncRoles are topics at the default durability with small files, for scenarios that need load
@@ -32,13 +32,13 @@ const (
 	terminateGrace = 5 * time.Second
 )
 
-func playTerminate(ctx context.Context, s *stage) error {
+func runTerminate(ctx context.Context, s *env) error {
 	b := newBroker(s, "broker.shutdown-timeout="+terminateLimit.String())
 	if err := b.start(); err != nil {
 		return err
 	}
 	defer func() { b.end() }()
-	c, err := startCast(ctx, b.Address, syncRoles)
+	c, err := startWorkload(ctx, b.Address, syncRoles)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func playTerminate(ctx context.Context, s *stage) error {
 	return nil
 }
 
-func terminateOnce(ctx context.Context, s *stage, b *broker, c *cast, topic pulsemq.TopicID) error {
+func terminateOnce(ctx context.Context, s *env, b *broker, c *workload, topic pulsemq.TopicID) error {
 	// One line falls silent just before the signal: whatever it has sent must be answered. The
 	// other goes on, and all that it is told must be a reason to come again.
 	var lines []*pipeline
@@ -71,7 +71,7 @@ func terminateOnce(ctx context.Context, s *stage, b *broker, c *cast, topic puls
 		defer p.close()
 		lines = append(lines, p)
 	}
-	play, stop := context.WithCancel(ctx)
+	loadCtx, stop := context.WithCancel(ctx)
 	silence, over := make(chan struct{}), make(chan struct{})
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -79,7 +79,7 @@ func terminateOnce(ctx context.Context, s *stage, b *broker, c *cast, topic puls
 	defer hush()
 	defer stop()
 	seed := s.random.Uint64()
-	all.Go(func() { c.play(play, rand.New(rand.NewPCG(seed, 1))) })
+	all.Go(func() { c.run(loadCtx, rand.New(rand.NewPCG(seed, 1))) })
 	quiet := make(chan error, 1)
 	go func() { quiet <- lines[0].pump(silence) }()
 	all.Go(func() { lines[1].pump(over) })

@@ -16,7 +16,7 @@ import (
 // issue writes a Secret as cert-manager does, with a CA of its own.
 func (r *release) issue(secret string, names ...string) {
 	dir := r.secret(secretKey{Name: secret})
-	authority := must(secure.OpenAuthority(filepath.Join(r.dir, secret+"-ca")))
+	authority := must(secure.OpenCA(filepath.Join(r.dir, secret+"-ca")))
 	r.write(filepath.Join("secrets", secret, "ca.crt"), string(must(os.ReadFile(authority.Cert))))
 	check(authority.Issue(secure.Files{Cert: dir + "/tls.crt", Key: dir + "/tls.key"}, names,
 		90*core.Day, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth))

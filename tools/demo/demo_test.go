@@ -34,8 +34,8 @@ echo '{"records":%d,"read_back":{"records":%d}}' > "$2"
 `
 )
 
-// stage makes a folder of programs, and one for temporary files, which is watched.
-func stage(t *testing.T, broker, bench string) (bin, temporary string) {
+// testEnv makes a folder of programs, and one for temporary files, which is watched.
+func testEnv(t *testing.T, broker, bench string) (bin, temporary string) {
 	t.Helper()
 	bin, temporary = t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", temporary)
@@ -83,7 +83,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 			fmt.Sprintf(benchScript, 100, 100), "exit status 3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bin, temporary := stage(t, c.broker, c.bench)
+			bin, temporary := testEnv(t, c.broker, c.bench)
 			var out bytes.Buffer
 			err := demo(context.Background(), &out, bin, 100)
 			if c.want == "" && (err != nil || !strings.Contains(out.String(), "Next steps")) {
@@ -98,7 +98,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 }
 
 func TestInterruptCleansUp(t *testing.T) {
-	bin, temporary := stage(t, fmt.Sprintf(brokerScript, 0),
+	bin, temporary := testEnv(t, fmt.Sprintf(brokerScript, 0),
 		"#!/bin/sh\n: > \"$(dirname \"$0\")/loading\"\nexec sleep 60\n")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

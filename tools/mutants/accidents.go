@@ -6,7 +6,7 @@ var accidents = []mutant{
 	{
 		Name:  "accident-abandoned-epoch-resigned",
 		Rule:  "A leader resigns from an epoch that abandon has activated.",
-		Find:  "if p.Opens() && a.Epoch == p.Promise.Epoch {",
+		Find:  "if p.IsOpening() && a.Epoch == p.Promise.Epoch {",
 		Put:   "if false {",
 		Tests: []string{"TestLeaderResignsFromAnEpochThatAbandonActivated"},
 	},
@@ -34,21 +34,21 @@ var accidents = []mutant{
 	{
 		Name:  "accident-full-new-leader-rejects",
 		Rule:  "A new leader that full disks keep from serving returns STORAGE_FULL.",
-		Find:  "r.log.State().Leads() && r.log.LacksRoom()",
-		Put:   "r.log.State().Leads() && false",
+		Find:  "r.log.State().IsLeader() && r.log.LacksRoom()",
+		Put:   "r.log.State().IsLeader() && false",
 		Tests: []string{"TestClustersWithFullDisks"},
 	},
 	{
 		Name:  "accident-full-holds-back",
 		Rule:  "A new leader does not send followers with room the records that it may discard.",
-		Find:  "\tif r.holdsBack(p, f, behindOf) {",
+		Find:  "\tif r.delaysOldEntries(p, f, after) {",
 		Put:   "\tif false {",
 		Tests: []string{"TestNewLeaderHoldsBackOlderEntriesWhileItLacksRoom"},
 	},
 	{
 		Name:  "accident-snapshot-awaits-all",
 		Rule:  "An election that depends on a restarted replica waits for the other replicas.",
-		Find:  " || p.awaitsAll(newer != nil) {",
+		Find:  " || p.awaitsWholeBase(newer != nil) {",
 		Put:   " {",
 		Tests: []string{"TestElectionAfterARestartWaitsForTheNewestLog"},
 	},
@@ -69,8 +69,8 @@ var accidents = []mutant{
 	{
 		Name:  "accident-full-follower-trims",
 		Rule:  "A follower that is stuck on a full disk deletes what its leader has trimmed.",
-		Find:  "l.store.FollowStart(l.log, start.offset)",
-		Put:   "l.store.FollowStart(l.log, 0)",
+		Find:  "l.store.AdvanceFollowerStart(l.log, start.offset)",
+		Put:   "l.store.AdvanceFollowerStart(l.log, 0)",
 		Tests: []string{"TestStuckFollowerFreesWhatItsLeaderTrimmed"},
 	},
 	{
@@ -132,8 +132,8 @@ var accidents = []mutant{
 	{
 		Name:  "accident-recovery-skips-terms",
 		Rule:  "A member with a corrupt log does not vote in a term in which it may have voted.",
-		Find:  "w.Promise.Term + recoveryTermGap",
-		Put:   "w.Promise.Term",
+		Find:  "w.HardState.Term + recoveryTermGap",
+		Put:   "w.HardState.Term",
 		Tests: []string{"TestRecoveredMemberDoesNotVoteTwice"},
 	},
 	{
@@ -146,7 +146,7 @@ var accidents = []mutant{
 	{
 		Name:  "accident-recovery-keeps-partitions",
 		Rule:  "A startup without metadata keeps the journal data of all partitions.",
-		Find:  "\tm.Store.RefuseUnopened()\n",
+		Find:  "\tm.Store.MarkUnopenedFailed()\n",
 		Put:   "",
 		Tests: []string{"TestClustersWithCorruptMetadata"},
 	},

@@ -19,8 +19,8 @@ var consensus = []mutant{
 	{
 		Name:  "only-voter-confirms-late",
 		Rule:  "A new leader confirms nothing before it knows what was committed.",
-		Find:  "len(g.early) == 0 || s.Leader == g.node && !s.Ready {",
-		Put:   "len(g.early) == 0 || s.Leader == g.node && false {",
+		Find:  "len(g.heldReads) == 0 || s.Leader == g.node && !s.Ready {",
+		Put:   "len(g.heldReads) == 0 || s.Leader == g.node && false {",
 		Tests: []string{"TestOnlyVoterConfirmsWhatItHadCommitted"},
 	},
 	{
@@ -40,7 +40,7 @@ var consensus = []mutant{
 	{
 		Name:  "proposal-taken-once",
 		Rule:  "A command that a node passes on is proposed once, however often its message comes.",
-		Find:  "	if g.heard[from].again(token) {\n",
+		Find:  "	if g.seenProposals[from].isDuplicate(token) {\n",
 		Put:   "	if token == 0 {\n",
 		Tests: []string{"TestGroupHistories"},
 	},
@@ -54,15 +54,15 @@ var consensus = []mutant{
 	{
 		Name:  "base-until-active",
 		Rule:  "The voters of the last active epoch are asked until another one is active.",
-		Find:  "			m.settle(i.Partition, a.Base, target)\n",
-		Put:   "			m.settle(i.Partition, voters, target)\n",
+		Find:  "			m.setTransition(i.Partition, a.Base, target)\n",
+		Put:   "			m.setTransition(i.Partition, voters, target)\n",
 		Tests: []string{"TestAppointments", "TestFirstAppointmentOfAnOldPartition"},
 	},
 	{
 		Name:  "replaced-folder-has-no-vote",
 		Rule:  "A node gets another data folder when no partition counts on the former one.",
-		Find:  "	case votes > 0 || n.Replacement != c.Incarnation:\n",
-		Put:   "	case n.Replacement != c.Incarnation:\n",
+		Find:  "	case votes > 0 || n.Replacement != c.DirectoryID:\n",
+		Put:   "	case n.Replacement != c.DirectoryID:\n",
 		Tests: []string{"TestReplaceWaitsForTheVoters"},
 	},
 	{
@@ -75,7 +75,7 @@ var consensus = []mutant{
 	{
 		Name:  "new-controller-waits",
 		Rule:  "A new controller takes nobody for dead who had no time to speak.",
-		Find:  "	return !c.alive(id, now) && now-c.began >= int64(silenceMax)\n",
+		Find:  "	return !c.alive(id, now) && now-c.startedAt >= int64(nodeTimeout)\n",
 		Put:   "	return !c.alive(id, now)\n",
 		Tests: []string{"TestNewControllerWaits"},
 	},

@@ -29,7 +29,7 @@ var failover = []mutant{
 	{
 		Name:  "failover-state-before-service",
 		Rule:  "A new leader knows the producers and groups of its whole log before it serves.",
-		Find:  "return p.leading() && l.log.AppliedIndex() >= p.first",
+		Find:  "return p.leading() && l.log.AppliedIndex() >= p.epochStart",
 		Put:   "return p.leading()",
 		Tests: []string{"TestClustersWithCuts"},
 	},
@@ -38,7 +38,7 @@ var failover = []mutant{
 		Rule:  "A leader that has stood still is confirmed before it refuses anything.",
 		Find:  "m.Now-s.tickedAt >= stallMin {",
 		Put:   "false {",
-		Also:  []overlay.Edit{{Find: "m.Withhold = s.withhold", Put: "m.Withhold = nil"}},
+		Also:  []overlay.Edit{{Find: "m.DeferError = s.deferError", Put: "m.DeferError = nil"}},
 		Tests: []string{"TestClustersWithPauses"},
 	},
 	{
@@ -51,7 +51,7 @@ var failover = []mutant{
 	{
 		Name:  "failover-failed-read",
 		Rule:  "Records that another replica has are not called damaged.",
-		Find:  "		if p.LeaveToOthers() {",
+		Find:  "		if p.FailOverCorruptRead() {",
 		Put:   "		if false {",
 		Tests: []string{"TestClustersWithFailedReads"},
 	},
@@ -65,8 +65,8 @@ var failover = []mutant{
 	{
 		Name:  "failover-refusal-is-confirmed",
 		Rule:  "A deposed leader does not call its successor's offsets and sequences invalid.",
-		Find:  "m.Withhold = s.withhold",
-		Put:   "m.Withhold = nil",
+		Find:  "m.DeferError = s.deferError",
+		Put:   "m.DeferError = nil",
 		Tests: []string{"TestClustersWithFirewalls"},
 	},
 }

@@ -5,7 +5,7 @@ var links = []mutant{
 	{
 		Name:  "link-incarnation",
 		Rule:  "A node whose disk was replaced is not taken for the one that was registered.",
-		Find:  "	case peer.Incarnation != known.Incarnation:\n",
+		Find:  "	case peer.DirectoryID != known.DirectoryID:\n",
 		Put:   "	case false:\n",
 		Tests: []string{"TestRefusals"},
 	},
@@ -26,8 +26,8 @@ var links = []mutant{
 	{
 		Name:  "link-credit",
 		Rule:  "A node is sent no more than it has granted, so that a slow one costs no memory.",
-		Find:  "under > c.granted/smallShare && under+uint64(frameBytes)+reserve > c.granted {",
-		Put:   "under == 1 {",
+		Find:  "inFlight > c.granted/smallShare && inFlight+uint64(frameBytes)+reserve > c.granted {",
+		Put:   "inFlight == 1 {",
 		Tests: []string{"TestCreditBoundsWhatIsSent", "TestLinkModel"},
 	},
 	{

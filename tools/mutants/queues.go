@@ -54,8 +54,8 @@ var queues = []mutant{
 	{
 		Name:  "queue-pause",
 		Rule:  "A paused group gets nothing.",
-		Find:  "q.partition.Gone || q.settings.Paused",
-		Put:   "q.partition.Gone",
+		Find:  "q.partition.Retired || q.settings.Paused",
+		Put:   "q.partition.Retired",
 		Tests: []string{"TestOrderLimitsAndPriorities"},
 	},
 	{

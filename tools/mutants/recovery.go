@@ -7,14 +7,14 @@ var recovery = []mutant{
 	{
 		Name:  "durable-point-damage-is-not-cut",
 		Rule:  "At or below the durable point what is missing or bad is damage: never cut, never used again.",
-		Find:  "if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {",
+		Find:  "if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {",
 		Put:   "if true {",
 		Tests: []string{"TestDurablePointDamageIsNeverCut"},
 	},
 	{
 		Name:  "durable-point-tail-is-cut",
 		Rule:  "Above the durable point a log is cut at its first gap, valid frames beyond it included.",
-		Find:  "if expected > r.durable && !(r.store.replay.Damages > 0 && f.Synced) {",
+		Find:  "if expected > r.durable && !(r.store.replay.Corruptions > 0 && f.Synced) {",
 		Put:   "if false {",
 		Tests: []string{"TestFramesBeyondAGapAreCut"},
 	},
@@ -77,8 +77,8 @@ var recovery = []mutant{
 	{
 		Name:  "term-after-unclean-start",
 		Rule:  "A solo partition raises its term after every unclean start.",
-		Find:  "{ s.Lead(l, l.Term()+1) }",
-		Put:   "{ s.Lead(l, l.Term()) }",
+		Find:  "{ s.SetTerm(l, l.Term()+1) }",
+		Put:   "{ s.SetTerm(l, l.Term()) }",
 		Tests: []string{"TestUncleanRestartRaisesTheEpoch"},
 	},
 	{
@@ -186,8 +186,8 @@ var recovery = []mutant{
 	{
 		Name:  "quarantine-frames",
 		Rule:  "Frames of a partition that has no recorded deletion are kept aside, never dropped.",
-		Find:  "		if !p.Opened && !p.Refused && len(p.Frames) > 0 && !known(id) {\n",
-		Put:   "		if !p.Opened && !p.Refused && len(p.Frames) > 0 && !known(id) && false {\n",
+		Find:  "		if !p.Opened && !p.OpenFailed && len(p.Frames) > 0 && !known(id) {\n",
+		Put:   "		if !p.Opened && !p.OpenFailed && len(p.Frames) > 0 && !known(id) && false {\n",
 		Tests: []string{"TestQuarantine"},
 	},
 }

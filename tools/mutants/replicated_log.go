@@ -68,7 +68,7 @@ var replicatedLog = []mutant{
 	{
 		Name:  "log-copy-takes-nothing-back",
 		Rule:  "A copy does not take the place of a newer log.",
-		Find:  "!p.MayInstall(asked.epoch, c.Node, end, p.log) || ",
+		Find:  "!p.MayInstall(request.epoch, c.Node, end, p.log) || ",
 		Put:   "",
 		Tests: []string{"TestRepairUnderLoadTakesNothingBack"},
 	},

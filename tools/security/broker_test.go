@@ -50,7 +50,7 @@ type site struct {
 	*process.Process
 	ctx       context.Context
 	folder    string
-	authority *secure.Authority
+	authority *secure.CA
 	issuer    *logintest.Issuer
 	arguments []string
 	ops       *pulsemq.Client
@@ -63,7 +63,7 @@ func prepare(t *testing.T) *site {
 	t.Cleanup(cancel)
 	s := &site{T: t, ctx: ctx, folder: t.TempDir(), issuer: logintest.NewIssuer()}
 	t.Cleanup(s.issuer.Close)
-	s.authority = must(secure.OpenAuthority(s.folder))
+	s.authority = must(secure.OpenCA(s.folder))
 	own := s.issue("127.0.0.1", year, x509.ExtKeyUsageServerAuth)
 	check(os.WriteFile(s.path("admin"), []byte("ops:"+secret+"\n"), 0o600))
 	s.arguments = slices.Concat(process.Small, s.issuer.Arguments(), set("kafka.port=off",

@@ -77,8 +77,8 @@ func TestCertificateLogsInAtTheAPI(t *testing.T) {
 func TestCertificateAtTheAPIReachesEveryNode(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	nodes := must(secure.OpenAuthority(s.path("nodes")))
-	issue := func(by *secure.Authority, id int) secure.Files {
+	nodes := must(secure.OpenCA(s.path("nodes")))
+	issue := func(by *secure.CA, id int) secure.Files {
 		name := fmt.Sprint("node-", id)
 		files := secure.FilesOf(t.TempDir(), name)
 		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,

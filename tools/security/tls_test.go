@@ -78,7 +78,7 @@ func TestMutualTLSWithoutLogins(t *testing.T) {
 		"anonymous")
 }
 
-func writeCRL(path string, by *secure.Authority, revoked ...tls.Certificate) {
+func writeCRL(path string, by *secure.CA, revoked ...tls.Certificate) {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(),
 		NextUpdate: time.Now().Add(year)}
 	for _, c := range revoked {
@@ -193,8 +193,8 @@ func TestHandshakesInALoopKeepNobodyOut(t *testing.T) {
 func TestClusterSharesUsersOverMutualTLS(t *testing.T) {
 	t.Parallel()
 	s := prepare(t)
-	nodes := must(secure.OpenAuthority(s.path("nodes")))
-	settings := func(by *secure.Authority, id int) []string {
+	nodes := must(secure.OpenCA(s.path("nodes")))
+	settings := func(by *secure.CA, id int) []string {
 		name := fmt.Sprint("node-", id)
 		files := secure.FilesOf(s.folder, name)
 		check(by.Issue(files, []string{name}, year, x509.ExtKeyUsageServerAuth,

@@ -222,7 +222,7 @@ func (c *cluster) verifyFolders() {
 		}
 		var report strings.Builder
 		if sum, err := inspect.Verify(n.files, inspect.NewReport(&report, false)); err != nil ||
-			!sum.Sound() {
+			!sum.Healthy() {
 			c.fail("the data folder of %v is not sound (%v): %s", n, err, &report)
 		}
 	}

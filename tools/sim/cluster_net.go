@@ -48,7 +48,7 @@ func (n *node) dial(l *link.Link) {
 		case to == nil, w.clock.monotonic < to.rejectsUntil:
 			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
 		case !w.passes(n, to) || !w.passes(to, n):
-			n.route(int64(link.SilenceMax), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })
+			n.route(int64(link.HeartbeatTimeout), func() { n.router.Peers.Failed(l, syscall.ETIMEDOUT) })
 		case to.router == nil:
 			n.router.Peers.Failed(l, syscall.ECONNREFUSED)
 		default:

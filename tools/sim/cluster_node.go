@@ -75,14 +75,14 @@ func (n *node) join(o *reactor.StepOptions) {
 	n.config.Cluster.ClockSkewMax = 3 * skewMax // only a wrong date is corrected
 	n.config.Cluster.ForceController = int(n.force)
 	o.Credit, o.BootID = c.credit, fmt.Sprint("boot ", n.boots)
-	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewEvery: time.Second, Listeners: []core.Listener{
+	o.Cluster = &reactor.Cluster{Connect: n.connect, RenewInterval: time.Second, Listeners: []core.Listener{
 		{Name: core.ListenerClients, Address: fmt.Sprintf("node%d:9090", n.id)},
 		{Name: core.ListenerNodes, Address: n.address()}}}
 }
 
 // connect simulates the thread of netio/peer.
 func (n *node) connect(started *reactor.Node, between *mail.Nodes) error {
-	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, Incarnation: started.Incarnation,
+	n.router = nodes.NewRouter(nodes.NodesOptions{Node: n.id, DirectoryID: started.DirectoryID,
 		Start: started.Starts, History: started.History, ClusterName: n.clusterName,
 		Seeds: n.config.Cluster.SeedList(), Mail: between, Clock: n,
 		Log: n.log()})
@@ -161,7 +161,7 @@ func (n *node) handOver() {
 		if n.life != life || n.state != nodeUp {
 			return false
 		}
-		if n.step.AskHandOver() || n.Monotonic() > deadline {
+		if n.step.RequestTransfer() || n.Monotonic() > deadline {
 			n.stop()
 		}
 		return true

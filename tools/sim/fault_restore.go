@@ -98,7 +98,7 @@ func (c *cluster) knownOutdated(old *oldCopy, witnesses map[*node]int) bool {
 		case other.state != nodeUp:
 			return false
 		case other == old.of || !old.history.Includes(old.of.tokenIn(other.step.Views.Load())):
-		case old.history.Includes(other.router.Witnessed(old.of.id)):
+		case old.history.Includes(other.router.AnnouncedToken(old.of.id)):
 			return false
 		default:
 			witnesses[other] = other.life

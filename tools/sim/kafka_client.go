@@ -142,6 +142,6 @@ func nativeError(code int16) *proto.Error {
 }
 
 // kafkaKind makes a reactor's Kafka sessions.
-func (n *node) kafkaKind(r *netio.Reactor) netio.Kind {
-	return kafka.NewListener(&n.config, func(core.NodeID) bool { return false }, nil).Kind(r)
+func (n *node) kafkaKind(r *netio.Reactor) netio.SessionFactory {
+	return kafka.NewListener(&n.config, func(core.NodeID) bool { return false }, nil).NewFactory(r)
 }

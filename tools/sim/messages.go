@@ -32,7 +32,7 @@ func (m *messages) interceptor(n *node) func(mail.Message) {
 	life := n.life
 	return func(message mail.Message) {
 		w := m.world
-		if message.Kind.Leaves() {
+		if message.Kind.Routable() {
 			parsed, err := mail.ParseMessage(message.Kind, message.From, message.To,
 				message.AppendBody(nil))
 			if err != nil {

@@ -130,7 +130,7 @@ func (c *wire) arriveUp() {
 	w.note("up", c.number, int64(size), int64(proto.CRC(piece)))
 	// Part of a large batch is read straight into its slab, as from a socket.
 	for w.random.IntN(2) == 0 && len(piece) > 0 {
-		room := c.conn.Room()
+		room := c.conn.ReadBuffer()
 		k := copy(room, piece)
 		if k == 0 {
 			break
@@ -178,7 +178,7 @@ func (c *wire) drop() {
 	c.downEnded = true
 	c.incident = c.world.ledger.incident
 	c.node.forget(c)
-	c.conn.Lost()
+	c.conn.OnClose()
 	c.node.later(c.reactor, c.node.reactors[c.reactor].Flush())
 	c.moveDown()
 }

@@ -40,8 +40,8 @@ type node struct {
 	step       *reactor.Stepwise
 	drivers    []*mem.Driver
 	reactors   []*netio.Reactor
-	kinds      []netio.Kind // session kinds, by reactor
-	kafkaKinds []netio.Kind
+	kinds      []netio.SessionFactory // session kinds, by reactor
+	kafkaKinds []netio.SessionFactory
 	wires      []*wire
 
 	shardDue   []int64 // time of each shard's next turn; 0 if none
@@ -119,7 +119,7 @@ func (n *node) start() {
 		RequestSlots: p.requestSlots, AnswerSlots: p.answerSlots, MessageSlots: p.messageSlots,
 		JobsMax:     p.jobsMax,
 		IngestBytes: p.ingestBytes, LocalBytes: p.localBytes, HoldBytes: p.holdBytes,
-		CacheBytes: p.cacheBytes, Unspoiled: p.light, ScheduleBytes: p.scheduleBytes,
+		CacheBytes: p.cacheBytes, NoPoison: p.light, ScheduleBytes: p.scheduleBytes,
 		Inline: w.seed%2 == 1, BurstBytes: int64(w.seed%5) << 19,
 	}
 	n.join(&options)
@@ -255,7 +255,7 @@ func (n *node) ready() {
 			Links: links,
 		})
 		n.reactors = append(n.reactors, r)
-		n.kinds = append(n.kinds, native.NewKind(r, settings, nil))
+		n.kinds = append(n.kinds, native.NewFactory(r, settings, nil))
 		if w.kafkaRun {
 			n.kafkaKinds = append(n.kafkaKinds, n.kafkaKind(r))
 		}

@@ -65,9 +65,9 @@ func (q *queues) finale() {
 // removed.
 const windowTime = int64(500e6)
 
-// patience returns the group's deadline. A small window lets it process only a few records at a
+// timeout returns the group's deadline. A small window lets it process only a few records at a
 // time.
-func (c *queueGroup) patience() int64 {
+func (c *queueGroup) timeout() int64 {
 	wait := healTime
 	for _, l := range c.wanted() {
 		if l.reading != nil {
@@ -81,20 +81,20 @@ func (c *queueGroup) patience() int64 {
 // drain waits until no group has a problem.
 func (q *queues) drain() bool {
 	w := q.world
-	patience := healTime
+	timeout := healTime
 	for _, c := range q.all {
 		c.problem = "not looked at yet"
 		c.look()
-		patience = max(patience, c.patience())
+		timeout = max(timeout, c.timeout())
 	}
-	for by := w.clock.monotonic + patience; w.failed == nil; {
+	for by := w.clock.monotonic + timeout; w.failed == nil; {
 		w.until(w.clock.monotonic+50e6, nil)
 		i := slices.IndexFunc(q.all, func(c *queueGroup) bool { return c.problem != "" })
 		if i < 0 {
 			return w.failed == nil
 		}
 		if w.clock.monotonic > by {
-			q.all[i].fail("is not done %d seconds after the last fault: %s", patience/1e9,
+			q.all[i].fail("is not done %d seconds after the last fault: %s", timeout/1e9,
 				q.all[i].problem)
 		}
 	}

@@ -385,7 +385,7 @@ func TestPatience(t *testing.T) {
 		l.topic.logs = []*plog{l}
 		l.reading = &reading{log: l, end: 1020}
 		r.stand.low = 20
-		if got := c.patience(); got != want {
+		if got := c.timeout(); got != want {
 			t.Errorf("with a window of %d: %d s, want %d", window, got/1e9, want/1e9)
 		}
 	}

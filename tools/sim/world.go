@@ -243,9 +243,9 @@ func (w *world) stoppedClean(n *node) {
 		under := n.answersUnderWay(i)
 		making := (w.queues != nil || w.attributes || w.orderRun || w.requestRun ||
 			w.cluster != nil) &&
-			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsOut(i) > 0)
+			((s.MemoryAnswers-under)%workerReadBytes == 0 || n.step.JobsInFlight(i) > 0)
 		if s.MemoryPending != 0 && !mayHoldBatches ||
-			s.MemoryAnswers != under && s.Store.ReadsUnderWay == 0 && !making {
+			s.MemoryAnswers != under && s.Store.ReadsInFlight == 0 && !making {
 			w.fail("shard %d of %v holds %d bytes of batches and %d of answers after its stop, %d of them are in a ring",
 				i, n, s.MemoryPending, s.MemoryAnswers, under)
 		}

@@ -85,9 +85,9 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// Mend ends the state and the faults, and lets go the answers that were held. It fails when a fault
+// Heal ends the state and the faults, and lets go the answers that were held. It fails when a fault
 // has not happened: the scenario has not tested what it says.
-func (p *Proxy) Mend() (err error) {
+func (p *Proxy) Heal() (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, f := range p.faults {

@@ -106,11 +106,11 @@ func (f *fixture) turn() {
 	if n > 0 || f.Driver.Pending() == 0 {
 		return
 	}
-	f.Waker.Announce()
+	f.Waker.PrepareToPark()
 	if err := f.Driver.Park(int64(10 * time.Second)); err != nil {
 		f.Fatalf("Park: %v", err)
 	}
-	f.Waker.Retract()
+	f.Waker.Unpark()
 }
 
 // drain runs turns until nothing is pending.

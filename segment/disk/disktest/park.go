@@ -10,7 +10,7 @@ import (
 func testWaker(f *fixture) {
 	for range 20 {
 		kicked := make(chan struct{})
-		f.Waker.Announce()
+		f.Waker.PrepareToPark()
 		go func() {
 			f.Waker.Kick()
 			close(kicked)
@@ -25,25 +25,25 @@ func testWaker(f *fixture) {
 			default: // Park may return early
 			}
 		}
-		f.Waker.Retract()
+		f.Waker.Unpark()
 	}
 }
 
 func testParkTimeout(f *fixture) {
 	const timeout = 5 * time.Millisecond
 	start := time.Now()
-	f.Waker.Announce()
+	f.Waker.PrepareToPark()
 	for time.Since(start) < timeout {
 		if err := f.Driver.Park(int64(timeout)); err != nil {
 			f.Fatal(err)
 		}
 	}
-	f.Waker.Retract()
-	f.Waker.Announce()
+	f.Waker.Unpark()
+	f.Waker.PrepareToPark()
 	if err := f.Driver.Park(0); err != nil {
 		f.Fatal(err)
 	}
-	f.Waker.Retract()
+	f.Waker.Unpark()
 }
 
 // A park with no timeout and no kick ends when an operation completes.
@@ -60,11 +60,11 @@ func testParkCompletion(f *fixture) {
 				}
 			}
 			if n == 0 {
-				f.Waker.Announce()
+				f.Waker.PrepareToPark()
 				if err := f.Driver.Park(-1); err != nil {
 					f.Fatal(err)
 				}
-				f.Waker.Retract()
+				f.Waker.Unpark()
 			}
 		}
 	}

@@ -244,7 +244,7 @@ func TestLyingSync(t *testing.T) {
 	file := durable(t, s, "a", 1, 1)
 	put(t, file, 0, 2, pageBytes)
 	must(t, s.Rename("a", "b"))
-	lie := s.Inject(&Fault{Path: "*", Action: FaultLie, Count: -1})
+	lie := s.Inject(&Fault{Path: "*", Action: FaultSkipSync, Count: -1})
 	must(t, file.Sync())
 	must(t, s.SyncDir("."))
 	if got := content(t, s.Crash(1, CrashOptions{Data: FateDrop, Entries: FateDrop}),

@@ -242,7 +242,7 @@ func (d *Driver) do(op *core.DiskOp) error {
 func (d *Driver) open(op *core.DiskOp) error {
 	id := slices.IndexFunc(d.files, func(h handle) bool { return h.node == nil })
 	if id < 0 && len(d.files) == d.options.FilesMax {
-		return fmt.Errorf("%w: the shard has reached its limit of open files: %w", core.ErrDiskFiles,
+		return fmt.Errorf("%w: the shard has reached its limit of open files: %w", core.ErrTooManyFiles,
 			syscall.EMFILE)
 	}
 	n, err := d.fs.openOp(op.Kind, op.Path)

@@ -198,7 +198,7 @@ func TestFaultRules(t *testing.T) {
 	}
 
 	short := s.Inject(&Fault{Kind: core.DiskWrite, Action: FaultShort, Bytes: 512})
-	if op := write(4); op.Err != core.ErrDiskShort || op.N != 512 ||
+	if op := write(4); op.Err != core.ErrShortWrite || op.N != 512 ||
 		op.Next.Err != core.ErrDiskCanceled {
 		t.Fatalf("short write: %d, %v", op.N, op.Err)
 	}
@@ -243,7 +243,7 @@ func TestFaultRules(t *testing.T) {
 		t.Error("a rule hit too often or too rarely")
 	}
 	if got, want := s.Injected(), [...]int{FaultFail: 5, FaultDelay: 0, FaultShort: 1, FaultTear: 1,
-		FaultFlip: 2, FaultLie: 0}; got != want {
+		FaultFlip: 2, FaultSkipSync: 0}; got != want {
 		t.Errorf("injected %v, want %v", got, want)
 	}
 	s.ClearFaults()

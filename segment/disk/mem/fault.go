@@ -16,15 +16,15 @@ const (
 	FaultFail FaultAction = iota
 	// FaultDelay holds the operation back for Delay; driver only.
 	FaultDelay
-	// FaultShort stores the first Bytes of a write and returns ErrDiskShort.
+	// FaultShort stores the first Bytes of a write and returns ErrShortWrite.
 	FaultShort
 	// FaultTear stores the first Bytes of a write and returns Err.
 	FaultTear
 	// FaultFlip flips bit number Bit (modulo the length) of what a read returns, or
 	// of what a write stores; the operation succeeds.
 	FaultFlip
-	// FaultLie reports success for a file or directory sync without performing it.
-	FaultLie
+	// FaultSkipSync reports success for a file or directory sync without performing it.
+	FaultSkipSync
 )
 
 // Fault is a rule that skips the first Skip matching operations and hits the next Count.
@@ -67,7 +67,7 @@ func (s *FS) ClearFaults() {
 }
 
 // Injected is how many operations the present rules have hit, by kind of action.
-func (s *FS) Injected() (counts [FaultLie + 1]int) {
+func (s *FS) Injected() (counts [FaultSkipSync + 1]int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.faults {
@@ -105,7 +105,7 @@ func (f *Fault) appliesTo(kind core.DiskOpKind) bool {
 		return kind == core.DiskWrite
 	case FaultFlip:
 		return kind == core.DiskRead || kind == core.DiskWrite
-	case FaultLie:
+	case FaultSkipSync:
 		return kind == core.DiskSync || kind == core.DiskSyncDir
 	}
 	return true

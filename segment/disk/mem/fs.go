@@ -128,7 +128,7 @@ func (s *FS) namespace(kind core.DiskOpKind, path, pathNew string) error {
 	if err := fault.failure(); err != nil {
 		return pathError(kind.String(), path, err)
 	}
-	if fault != nil && fault.Action == FaultLie {
+	if fault != nil && fault.Action == FaultSkipSync {
 		return nil
 	}
 	switch kind {

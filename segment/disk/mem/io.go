@@ -66,7 +66,7 @@ func (s *FS) write(n *node, path string, p []byte, offset int64) (int, error) {
 	case FaultShort:
 		stored := min(fault.Bytes, len(p)-1)
 		n.file.writeAt(p[:stored], offset)
-		return stored, core.ErrDiskShort
+		return stored, core.ErrShortWrite
 	case FaultTear:
 		n.file.writeAt(p[:min(fault.Bytes, len(p))], offset)
 		return 0, fault.error()
@@ -81,7 +81,7 @@ func (s *FS) sync(n *node, path string) error {
 		n.file.failSync()
 		return err
 	}
-	if fault == nil || fault.Action != FaultLie {
+	if fault == nil || fault.Action != FaultSkipSync {
 		n.file.sync()
 	}
 	return nil
@@ -157,7 +157,7 @@ func (s *FS) onFile(op *core.DiskOp, n *node, path string) (err error) {
 
 // wrap adds the attempted operation to an error, as the other drivers do.
 func wrap(op *core.DiskOp, err error) error {
-	if err == nil || err == core.ErrDiskShort {
+	if err == nil || err == core.ErrShortWrite {
 		return err
 	}
 	if op.Path != "" {

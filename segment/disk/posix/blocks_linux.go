@@ -18,8 +18,8 @@ const (
 )
 
 // OwnBlocks ensures that overwriting a file needs no new space. It disables copy-on-write for an
-// empty file, and unshares blocks shared with a reflink copy or a snapshot. core.ErrDiskMoves means
-// that this file can't be overwritten in place, although a new file might.
+// empty file, and unshares blocks shared with a reflink copy or a snapshot. core.ErrDiskCopyOnWrite
+// means that this file can't be overwritten in place, although a new file might.
 func (s FS) OwnBlocks(path string) error {
 	file, err := s.folder.open(path, os.O_RDWR, false)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s FS) OwnBlocks(path string) error {
 	case unix.BTRFS_SUPER_MAGIC:
 		return translateError(file.disableCopyOnWrite(size))
 	case zfsMagic, bcachefsMagic:
-		return core.ErrDiskMoves
+		return core.ErrDiskCopyOnWrite
 	}
 	if size == 0 || !file.shared() {
 		// Skip the unshare call: it needs free space for the whole range, even where nothing is
@@ -49,7 +49,7 @@ func (s FS) OwnBlocks(path string) error {
 		return unix.Fallocate(file.fd, unix.FALLOC_FL_UNSHARE_RANGE, 0, size)
 	})
 	if err != nil && unsupported(err) {
-		return core.ErrDiskMoves
+		return core.ErrDiskCopyOnWrite
 	}
 	return translateError(file.wrapError("unshare", err))
 }
@@ -66,7 +66,7 @@ func (f *File) disableCopyOnWrite(size int64) error {
 			flags|noCopyOnWrite))
 	}
 	if flags&noCopyOnWrite == 0 || f.shared() {
-		return core.ErrDiskMoves
+		return core.ErrDiskCopyOnWrite
 	}
 	return nil
 }

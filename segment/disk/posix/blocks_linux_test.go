@@ -12,7 +12,7 @@ import (
 
 // Whatever the file system, a file that gets blocks of its own keeps its bytes.
 func TestOwnBlocksKeepsTheBytes(t *testing.T) {
-	folder, err := OpenFolder(t.TempDir(), FolderOptions{})
+	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestOwnBlocksKeepsTheBytes(t *testing.T) {
 	defer f.Close()
 	want := bytes.Repeat([]byte("sixteen bytes ab"), 64<<10)
 	for range 2 { // while it is empty, and with what it has
-		if err := files.OwnBlocks("one"); err != nil && !errors.Is(err, core.ErrDiskMoves) {
+		if err := files.OwnBlocks("one"); err != nil && !errors.Is(err, core.ErrDiskCopyOnWrite) {
 			t.Fatal(err)
 		}
 		if _, err := f.WriteAt(want, 0); err != nil {

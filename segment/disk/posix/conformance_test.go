@@ -9,17 +9,17 @@ import (
 )
 
 func open(direct bool) func(testing.TB) disktest.Disk {
-	return openChosen(direct, func(*posix.Folder) {})
+	return openChosen(direct, func(*posix.Dir) {})
 }
 
-func openChosen(direct bool, choose func(*posix.Folder)) func(testing.TB) disktest.Disk {
+func openChosen(direct bool, choose func(*posix.Dir)) func(testing.TB) disktest.Disk {
 	return func(t testing.TB) disktest.Disk {
 		waker, err := ring.NewWaker()
 		if err != nil {
 			t.Fatal(err)
 		}
-		folder, err := posix.OpenFolder(t.TempDir(),
-			posix.FolderOptions{Lock: true, Direct: direct})
+		folder, err := posix.OpenDir(t.TempDir(),
+			posix.DirOptions{Lock: true, Direct: direct})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestConformance(t *testing.T) { disktest.Run(t, open(false)) }
 
 // Names are resolved with os.Root where the kernel does not do it.
 func TestConformanceRooted(t *testing.T) {
-	disktest.Run(t, openChosen(false, (*posix.Folder).ResolveRooted))
+	disktest.Run(t, openChosen(false, (*posix.Dir).ResolveRooted))
 }
 
 func TestConformanceDirect(t *testing.T) { disktest.Run(t, open(true)) }

@@ -31,7 +31,7 @@ func TestDirectRefused(t *testing.T) {
 
 // The journal leaves the page cache when it is opened. Segments stay, for the next start.
 func TestOnlyWhatIsWrittenOverLeavesTheCache(t *testing.T) {
-	folder, err := OpenFolder(t.TempDir(), FolderOptions{Direct: true})
+	folder, err := OpenDir(t.TempDir(), DirOptions{Direct: true})
 	if err != nil {
 		t.Fatal(err)
 	}

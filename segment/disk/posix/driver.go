@@ -28,7 +28,7 @@ var DriverDefaults = DriverOptions{OpsMax: 1024, FilesMax: 16384, Workers: 8}
 // Invariant: every pending operation is in queue, with a worker, or in done. Each channel has room
 // for all of them, so sends never block.
 type Driver struct {
-	folder  *Folder
+	folder  *Dir
 	waker   core.Waker
 	options DriverOptions
 	table   *Table
@@ -54,7 +54,7 @@ var _ core.DiskDriver = (*Driver)(nil)
 
 // NewDriver starts the workers. waker is the one on which the loop that calls Park announces that
 // it is going to sleep.
-func NewDriver(folder *Folder, waker core.Waker, options DriverOptions) *Driver {
+func NewDriver(folder *Dir, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")
 	d := &Driver{

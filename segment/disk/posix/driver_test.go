@@ -21,9 +21,9 @@ func TestDriverAllocatesNothing(t *testing.T) {
 		}
 		for d.Driver.Pending() > 0 {
 			if d.Driver.Reap(out) == 0 {
-				d.Waker.Announce()
+				d.Waker.PrepareToPark()
 				_ = d.Driver.Park(1e9)
-				d.Waker.Retract()
+				d.Waker.Unpark()
 			}
 		}
 	}

@@ -14,23 +14,23 @@ import (
 func TestFullDiskIsNamed(t *testing.T) {
 	op := &core.DiskOp{Kind: core.DiskWrite, File: 3, Offset: 4096}
 	for _, number := range []unix.Errno{unix.ENOSPC, unix.EDQUOT} {
-		if err := Operating(op, number); !errors.Is(err, core.ErrDiskFull) ||
+		if err := WrapError(op, number); !errors.Is(err, core.ErrDiskFull) ||
 			!errors.Is(err, number) {
 			t.Errorf("%v: %v", number, err)
 		}
 	}
-	if err := Operating(op, unix.EIO); errors.Is(err, core.ErrDiskFull) ||
+	if err := WrapError(op, unix.EIO); errors.Is(err, core.ErrDiskFull) ||
 		!errors.Is(err, unix.EIO) {
 		t.Errorf("EIO: %v", err)
 	}
-	if Operating(op, nil) != nil || Operating(op, core.ErrDiskShort) != core.ErrDiskShort {
+	if WrapError(op, nil) != nil || WrapError(op, core.ErrShortWrite) != core.ErrShortWrite {
 		t.Error("success or a short write was wrapped")
 	}
 }
 
 // Zeros are written where a file system cannot reserve.
 func TestWriteZeros(t *testing.T) {
-	folder, err := OpenFolder(t.TempDir(), FolderOptions{})
+	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 // Execute runs one operation to completion, blocking, and sets its N and Err. file is the open file
 // that op.File refers to. For an open or a create, op.File is the reserved ID (0 if none was
 // available), and Execute returns the new file.
-func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
+func (f *Dir) Execute(op *core.DiskOp, file *File) *File {
 	var err error
 	op.N = 0
 	switch op.Kind {
@@ -50,13 +50,13 @@ func (f *Folder) Execute(op *core.DiskOp, file *File) *File {
 	case core.DiskMakeDir:
 		err = f.makeDir(op.Path)
 	}
-	op.Err = Operating(op, err)
+	op.Err = WrapError(op, err)
 	return file
 }
 
-// Operating wraps a system error with the attempted operation. ErrDiskShort is returned unchanged.
-func Operating(op *core.DiskOp, err error) error {
-	if err == nil || err == core.ErrDiskShort {
+// WrapError wraps a system error with the attempted operation. ErrShortWrite is returned unchanged.
+func WrapError(op *core.DiskOp, err error) error {
+	if err == nil || err == core.ErrShortWrite {
 		return err
 	}
 	if op.Path != "" {
@@ -118,7 +118,7 @@ func write(pwrite ioFunc, fd int, buf []byte, offset int64) (int, error) {
 			done, tries = whole, 0
 		}
 		if tries >= triesMax {
-			return stored, core.ErrDiskShort
+			return stored, core.ErrShortWrite
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // It is not an os.File, which costs four heap allocations per open. A broker under load opens a
 // file for every state that it writes.
 type File struct {
-	folder *Folder
+	folder *Dir
 	path   string   // relative to the data directory, for errors
 	fd     int      // -1 once it is closed
 	owner  *os.File // owns fd if os.Root opened it; nil if the File owns fd
@@ -106,7 +106,7 @@ func (f *File) close() error {
 
 // wrapError adds the file's path to an error.
 func (f *File) wrapError(what string, err error) error {
-	if err == nil || err == core.ErrDiskShort {
+	if err == nil || err == core.ErrShortWrite {
 		return err
 	}
 	var named *fs.PathError

@@ -18,7 +18,7 @@ func TestFilesAllocateNothing(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("names are resolved by os.Root here")
 	}
-	files := openDirFlag(t, t.TempDir(), posix.FolderOptions{}).FS()
+	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	dir := "topics/" + strings.Repeat("0123456789abcdef", 2) + "/1000"
 	if err := files.MakeDir(dir); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestFilesAllocateNothing(t *testing.T) {
 
 // A file that is used behind its end is told so: it has not become another one.
 func TestClosedFileIsNobodyElses(t *testing.T) {
-	files := openDirFlag(t, t.TempDir(), posix.FolderOptions{}).FS()
+	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	for i := range 200 {
 		file, err := files.Create(fmt.Sprintf("a-%d", i))
 		if err != nil {
@@ -104,7 +104,7 @@ func TestClosedFileIsNobodyElses(t *testing.T) {
 
 // A path longer than most is no different.
 func TestLongPath(t *testing.T) {
-	files := openDirFlag(t, t.TempDir(), posix.FolderOptions{}).FS()
+	files := openDirFlag(t, t.TempDir(), posix.DirOptions{}).FS()
 	dir := strings.TrimSuffix(strings.Repeat(strings.Repeat("d", 100)+"/", 8), "/")
 	if err := files.MakeDir(dir); err != nil {
 		t.Fatal(err)

@@ -20,8 +20,8 @@ const (
 	dataDirMode fs.FileMode = 0o700
 )
 
-// FolderOptions controls how a data directory is opened.
-type FolderOptions struct {
+// DirOptions controls how a data directory is opened.
+type DirOptions struct {
 	// Create creates the directory and its parents if they are missing.
 	Create bool
 	// Lock keeps other processes out. Read-only offline tools don't set it.
@@ -30,12 +30,12 @@ type FolderOptions struct {
 	Direct bool
 }
 
-// Folder is an open data directory. It is safe for concurrent use.
-type Folder struct {
+// Dir is an open data directory. It is safe for concurrent use.
+type Dir struct {
 	dir       string
 	root      *os.Root
 	resolver  resolver
-	lock      *os.File // nil without FolderOptions.Lock
+	lock      *os.File // nil without DirOptions.Lock
 	direct    bool
 	directErr error // why direct I/O is off although it was requested
 	pool      filePool
@@ -43,9 +43,9 @@ type Folder struct {
 	reclaimer reclaimer
 }
 
-// OpenFolder opens and locks a data directory. The error wraps ErrLocked if another process holds
+// OpenDir opens and locks a data directory. The error wraps ErrLocked if another process holds
 // the lock.
-func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
+func OpenDir(dir string, options DirOptions) (*Dir, error) {
 	if options.Create {
 		if err := os.MkdirAll(dir, dataDirMode); err != nil {
 			return nil, fmt.Errorf("cannot create the data directory: %w", err)
@@ -58,7 +58,7 @@ func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
 	}
-	f := &Folder{dir: dir, root: root, direct: options.Direct}
+	f := &Dir{dir: dir, root: root, direct: options.Direct}
 	if f.resolver, err = newResolver(root); err != nil {
 		_ = root.Close()
 		return nil, fmt.Errorf("cannot open the data directory: %w", err)
@@ -76,14 +76,14 @@ func OpenFolder(dir string, options FolderOptions) (*Folder, error) {
 	return f, nil
 }
 
-// Cached returns the reason files use the page cache although a Driver should bypass it, or nil.
-func (f *Folder) Cached() error { return f.directErr }
+// DirectErr returns the reason files use the page cache although a Driver should bypass it, or nil.
+func (f *Dir) DirectErr() error { return f.directErr }
 
-// Dir returns the directory's path as it was given.
-func (f *Folder) Dir() string { return f.dir }
+// Path returns the directory's path as it was given.
+func (f *Dir) Path() string { return f.dir }
 
 // Close releases the lock. Files that are still open stay usable.
-func (f *Folder) Close() error {
+func (f *Dir) Close() error {
 	f.reclaimer.close()
 	var err error
 	if f.lock != nil {
@@ -97,7 +97,7 @@ var errNotRegular = errors.New("not a regular file")
 
 // open opens a file. direct requests direct I/O. If the file system refuses it, the file uses the
 // page cache.
-func (f *Folder) open(path string, flag int, direct bool) (*File, error) {
+func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 	path, err := contract.FilePath(path)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (f *Folder) open(path string, flag int, direct bool) (*File, error) {
 	return file, nil
 }
 
-func (f *Folder) makeDir(path string) error {
+func (f *Dir) makeDir(path string) error {
 	path, err := contract.Path(path)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (f *Folder) makeDir(path string) error {
 	return f.root.MkdirAll(path, dirMode)
 }
 
-func (f *Folder) remove(path string) error {
+func (f *Dir) remove(path string) error {
 	path, err := contract.FilePath(path)
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (f *Folder) remove(path string) error {
 }
 
 // unlink removes a name. The space of a large file is freed gradually.
-func (f *Folder) unlink(path string) error {
+func (f *Dir) unlink(path string) error {
 	file, err := f.open(path, os.O_RDWR, false)
 	if err != nil {
 		return f.resolver.remove(path) // not a regular file, or it does not exist
@@ -160,7 +160,7 @@ func (f *Folder) unlink(path string) error {
 	return err
 }
 
-func (f *Folder) removeAll(path string) error {
+func (f *Dir) removeAll(path string) error {
 	path, err := contract.FilePath(path)
 	if err != nil {
 		return err
@@ -179,7 +179,7 @@ func (f *Folder) removeAll(path string) error {
 	return f.root.RemoveAll(path)
 }
 
-func (f *Folder) rename(path, pathNew string) error {
+func (f *Dir) rename(path, pathNew string) error {
 	path, err := contract.FilePath(path)
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (f *Folder) rename(path, pathNew string) error {
 	return f.resolver.rename(path, pathNew)
 }
 
-func (f *Folder) syncDir(path string) error {
+func (f *Dir) syncDir(path string) error {
 	path, err := contract.Path(path)
 	if err != nil {
 		return err

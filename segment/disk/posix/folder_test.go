@@ -13,9 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/posix"
 )
 
-func openDirFlag(t *testing.T, dir string, options posix.FolderOptions) *posix.Folder {
+func openDirFlag(t *testing.T, dir string, options posix.DirOptions) *posix.Dir {
 	t.Helper()
-	folder, err := posix.OpenFolder(dir, options)
+	folder, err := posix.OpenDir(dir, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,11 +26,11 @@ func openDirFlag(t *testing.T, dir string, options posix.FolderOptions) *posix.F
 // A symbolic link in the data folder leads nowhere outside it; one inside works. So
 // it is with every way to resolve names.
 func TestLinksDoNotLeadOut(t *testing.T) {
-	t.Run("native", func(t *testing.T) { linksDoNotLeadOut(t, func(*posix.Folder) {}) })
-	t.Run("rooted", func(t *testing.T) { linksDoNotLeadOut(t, (*posix.Folder).ResolveRooted) })
+	t.Run("native", func(t *testing.T) { linksDoNotLeadOut(t, func(*posix.Dir) {}) })
+	t.Run("rooted", func(t *testing.T) { linksDoNotLeadOut(t, (*posix.Dir).ResolveRooted) })
 }
 
-func linksDoNotLeadOut(t *testing.T, choose func(*posix.Folder)) {
+func linksDoNotLeadOut(t *testing.T, choose func(*posix.Dir)) {
 	outside, dir := t.TempDir(), t.TempDir()
 	if err := os.WriteFile(filepath.Join(outside, "secret"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Folder)) {
 			t.Fatal(err)
 		}
 	}
-	folder := openDirFlag(t, dir, posix.FolderOptions{})
+	folder := openDirFlag(t, dir, posix.DirOptions{})
 	choose(folder)
 	fs := folder.FS()
 	for _, path := range []string{"out/secret", "file",
@@ -94,12 +94,12 @@ func linksDoNotLeadOut(t *testing.T, choose func(*posix.Folder)) {
 
 func TestMissingFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
-	if _, err := posix.OpenFolder(dir, posix.FolderOptions{}); !errors.Is(err, os.ErrNotExist) ||
+	if _, err := posix.OpenDir(dir, posix.DirOptions{}); !errors.Is(err, os.ErrNotExist) ||
 		!strings.Contains(err.Error(), dir) {
 		t.Fatalf("error = %v", err)
 	}
-	openDirFlag(t, dir, posix.FolderOptions{Create: true})
-	if _, err := posix.OpenFolder(filepath.Join(dir, "file"), posix.FolderOptions{}); err == nil {
+	openDirFlag(t, dir, posix.DirOptions{Create: true})
+	if _, err := posix.OpenDir(filepath.Join(dir, "file"), posix.DirOptions{}); err == nil {
 		t.Error("no error")
 	}
 }
@@ -107,12 +107,12 @@ func TestMissingFolder(t *testing.T) {
 // Offline tools read a folder that a broker has locked; the lock file is no data.
 func TestLockIsForBrokers(t *testing.T) {
 	dir := t.TempDir()
-	openDirFlag(t, dir, posix.FolderOptions{Lock: true})
-	if _, err := posix.OpenFolder(dir, posix.FolderOptions{Lock: true}); !errors.Is(err,
+	openDirFlag(t, dir, posix.DirOptions{Lock: true})
+	if _, err := posix.OpenDir(dir, posix.DirOptions{Lock: true}); !errors.Is(err,
 		posix.ErrLocked) {
 		t.Fatalf("second lock: %v", err)
 	}
-	entries, err := openDirFlag(t, dir, posix.FolderOptions{}).FS().List(".")
+	entries, err := openDirFlag(t, dir, posix.DirOptions{}).FS().List(".")
 	if err != nil || len(entries) != 0 {
 		t.Errorf("an empty data folder lists %v, %v", entries, err)
 	}
@@ -124,7 +124,7 @@ const holderEnv = "PULSEMQ_TEST_LOCK_HOLDER"
 // error names it.
 func TestLockDiesWithItsProcess(t *testing.T) {
 	if dir := os.Getenv(holderEnv); dir != "" {
-		if _, err := posix.OpenFolder(dir, posix.FolderOptions{Lock: true}); err != nil {
+		if _, err := posix.OpenDir(dir, posix.DirOptions{Lock: true}); err != nil {
 			os.Stdout.WriteString(err.Error())
 			os.Exit(1)
 		}
@@ -145,7 +145,7 @@ func TestLockDiesWithItsProcess(t *testing.T) {
 	if n, err := out.Read(line); err != nil || string(line[:n]) != "locked\n" {
 		t.Fatalf("the holder says %q, %v", line[:n], err)
 	}
-	_, err = posix.OpenFolder(dir, posix.FolderOptions{Lock: true})
+	_, err = posix.OpenDir(dir, posix.DirOptions{Lock: true})
 	if !errors.Is(err, posix.ErrLocked) ||
 		!strings.Contains(err.Error(), "process "+strconv.Itoa(holder.Process.Pid)) {
 		t.Errorf("error = %v, want one that names process %d", err, holder.Process.Pid)
@@ -154,12 +154,12 @@ func TestLockDiesWithItsProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = holder.Wait()
-	openDirFlag(t, dir, posix.FolderOptions{Lock: true})
+	openDirFlag(t, dir, posix.DirOptions{Lock: true})
 }
 
 // Errors name the operation and the path, and keep the error number.
 func TestErrorsSayWhatWasTried(t *testing.T) {
-	folder := openDirFlag(t, t.TempDir(), posix.FolderOptions{})
+	folder := openDirFlag(t, t.TempDir(), posix.DirOptions{})
 	op := &core.DiskOp{Kind: core.DiskOpen, Path: "topics/a", File: 1}
 	folder.Execute(op, nil)
 	if op.Err == nil || !errors.Is(op.Err, os.ErrNotExist) ||

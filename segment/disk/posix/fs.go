@@ -15,12 +15,12 @@ import (
 )
 
 // FS is the blocking view of a Folder. It is safe for concurrent use.
-type FS struct{ folder *Folder }
+type FS struct{ folder *Dir }
 
 var _ core.FS = FS{}
 
 // FS returns the directory's blocking view.
-func (f *Folder) FS() FS { return FS{f} }
+func (f *Dir) FS() FS { return FS{f} }
 
 // Open opens an existing file.
 func (s FS) Open(path string) (core.File, error) { return s.open(path, os.O_RDWR) }
@@ -121,7 +121,7 @@ func translateError(err error) error {
 		return fmt.Errorf("%w: %w", core.ErrDiskFull, err)
 	}
 	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
-		return fmt.Errorf("%w: %w", core.ErrDiskFiles, err)
+		return fmt.Errorf("%w: %w", core.ErrTooManyFiles, err)
 	}
 	return err
 }

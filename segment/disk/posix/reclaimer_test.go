@@ -14,9 +14,9 @@ import (
 
 // reclaimed is a folder with a file of some steps that is open beside it, to look at once it has no
 // name.
-func reclaimed(t *testing.T, name string) (*Folder, *os.File) {
+func reclaimed(t *testing.T, name string) (*Dir, *os.File) {
 	t.Helper()
-	folder, err := OpenFolder(t.TempDir(), FolderOptions{})
+	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,14 +59,14 @@ func until(t *testing.T, file *os.File, want int64) {
 // Every way in which a name goes gives a large file back in steps: the last one is left for its
 // end.
 func TestLargeFilesGoInSteps(t *testing.T) {
-	for name, remove := range map[string]func(*Folder, string) error{
-		"operation": func(f *Folder, path string) error {
+	for name, remove := range map[string]func(*Dir, string) error{
+		"operation": func(f *Dir, path string) error {
 			op := &core.DiskOp{Kind: core.DiskRemove, Path: path}
 			f.Execute(op, nil)
 			return op.Err
 		},
-		"remove": func(f *Folder, path string) error { return f.FS().Remove(path) },
-		"remove all": func(f *Folder, path string) error {
+		"remove": func(f *Dir, path string) error { return f.FS().Remove(path) },
+		"remove all": func(f *Dir, path string) error {
 			return f.FS().RemoveAll(filepath.Dir(path))
 		},
 	} {
@@ -104,7 +104,7 @@ func TestOtherNamesKeepTheirBytes(t *testing.T) {
 
 // However many files are removed, so many are held open; and a folder that is closed holds none.
 func TestReclaimerIsBounded(t *testing.T) {
-	folder, err := OpenFolder(t.TempDir(), FolderOptions{})
+	folder, err := OpenDir(t.TempDir(), DirOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestReclaimerIsBounded(t *testing.T) {
 // All that waits is given back in the time that it may take, and never slower than the least rate.
 func TestReclaimerHurries(t *testing.T) {
 	for _, waiting := range []int64{4 * reclaimStepBytes, 1 << 30, 64 << 30, 1 << 40} {
-		folder, err := OpenFolder(t.TempDir(), FolderOptions{})
+		folder, err := OpenDir(t.TempDir(), DirOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,13 +23,13 @@ func open(direct bool) func(testing.TB) disktest.Disk {
 		if err != nil {
 			t.Fatal(err)
 		}
-		folder, err := posix.OpenFolder(t.TempDir(),
-			posix.FolderOptions{Lock: true, Direct: direct})
+		folder, err := posix.OpenDir(t.TempDir(),
+			posix.DirOptions{Lock: true, Direct: direct})
 		if err != nil {
 			t.Fatal(err)
 		}
 		driver, err := uring.New(folder, waker, uring.Options{
-			OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax, NameWorkers: 2,
+			OpsMax: disktest.OpsMax, FilesMax: disktest.FilesMax, Workers: 2,
 		})
 		if err != nil {
 			t.Fatal(err)

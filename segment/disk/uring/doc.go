@@ -26,7 +26,7 @@
 // with plain system calls, and complete through the waker's eventfd. Most of them exist as io_uring
 // operations, which are not used for four reasons: the kernel hands them to its own worker threads
 // anyway; truncation is missing before Linux 6.9; a directory sync is three operations whose
-// descriptor can't be passed along a link; and the path rules stay in one place (posix.Folder).
+// descriptor can't be passed along a link; and the path rules stay in one place (posix.Dir).
 // These operations are rare: a handful in a segment's lifetime.
 //
 // # Threads

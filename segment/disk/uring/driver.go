@@ -21,14 +21,14 @@ type Options struct {
 	OpsMax int
 	// FilesMax is how many files may be open.
 	FilesMax int
-	// NameWorkers is the number of threads for operations that don't use the ring.
-	NameWorkers int
+	// Workers is the number of threads for operations that don't use the ring.
+	Workers int
 }
 
 // Defaults are a shard's default options. Creating a segment takes several directory syncs, and
 // concurrent syncs share the file system's commits. With only two workers, 128 of them take a
 // second under load.
-var Defaults = Options{OpsMax: 1024, FilesMax: 16384, NameWorkers: 8}
+var Defaults = Options{OpsMax: 1024, FilesMax: 16384, Workers: 8}
 
 // opsLimit keeps the queues within the kernel's limit of 32768 submissions.
 const opsLimit = 16384
@@ -63,10 +63,10 @@ var _ core.DiskDriver = (*Driver)(nil)
 
 // New creates a driver for the calling thread, which must be locked to its goroutine and make all
 // later calls. waker is the one on which the thread announces that it is going to sleep.
-func New(folder *posix.Folder, waker core.Waker, options Options) (*Driver, error) {
+func New(folder *posix.Dir, waker core.Waker, options Options) (*Driver, error) {
 	core.Assert(options.OpsMax > 0 && options.OpsMax <= opsLimit,
 		"a ring has room for 1 to 16384 operations")
-	core.Assert(options.NameWorkers > 0, "a driver must have a worker for path operations")
+	core.Assert(options.Workers > 0, "a driver must have a worker for path operations")
 	size := 1 << bits.Len(uint(options.OpsMax)) // above OpsMax: the waker's poll needs an entry too
 	k, err := newKernel(size, 2*size)
 	if err != nil {

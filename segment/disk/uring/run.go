@@ -132,7 +132,7 @@ func (d *Driver) complete(at int32, result int32) {
 		s.state = slotRetry
 	case errno != 0:
 		s.state = slotFailed
-		op.Err = posix.Operating(op, errno)
+		op.Err = posix.WrapError(op, errno)
 	case op.Kind == core.DiskWrite:
 		d.distributeWritten(at, int(result))
 	case op.Kind == core.DiskRead:
@@ -162,7 +162,7 @@ func (d *Driver) resumeShortWrite(s *slot) {
 	s.state = slotRetry
 	if s.tries >= triesMax {
 		s.state = slotFailed
-		s.op.Err = core.ErrDiskShort
+		s.op.Err = core.ErrShortWrite
 	}
 }
 

@@ -34,7 +34,7 @@ func aligned(value byte, length int) []byte {
 type bench struct {
 	testing.TB
 	*Driver
-	folder *posix.Folder
+	folder *posix.Dir
 	file   core.FileID
 }
 
@@ -48,11 +48,11 @@ func newBench(t testing.TB) *bench {
 	if err != nil {
 		t.Fatal(err)
 	}
-	folder, err := posix.OpenFolder(t.TempDir(), posix.FolderOptions{Direct: true})
+	folder, err := posix.OpenDir(t.TempDir(), posix.DirOptions{Direct: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := New(folder, waker, Options{OpsMax: 16, FilesMax: 4, NameWorkers: 1})
+	d, err := New(folder, waker, Options{OpsMax: 16, FilesMax: 4, Workers: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,11 +97,11 @@ func (b *bench) reap(count int) {
 		}
 		n := b.Reap(out)
 		if count -= n; n == 0 {
-			b.waker.Announce()
+			b.waker.PrepareToPark()
 			if err := b.Park(5e9); err != nil {
 				b.Fatal(err)
 			}
-			b.waker.Retract()
+			b.waker.Unpark()
 		}
 	}
 }
@@ -221,7 +221,7 @@ func TestWriteThatStoresNothingFailsTheChain(t *testing.T) {
 	if b.Reap(make([]*core.DiskOp, 3)) != 3 {
 		t.Fatal("the chain is not over")
 	}
-	if first.Err != core.ErrDiskShort || first.N != 512 || second.Err != core.ErrDiskCanceled ||
+	if first.Err != core.ErrShortWrite || first.N != 512 || second.Err != core.ErrDiskCanceled ||
 		third.Err != core.ErrDiskCanceled {
 		t.Errorf("%v (%d bytes), %v, %v", first.Err, first.N, second.Err, third.Err)
 	}
@@ -320,9 +320,9 @@ func TestDriverAllocatesNothing(t *testing.T) {
 		for b.Pending() > 0 {
 			_ = b.Flush()
 			if b.Reap(out) == 0 {
-				b.waker.Announce()
+				b.waker.PrepareToPark()
 				_ = b.Park(1e9)
-				b.waker.Retract()
+				b.waker.Unpark()
 			}
 		}
 	}); n != 0 {

@@ -13,7 +13,7 @@ import (
 // workerPool runs the operations other than reads, writes and syncs on a few worker threads. Both
 // channels have room for every pending operation, so sends never block.
 type workerPool struct {
-	folder  *posix.Folder
+	folder  *posix.Dir
 	waker   core.Waker
 	queue   chan workerTask
 	done    chan workerResult
@@ -37,14 +37,14 @@ type workerResult struct {
 	file *posix.File
 }
 
-func newWorkerPool(folder *posix.Folder, waker core.Waker, options Options) *workerPool {
+func newWorkerPool(folder *posix.Dir, waker core.Waker, options Options) *workerPool {
 	n := &workerPool{
 		folder: folder,
 		waker:  waker,
 		queue:  make(chan workerTask, options.OpsMax),
 		done:   make(chan workerResult, options.OpsMax),
 	}
-	for range options.NameWorkers {
+	for range options.Workers {
 		n.workers.Go(n.work)
 	}
 	return n

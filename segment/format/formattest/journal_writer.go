@@ -22,7 +22,7 @@ type GroupPlace struct {
 }
 
 func JournalHeader(generation uint32) format.FileHeader {
-	return format.FileHeader{Kind: format.FileJournal, Incarnation: [16]byte{1, 2, 3}, Layout: 2,
+	return format.FileHeader{Kind: format.FileJournal, DirectoryID: [16]byte{1, 2, 3}, Layout: 2,
 		Shard: 1, FileNumber: 7,
 		FileGeneration: generation, Salt: 0xabcdef00 + uint64(generation)}
 }

@@ -31,7 +31,7 @@ type FramePlace struct {
 func SegmentHeader(number core.SegmentNumber, base core.Offset,
 	index core.Index) format.FileHeader {
 	return format.FileHeader{
-		Kind: format.FileSegment, Incarnation: [16]byte{1, 2, 3}, Topic: core.TopicID{9, 8, 7},
+		Kind: format.FileSegment, DirectoryID: [16]byte{1, 2, 3}, Topic: core.TopicID{9, 8, 7},
 		Partition: 17, Number: 3,
 		Segment: number, BaseOffset: base, BaseIndex: index,
 		Salt: 0x1122334455667788 + uint64(number),

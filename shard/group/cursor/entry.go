@@ -15,8 +15,8 @@ const (
 	Own Kind = 2
 	// Seek sets the committed offset under a new epoch, and may move it backward.
 	Seek Kind = 3
-	// Forget drops the group.
-	Forget Kind = 4
+	// Delete drops the group.
+	Delete Kind = 4
 	// Queue holds a change to a queue group's window. Package window defines its body.
 	Queue Kind = 5
 )
@@ -38,8 +38,8 @@ type Entry struct {
 	Queue     []byte // the body of a Queue entry; aliases the payload after Parse
 }
 
-// AppendHead begins a payload; entries follow.
-func AppendHead(b []byte) []byte { return append(b, frameVersion) }
+// AppendHeader begins a payload; entries follow.
+func AppendHeader(b []byte) []byte { return append(b, frameVersion) }
 
 // Append appends the entry to a payload.
 func (e *Entry) Append(b []byte) []byte {
@@ -98,7 +98,7 @@ func (t *Table) Parse(payload []byte, each func(*Entry) error) error {
 			e.Metadata = string(body[commitBytes:])
 		case e.Kind == Own && len(body) == 8:
 			e.Epoch = int64(binary.BigEndian.Uint64(body))
-		case e.Kind == Forget && len(body) == 0:
+		case e.Kind == Delete && len(body) == 0:
 		case e.Kind == Queue:
 			e.Queue = body
 		default:

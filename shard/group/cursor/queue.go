@@ -28,7 +28,7 @@ func (t *Table) Windows(group string) []*window.Window {
 }
 
 // allWindows goes through the windows of all groups and levels.
-func (t *Table) allWindows(each func(*place, *window.Window) bool) {
+func (t *Table) allWindows(each func(*groupEntry, *window.Window) bool) {
 	for _, p := range t.windows {
 		for _, w := range p.levels {
 			if !each(p, w) {
@@ -47,7 +47,7 @@ func (t *Table) Restored(era int64) {
 }
 
 // low is the offset below which every level has settled everything.
-func (p *place) low() int64 {
+func (p *groupEntry) low() int64 {
 	low := p.levels[0].Low()
 	for _, w := range p.levels[1:] {
 		low = min(low, w.Low())
@@ -66,7 +66,7 @@ func (t *Table) OldestUnfinished() int64 {
 }
 
 // reset restarts a group at an offset, with one priority level.
-func (p *place) reset(offset int64) {
+func (p *groupEntry) reset(offset int64) {
 	p.levels = []*window.Window{p.levels[0]}
 	p.levels[0].Reset(offset)
 }
@@ -74,11 +74,11 @@ func (p *place) reset(offset int64) {
 // Queues is how many groups have a window.
 func (t *Table) Queues() int { return len(t.windows) }
 
-// QueueRoom is how many more records the windows may hold.
-func (t *Table) QueueRoom() int {
-	bytes := core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePlacesBytesMax
+// QueueCapacity is how many more records the windows may hold.
+func (t *Table) QueueCapacity() int {
+	bytes := core.QueueBytesMax - core.QueueTextBytesMax - core.QueuePositionsBytesMax
 	for p, w := range t.allWindows {
-		bytes -= queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.PlaceBytes()
+		bytes -= queueBytes + len(p.group) + w.Bytes() - w.TextBytes() - w.DeadRangeBytes()
 	}
 	return bytes / window.RecordBytes
 }
@@ -117,8 +117,9 @@ func (t *Table) QueueGrowth(group string) (table, windows int) {
 	return table, windows
 }
 
-// textRoom returns how many more bytes of workers' error text the windows may keep for dead jobs.
-func (t *Table) textRoom() int {
+// textCapacity returns how many more bytes of workers' error text the windows may keep for dead
+// jobs.
+func (t *Table) textCapacity() int {
 	room := core.QueueTextBytesMax
 	for _, w := range t.allWindows {
 		room -= w.TextBytes()
@@ -126,37 +127,37 @@ func (t *Table) textRoom() int {
 	return room
 }
 
-// boundPlaces makes a window drop its oldest dead job positions if the windows together exceed
+// limitDeadRanges makes a window drop its oldest dead job positions if the windows together exceed
 // their limit.
-func (t *Table) boundPlaces(w *window.Window) {
-	places := 0
+func (t *Table) limitDeadRanges(w *window.Window) {
+	ranges := 0
 	for _, w := range t.allWindows {
-		places += w.Places()
+		ranges += w.DeadRangeCount()
 	}
-	if over := places - core.QueuePlacesMax; over > 0 {
-		w.ForgetPlaces(w.Places() - over)
+	if over := ranges - core.QueuePositionsMax; over > 0 {
+		w.TrimDeadRanges(w.DeadRangeCount() - over)
 	}
 }
 
-// Begun returns the owner epoch of the member that started a queue group, or -1.
-func (t *Table) Begun(group string) int64 {
+// StartEpoch returns the owner epoch of the member that started a queue group, or -1.
+func (t *Table) StartEpoch(group string) int64 {
 	if p := t.byGroup[group]; p != nil && p.levels != nil {
-		return p.begun
+		return p.startEpoch
 	}
 	return -1
 }
 
 // addWindow adds a group's next priority level. begun is used only for the first.
-func (t *Table) addWindow(p *place, w *window.Window, begun int64) {
+func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 	if p.levels == nil {
-		p.begun, t.windows = begun, append(t.windows, p)
+		p.startEpoch, t.windows = startEpoch, append(t.windows, p)
 	}
 	p.levels = append(p.levels, w)
 }
 
 // ApplyQueue applies a queue group's durable entry. It returns Stale if the window has since been
 // reset to another offset or deleted.
-func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outcome {
+func (t *Table) ApplyQueue(group string, head window.Header, ops []window.Op) Outcome {
 	state, known := t.Get(group)
 	if len(ops) > 0 && ops[0].Kind == window.Begin { // alone in its entry
 		return t.beginQueue(group, state, head, &ops[0])
@@ -165,26 +166,26 @@ func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outc
 	if !known || p.levels == nil || head.Owner != p.Owner {
 		return Stale
 	}
-	var places [core.QueuePrioritiesMax]int
+	var ranges [core.QueuePrioritiesMax]int
 	for i, w := range p.levels {
-		places[i] = w.Places()
+		ranges[i] = w.DeadRangeCount()
 	}
 	for i := range ops {
 		op, room := &ops[i], 0
 		if op.Text != "" {
-			room = t.textRoom()
+			room = t.textCapacity()
 		}
 		if level := int(op.Level); level < len(p.levels) {
 			p.levels[level].Apply(op, room)
 		} else if level == len(p.levels) && op.Kind == window.AddLevel {
 			w := window.New(op.Base, op.Identity)
 			w.Since = op.Base
-			t.addWindow(p, w, p.begun)
+			t.addWindow(p, w, p.startEpoch)
 		}
 	}
 	for i, w := range p.levels {
-		if w.Places() > places[i] {
-			t.boundPlaces(w)
+		if w.DeadRangeCount() > ranges[i] {
+			t.limitDeadRanges(w)
 		}
 	}
 	p.Offset, p.Time = p.low(), max(p.Time, head.Time)
@@ -192,7 +193,7 @@ func (t *Table) ApplyQueue(group string, head window.Head, ops []window.Op) Outc
 }
 
 // beginQueue creates a group's window, unless it already exists.
-func (t *Table) beginQueue(group string, state State, head window.Head, op *window.Op) Outcome {
+func (t *Table) beginQueue(group string, state State, head window.Header, op *window.Op) Outcome {
 	switch {
 	case head.Owner < state.Owner:
 		return Stale
@@ -225,14 +226,14 @@ func (t *Table) AppendQueues(b []byte) []byte {
 	}
 	b = binary.BigEndian.AppendUint32(b, windows)
 	for _, group := range t.QueueNames() {
-		begun := t.byGroup[group].begun
+		startEpoch := t.byGroup[group].startEpoch
 		for level, w := range t.Windows(group) {
 			if level > 0 {
-				begun = w.Since
+				startEpoch = w.Since
 			}
 			b = binary.BigEndian.AppendUint16(b, uint16(len(group)))
 			b = append(b, group...)
-			b = binary.BigEndian.AppendUint64(b, uint64(begun))
+			b = binary.BigEndian.AppendUint64(b, uint64(startEpoch))
 			b = append(b, 0, 0, 0, 0)
 			start := len(b)
 			b = w.AppendSnapshot(b)
@@ -261,7 +262,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 		if !ok || len(after) < 8+4 || uint64(binary.BigEndian.Uint32(after[8:])) > uint64(len(after)-12) {
 			return bad("it is truncated")
 		}
-		begun := int64(binary.BigEndian.Uint64(after))
+		startEpoch := int64(binary.BigEndian.Uint64(after))
 		after = after[8:]
 		n := int(binary.BigEndian.Uint32(after))
 		window, err := window.Restore(after[4 : 4+n])
@@ -273,9 +274,9 @@ func (t *Table) RestoreQueues(b []byte) error {
 			return bad("a queue window belongs to no group, or appears twice")
 		}
 		if p.levels != nil {
-			window.Since = begun
+			window.Since = startEpoch
 		}
-		t.addWindow(p, window, begun)
+		t.addWindow(p, window, startEpoch)
 		rest = after[4+n:]
 	}
 	for _, p := range t.windows {
@@ -283,7 +284,7 @@ func (t *Table) RestoreQueues(b []byte) error {
 			return bad(fmt.Sprintf("a window starts at offset %d, which is not its group's offset",
 				p.low()))
 		}
-		p.levels[0].PassDead()
+		p.levels[0].SkipDead()
 		p.Offset = p.low()
 	}
 	if len(rest) != 0 {

@@ -13,7 +13,7 @@ import (
 )
 
 func queueEntry(group string, owner, time int64, ops ...window.Op) Entry {
-	body, behind := window.Head{Owner: owner, Time: time}.Append(nil), int64(0)
+	body, behind := window.Header{Owner: owner, Time: time}.Append(nil), int64(0)
 	for i := range ops {
 		body = ops[i].Append(body, behind)
 		behind = ops[i].Next
@@ -60,7 +60,7 @@ func TestQueueTableModel(t *testing.T) {
 					e = Entry{Kind: Seek, Group: group, Epoch: owner,
 						Offset: rapid.Int64Range(0, 20).Draw(t, "offset")}
 				case 1:
-					e = Entry{Kind: Forget, Group: group}
+					e = Entry{Kind: Delete, Group: group}
 				case 2:
 					e = Entry{Kind: Commit, Group: group, Epoch: owner, Offset: 50}
 				case 3:
@@ -73,7 +73,7 @@ func TestQueueTableModel(t *testing.T) {
 					e = queueEntry(group, owner, 5, ops...)
 				}
 				var parsed Entry
-				if err := new(Table).Parse(e.Append(AppendHead(nil)),
+				if err := new(Table).Parse(e.Append(AppendHeader(nil)),
 					func(p *Entry) error { parsed = *p; return nil }); err != nil {
 					t.Fatal(err)
 				}
@@ -156,7 +156,7 @@ func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 	if s, _ := table.Get("g"); s.Offset != 9 || s.Time != 4 {
 		t.Fatalf("%+v", s)
 	}
-	apply(Done, Entry{Kind: Forget, Group: "g"})
+	apply(Done, Entry{Kind: Delete, Group: "g"})
 	apply(Stale, queueEntry("g", 5, 4, settle))
 	// A group that is set before it begins, begins there.
 	apply(Done, Entry{Kind: Seek, Group: "g", Epoch: 7, Offset: 1})
@@ -181,7 +181,7 @@ func TestTextRoom(t *testing.T) {
 			Text:   string(text)})
 		table.Apply(&e)
 	}
-	if n := table.textRoom(); n != 0 {
+	if n := table.textCapacity(); n != 0 {
 		t.Errorf("there is room for %d bytes", n)
 	}
 	if n := len(table.AppendQueues(nil)); n > table.QueueBytes()+6 || n > core.QueueBytesMax {

@@ -18,9 +18,9 @@ type State struct {
 	Metadata  string
 }
 
-// Passed reports whether a commit by the owner would have no effect, because an identical commit or
+// Covers reports whether a commit by the owner would have no effect, because an identical commit or
 // a later offset is already stored.
-func (s *State) Passed(e *Entry) bool {
+func (s *State) Covers(e *Entry) bool {
 	return e.Offset < s.Offset || e.Offset == s.Offset && e.Metadata == s.Metadata
 }
 
@@ -48,23 +48,23 @@ const (
 // byGroup have the same entries. The committed offset of a group with windows
 // is the lowest of their low offsets.
 type Table struct {
-	byGroup map[string]*place
+	byGroup map[string]*groupEntry
 	peak    int // peak size of byGroup
-	list    []*place
+	list    []*groupEntry
 	walked  int // entries of list visited by the current walk
 	bytes   int
-	windows []*place    // groups with a window
-	entry   Entry       // being parsed
-	ops     []window.Op // operations of the entry being applied
+	windows []*groupEntry // groups with a window
+	entry   Entry         // being parsed
+	ops     []window.Op   // operations of the entry being applied
 }
 
-// place is a group's entry in a table.
-type place struct {
+// groupEntry is a group's entry in a table.
+type groupEntry struct {
 	State
-	group  string
-	at     int              // index in list
-	levels []*window.Window // a started queue group's windows, by priority
-	begun  int64            // owner epoch of the member that started the group
+	group      string
+	index      int              // index in list
+	levels     []*window.Window // a started queue group's windows, by priority
+	startEpoch int64            // owner epoch of the member that started the group
 }
 
 // entryBytes is a group's size in a snapshot, excluding its name and metadata.
@@ -96,8 +96,8 @@ func (t *Table) All(each func(group string, s *State)) {
 // Walk calls each for up to most unvisited groups, in no particular order, and reports whether the
 // walk is complete. The next call then starts a new walk. A group that exists throughout is visited
 // exactly once, even if others are added or removed between calls.
-func (t *Table) Walk(most int, each func(group string, s *State)) (all bool) {
-	for ; t.walked < len(t.list) && most > 0; most-- {
+func (t *Table) Walk(limit int, each func(group string, s *State)) (all bool) {
+	for ; t.walked < len(t.list) && limit > 0; limit-- {
 		p := t.list[t.walked]
 		t.walked++
 		each(p.group, &p.State)
@@ -122,7 +122,7 @@ func (t *Table) names() []string {
 func (t *Table) Growth(e *Entry) int {
 	s := t.byGroup[e.Group]
 	switch {
-	case e.Kind == Forget:
+	case e.Kind == Delete:
 		return 0
 	case s == nil:
 		return entryBytes + len(e.Group) + len(e.Metadata)
@@ -151,7 +151,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 		if !known || e.Epoch != now.Owner {
 			return Stale
 		}
-		if now.Passed(e) {
+		if now.Covers(e) {
 			return Older
 		}
 		after = State{e.Epoch, e.Offset, e.LastEpoch, e.Time, e.Metadata}
@@ -163,7 +163,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 		if t.Window(e.Group) != nil {
 			t.byGroup[e.Group].reset(e.Offset)
 		}
-	case Forget:
+	case Delete:
 		if !known {
 			return Done
 		}
@@ -184,7 +184,7 @@ func (t *Table) Apply(e *Entry) Outcome {
 
 func (t *Table) put(group string, after State) {
 	if t.byGroup == nil {
-		t.byGroup = make(map[string]*place)
+		t.byGroup = make(map[string]*groupEntry)
 	}
 	if s := t.byGroup[group]; s != nil {
 		t.bytes += len(after.Metadata) - len(s.Metadata)
@@ -192,7 +192,7 @@ func (t *Table) put(group string, after State) {
 		return
 	}
 	t.bytes += stateBytes(group, &after)
-	p := &place{State: after, group: group, at: len(t.list)}
+	p := &groupEntry{State: after, group: group, index: len(t.list)}
 	t.byGroup[group], t.list = p, append(t.list, p)
 }
 
@@ -204,12 +204,12 @@ func (t *Table) remove(group string) {
 		t.windows = slices.Delete(t.windows, i, i+1)
 	}
 	t.bytes -= stateBytes(group, &p.State)
-	if p.at < t.walked {
+	if p.index < t.walked {
 		t.walked--
-		t.swap(p.at, t.walked)
+		t.swap(p.index, t.walked)
 	}
 	last := len(t.list) - 1
-	t.swap(p.at, last)
+	t.swap(p.index, last)
 	t.list[last] = nil
 	t.list = core.ShrinkSlice(t.list[:last])
 	delete(t.byGroup, group)
@@ -218,7 +218,7 @@ func (t *Table) remove(group string) {
 
 func (t *Table) swap(a, b int) {
 	t.list[a], t.list[b] = t.list[b], t.list[a]
-	t.list[a].at, t.list[b].at = a, b
+	t.list[a].index, t.list[b].index = a, b
 }
 
 // snapshotVersion is the version of the snapshot's layout:

@@ -11,7 +11,7 @@ import (
 
 func drawEntry(t *rapid.T) Entry {
 	return Entry{
-		Kind: rapid.SampledFrom([]Kind{Commit, Commit, Commit, Own, Seek, Forget}).Draw(t,
+		Kind: rapid.SampledFrom([]Kind{Commit, Commit, Commit, Own, Seek, Delete}).Draw(t,
 			"kind"),
 		Group:     rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "group"),
 		Epoch:     rapid.Int64Range(0, 6).Draw(t, "epoch"),
@@ -42,14 +42,14 @@ func TestCursorModel(t *testing.T) {
 			"store": func(t *rapid.T) {
 				e := drawEntry(t)
 				var parsed Entry
-				if err := new(Table).Parse(e.Append(AppendHead(nil)),
+				if err := new(Table).Parse(e.Append(AppendHeader(nil)),
 					func(p *Entry) error { parsed = *p; return nil }); err != nil {
 					t.Fatal(err)
 				}
 				before, known := table.Get(e.Group)
 				outcome := table.Apply(&parsed)
 				after, _ := table.Get(e.Group)
-				if e.Kind != Forget {
+				if e.Kind != Delete {
 					if after.Owner < before.Owner {
 						t.Fatalf("the owner fell from %d to %d", before.Owner, after.Owner)
 					}
@@ -107,7 +107,7 @@ func TestLateCommits(t *testing.T) {
 		{Entry{Kind: Seek, Epoch: 5, Offset: 2}, Stale, 10},
 		{Entry{Kind: Seek, Epoch: 7, Offset: 2}, Done, 2},
 		{Entry{Kind: Commit, Epoch: 7, Offset: 3}, Done, 3},
-		{Entry{Kind: Forget}, Done, -1},
+		{Entry{Kind: Delete}, Done, -1},
 		{Entry{Kind: Commit, Epoch: 7, Offset: 4}, Stale, -1},
 	} {
 		c.e.Group = "g"
@@ -123,7 +123,7 @@ func TestLateCommits(t *testing.T) {
 // Bytes that are no frame, or no snapshot, are refused and leave an empty table.
 func FuzzParse(f *testing.F) {
 	e := Entry{Kind: Commit, Group: "g", Epoch: 1, Offset: 2, Metadata: "m"}
-	f.Add(e.Append(AppendHead(nil)))
+	f.Add(e.Append(AppendHeader(nil)))
 	var table Table
 	table.Apply(&e)
 	f.Add(table.AppendSnapshot(nil))
@@ -131,11 +131,11 @@ func FuzzParse(f *testing.F) {
 		var again []byte
 		if err := new(Table).Parse(b,
 			func(e *Entry) error { again = e.Append(again); return nil }); err == nil {
-			if err := new(Table).Parse(AppendHead(nil), nil); err != nil {
+			if err := new(Table).Parse(AppendHeader(nil), nil); err != nil {
 				t.Fatal(err)
 			}
 			n := 0
-			if err := new(Table).Parse(append(AppendHead(nil), again...),
+			if err := new(Table).Parse(append(AppendHeader(nil), again...),
 				func(*Entry) error { n++; return nil }); err != nil {
 				t.Fatalf("what was parsed does not parse: %v", err)
 			}
@@ -182,7 +182,7 @@ func TestWalk(t *testing.T) {
 					come++
 				} else if len(there) > 0 {
 					k := r.IntN(len(there))
-					set("comes-%d", there[k], Forget)
+					set("comes-%d", there[k], Delete)
 					there = slices.Delete(there, k, k+1)
 				}
 			}
@@ -199,10 +199,10 @@ func TestWalk(t *testing.T) {
 		}
 	}
 	for i := range stay {
-		set("stays-%d", i, Forget)
+		set("stays-%d", i, Delete)
 	}
 	for i := range come {
-		set("comes-%d", i, Forget)
+		set("comes-%d", i, Delete)
 	}
 	if table.Groups() != 0 || table.Bytes() != 0 || table.peak > 2_000 || cap(table.list) > 2_000 {
 		t.Errorf("%d groups are left, %d bytes, memory of %d and %d", table.Groups(), table.Bytes(),

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// gatherBytesMax bounds the dead letters of one batch before compression, unless one alone is
+	// batchBytesMax bounds the dead letters of one batch before compression, unless one alone is
 	// larger.
-	gatherBytesMax = 256 << 10
+	batchBytesMax = 256 << 10
 
-	// openingsMax bounds how often one Compose call starts iterating over a batch. Failures come in
+	// restartsMax bounds how often one Compose call starts iterating over a batch. Failures come in
 	// any offset order, and each step backward restarts the iteration.
-	openingsMax = 32
+	restartsMax = 32
 )
 
 // Origin identifies the partition and group in which records failed.
@@ -25,8 +25,8 @@ type Origin struct {
 	Group     string
 }
 
-// Death describes a record that failed permanently.
-type Death struct {
+// Failure describes a record that failed permanently.
+type Failure struct {
 	Offset   int64
 	Attempts uint32
 	Reason   string // one word
@@ -39,23 +39,23 @@ type Obstacle uint8
 const (
 	// NoObstacle means that the record can be dead-lettered.
 	NoObstacle Obstacle = iota
-	// Gone means that compaction has removed the record.
-	Gone
-	// Damaged means that the batch is corrupt.
-	Damaged
+	// Compacted means that compaction has removed the record.
+	Compacted
+	// Corrupt means that the batch is corrupt.
+	Corrupt
 	// TooLarge means that the record exceeds the dead-letter topic's limit even without the error
 	// text.
 	TooLarge
-	// Elsewhere means that the offset is not in the batches that were read.
-	Elsewhere
+	// NotRead means that the offset is not in the batches that were read.
+	NotRead
 )
 
-// Composition is the result of Compose.
-type Composition struct {
+// Result is the result of Compose.
+type Result struct {
 	// Batch holds the dead letters for the first Letters deaths, in order. It belongs to the
 	// Composer and is valid until the next call to Compose.
-	Batch   proto.Batch
-	Letters int
+	Batch proto.Batch
+	Count int
 	// Obstacle is why the first death produced no dead letter, or NoObstacle. Err has the details.
 	Obstacle Obstacle
 	Err      error
@@ -70,44 +70,44 @@ type Composer struct {
 	source   [][]byte // each slice holds consecutive whole batches
 	batch    proto.Batch
 	done     int64 // the last offset of batch that the iterator has passed
-	openings int
+	restarts int
 }
 
 // Compose builds dead letters for as many leading deaths as fit in one batch. source holds the
 // batches read from the records' partition. now is the dead letters' timestamp in Unix
 // milliseconds. bytesMax is the dead-letter topic's batch size limit: if a record exceeds it with
 // its provenance, the worker's error text is omitted.
-func (c *Composer) Compose(source [][]byte, origin Origin, deaths []Death, now int64,
-	bytesMax int) Composition {
-	c.source, c.batch, c.openings = source, nil, 0
+func (c *Composer) Compose(source [][]byte, origin Origin, failures []Failure, now int64,
+	bytesMax int) Result {
+	c.source, c.batch, c.restarts = source, nil, 0
 	defer func() { c.source, c.batch = nil, nil }()
-	room := min(bytesMax, gatherBytesMax)
-	for n := range deaths {
-		obstacle, err := c.find(deaths[n].Offset)
+	room := min(bytesMax, batchBytesMax)
+	for n := range failures {
+		obstacle, err := c.find(failures[n].Offset)
 		switch {
 		case obstacle != NoObstacle && n == 0:
-			return Composition{Obstacle: obstacle, Err: err}
+			return Result{Obstacle: obstacle, Err: err}
 		case obstacle != NoObstacle:
-			return c.built(n)
+			return c.build(n)
 		case n == 0:
 			c.builder.Reset(c.batch.Codec())
 		}
-		letter := c.letter(origin, &deaths[n], now)
-		large := c.builder.BytesWith(&letter) > room
+		record := c.deadLetter(origin, &failures[n], now)
+		large := c.builder.BytesWith(&record) > room
 		if large && n > 0 {
-			return c.built(n)
+			return c.build(n)
 		}
 		if large {
-			return c.alone(origin, &deaths[0], letter, bytesMax)
+			return c.buildSingle(origin, &failures[0], record, bytesMax)
 		}
-		err = c.builder.Append(&letter)
+		err = c.builder.Append(&record)
 		core.Assert(err == nil, "a small record must fit in a batch")
 	}
-	return c.built(len(deaths))
+	return c.build(len(failures))
 }
 
-// letter returns the iterator's current record as a dead letter.
-func (c *Composer) letter(origin Origin, d *Death, now int64) proto.Record {
+// deadLetter returns the iterator's current record as a dead letter.
+func (c *Composer) deadLetter(origin Origin, d *Failure, now int64) proto.Record {
 	r := c.it.Record()
 	p := Provenance{
 		Topic: origin.Topic, Partition: origin.Partition, Offset: d.Offset,
@@ -118,15 +118,15 @@ func (c *Composer) letter(origin Origin, d *Death, now int64) proto.Record {
 	return proto.Record{Timestamp: max(0, now), Key: r.Key, Value: r.Value, Headers: c.headers}
 }
 
-// alone makes a batch of one large record.
-func (c *Composer) alone(origin Origin, d *Death, letter proto.Record, bytesMax int) Composition {
+// buildSingle makes a batch of one large record.
+func (c *Composer) buildSingle(origin Origin, d *Failure, record proto.Record, bytesMax int) Result {
 	for short := *d; ; short.Text = "" {
 		c.builder.Reset(c.batch.Codec())
-		err := c.builder.Append(&letter)
+		err := c.builder.Append(&record)
 		if err == nil {
 			var batch proto.Batch
 			if batch, err = c.builder.Build(); err == nil && len(batch) <= bytesMax {
-				return Composition{Batch: batch, Letters: 1}
+				return Result{Batch: batch, Count: 1}
 			}
 			if err == nil {
 				err = fmt.Errorf("the message is %d bytes with its dead-letter headers, but the dead-letter topic allows at most %d (max.message.bytes)",
@@ -134,20 +134,20 @@ func (c *Composer) alone(origin Origin, d *Death, letter proto.Record, bytesMax 
 			}
 		}
 		if short.Text == "" {
-			return Composition{Obstacle: TooLarge, Err: err}
+			return Result{Obstacle: TooLarge, Err: err}
 		}
-		letter = c.letter(origin, &Death{Offset: d.Offset, Attempts: d.Attempts, Reason: d.Reason},
-			letter.Timestamp)
+		record = c.deadLetter(origin, &Failure{Offset: d.Offset, Attempts: d.Attempts, Reason: d.Reason},
+			record.Timestamp)
 	}
 }
 
-func (c *Composer) built(letters int) Composition {
-	if letters == 0 {
-		return Composition{}
+func (c *Composer) build(count int) Result {
+	if count == 0 {
+		return Result{}
 	}
 	batch, err := c.builder.Build()
 	core.Assert(err == nil, "a batch of records can be built")
-	return Composition{Batch: batch, Letters: letters}
+	return Result{Batch: batch, Count: count}
 }
 
 // find moves the iterator to the record at an offset.
@@ -156,19 +156,19 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 		offset <= c.done {
 		batch, err := c.covering(offset)
 		if err != nil {
-			return Damaged, err
+			return Corrupt, err
 		}
-		if batch == nil || c.openings == openingsMax {
-			return Elsewhere, fmt.Errorf("offset %d is not in the batches that were read",
+		if batch == nil || c.restarts == restartsMax {
+			return NotRead, fmt.Errorf("offset %d is not in the batches that were read",
 				offset)
 		}
-		c.openings++
+		c.restarts++
 		c.batch, c.done = batch, batch.BaseOffset()-1
 		if err := c.batch.ValidateCRC(); err != nil {
-			return Damaged, err
+			return Corrupt, err
 		}
 		if err := c.it.Reset(c.batch, core.DecompressedBytesMax); err != nil {
-			return Damaged, err
+			return Corrupt, err
 		}
 	}
 	for c.it.Next() {
@@ -181,25 +181,25 @@ func (c *Composer) find(offset int64) (Obstacle, error) {
 		}
 	}
 	if err := c.it.Err(); err != nil {
-		return Damaged, err
+		return Corrupt, err
 	}
-	return Gone, errGone
+	return Compacted, errCompacted
 }
 
-var errGone = errors.New("the message at this offset no longer exists")
+var errCompacted = errors.New("the message at this offset no longer exists")
 
 // covering returns the batch that contains an offset, or nil.
 func (c *Composer) covering(offset int64) (proto.Batch, error) {
 	for _, rest := range c.source {
 		for len(rest) > 0 {
-			batch, behind, err := proto.NextBatch(rest)
+			batch, after, err := proto.NextBatch(rest)
 			if err != nil {
 				return nil, err
 			}
 			if offset >= batch.BaseOffset() && offset <= batch.LastOffset() {
 				return batch, nil
 			}
-			rest = behind
+			rest = after
 		}
 	}
 	return nil, nil

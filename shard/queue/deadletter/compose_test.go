@@ -41,15 +41,15 @@ func source(t testing.TB, codec proto.Codec, base int64, records ...proto.Record
 	return bytes.Clone(batch)
 }
 
-func deaths(offsets ...int64) (list []Death) {
+func deaths(offsets ...int64) (list []Failure) {
 	for _, o := range offsets {
-		list = append(list, Death{Offset: o, Attempts: 5, Reason: "nacked", Text: "why"})
+		list = append(list, Failure{Offset: o, Attempts: 5, Reason: "nacked", Text: "why"})
 	}
 	return list
 }
 
 // letters are the records of a composition, held to what every batch of letters is.
-func letters(t testing.TB, c *Composition) (list []proto.Record) {
+func letters(t testing.TB, c *Result) (list []proto.Record) {
 	t.Helper()
 	if c.Obstacle != NoObstacle || c.Err != nil {
 		t.Fatalf("obstacle %d: %v", c.Obstacle, c.Err)
@@ -60,8 +60,8 @@ func letters(t testing.TB, c *Composition) (list []proto.Record) {
 	if err := c.Batch.ValidateCRC(); err != nil {
 		t.Fatal(err)
 	}
-	if int(c.Batch.Count()) != c.Letters {
-		t.Fatalf("%d letters in a batch of %d records", c.Letters, c.Batch.Count())
+	if int(c.Batch.Count()) != c.Count {
+		t.Fatalf("%d letters in a batch of %d records", c.Count, c.Batch.Count())
 	}
 	var it proto.RecordIterator
 	for _ = it.Reset(bytes.Clone(c.Batch), 64<<20); it.Next(); {
@@ -105,8 +105,8 @@ func TestDeadLetterIsTheRecord(t *testing.T) {
 			if r.Timestamp != now {
 				t.Errorf("%v: record %d has the time %d", codec, i, r.Timestamp)
 			}
-			if own, want := AppendOwn(nil, r.Headers),
-				AppendOwn(nil, records[i].Headers); !reflect.DeepEqual(own, want) {
+			if own, want := AppendUserHeaders(nil, r.Headers),
+				AppendUserHeaders(nil, records[i].Headers); !reflect.DeepEqual(own, want) {
 				t.Errorf("%v: record %d has the headers %q", codec, i, own)
 			}
 			p, err := ParseProvenance(r.Headers)
@@ -136,7 +136,7 @@ func TestDeadLetterOfAppendTime(t *testing.T) {
 }
 
 // offsets are what a composition's letters say that they come from.
-func offsets(t testing.TB, c *Composition) (list []int64) {
+func offsets(t testing.TB, c *Result) (list []int64) {
 	t.Helper()
 	for _, r := range letters(t, c) {
 		p, err := ParseProvenance(r.Headers)
@@ -170,11 +170,11 @@ func TestLettersAreInTheOrderOfDeaths(t *testing.T) {
 	}
 	// Back and forth through a batch is a walk each time, of which there are only so many.
 	var shuttle []int64
-	for range openingsMax {
+	for range restartsMax {
 		shuttle = append(shuttle, 14, 10)
 	}
 	got = c.Compose(read, origin, deaths(shuttle...), now, topicMax)
-	if n := len(offsets(t, &got)); n < openingsMax || n >= len(shuttle) {
+	if n := len(offsets(t, &got)); n < restartsMax || n >= len(shuttle) {
 		t.Errorf("%d letters of %d", n, len(shuttle))
 	}
 }
@@ -197,12 +197,12 @@ func TestObstacles(t *testing.T) {
 	packed[proto.BatchHeaderBytes] ^= 0xff
 	setCRC(packed)
 	read := [][]byte{thinned, hurt, packed, bomb}
-	for offset, want := range map[int64]Obstacle{12: Gone, 14: Gone, 16: Damaged, 20: Damaged,
-		21: Damaged, 9: Elsewhere, 99: Elsewhere} {
+	for offset, want := range map[int64]Obstacle{12: Compacted, 14: Compacted, 16: Corrupt, 20: Corrupt,
+		21: Corrupt, 9: NotRead, 99: NotRead} {
 		var c Composer
 		got := c.Compose(read, origin, deaths(offset, 10), now, topicMax)
-		if got.Obstacle != want || got.Letters != 0 || got.Err == nil {
-			t.Errorf("offset %d: obstacle %d, %d letters, %v", offset, got.Obstacle, got.Letters,
+		if got.Obstacle != want || got.Count != 0 || got.Err == nil {
+			t.Errorf("offset %d: obstacle %d, %d letters, %v", offset, got.Obstacle, got.Count,
 				got.Err)
 		}
 		got = c.Compose(read, origin, deaths(10, 11, offset, 13), now, topicMax)
@@ -233,7 +233,7 @@ func TestSizeBounds(t *testing.T) {
 		} else {
 			batch = source(t, codec, 7, proto.Record{Value: append(make([]byte, 4<<10), value...)})
 		}
-		long := []Death{{Offset: 7, Attempts: 5, Reason: "rejected",
+		long := []Failure{{Offset: 7, Attempts: 5, Reason: "rejected",
 			Text: strings.Repeat("because ", 128)}}
 		noise := []byte(long[0].Text)
 		for i := range noise {
@@ -267,30 +267,30 @@ func TestBatchesAreBounded(t *testing.T) {
 	for i := range records {
 		records[i].Headers = []proto.Header{{Key: []byte("pad"), Value: make([]byte, 200)}}
 	}
-	large := source(t, proto.CodecNone, 3000, proto.Record{Value: make([]byte, 2*gatherBytesMax)})
+	large := source(t, proto.CodecNone, 3000, proto.Record{Value: make([]byte, 2*batchBytesMax)})
 	read := [][]byte{source(t, proto.CodecNone, 0, records...), large}
 	var all []int64
 	for o := range int64(3001) {
 		all = append(all, o)
 	}
 	var c Composer
-	for _, bytesMax := range []int{4 << 10, gatherBytesMax, topicMax} {
+	for _, bytesMax := range []int{4 << 10, batchBytesMax, topicMax} {
 		for at := 0; at < 3000; {
 			got := c.Compose(read, origin, deaths(all[at:]...), now, bytesMax)
-			if got.Letters == 0 || len(got.Batch) > min(bytesMax, gatherBytesMax) {
-				t.Fatalf("%d letters in %d bytes, obstacle %d", got.Letters, len(got.Batch),
+			if got.Count == 0 || len(got.Batch) > min(bytesMax, batchBytesMax) {
+				t.Fatalf("%d letters in %d bytes, obstacle %d", got.Count, len(got.Batch),
 					got.Obstacle)
 			}
-			at += got.Letters
+			at += got.Count
 			if at > 3000 {
 				t.Fatal("the large record is in a batch with others")
 			}
 		}
 	}
-	if got := c.Compose(read, origin, deaths(3000), now, topicMax); got.Letters != 1 {
-		t.Errorf("the large record: %d letters, %v", got.Letters, got.Err)
+	if got := c.Compose(read, origin, deaths(3000), now, topicMax); got.Count != 1 {
+		t.Errorf("the large record: %d letters, %v", got.Count, got.Err)
 	}
-	if got := c.Compose(read, origin, nil, now, topicMax); got.Letters != 0 ||
+	if got := c.Compose(read, origin, nil, now, topicMax); got.Count != 0 ||
 		got.Obstacle != NoObstacle {
 		t.Errorf("of nothing: %+v", got)
 	}
@@ -305,13 +305,13 @@ func FuzzCompose(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, first, second int64, bytesMax int) {
 		var c Composer
 		got := c.Compose([][]byte{b}, origin, deaths(first, second), now, bytesMax)
-		if (got.Letters == 0) == (got.Obstacle == NoObstacle) || got.Letters > 2 {
-			t.Fatalf("%d letters, obstacle %d", got.Letters, got.Obstacle)
+		if (got.Count == 0) == (got.Obstacle == NoObstacle) || got.Count > 2 {
+			t.Fatalf("%d letters, obstacle %d", got.Count, got.Obstacle)
 		}
-		if got.Letters > 0 && len(got.Batch) > bytesMax {
+		if got.Count > 0 && len(got.Batch) > bytesMax {
 			t.Fatalf("%d bytes of %d", len(got.Batch), bytesMax)
 		}
-		if got.Letters > 0 {
+		if got.Count > 0 {
 			letters(t, &got)
 		}
 	})

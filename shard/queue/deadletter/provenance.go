@@ -46,7 +46,7 @@ type Provenance struct {
 
 // AppendHeaders appends a record's own headers, its ID and priority, and then the provenance.
 func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
-	dst = AppendOwn(dst, of)
+	dst = AppendUserHeaders(dst, of)
 	all, _ := proto.AttributesOf(of) // invalid attributes were never in effect
 	kept := proto.Attributes{ID: all.ID, Priority: all.Priority}
 	dst = kept.AppendHeaders(dst, nil)
@@ -64,8 +64,8 @@ func (p *Provenance) AppendHeaders(dst, of []proto.Header) []proto.Header {
 	return dst
 }
 
-// AppendOwn appends a record's own headers: those that don't start with HeaderPrefix.
-func AppendOwn(dst, of []proto.Header) []proto.Header {
+// AppendUserHeaders appends a record's own headers: those that don't start with HeaderPrefix.
+func AppendUserHeaders(dst, of []proto.Header) []proto.Header {
 	for _, h := range of {
 		if !bytes.HasPrefix(h.Key, []byte(HeaderPrefix)) {
 			dst = append(dst, h)

@@ -40,7 +40,7 @@ func TestProvenanceReplacesOlderHeaders(t *testing.T) {
 	if p, err := ParseProvenance(got); err != nil || p != sample {
 		t.Errorf("read back as %+v, %v", p, err)
 	}
-	if back := AppendOwn(nil, got); !reflect.DeepEqual(back, own) {
+	if back := AppendUserHeaders(nil, got); !reflect.DeepEqual(back, own) {
 		t.Errorf("its own headers come back as %q", back)
 	}
 }

@@ -7,7 +7,7 @@ import "github.com/pulsemq/pulsemq/core"
 // decides whether it closes.
 type breaker struct {
 	open              bool
-	judged            bool // has its own verdict, which overrides the partitions' stored state
+	evaluated         bool // has its own verdict, which overrides the partitions' stored state
 	openedAt          int64
 	succeeded, failed int // in the current sample
 }
@@ -19,8 +19,8 @@ func (b *breaker) trialAt(c *core.QueueGroupConfig) int64 {
 
 // inherit opens a new breaker because the one before it was open.
 func (b *breaker) inherit(c *core.QueueGroupConfig, now int64) {
-	if c.HasBreaker() && !b.judged {
-		*b = breaker{open: true, judged: true, openedAt: now}
+	if c.HasBreaker() && !b.evaluated {
+		*b = breaker{open: true, evaluated: true, openedAt: now}
 	}
 }
 
@@ -31,6 +31,6 @@ func (b *breaker) count(c *core.QueueGroupConfig, now int64, succeeded, failed i
 	b.succeeded += succeeded
 	b.failed += failed
 	if all := b.succeeded + b.failed; all >= c.BreakerDeliveries || b.open && all > 0 {
-		*b = breaker{open: 100*b.failed >= c.BreakerPercent*all, judged: true, openedAt: now}
+		*b = breaker{open: 100*b.failed >= c.BreakerPercent*all, evaluated: true, openedAt: now}
 	}
 }

@@ -33,11 +33,11 @@ type Limiter struct {
 
 // holder is the limiter's state for one partition.
 type holder struct {
-	partition core.PartitionID
-	epoch     core.LeaderEpoch
-	number    uint64 // sequence number of the latest report
-	answered  int    // permits granted for that report
-	heardAt   int64
+	partition  core.PartitionID
+	epoch      core.LeaderEpoch
+	number     uint64 // sequence number of the latest report
+	answered   int    // permits granted for that report
+	reportedAt int64
 
 	held, wanted int
 	queued       bool
@@ -82,7 +82,7 @@ func (l *Limiter) Report(now int64, number uint64, r Report) (permits int) {
 		return h.answered
 	}
 	l.held += r.Held - h.held
-	h.epoch, h.number, h.heardAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
+	h.epoch, h.number, h.reportedAt, h.held, h.wanted = r.Epoch, number, now, r.Held, r.Wanted
 	l.bucket.Refund(l.interval(), r.Unused)
 	wasOpen := l.breaker.open
 	if r.BreakerOpen {
@@ -120,7 +120,7 @@ func (l *Limiter) distribute(now int64, reporting *holder) {
 	for free, _ := l.free(now); free > 0 && l.waiting.Len() > 0; {
 		even := (free-1)/l.waiting.Len() + 1
 		h := l.waiting.Pop()
-		h.queued, h.reserved, h.reservedUntil = false, min(h.wanted, even), now+int64(reservedFor)
+		h.queued, h.reserved, h.reservedUntil = false, min(h.wanted, even), now+int64(reservationTimeout)
 		free -= h.reserved
 		l.held += h.reserved
 		l.bucket.Take(now-now%rateStep, l.interval(), h.reserved)
@@ -180,7 +180,7 @@ func (l *Limiter) Advance(now int64) (due int64) {
 // sweep expires a holder's reserved and inherited permits, and reports whether it dropped the
 // holder for being silent too long.
 func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
-	forgotten = now-h.heardAt > int64(SilenceMax)
+	forgotten = now-h.reportedAt > int64(ReportTimeout)
 	if now >= h.reservedUntil || forgotten {
 		l.unreserve(h)
 	}

@@ -29,7 +29,7 @@ func TestReportsThatAreLostRepeatedAndLate(t *testing.T) {
 		{"a new leader", 0, 1, Report{Partition: 1, Epoch: 1, Wanted: 9}, 0},
 		{"the former one", 0, 6, Report{Partition: 1, Wanted: 9}, 0},
 		{"after the handover", handoverTime, 2, Report{Partition: 1, Epoch: 1, Wanted: 9}, 3},
-		{"the other is silent", SilenceMax, 3, Report{Partition: 1, Epoch: 1, Held: 3, Wanted: 9},
+		{"the other is silent", ReportTimeout, 3, Report{Partition: 1, Epoch: 1, Held: 3, Wanted: 9},
 			2},
 	} {
 		now += int64(step.after)

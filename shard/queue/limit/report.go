@@ -9,18 +9,20 @@ import (
 
 // Timeouts and intervals that partitions and their limiter agree on.
 const (
-	// ReportEvery is the longest interval between reports while a partition holds or wants permits.
-	ReportEvery = 250 * time.Millisecond
+	// ReportInterval is the longest interval between reports while a partition holds or wants
+	// permits.
+	ReportInterval = 250 * time.Millisecond
 	// PermitLifetime is how long permits stay valid, counted from the report that requested them.
 	PermitLifetime = 500 * time.Millisecond
 	// WarmUp is how long a new limiter grants no permits. During that time the previous limiter's
 	// permits expire, and partitions report what they hold.
 	WarmUp = 2 * PermitLifetime
-	// SilenceMax is how long a partition's records still count after it stops reporting.
-	SilenceMax = 10 * time.Second
+	// ReportTimeout is how long a partition's records still count after it stops reporting.
+	ReportTimeout = 10 * time.Second
 
-	// reservedFor is how long permits stay reserved for a partition, which may miss the notice.
-	reservedFor = ReportEvery + Burst
+	// reservationTimeout is how long permits stay reserved for a partition, which may miss the
+	// notice.
+	reservationTimeout = ReportInterval + Burst
 	// handoverTime is how long a former leader's leases still count. Workers are still processing
 	// them and will resume them with the new leader.
 	handoverTime = 2 * time.Second

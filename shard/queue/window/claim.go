@@ -1,11 +1,11 @@
 package window
 
-// bridgeMax is the largest gap of unclaimable records within one delivery. Reading past a few
+// gapMax is the largest gap of unclaimable records within one delivery. Reading past a few
 // records is cheaper than another delivery.
-const bridgeMax = 16
+const gapMax = 16
 
-// gatedBridgeMax replaces bridgeMax in a gated window, where claimable records can be far apart.
-const gatedBridgeMax = 1024
+// gatedGapMax replaces gapMax in a gated window, where claimable records can be far apart.
+const gatedGapMax = 1024
 
 // Range is the half-open offset range [Base, Next).
 type Range struct{ Base, Next int64 }
@@ -29,24 +29,24 @@ type ClaimLimits struct {
 	// AttemptsBelow makes Claim skip records with at least this many attempts. 0 skips none.
 	AttemptsBelow int
 
-	// Holder may have at most LastMax records on their final attempt, including those it already
-	// holds. If it disconnects they all fail permanently, even the ones it has not started. Holder
-	// 0 has no such limit.
-	Holder  uint32
-	LastMax int
+	// Holder may have at most FinalAttemptsMax records on their final attempt, including those it
+	// already holds. If it disconnects they all fail permanently, even the ones it has not started.
+	// Holder 0 has no such limit.
+	Holder           uint32
+	FinalAttemptsMax int
 }
 
-// isLast reports whether the next delivery of a record with this many attempts is its last.
-func (limits *ClaimLimits) isLast(attempts uint16) bool {
+// isFinalAttempt reports whether the next delivery of a record with this many attempts is its last.
+func (limits *ClaimLimits) isFinalAttempt(attempts uint16) bool {
 	return limits.AttemptsMax > 0 && attempts+1 == limits.AttemptsMax
 }
 
 // Span describes a claim: the Records records in [Base, Next) that are tagged with Tag.
 type Span struct {
-	Base, Next int64
-	Records    int
-	Tag        uint32
-	Last       int // how many of the records are on their final attempt
+	Base, Next    int64
+	Records       int
+	Tag           uint32
+	FinalAttempts int // how many of the records are on their final attempt
 }
 
 // fits reports whether the window may grow to claim the record at high.
@@ -60,15 +60,15 @@ func (w *Window) Claimable(limits *ClaimLimits) bool {
 		return w.readyCount > 0 || w.fits(limits)
 	}
 	fits := w.fits(limits)
-	if fits && !limits.isLast(0) {
+	if fits && !limits.isFinalAttempt(0) {
 		return true
 	}
 	for i := w.nextReady(w.first); i < w.high; i = w.nextReady(i + 1) {
-		if !limits.isLast(w.at(i).attempts) {
+		if !limits.isFinalAttempt(w.at(i).attempts) {
 			return true
 		}
 	}
-	return (fits || w.readyCount > 0) && w.lastLeft(limits) > 0
+	return (fits || w.readyCount > 0) && w.finalAttemptsLeft(limits) > 0
 }
 
 // LeastAttempts returns the lowest attempt count among claimable records, or AttemptsMax if there
@@ -84,9 +84,9 @@ func (w *Window) LeastAttempts(limits *ClaimLimits) int {
 	return least
 }
 
-// lastLeft returns how many more final-attempt records the holder may take.
-func (w *Window) lastLeft(limits *ClaimLimits) int {
-	left := limits.LastMax
+// finalAttemptsLeft returns how many more final-attempt records the holder may take.
+func (w *Window) finalAttemptsLeft(limits *ClaimLimits) int {
+	left := limits.FinalAttemptsMax
 	for i := w.low; i < w.high && w.byMark[leased]+w.byMark[settling] > 0; i++ {
 		if r := w.at(i); (r.mark == leased || r.mark == settling) && r.tag == limits.Holder &&
 			r.attempts >= limits.AttemptsMax {
@@ -98,23 +98,23 @@ func (w *Window) lastLeft(limits *ClaimLimits) int {
 
 // Claim reserves the lowest leasable records, both redeliveries and new ones, that one read can
 // cover. Records with no attempts left are appended to spent instead, and the caller must end them.
-func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
+func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}
 	w.first = w.nextReady(w.first)
-	bridge := int64(bridgeMax)
+	gapLimit := int64(gapMax)
 	if w.gate != nil {
-		bridge = gatedBridgeMax
+		gapLimit = gatedGapMax
 	}
 	last := -1 // final-attempt records the holder may still take; computed lazily
 	barred := func(attempts uint16) bool {
-		if limits.Holder == 0 || !limits.isLast(attempts) {
+		if limits.Holder == 0 || !limits.isFinalAttempt(attempts) {
 			return false
 		}
 		if last < 0 {
-			last = max(0, w.lastLeft(limits))
+			last = max(0, w.finalAttemptsLeft(limits))
 		}
-		return last == s.Last
+		return last == s.FinalAttempts
 	}
 	from := w.claimFrom(limits)
 	lowest := from == w.first
@@ -125,15 +125,15 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 			if !w.fits(limits) || barred(0) {
 				break
 			}
-			if s.Records > 0 && o-s.Next > bridge {
+			if s.Records > 0 && o-s.Next > gapLimit {
 				break
 			}
-			w.reach(w.high + 1)
+			w.extendTo(w.high + 1)
 		}
 		if o >= limits.End { // raising the durability can hide previously leased records
 			break
 		}
-		if s.Records > 0 && o-s.Next > bridge {
+		if s.Records > 0 && o-s.Next > gapLimit {
 			break
 		}
 		r := w.at(i)
@@ -144,7 +144,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 		}
 		if limits.AttemptsMax > 0 && r.attempts >= limits.AttemptsMax {
 			w.set(i, r, r.state, closing, false)
-			spent = addRange(spent, o)
+			exhausted = addRange(exhausted, o)
 		} else if w.gate == nil || w.keyAllows(i, limits.Now) {
 			r.tag = s.Tag
 			w.set(i, r, r.state, claimed, false)
@@ -153,8 +153,8 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 			}
 			s.Records++
 			s.Next = o + 1
-			if limits.isLast(r.attempts) {
-				s.Last++
+			if limits.isFinalAttempt(r.attempts) {
+				s.FinalAttempts++
 			}
 		}
 		i++
@@ -162,7 +162,7 @@ func (w *Window) Claim(limits *ClaimLimits, spent []Range) (Span, []Range) {
 	if w.gate != nil {
 		w.gate.claimed(s, lowest, limits.Now)
 	}
-	return s, spent
+	return s, exhausted
 }
 
 // Claimed returns the next run of a claim's records in [from, next) that have the same attempt
@@ -182,9 +182,9 @@ func (w *Window) Claimed(tag uint32, from, next int64) (base, end int64, attempt
 	return next, next, 0
 }
 
-// Alike returns the end and attempt count of the run of records, starting at from, that have the
-// same attempt count.
-func (w *Window) Alike(from, next int64) (end int64, attempts uint16) {
+// AttemptRun returns the end and attempt count of the run of records, starting at from, that have
+// the same attempt count.
+func (w *Window) AttemptRun(from, next int64) (end int64, attempts uint16) {
 	i, to := w.slots(from, next)
 	if i >= to {
 		return next, 0

@@ -10,11 +10,11 @@ import (
 type hold uint8
 
 const (
-	unread    hold = iota // the record's key and priority level are not known yet
-	open                  // not blocked
-	behind                // earlier records with the same key have not ended
-	throttled             // the key has reached its rate limit
-	lockedOut             // records of other priority levels hold the key's lock
+	unread     hold = iota // the record's key and priority level are not known yet
+	open                   // not blocked
+	keyBlocked             // earlier records with the same key have not ended
+	throttled              // the key has reached its rate limit
+	lockedOut              // records of other priority levels hold the key's lock
 )
 
 // gated is the gate's state for one record.
@@ -123,7 +123,7 @@ func (w *Window) Admit(hash uint64, now int64) {
 // the record has been marked and the caller must end it.
 func (w *Window) Exclude() bool {
 	i, r := w.read()
-	marked := !r.state.ended() && (r.mark == free || r.mark == resting)
+	marked := !r.state.ended() && (r.mark == free || r.mark == backingOff)
 	if marked {
 		w.set(i, r, r.state, closing, false)
 	}
@@ -134,7 +134,7 @@ func (w *Window) Exclude() bool {
 func (w *Window) read() (slot, *record) {
 	i := w.unread()
 	w.gate.admitted = i + 1
-	w.reach(i + 1)
+	w.extendTo(i + 1)
 	return i, w.at(i)
 }
 
@@ -171,7 +171,7 @@ const gatherTime = int64(25 * time.Millisecond)
 // in between. So while there are enough new records, the older ones are left to accumulate briefly.
 func (w *Window) claimFrom(limits *ClaimLimits) slot {
 	if g := w.gate; g != nil && g.waiting > 0 && g.interval == 0 && limits.Now < g.gatherUntil &&
-		w.readyCount > gatedBridgeMax/2 {
+		w.readyCount > gatedGapMax/2 {
 		// Any limit that would allow an earlier record also allows a never-delivered one.
 		from, to := w.slots(g.frontier, limits.End)
 		if i := w.nextReady(max(from, w.first)); i < to && w.at(i).attempts == 0 {

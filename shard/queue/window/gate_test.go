@@ -20,7 +20,7 @@ func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 		gate(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"gate":    gate,
-			"rest":    func(*rapid.T) { w.Rest() },
+			"rest":    func(*rapid.T) { w.Shrink() },
 			"compact": func(*rapid.T) { w.Apply(&Op{Kind: Compact}, 0) },
 			"admit": func(t *rapid.T) {
 				for n := rapid.IntRange(1, 90).Draw(t, "records"); n > 0 && w.Unread() < 200; n-- {

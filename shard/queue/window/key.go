@@ -108,18 +108,18 @@ func (w *Window) link(i slot) {
 		g.at(k.last).next = i
 	}
 	k.last = i
-	w.setHold(i, behind)
+	w.setHold(i, keyBlocked)
 }
 
 // relink rebuilds the waiting lists after records have moved to different slots.
 func (w *Window) relink() {
 	for i := w.low; i < w.high; i++ {
-		if s := w.gate.at(i); s.hold == behind {
+		if s := w.gate.at(i); s.hold == keyBlocked {
 			s.key.last = noRecord
 		}
 	}
 	for i := w.low; i < w.high; i++ {
-		if w.gate.at(i).hold == behind {
+		if w.gate.at(i).hold == keyBlocked {
 			w.link(i)
 		}
 	}
@@ -132,7 +132,7 @@ func (w *Window) leaveKey(i slot) {
 		w.unlock(i)
 	}
 	switch k := s.key; {
-	case s.hold == behind: // it was trimmed, or leased before the gate was installed
+	case s.hold == keyBlocked: // it was trimmed, or leased before the gate was installed
 		w.unlink(i)
 	case k.first != noRecord:
 		w.unlink(k.first)

@@ -21,7 +21,7 @@ func TestLastErrorsSurviveLogsAndSnapshots(t *testing.T) {
 			if op.Kind == Fail && i%4 > 0 {
 				op.Text = fmt.Sprint("error ", i)
 			}
-			_, stored, err := Parse(op.Append(Head{}.Append(nil), 0), nil)
+			_, stored, err := Parse(op.Append(Header{}.Append(nil), 0), nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,10 +6,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Nobody is the holder of records whose lease was lost to a disconnect, a timeout or a broker
+// NoHolder is the holder of records whose lease was lost to a disconnect, a timeout or a broker
 // restart, and that have not been leased since. The last worker knows the attempt number and may
 // still settle them.
-const Nobody = 0
+const NoHolder = 0
 
 // Take marks the next run of records in [from, next) that the holder leased in the given attempt as
 // having an outcome in flight. If there is no such run, base equals next.
@@ -18,9 +18,9 @@ func (w *Window) Take(holder uint32, attempts uint16, from, next int64) (base, e
 		if w.isHeld(i, holder, attempts) {
 			for base = w.offsetOf(i); i < to && w.isHeld(i, holder, attempts); i++ {
 				r := w.at(i)
-				if holder == Nobody {
+				if holder == NoHolder {
 					// Make the record available immediately if the outcome is lost.
-					r.at, r.tag = 0, Nobody
+					r.at, r.tag = 0, NoHolder
 				}
 				w.set(i, r, Available, settling, false)
 			}
@@ -46,7 +46,7 @@ func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
 	each func(offset int64, attempts uint16)) {
 	for i, to := w.slots(from, next); i < to; i++ {
 		r := w.at(i)
-		if w.waits(i, r) || r.mark == resting && (attemptsMax == 0 || r.attempts < attemptsMax) {
+		if w.isDelayed(i, r) || r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
 			w.set(i, r, r.state, closing, false)
 			each(w.offsetOf(i), r.attempts)
 		}
@@ -55,8 +55,8 @@ func (w *Window) TakeRetrying(from, next int64, attemptsMax uint16,
 
 func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
 	r := w.at(i)
-	if holder == Nobody {
-		return (r.mark == resting || r.mark == free && r.state == Available) &&
+	if holder == NoHolder {
+		return (r.mark == backingOff || r.mark == free && r.state == Available) &&
 			r.attempts == attempts && attempts > 0
 	}
 	return r.mark == leased && r.tag == holder && r.attempts == attempts
@@ -66,7 +66,7 @@ func (w *Window) isHeld(i slot, holder uint32, attempts uint16) bool {
 // and returns their number. It serves workers that lost their connection but kept working.
 func (w *Window) Resume(holder uint32, attempts uint16, base, next, deadline int64) (records int) {
 	for i, to := w.slots(base, next); i < to; i++ {
-		if !w.isHeld(i, Nobody, attempts) {
+		if !w.isHeld(i, NoHolder, attempts) {
 			continue
 		}
 		r := w.at(i)
@@ -97,8 +97,8 @@ func (w *Window) Extend(holder uint32, attempts uint16, base, next, deadline int
 // TakeDead marks the next run of dead records in [from, next) for discarding. If there is none,
 // base equals next. Dead records below low have no mark, but discarding them twice is harmless.
 func (w *Window) TakeDead(from, next int64) (base, end int64) {
-	for i := range w.passed {
-		if p := &w.passed[i]; p.next > from && p.base < next {
+	for i := range w.deadRanges {
+		if p := &w.deadRanges[i]; p.next > from && p.base < next {
 			return max(p.base, from), min(p.next, next)
 		}
 	}
@@ -123,15 +123,15 @@ func (w *Window) isDead(i slot) bool {
 func (w *Window) InheritLeases(old *Window, end int64) {
 	for i := old.low; i < old.high; i++ {
 		was, offset := old.at(i), old.offsetOf(i)
-		if offset >= end || was.mark != leased && was.mark != settling && was.mark != resting {
+		if offset >= end || was.mark != leased && was.mark != settling && was.mark != backingOff {
 			continue
 		}
 		// With queue.attempts=relaxed, the attempt is not in the log.
 		w.Apply(&Op{Kind: Lease, Base: offset, Next: offset + 1, Attempts: was.attempts}, 0)
-		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, Nobody, was.attempts) {
+		if at, to := w.slots(offset, offset+1); at < to && w.isHeld(at, NoHolder, was.attempts) {
 			r, m := w.at(at), leased
-			if r.at, r.tag = was.at, was.tag; r.tag == Nobody {
-				m = resting
+			if r.at, r.tag = was.at, was.tag; r.tag == NoHolder {
+				m = backingOff
 			}
 			w.set(at, r, Available, m, false)
 			w.leaseDue = min(w.leaseDue, r.at)
@@ -139,13 +139,13 @@ func (w *Window) InheritLeases(old *Window, end int64) {
 	}
 }
 
-// Rest returns the backoff after a lost lease, in nanoseconds, for an attempt count.
-type Rest func(attempts uint16) int64
+// BackoffFunc returns the backoff after a lost lease, in nanoseconds, for an attempt count.
+type BackoffFunc func(attempts uint16) int64
 
-// Leave ends the leases of a holder that has disconnected. The records become available after a
-// backoff. Those with no attempts left wait for the grace period, in case their worker returns with
-// an outcome, and are then ended by Expire.
-func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, grace int64) {
+// AbandonLeases ends the leases of a holder that has disconnected. The records become available
+// after a backoff. Those with no attempts left wait for the grace period, in case their worker
+// returns with an outcome, and are then ended by Expire.
+func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc, grace int64) {
 	if w.byMark[leased] == 0 {
 		return
 	}
@@ -154,31 +154,31 @@ func (w *Window) Leave(holder uint32, now int64, attemptsMax uint16, rest Rest, 
 		if r.mark != leased || r.tag != holder {
 			continue
 		}
-		wait := rest(r.attempts)
+		wait := backoff(r.attempts)
 		if attemptsMax > 0 && r.attempts >= attemptsMax {
 			wait = grace
 		}
-		w.rest(i, r, now, wait)
+		w.backOff(i, r, now, wait)
 	}
 }
 
-// rest ends a lease and makes the record available after wait.
-func (w *Window) rest(i slot, r *record, now, wait int64) {
+// backOff ends a lease and makes the record available after wait.
+func (w *Window) backOff(i slot, r *record, now, wait int64) {
 	if wait <= 0 {
-		r.at, r.tag = 0, Nobody
+		r.at, r.tag = 0, NoHolder
 		w.set(i, r, Available, free, true)
 		return
 	}
-	r.at, r.tag = now+wait, Nobody
-	w.set(i, r, Available, resting, false)
+	r.at, r.tag = now+wait, NoHolder
+	w.set(i, r, Available, backingOff, false)
 	w.leaseDue = min(w.leaseDue, r.at)
 }
 
-// ShortenRests caps the backoff of lost leases in [from, next) at the time that latest returns. It
-// skips records with no attempts left, because they are waiting for their worker.
-func (w *Window) ShortenRests(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
-	for i, to := w.slots(from, next); i < to && w.byMark[resting] > 0; i++ {
-		if r := w.at(i); r.mark == resting && (attemptsMax == 0 || r.attempts < attemptsMax) {
+// ShortenBackoffs caps the backoff of lost leases in [from, next) at the time that latest returns.
+// It skips records with no attempts left, because they are waiting for their worker.
+func (w *Window) ShortenBackoffs(from, next int64, attemptsMax uint16, latest func(offset int64) int64) {
+	for i, to := w.slots(from, next); i < to && w.byMark[backingOff] > 0; i++ {
+		if r := w.at(i); r.mark == backingOff && (attemptsMax == 0 || r.attempts < attemptsMax) {
 			r.at = min(r.at, latest(w.offsetOf(i)))
 			w.leaseDue = min(w.leaseDue, r.at)
 		}
@@ -191,14 +191,14 @@ const delayMax = int64(core.QueueBackoffMax / time.Millisecond)
 
 // Expired is the result of Expire.
 type Expired struct {
-	Over  int     // number of leases that timed out
-	Spent []Range // timed-out records with no attempts left
-	Left  []Range // records with no attempts left whose worker did not return
+	TimedOut  int     // number of leases that timed out
+	Exhausted []Range // timed-out records with no attempts left
+	Abandoned []Range // records with no attempts left whose worker did not return
 }
 
 // Expire ends the leases and delays that have run out. now is in monotonic nanoseconds and wall is
 // in milliseconds. Records with no attempts left are marked, and the caller must end them.
-func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expired) {
+func (w *Window) Expire(now, wall int64, attemptsMax uint16, backoff BackoffFunc) (e Expired) {
 	if w.gate != nil && now >= w.gate.due {
 		w.unthrottle(now)
 	}
@@ -209,23 +209,23 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expir
 	for i := w.low; i < w.high; i++ {
 		r := w.at(i)
 		switch {
-		case (r.mark == leased || r.mark == resting) && r.at > now:
+		case (r.mark == leased || r.mark == backingOff) && r.at > now:
 			w.leaseDue = min(w.leaseDue, r.at)
 		case r.mark == leased:
-			e.Over++
+			e.TimedOut++
 			if attemptsMax > 0 && r.attempts >= attemptsMax {
 				w.set(i, r, Available, closing, false)
-				e.Spent = addRange(e.Spent, w.offsetOf(i))
+				e.Exhausted = addRange(e.Exhausted, w.offsetOf(i))
 				continue
 			}
-			w.rest(i, r, now, rest(r.attempts))
-		case r.mark == resting:
+			w.backOff(i, r, now, backoff(r.attempts))
+		case r.mark == backingOff:
 			if attemptsMax > 0 && r.attempts >= attemptsMax {
 				w.set(i, r, Available, closing, false)
-				e.Left = addRange(e.Left, w.offsetOf(i))
+				e.Abandoned = addRange(e.Abandoned, w.offsetOf(i))
 				continue
 			}
-			w.rest(i, r, now, 0)
+			w.backOff(i, r, now, 0)
 		case r.state == Delayed && r.mark == free && (r.at <= wall || r.at-wall > delayMax):
 			w.set(i, r, Delayed, free, true)
 		case r.state == Delayed && r.mark == free:
@@ -235,15 +235,15 @@ func (w *Window) Expire(now, wall int64, attemptsMax uint16, rest Rest) (e Expir
 	return e
 }
 
-// Started prepares a window recovered at startup. The next Expire checks every delay, because the
+// Recover prepares a window recovered at startup. The next Expire checks every delay, because the
 // clock may have gone back. Records whose last delivery has no outcome back off first, as if their
 // worker had disconnected.
-func (w *Window) Started(now int64, rest Rest) {
+func (w *Window) Recover(now int64, backoff BackoffFunc) {
 	for i := w.low; i < w.high; i++ {
 		if r := w.at(i); r.mark == free && r.state == Available && r.attempts > 0 {
-			if wait := rest(r.attempts); wait > 0 {
-				r.at, r.tag = now+wait, Nobody
-				w.set(i, r, Available, resting, false)
+			if wait := backoff(r.attempts); wait > 0 {
+				r.at, r.tag = now+wait, NoHolder
+				w.set(i, r, Available, backingOff, false)
 				w.leaseDue = min(w.leaseDue, r.at)
 			}
 		}

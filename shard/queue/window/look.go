@@ -3,7 +3,7 @@ package window
 // DyingRecord is a record on its way to the dead-letter topic.
 type DyingRecord struct {
 	Offset   int64
-	Number   uint64 // sequence number among the window's dying records; gapless even across crashes
+	Sequence uint64 // sequence number among the window's dying records; gapless even across crashes
 	Attempts uint16
 	Reason   Reason
 	Text     string
@@ -11,9 +11,9 @@ type DyingRecord struct {
 
 // AppendDying appends the dying records whose sequence number is at least number, in sequence
 // order, until list has most entries.
-func (w *Window) AppendDying(list []DyingRecord, number uint64, most int) []DyingRecord {
+func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
 	w.forgetNotDying()
-	for i := 0; i < w.dying.Len() && len(list) < most; i++ {
+	for i := 0; i < w.dying.Len() && len(list) < limit; i++ {
 		o := *w.dying.At(i)
 		if !w.isDying(o) || uint64(w.at(w.slotOf(o)).at) < number {
 			continue
@@ -36,38 +36,38 @@ func (w *Window) forgetNotDying() {
 	}
 }
 
-// Look describes one record.
-type Look struct {
-	Offset   int64
-	Attempts uint16
-	State    State
-	Leased   bool
-	Holder   uint32 // set if the record is leased
-	Lease    int64  // lease deadline, in monotonic nanoseconds
-	Delay    int64  // end of a delayed record's delay, in milliseconds
-	Rests    bool   // backing off until Lease, because its last lease was lost
-	Reason   Reason
-	Text     string // why it died, or the last error of a record that has not ended
+// RecordInfo describes one record.
+type RecordInfo struct {
+	Offset     int64
+	Attempts   uint16
+	State      State
+	Leased     bool
+	Holder     uint32 // set if the record is leased
+	Lease      int64  // lease deadline, in monotonic nanoseconds
+	Delay      int64  // end of a delayed record's delay, in milliseconds
+	BackingOff bool   // backing off until Lease, because its last lease was lost
+	Reason     Reason
+	Text       string // why it died, or the last error of a record that has not ended
 }
 
-// Died reports whether the record is dead and will never be delivered again.
-func (l Look) Died() bool { return l.State == Dead }
+// IsDead reports whether the record is dead and will never be delivered again.
+func (l RecordInfo) IsDead() bool { return l.State == Dead }
 
-// Living reports whether the record may still go to a worker or the dead-letter topic.
-func (l Look) Living() bool { return l.State != Dead }
+// IsLive reports whether the record may still go to a worker or the dead-letter topic.
+func (l RecordInfo) IsLive() bool { return l.State != Dead }
 
 // Retrying reports whether the record waits for a retry delay or a snooze to end.
-func (l Look) Retrying() bool { return l.State == Delayed }
+func (l RecordInfo) Retrying() bool { return l.State == Delayed }
 
 // Blocker returns the first unsettled record at or after from. Any below low are dead.
-func (w *Window) Blocker(from int64) (Look, bool) { return w.Find(from, nil) }
+func (w *Window) Blocker(from int64) (RecordInfo, bool) { return w.Find(from, nil) }
 
 // Find is like Blocker, but returns only a record that which accepts. A nil filter accepts all.
-func (w *Window) Find(from int64, which func(Look) bool) (Look, bool) {
-	for i := range w.passed {
-		if p := &w.passed[i]; p.next > from {
+func (w *Window) Find(from int64, which func(RecordInfo) bool) (RecordInfo, bool) {
+	for i := range w.deadRanges {
+		if p := &w.deadRanges[i]; p.next > from {
 			c := &w.causes.list[p.tag]
-			if l := (Look{Offset: max(p.base, from), Attempts: p.attempts, State: Dead,
+			if l := (RecordInfo{Offset: max(p.base, from), Attempts: p.attempts, State: Dead,
 				Reason: c.reason, Text: c.text}); which == nil || which(l) {
 				return l, true
 			}
@@ -75,23 +75,23 @@ func (w *Window) Find(from int64, which func(Look) bool) (Look, bool) {
 	}
 	for i := w.slotOf(from); i < w.high; i++ {
 		if r := w.at(i); r.state != Settled {
-			if l := w.look(i, r); which == nil || which(l) {
+			if l := w.info(i, r); which == nil || which(l) {
 				return l, true
 			}
 		}
 	}
-	return Look{}, false
+	return RecordInfo{}, false
 }
 
-func (w *Window) look(i slot, r *record) Look {
-	l := Look{Offset: w.offsetOf(i), Attempts: r.attempts, State: r.state,
+func (w *Window) info(i slot, r *record) RecordInfo {
+	l := RecordInfo{Offset: w.offsetOf(i), Attempts: r.attempts, State: r.state,
 		Leased: r.mark == leased || r.mark == settling}
-	if r.mark == resting {
-		l.State, l.Rests, l.Lease = Delayed, true, r.at
+	if r.mark == backingOff {
+		l.State, l.BackingOff, l.Lease = Delayed, true, r.at
 	} else if l.Leased {
 		l.Holder, l.Lease = r.tag, r.at
 	} else if r.state == Delayed {
-		if l.Delay = r.at; !w.waits(i, r) {
+		if l.Delay = r.at; !w.isDelayed(i, r) {
 			l.State, l.Delay = Available, 0 // the delay is over, matching the counters
 		}
 	}

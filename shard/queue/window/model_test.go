@@ -40,12 +40,12 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 		_, said := w.causes.of(r)
 		text += len(said)
 	}
-	passed, behind := 0, int64(-1)
-	for _, p := range w.passed {
-		if p.base < behind || p.next <= p.base || p.next > w.Low() {
-			t.Fatalf("places %+v, low is %d", w.passed, w.low)
+	passed, previous := 0, int64(-1)
+	for _, p := range w.deadRanges {
+		if p.base < previous || p.next <= p.base || p.next > w.Low() {
+			t.Fatalf("places %+v, low is %d", w.deadRanges, w.low)
 		}
-		behind = p.next
+		previous = p.next
 		passed += int(p.next - p.base)
 		text += int(p.next-p.base) * len(w.causes.list[p.tag].text)
 	}
@@ -65,8 +65,8 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 			lowest)
 	case w.low < w.high && (w.at(w.low).state == Settled || w.at(w.low).state == Dead):
 		t.Fatalf("low %d is settled or dead", w.low)
-	case passed != w.passedCount:
-		t.Fatalf("%d dead records are passed, the window says %d", passed, w.passedCount)
+	case passed != w.deadBelowLow:
+		t.Fatalf("%d dead records are passed, the window says %d", passed, w.deadBelowLow)
 	case len(w.AppendSnapshot(nil)) > w.Bytes():
 		t.Fatalf("a snapshot of %d bytes, and %d are reckoned", len(w.AppendSnapshot(nil)),
 			w.Bytes())
@@ -151,13 +151,13 @@ func newRig() *rig {
 // rest has records with odd attempts rest.
 func (r *rig) rest(attempts uint16) int64 { return 30 * int64(attempts%2) }
 
-func (r *rig) spent(spent []Range) {
-	for _, s := range spent {
+func (r *rig) spent(exhausted []Range) {
+	for _, s := range exhausted {
 		kind := MarkDying
 		if s.Base%2 == 0 {
 			kind = MarkDead
 		}
-		r.ops = Add(r.ops, Op{Kind: kind, Base: s.Base, Next: s.Next, Reason: Spent,
+		r.ops = Add(r.ops, Op{Kind: kind, Base: s.Base, Next: s.Next, Reason: Exhausted,
 			Text: "why"[:s.Base%4]})
 	}
 }
@@ -184,14 +184,14 @@ func (r *rig) frame() {
 // durable lets the first n frames take effect.
 func (r *rig) durable(t *rapid.T, n int) {
 	for _, frame := range r.frames[:n] {
-		body := Head{Owner: 4, Time: 5}.Append(nil)
-		behind := int64(0)
+		body := Header{Owner: 4, Time: 5}.Append(nil)
+		previous := int64(0)
 		for i := range frame {
-			body = frame[i].Append(body, behind)
-			behind = frame[i].Next
+			body = frame[i].Append(body, previous)
+			previous = frame[i].Next
 		}
 		head, parsed, err := Parse(body, nil)
-		if err != nil || head != (Head{4, 5}) || !slices.Equal(parsed, frame) {
+		if err != nil || head != (Header{4, 5}) || !slices.Equal(parsed, frame) {
 			t.Fatalf("%v becomes %v: %v", frame, parsed, err)
 		}
 		for i := range frame {
@@ -277,17 +277,17 @@ func TestQueueModel(t *testing.T) {
 				limits := ClaimLimits{Records: rapid.IntRange(1, 30).Draw(t, "records"), End: r.end,
 					WindowMax: 50, AttemptsMax: r.most}
 				if holder := rapid.Uint32Range(0, 3).Draw(t, "holder"); holder > 0 {
-					limits.Holder, limits.LastMax = holder, rapid.IntRange(0, 3).Draw(t, "last")
+					limits.Holder, limits.FinalAttemptsMax = holder, rapid.IntRange(0, 3).Draw(t, "last")
 				}
 				before, inWindow := r.w.Claimable(&limits), r.w.Records()
-				s, spent := r.w.Claim(&limits, nil)
-				r.spent(spent)
-				if before != (s.Records > 0 || len(spent) > 0) || s.Records > limits.Records {
-					t.Fatalf("claimable %v: %+v, %v", before, s, spent)
+				s, exhausted := r.w.Claim(&limits, nil)
+				r.spent(exhausted)
+				if before != (s.Records > 0 || len(exhausted) > 0) || s.Records > limits.Records {
+					t.Fatalf("claimable %v: %+v, %v", before, s, exhausted)
 				}
-				if limits.Holder > 0 && s.Last > limits.LastMax {
-					t.Fatalf("%d records on their last delivery, and %d are allowed", s.Last,
-						limits.LastMax)
+				if limits.Holder > 0 && s.FinalAttempts > limits.FinalAttemptsMax {
+					t.Fatalf("%d records on their last delivery, and %d are allowed", s.FinalAttempts,
+						limits.FinalAttemptsMax)
 				}
 				if r.w.Records() > max(50, inWindow) {
 					t.Fatalf("%d records in the window", r.w.Records())
@@ -403,15 +403,15 @@ func TestQueueModel(t *testing.T) {
 			},
 			"leave": func(t *rapid.T) {
 				holder := rapid.Uint32Range(1, 3).Draw(t, "holder")
-				r.w.Leave(holder, r.now, r.most, r.rest, 40)
+				r.w.AbandonLeases(holder, r.now, r.most, r.rest, 40)
 				r.forget(func(o int64) bool { return r.held[o] == holder })
 			},
 			"expire": func(t *rapid.T) {
 				r.now += rapid.Int64Range(0, 150).Draw(t, "time")
 				e := r.w.Expire(r.now, r.now, r.most, r.rest)
-				r.spent(e.Spent)
-				r.spent(e.Left)
-				over := e.Over
+				r.spent(e.Exhausted)
+				r.spent(e.Abandoned)
+				over := e.TimedOut
 				before := len(r.held)
 				r.forget(func(o int64) bool {
 					return o < r.w.Low() || o >= r.w.High() || r.w.at(r.w.slotOf(o)).mark != leased
@@ -484,7 +484,7 @@ func TestQueueModel(t *testing.T) {
 					}
 				}
 				places := map[int64]durable{}
-				for _, p := range r.w.AppendPlaces(nil, 0, math.MaxInt) {
+				for _, p := range r.w.AppendDeadRanges(nil, 0, math.MaxInt) {
 					for o := p.Base; o < p.Next; o++ {
 						places[o] = durable{state: Dead, attempts: p.Attempts, reason: p.Reason,
 							text: p.Text}
@@ -501,16 +501,16 @@ func TestQueueModel(t *testing.T) {
 					t.Fatalf("a start comes to %s instead of %s", got, want)
 				}
 				dying := r.w.AppendDying(nil, 0, math.MaxInt)
-				if some := r.w.AppendDying(nil, 1, 2); len(dying) > 3 && dying[0].Number == 0 &&
+				if some := r.w.AppendDying(nil, 1, 2); len(dying) > 3 && dying[0].Sequence == 0 &&
 					!slices.Equal(some, dying[1:3]) {
 					t.Fatalf("dying are %v, the second and third of them %v", dying, some)
 				}
 				last := int64(-1)
 				for _, b := range dying {
-					if int64(b.Number) <= last || r.plain.known[b.Offset].at != int64(b.Number) {
-						t.Fatalf("dying %d of record %d behind %d", b.Number, b.Offset, last)
+					if int64(b.Sequence) <= last || r.plain.known[b.Offset].at != int64(b.Sequence) {
+						t.Fatalf("dying %d of record %d behind %d", b.Sequence, b.Offset, last)
 					}
-					last = int64(b.Number)
+					last = int64(b.Sequence)
 				}
 				if len(dying) != r.w.Dying() {
 					t.Fatalf("%d are dying, %d are told", r.w.Dying(), len(dying))

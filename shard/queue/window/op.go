@@ -55,15 +55,15 @@ const (
 	Abandoned
 	// Rejected means that a worker asked for the record never to be redelivered.
 	Rejected
-	// Spent means that the record had no attempts left when it was claimed, for example because the
-	// limit was lowered.
-	Spent
-	// Damaged means that the record can't be read because the log is corrupt.
-	Damaged
+	// Exhausted means that the record had no attempts left when it was claimed, for example because
+	// the limit was lowered.
+	Exhausted
+	// Corrupt means that the record can't be read because the log is corrupt.
+	Corrupt
 	// TooLarge means that the record and its provenance exceed the dead-letter topic's size limit.
 	TooLarge
-	// Outlived means that the record expired before it was finished. It needs core.LevelQueues.
-	Outlived
+	// TTLExpired means that the record expired before it was finished. It needs core.LevelQueues.
+	TTLExpired
 
 	reasons
 )
@@ -110,23 +110,23 @@ func Add(ops []Op, op Op) []Op {
 	return append(ops, op)
 }
 
-// Head holds the fields shared by all ops in a body.
-type Head struct {
+// Header holds the fields shared by all ops in a body.
+type Header struct {
 	// Owner is the owner epoch of the target window. The ops have no effect on any other.
 	Owner int64
 	Time  int64 // wall clock, milliseconds
 }
 
 // Append appends the header that precedes the ops in a body.
-func (h Head) Append(b []byte) []byte {
+func (h Header) Append(b []byte) []byte {
 	b = binary.AppendVarint(b, h.Owner)
 	return binary.AppendVarint(b, h.Time)
 }
 
 // Append appends the op to a body. behind is the previous op's Next, or 0 for the first op.
-func (op *Op) Append(b []byte, behind int64) []byte {
+func (op *Op) Append(b []byte, previous int64) []byte {
 	b = append(b, op.Level<<kindBits|byte(op.Kind))
-	b = binary.AppendVarint(b, op.Base-behind)
+	b = binary.AppendVarint(b, op.Base-previous)
 	b = binary.AppendUvarint(b, uint64(op.Next-op.Base))
 	switch op.Kind {
 	case Begin, AddLevel:
@@ -150,7 +150,7 @@ func appendReason(b []byte, reason Reason, text string) []byte {
 	return append(b, text...)
 }
 
-var errCut = errors.New("truncated")
+var errTruncated = errors.New("truncated")
 
 // reader decodes a body or a snapshot, and keeps the first error.
 type reader struct {
@@ -166,7 +166,7 @@ func (r *reader) fail(err error) {
 
 func (r *reader) u8() byte {
 	if len(r.b) == 0 {
-		r.fail(errCut)
+		r.fail(errTruncated)
 		return 0
 	}
 	v := r.b[0]
@@ -176,7 +176,7 @@ func (r *reader) u8() byte {
 
 func (r *reader) u64() uint64 {
 	if len(r.b) < 8 {
-		r.fail(errCut)
+		r.fail(errTruncated)
 		return 0
 	}
 	v := binary.BigEndian.Uint64(r.b)
@@ -187,7 +187,7 @@ func (r *reader) u64() uint64 {
 func (r *reader) varint() int64 {
 	v, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.fail(errCut)
+		r.fail(errTruncated)
 		return 0
 	}
 	r.b = r.b[n:]
@@ -195,14 +195,14 @@ func (r *reader) varint() int64 {
 }
 
 // uvarint reads a number and fails if it exceeds most.
-func (r *reader) uvarint(most uint64) uint64 {
+func (r *reader) uvarint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.b)
 	switch {
 	case n <= 0:
-		r.fail(errCut)
+		r.fail(errTruncated)
 		return 0
-	case v > most:
-		r.fail(fmt.Errorf("the value %d exceeds the limit of %d", v, most))
+	case v > limit:
+		r.fail(fmt.Errorf("the value %d exceeds the limit of %d", v, limit))
 		return 0
 	}
 	r.b = r.b[n:]
@@ -226,7 +226,7 @@ func (r *reader) reason() (Reason, string) {
 	}
 	n := int(r.uvarint(core.SettleReasonBytesMax))
 	if n > len(r.b) {
-		r.fail(errCut)
+		r.fail(errTruncated)
 		return 0, ""
 	}
 	text := string(r.b[:n])
@@ -235,10 +235,10 @@ func (r *reader) reason() (Reason, string) {
 }
 
 // Parse decodes a body and appends its ops to ops.
-func Parse(body []byte, ops []Op) (Head, []Op, error) {
+func Parse(body []byte, ops []Op) (Header, []Op, error) {
 	r := reader{b: body}
-	h := Head{Owner: r.varint(), Time: r.varint()}
-	behind := int64(0)
+	h := Header{Owner: r.varint(), Time: r.varint()}
+	previous := int64(0)
 	for len(r.b) > 0 {
 		first := r.u8()
 		op := Op{Kind: OpKind(first & (1<<kindBits - 1)), Level: first >> kindBits}
@@ -246,7 +246,7 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 			r.fail(fmt.Errorf("found an operation for priority level %d, which this build does not read", op.Level))
 		}
 		delta := r.varint()
-		op.Base = behind + delta
+		op.Base = previous + delta
 		op.Next = op.Base + int64(r.uvarint(math.MaxInt64))
 		switch op.Kind {
 		case Begin, AddLevel:
@@ -268,11 +268,11 @@ func Parse(body []byte, ops []Op) (Head, []Op, error) {
 			r.fail(fmt.Errorf("an operation has an invalid offset range, from %d to %d", op.Base, op.Next))
 		}
 		if r.err == nil {
-			ops, behind = append(ops, op), op.Next
+			ops, previous = append(ops, op), op.Next
 		}
 	}
 	if r.err != nil {
-		return Head{}, ops[:0], fmt.Errorf("queue entry of %d bytes: %w", len(body), r.err)
+		return Header{}, ops[:0], fmt.Errorf("queue entry of %d bytes: %w", len(body), r.err)
 	}
 	return h, ops, nil
 }

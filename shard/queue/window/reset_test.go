@@ -15,7 +15,7 @@ func TestDyingAfterAReset(t *testing.T) {
 		t.Fatalf("%d records are dying, want 4: %+v", len(list), list)
 	}
 	for i := 1; i < len(list); i++ {
-		if list[i].Number <= list[i-1].Number {
+		if list[i].Sequence <= list[i-1].Sequence {
 			t.Fatalf("out of order: %+v", list)
 		}
 	}

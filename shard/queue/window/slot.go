@@ -13,9 +13,9 @@ import "slices"
 // Unsettled records in adjacent slots have adjacent offsets. Slots never leave the package.
 type slot int64
 
-// compactionShare limits how often a window is compacted. A compaction scans every slot, so more
-// than 1/compactionShare of them must be newly settled.
-const compactionShare = 16
+// compactionDivisor limits how often a window is compacted. A compaction scans every slot, so more
+// than 1/compactionDivisor of them must be newly settled.
+const compactionDivisor = 16
 
 // offsetOf returns the first offset of a slot at or after low.
 func (w *Window) offsetOf(i slot) int64 {
@@ -59,7 +59,7 @@ func (w *Window) widen(i slot, records int64) {
 // TakeCompaction reports whether enough of a gated window has been settled to justify a Compact op.
 // If so, it resets the count.
 func (w *Window) TakeCompaction() bool {
-	if min(w.gate.settled, w.byState[Settled]) <= w.Records()/compactionShare {
+	if min(w.gate.settled, w.byState[Settled]) <= w.Records()/compactionDivisor {
 		return false
 	}
 	w.gate.settled = 0

@@ -75,13 +75,13 @@ const (
 	// RecordBytes is the maximum size of a record in a snapshot, excluding its text. A run of one
 	// record takes up to 1+1+3+7+1+2 bytes.
 	RecordBytes = 16
-	// headBytes is the maximum size of a snapshot's header: 10+8+7+3 bytes.
-	headBytes = 28
+	// headerBytes is the maximum size of a snapshot's header: 10+8+7+3 bytes.
+	headerBytes = 28
 )
 
 // Bytes returns an upper bound on the snapshot's size.
 func (w *Window) Bytes() int {
-	return headBytes + RecordBytes*w.Records() + w.PlaceBytes() + w.TextBytes()
+	return headerBytes + RecordBytes*w.Records() + w.DeadRangeBytes() + w.TextBytes()
 }
 
 // AppendSnapshot appends the window to b.
@@ -92,7 +92,7 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 	}
 	b = binary.AppendVarint(b, w.Low())
 	b = binary.BigEndian.AppendUint64(b, w.identity)
-	b = binary.AppendUvarint(b, w.numbered)
+	b = binary.AppendUvarint(b, w.nextSequence)
 	b = binary.AppendUvarint(b, uint64(end-w.low))
 	for i := w.low; i < end; {
 		first := w.durable(i)
@@ -121,7 +121,7 @@ func (w *Window) AppendSnapshot(b []byte) []byte {
 			b = appendReason(b, first.reason, first.text)
 		}
 	}
-	if b = w.appendPassed(b); w.flags() != 0 {
+	if b = w.encodeDeadRanges(b); w.flags() != 0 {
 		b = append(b, w.flags())
 	}
 	if w.HasLastErrors() {
@@ -148,9 +148,9 @@ func Restore(b []byte) (*Window, error) {
 		r.fail(fmt.Errorf("the window's start offset %d is out of range", low))
 	}
 	w := New(low, r.u64())
-	w.numbered = r.uvarint(timeMax)
+	w.nextSequence = r.uvarint(timeMax)
 	records := r.uvarint(core.QueueWindowMax)
-	w.reach(w.low + slot(records))
+	w.extendTo(w.low + slot(records))
 	for i := w.low; i < w.high && r.err == nil; {
 		n := int64(r.uvarint(math.MaxInt64))
 		d := durable{state: State(r.u8()), attempts: uint16(r.uvarint(AttemptsMax))}
@@ -164,9 +164,9 @@ func Restore(b []byte) (*Window, error) {
 			d.at = r.time()
 		case Dying:
 			d.at = int64(r.uvarint(timeMax))
-			if uint64(d.at+n) > w.numbered {
+			if uint64(d.at+n) > w.nextSequence {
 				r.fail(fmt.Errorf("a record awaiting dead-lettering has sequence number %d, but only %d numbers were assigned", d.at,
-					w.numbered))
+					w.nextSequence))
 			}
 		default:
 			r.fail(fmt.Errorf("found a record in state %d, which is invalid", d.state))
@@ -191,7 +191,7 @@ func Restore(b []byte) (*Window, error) {
 		}
 	}
 	if r.err == nil && len(r.b) > 0 {
-		w.readPassed(&r)
+		w.decodeDeadRanges(&r)
 	}
 	if len(r.b) > 0 && r.b[0] != 0 && r.b[0] <= breakerOpenFlag|lastErrorsFlag {
 		flags := r.u8()

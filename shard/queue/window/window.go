@@ -32,12 +32,12 @@ func (s State) ended() bool { return s != Available && s != Delayed }
 type mark uint8
 
 const (
-	free     mark = iota
-	claimed       // reserved for the delivery in tag, whose attempt count is not durable yet
-	leased        // leased to the holder in tag until at
-	settling      // leased, with an outcome being written to disk
-	closing       // not leased, with an outcome being written to disk
-	resting       // lost its lease, and is backing off until at
+	free       mark = iota
+	claimed         // reserved for the delivery in tag, whose attempt count is not durable yet
+	leased          // leased to the holder in tag until at
+	settling        // leased, with an outcome being written to disk
+	closing         // not leased, with an outcome being written to disk
+	backingOff      // lost its lease, and is backing off until at
 
 	marks
 )
@@ -83,14 +83,14 @@ type Window struct {
 	byMark     [marks]int
 	waiting    int // delayed records that are not due yet
 
-	identity uint64
-	numbered uint64            // sequence numbers assigned to dying records so far
-	dying    core.Queue[int64] // offsets
-	causes   causes
-	errors   lastErrors
+	identity     uint64
+	nextSequence uint64            // sequence numbers assigned to dying records so far
+	dying        core.Queue[int64] // offsets
+	causes       causes
+	errors       lastErrors
 
-	passed      []passed // dead records below low, ascending
-	passedCount int      // number of records in passed
+	deadRanges   []deadRange // dead records below low, ascending
+	deadBelowLow int         // number of records in passed
 
 	tags     uint32 // the last claim tag issued
 	leaseDue int64  // lower bound on lease deadlines; monotonic
@@ -136,10 +136,10 @@ func (w *Window) Holders() map[uint32]struct{} {
 }
 
 // Delayed returns the number of records waiting for a delay or backoff to end.
-func (w *Window) Delayed() int { return w.waiting + w.byMark[resting] }
+func (w *Window) Delayed() int { return w.waiting + w.byMark[backingOff] }
 
 // Dead returns the number of dead records, including those below low.
-func (w *Window) Dead() int { return w.byState[Dead] + w.passedCount }
+func (w *Window) Dead() int { return w.byState[Dead] + w.deadBelowLow }
 
 // Dying returns the number of records being dead-lettered.
 func (w *Window) Dying() int { return w.byState[Dying] }
@@ -176,48 +176,48 @@ func (w *Window) set(i slot, r *record, s State, m mark, ready bool) {
 
 // setReady sets whether a record can be claimed, and returns the previous value.
 func (w *Window) setReady(i slot, ready bool) (was bool) {
-	place := uint64(i) & uint64(len(w.ring)-1)
-	bit := uint64(1) << (place % 64)
-	was = w.ready[place/64]&bit != 0
+	position := uint64(i) & uint64(len(w.ring)-1)
+	bit := uint64(1) << (position % 64)
+	was = w.ready[position/64]&bit != 0
 	switch {
 	case ready && !was:
-		w.ready[place/64] |= bit
+		w.ready[position/64] |= bit
 		w.readyCount++
 		w.first = min(w.first, i)
 	case !ready && was:
-		w.ready[place/64] &^= bit
+		w.ready[position/64] &^= bit
 		w.readyCount--
 	}
 	return was
 }
 
-// waits reports whether a record waits for its retry delay to end.
-func (w *Window) waits(i slot, r *record) bool {
+// isDelayed reports whether a record waits for its retry delay to end.
+func (w *Window) isDelayed(i slot, r *record) bool {
 	switch {
 	case r.state != Delayed || r.mark != free:
 		return false
 	case w.gate != nil:
 		return !w.gate.at(i).ready
 	}
-	place := uint64(i) & uint64(len(w.ring)-1)
-	return w.ready[place/64]>>(place%64)&1 == 0
+	position := uint64(i) & uint64(len(w.ring)-1)
+	return w.ready[position/64]>>(position%64)&1 == 0
 }
 
 // nextReady returns the first leasable slot at or after i, or high if there is none.
 func (w *Window) nextReady(i slot) slot {
 	for i < w.high {
-		place := uint64(i) & uint64(len(w.ring)-1)
-		if word := w.ready[place/64] >> (place % 64); word != 0 {
+		position := uint64(i) & uint64(len(w.ring)-1)
+		if word := w.ready[position/64] >> (position % 64); word != 0 {
 			// In a full ring, the window's start can follow its end within the same word.
 			return min(i+slot(bits.TrailingZeros64(word)), w.high)
 		}
-		i += 64 - slot(place%64)
+		i += 64 - slot(position%64)
 	}
 	return w.high
 }
 
-// reach extends the window up to slot next.
-func (w *Window) reach(next slot) {
+// extendTo extends the window up to slot next.
+func (w *Window) extendTo(next slot) {
 	w.grow(int(next - w.low))
 	for ; w.high < next; w.high++ {
 		r := w.at(w.high)
@@ -252,8 +252,8 @@ func (w *Window) grow(records int) {
 	}
 }
 
-// Rest frees the buffers of an empty window.
-func (w *Window) Rest() {
+// Shrink frees the buffers of an empty window.
+func (w *Window) Shrink() {
 	if w.low == w.high {
 		w.ring, w.ready, w.offsets = nil, nil, nil
 		if w.gate != nil {
@@ -271,7 +271,7 @@ func (w *Window) advance() {
 			break
 		}
 		if r.state == Dead {
-			w.keep(w.Low(), r)
+			w.addDead(w.Low(), r)
 		}
 		w.byState[r.state]--
 		w.byMark[r.mark]--
@@ -296,17 +296,17 @@ func (w *Window) Apply(op *Op, room int) {
 		return
 	}
 	if op.Kind == Settle && op.Base < w.Low() {
-		w.unpass(op.Base, min(op.Next, w.Low()))
+		w.removeDead(op.Base, min(op.Next, w.Low()))
 	}
 	if op.Kind == Settle && op.Base <= w.Low() && op.Next > w.High() {
-		w.pass(w.slotOf(op.Next))
+		w.settleAll(w.slotOf(op.Next))
 		return
 	}
 	base, next := w.slotOf(op.Base), min(w.slotOf(op.Next), w.low+core.QueueWindowMax)
 	if base >= next {
 		return
 	}
-	w.reach(max(next, w.high))
+	w.extendTo(max(next, w.high))
 	for i := base; i < next; i++ {
 		r := w.at(i)
 		if r.state == Settled {
@@ -327,14 +327,14 @@ func (w *Window) Apply(op *Op, room int) {
 			}
 		case MarkDying:
 			if r.state != Dying && r.state != Dead {
-				room -= w.die(i, r, op, room)
-				r.at = int64(w.numbered)
-				w.numbered++
+				room -= w.setCause(i, r, op, room)
+				r.at = int64(w.nextSequence)
+				w.nextSequence++
 				w.set(i, r, Dying, free, false)
 				w.dying.Push(w.offsetOf(i))
 			}
 		case MarkDead:
-			room -= w.die(i, r, op, room)
+			room -= w.setCause(i, r, op, room)
 			r.at = 0
 			w.set(i, r, Dead, free, false)
 		}
@@ -373,8 +373,8 @@ func (w *Window) retry(i slot, r *record, op *Op) {
 	w.delayDue = min(w.delayDue, op.Time)
 }
 
-// die stores a record's failure reason and returns the bytes of text used.
-func (w *Window) die(i slot, r *record, op *Op, room int) int {
+// setCause stores a record's failure reason and returns the bytes of text used.
+func (w *Window) setCause(i slot, r *record, op *Op, room int) int {
 	w.causes.drop(r)
 	w.forgetError(i)
 	text := op.Text
@@ -385,8 +385,8 @@ func (w *Window) die(i slot, r *record, op *Op, room int) int {
 	return len(text)
 }
 
-// pass settles everything up to next, which is at or after the end of the window.
-func (w *Window) pass(next slot) {
+// settleAll settles everything up to next, which is at or after the end of the window.
+func (w *Window) settleAll(next slot) {
 	for i := w.low; i < w.high; i++ {
 		r := w.at(i)
 		w.causes.drop(r)
@@ -401,8 +401,8 @@ func (w *Window) pass(next slot) {
 // records keep rising, because earlier dead letters may still be in flight.
 func (w *Window) Reset(offset int64) {
 	w.Ungate()
-	w.pass(w.high)
-	w.unpass(w.Oldest(), w.Low())
+	w.settleAll(w.high)
+	w.removeDead(w.Oldest(), w.Low())
 	w.low, w.high, w.first, w.shift = slot(offset), slot(offset), slot(offset), 0
 	w.leaseDue, w.delayDue = never, never
 }

@@ -57,11 +57,11 @@ func TestFullWindow(t *testing.T) {
 func TestBridges(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 100, End: 100, WindowMax: 1000}, 1)
-	for _, o := range []int64{5, 5 + bridgeMax + 1, 90} {
+	for _, o := range []int64{5, 5 + gapMax + 1, 90} {
 		base, end := w.Take(1, 1, o, o+1)
 		w.Apply(&Op{Kind: Retry, Base: base, Next: end, Attempts: 1}, 0)
 	}
-	for _, want := range []Span{{5, 5 + bridgeMax + 2, 2, 2, 0}, {90, 110, 11, 3, 0}} {
+	for _, want := range []Span{{5, 5 + gapMax + 2, 2, 2, 0}, {90, 110, 11, 3, 0}} {
 		if s := deliver(w, ClaimLimits{Records: 100, End: 110, WindowMax: 1000}, 2); s != want {
 			t.Errorf("claimed %+v, want %+v", s, want)
 		}
@@ -86,7 +86,7 @@ func TestBounds(t *testing.T) {
 	if w.Low() != 1<<40 || w.Records() != 0 || w.TextBytes() != 0 || len(w.causes.list) != 0 {
 		t.Fatalf("low %d, %d records, %d bytes", w.Low(), w.Records(), w.TextBytes())
 	}
-	w.Rest()
+	w.Shrink()
 	w.check(t)
 	w.Apply(&Op{Kind: Lease, Base: 1 << 40, Next: 1<<40 + 1, Attempts: 1}, 0)
 	w.check(t)
@@ -103,7 +103,7 @@ func TestReset(t *testing.T) {
 		t.Fatalf("low %d, %d records, %d leased", w.Low(), w.Records(), w.Leased())
 	}
 	w.Apply(&Op{Kind: MarkDying, Base: 2, Next: 3, Reason: Nacked}, 0)
-	if b := w.AppendDying(nil, 0, 9); len(b) != 1 || b[0].Number != 2 {
+	if b := w.AppendDying(nil, 0, 9); len(b) != 1 || b[0].Sequence != 2 {
 		t.Errorf("dying %+v", b)
 	}
 }
@@ -113,7 +113,7 @@ func TestEndlessDelay(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Retry, Base: 0, Next: 1, Attempts: 1, Time: 5000}, 0)
 	w.Apply(&Op{Kind: Retry, Base: 1, Next: 2, Attempts: 1, Time: 5000 + delayMax}, 0)
-	w.Started(0, noRest)
+	w.Recover(0, noRest)
 	if w.Expire(0, 1000, 0, noRest); w.Ready() != 1 {
 		t.Fatalf("%d are ready", w.Ready())
 	}
@@ -156,7 +156,7 @@ func TestSteadyDeliveryAllocatesNothing(t *testing.T) {
 			base, next := w.Take(1, 1, o, o+1)
 			ops = Add(ops, Op{Kind: Settle, Base: base, Next: next})
 		}
-		body = Head{}.Append(body[:0])
+		body = Header{}.Append(body[:0])
 		for i := range ops {
 			body = ops[i].Append(body, 0)
 			w.Apply(&ops[i], 0)
@@ -194,11 +194,11 @@ func FuzzParse(f *testing.F) {
 		{Kind: Retry, Base: 6, Next: 7, Attempts: 1, Time: 99},
 		{Kind: MarkDying, Base: 7, Next: 8, Reason: Nacked, Text: "x"},
 		{Kind: MarkDead, Base: 8, Next: 9, Reason: Rejected}}
-	body := Head{Owner: -1, Time: 3}.Append(nil)
-	w, behind := New(5, 1), int64(0)
+	body := Header{Owner: -1, Time: 3}.Append(nil)
+	w, previous := New(5, 1), int64(0)
 	for i := range ops {
-		body = ops[i].Append(body, behind)
-		behind = ops[i].Next
+		body = ops[i].Append(body, previous)
+		previous = ops[i].Next
 		if i > 0 {
 			w.Apply(&ops[i], 100)
 		}
@@ -207,11 +207,11 @@ func FuzzParse(f *testing.F) {
 	f.Add(w.AppendSnapshot(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if head, ops, err := Parse(b, nil); err == nil {
-			again, behind := head.Append(nil), int64(0)
+			again, previous := head.Append(nil), int64(0)
 			w := New(0, 0)
 			for i := range ops {
-				again = ops[i].Append(again, behind)
-				behind = ops[i].Next
+				again = ops[i].Append(again, previous)
+				previous = ops[i].Next
 				if ops[i].Kind != Begin {
 					w.Apply(&ops[i], 1000)
 				}
@@ -226,7 +226,7 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		if w, err := Restore(b); err == nil {
-			w.PassDead() // as the table does: a former build left dead records at low
+			w.SkipDead() // as the table does: a former build left dead records at low
 			w.check(t)
 			again, err := Restore(w.AppendSnapshot(nil))
 			if err != nil || string(again.AppendSnapshot(nil)) != string(w.AppendSnapshot(nil)) {
@@ -249,10 +249,10 @@ func TestDyingAgainAfterReset(t *testing.T) {
 	}
 	var got []DyingRecord
 	for _, b := range w.AppendDying(nil, 0, 10) {
-		got = append(got, DyingRecord{Offset: b.Offset, Number: b.Number})
+		got = append(got, DyingRecord{Offset: b.Offset, Sequence: b.Sequence})
 	}
-	if want := []DyingRecord{{Offset: 2, Number: 3}, {Offset: 0, Number: 4},
-		{Offset: 1, Number: 5}}; !slices.Equal(got, want) {
+	if want := []DyingRecord{{Offset: 2, Sequence: 3}, {Offset: 0, Sequence: 4},
+		{Offset: 1, Sequence: 5}}; !slices.Equal(got, want) {
 		t.Fatalf("dying are %v, want %v", got, want)
 	}
 	w.check(t)

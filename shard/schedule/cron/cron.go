@@ -134,18 +134,18 @@ func (e *Expression) Next(after int64) int64 {
 	}
 	namesHours := e.fields.Hour&everyHour != everyHour
 	at := time.UnixMilli(after).In(e.zone)
-	passed := reading(at)
+	passed := localTime(at)
 	if start, _ := at.ZoneBounds(); namesHours && !start.IsZero() {
-		if before := reading(start.Add(-time.Second)); before.After(passed) {
+		if before := localTime(start.Add(-time.Second)); before.After(passed) {
 			passed = before // the clock was set back; skip the repeated times
 		}
 	}
 	for { // iterate over the periods in which the zone's UTC offset is constant
-		next := e.nextReading(passed)
+		next := e.nextLocalTime(passed)
 		if next.IsZero() {
 			return Never
 		}
-		due := at.Add(max(0, next.Sub(reading(at))))
+		due := at.Add(max(0, next.Sub(localTime(at))))
 		_, end := at.ZoneBounds()
 		// Beyond a zone's transition table, the last day of a leap year falls after the reported
 		// end of its own period.
@@ -156,7 +156,7 @@ func (e *Expression) Next(after int64) int64 {
 			return due.UnixMilli()
 		}
 		if at = end; !namesHours {
-			passed = reading(at).Add(-time.Second)
+			passed = localTime(at).Add(-time.Second)
 		}
 	}
 }
@@ -174,8 +174,8 @@ func (e *Expression) Latest(first, now int64) int64 {
 	return first
 }
 
-// reading returns the wall clock time in t's zone, expressed as a UTC time.
-func reading(t time.Time) time.Time {
+// localTime returns the wall clock time in t's zone, expressed as a UTC time.
+func localTime(t time.Time) time.Time {
 	_, offset := t.Zone()
 	return t.UTC().Add(time.Duration(offset) * time.Second)
 }

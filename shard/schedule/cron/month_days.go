@@ -95,8 +95,9 @@ func (d *monthDays) matches(t time.Time) bool {
 	return day || weekday
 }
 
-// nextReading returns the first clock reading after t that the expression names, or the zero time.
-func (e *Expression) nextReading(t time.Time) time.Time {
+// nextLocalTime returns the first clock reading after t that the expression names, or the zero
+// time.
+func (e *Expression) nextLocalTime(t time.Time) time.Time {
 	const day = 24 * time.Hour
 	// A fifth Monday in February can be 40 years away. Nothing that occurs at all takes longer.
 	limit := t.AddDate(41, 0, 0)

@@ -44,7 +44,7 @@ func (o *Ops) Block(run int64, b Block) {
 }
 
 // Consume drops the messages of a run before a place.
-func (o *Ops) Consume(run int64, to Place) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
+func (o *Ops) Consume(run int64, to Location) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
 
 // Sorted records that messages are no longer needed at the offsets where they were produced.
 func (o *Ops) Sorted(m Mark) { o.mark(opSorted, m) }

@@ -9,14 +9,14 @@ type Block struct {
 	Last         Position
 }
 
-// Place is a message's location in a run.
-type Place struct {
+// Location is a message's location in a run.
+type Location struct {
 	Block core.Offset
 	Index int64
 }
 
 // Before reports whether p comes before q.
-func (p Place) Before(q Place) bool {
+func (p Location) Before(q Location) bool {
 	return p.Block < q.Block || p.Block == q.Block && p.Index < q.Index
 }
 
@@ -31,7 +31,7 @@ type Run struct {
 }
 
 // First returns the place of the first remaining message.
-func (r *Run) First() Place { return Place{r.Blocks[0].Offset, r.consumed} }
+func (r *Run) First() Location { return Location{r.Blocks[0].Offset, r.consumed} }
 
 func (r *Run) add(b Block) {
 	r.Blocks = append(r.Blocks, b)
@@ -40,7 +40,7 @@ func (r *Run) add(b Block) {
 }
 
 // consume drops the messages before a place.
-func (r *Run) consume(to Place) {
+func (r *Run) consume(to Location) {
 	for len(r.Blocks) > 0 && r.First().Before(to) {
 		b := r.Blocks[0]
 		if b.Offset == to.Block && to.Index < b.Count {

@@ -54,7 +54,7 @@ func (t *Table) apply(x *op) error {
 		t.Run(n[0]).add(Block{offset(1), n[2], n[3], Position{n[4], offset(5)}})
 	case opConsume:
 		if r := t.Run(n[0]); r != nil {
-			r.consume(Place{offset(1), n[2]})
+			r.consume(Location{offset(1), n[2]})
 			t.Runs = slices.DeleteFunc(t.Runs, func(r *Run) bool { return len(r.Blocks) == 0 })
 		}
 	case opSorted:

@@ -11,7 +11,7 @@ import (
 func everyOp() (o Ops) {
 	o.Block(1, Block{Offset: 10, Count: 3, Bytes: 30, Last: Position{5, 2}})
 	o.Block(1, Block{Offset: 11, Count: 4, Bytes: 40, Last: Position{9, 1}})
-	o.Consume(1, Place{11, 1})
+	o.Consume(1, Location{11, 1})
 	o.Sorted(Mark{20, End})
 	o.Released(Mark{20, Position{6, 3}})
 	o.Stage(Staged{7, 1, 2, 5})

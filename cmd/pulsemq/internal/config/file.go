@@ -18,9 +18,9 @@ const fileBytesMax = 1 << 20
 // readFile reads a YAML file of nested or dotted keys. It walks the document's
 // nodes instead of decoding into values: so a value stays as it was written
 // (0755, 1e3 and yes mean different things to YAML), and its line is known.
-func readFile(path string) ([]core.Setting, core.Faults) {
-	refuse := func(err error) ([]core.Setting, core.Faults) {
-		return nil, core.Faults{{Key: "--config", Value: path, Problem: err.Error()}}
+func readFile(path string) ([]core.Setting, core.ConfigErrors) {
+	refuse := func(err error) ([]core.Setting, core.ConfigErrors) {
+		return nil, core.ConfigErrors{{Key: "--config", Value: path, Problem: err.Error()}}
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -51,7 +51,7 @@ func foldCase(key, value string) string {
 }
 
 // readYAML parses a file's contents for readFile. name is recorded as each setting's source.
-func readYAML(name, text string) ([]core.Setting, core.Faults) {
+func readYAML(name, text string) ([]core.Setting, core.ConfigErrors) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	var document, further yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
@@ -61,7 +61,7 @@ func readYAML(name, text string) ([]core.Setting, core.Faults) {
 		if tabIndent.MatchString(text) {
 			problem += "; indent with spaces, not tabs"
 		}
-		return nil, core.Faults{{Key: name, Problem: problem}}
+		return nil, core.ConfigErrors{{Key: name, Problem: problem}}
 	}
 	w := walker{name: name, lines: make(map[string]int)}
 	w.walk("", document.Content[0])
@@ -76,13 +76,13 @@ type walker struct {
 	name     string
 	lines    map[string]int // of each key seen
 	settings []core.Setting
-	faults   core.Faults
+	faults   core.ConfigErrors
 }
 
 func (w *walker) source(node *yaml.Node) string { return fmt.Sprintf("%s:%d", w.name, node.Line) }
 
 func (w *walker) refuse(key string, node *yaml.Node, problem string) {
-	w.faults = append(w.faults, core.Fault{Key: key, Source: w.source(node), Problem: problem})
+	w.faults = append(w.faults, core.ConfigError{Key: key, Source: w.source(node), Problem: problem})
 }
 
 func (w *walker) walk(key string, node *yaml.Node) {

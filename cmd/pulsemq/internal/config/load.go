@@ -31,10 +31,10 @@ type Loaded struct {
 func (l *Loaded) List() []core.ConfigValue { return l.Config.List(l.Settings) }
 
 // Load reads all sources and reports all errors at once.
-func Load(s Sources, machine core.Machine) (*Loaded, core.Faults) {
+func Load(s Sources, machine core.Machine) (*Loaded, core.ConfigErrors) {
 	var l Loaded
-	var faults core.Faults
-	gather := func(settings []core.Setting, wrong core.Faults) {
+	var faults core.ConfigErrors
+	gather := func(settings []core.Setting, wrong core.ConfigErrors) {
 		l.Settings = append(l.Settings, settings...)
 		faults = append(faults, wrong...)
 	}
@@ -52,7 +52,7 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.Faults) {
 	host, _ := os.Hostname() // without one it does not end in a number
 	gather(nil, nodeIDFromHost(l.Settings, host))
 
-	var wrong core.Faults
+	var wrong core.ConfigErrors
 	if l.Config, wrong = core.ParseConfig(l.Settings, machine); wrong != nil {
 		faults = append(faults, wrong...)
 	}
@@ -63,11 +63,11 @@ func Load(s Sources, machine core.Machine) (*Loaded, core.Faults) {
 }
 
 // readSets splits the key=value of each --set at its first equals sign.
-func readSets(sets []string) (settings []core.Setting, faults core.Faults) {
+func readSets(sets []string) (settings []core.Setting, faults core.ConfigErrors) {
 	for _, set := range sets {
 		key, value, found := strings.Cut(set, "=")
 		if !found {
-			faults = append(faults, core.Fault{Key: set, Source: "--set",
+			faults = append(faults, core.ConfigError{Key: set, Source: "--set",
 				Problem: "must be key=value"})
 			continue
 		}
@@ -79,13 +79,13 @@ func readSets(sets []string) (settings []core.Setting, faults core.Faults) {
 
 // readAddress splits host:port. An IPv6 address must be in brackets.
 func readAddress(flag string, address *string, hostKey, portKey string) ([]core.Setting,
-	core.Faults) {
+	core.ConfigErrors) {
 	if address == nil {
 		return nil, nil
 	}
 	host, port, err := net.SplitHostPort(*address)
 	if err != nil || host == "" {
-		return nil, core.Faults{{Key: flag, Value: *address,
+		return nil, core.ConfigErrors{{Key: flag, Value: *address,
 			Problem: "must be HOST:PORT, such as 127.0.0.1:9090 or [::1]:9090; use 0.0.0.0:9090 or [::]:9090 for all interfaces"}}
 	}
 	return []core.Setting{{Key: hostKey, Value: host, Source: flag},
