@@ -11,7 +11,7 @@ import (
 func TestProduceTurnAllocatesNothing(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
 		n := shardtest.NewNullDisk(t, "durability", level)
-		for range 3000 { // pools and tails grow to what they need
+		for range 3000 { // warm up the pools and the tail cache
 			n.Produce()
 			n.Turns(2)
 		}
@@ -32,7 +32,7 @@ func TestProduceTurnAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A batch that is large enough goes past the journal, straight to its segment.
+// A large batch bypasses the journal and is written directly to its segment.
 func TestLargeBatchTurnAllocatesNothing(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
 		n := shardtest.NewNullDisk(t, "durability", level)
@@ -40,7 +40,7 @@ func TestLargeBatchTurnAllocatesNothing(t *testing.T) {
 		if len(n.Batch) < core.DirectWriteBytesMin {
 			t.Fatalf("a batch of %d bytes is none of the large ones", len(n.Batch))
 		}
-		for range 500 { // the cache is full, and gives its memory back
+		for range 500 { // the cache is full, and reuses its memory
 			n.Produce()
 			n.Turns(4)
 		}

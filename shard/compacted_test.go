@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Compaction may leave nothing of the end of one epoch and the beginning of the
-// next. Who has read up to there goes on behind it: what was skipped has later
-// epochs than the last record read, and is no sign of a log that was cut.
+// Compaction may remove the end of one epoch and the start of the next. A consumer that has read up
+// to there continues after the gap. The skipped records' later epochs must not look like a
+// truncation.
 func TestReadOverCompactedEpochs(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("c", 1, "cleanup.policy", "compact", "segment.bytes", "1MiB",
@@ -78,7 +78,7 @@ func TestReadOverCompactedEpochs(t *testing.T) {
 	}
 }
 
-// With compact,delete even the newest record of a key leaves when it is too old.
+// With compact,delete, even the newest record of a key is deleted when it is too old.
 func TestCompactAndDelete(t *testing.T) {
 	for policy, keeps := range map[string]bool{"compact": true, "compact,delete": false} {
 		n := shardtest.New(t, 1)

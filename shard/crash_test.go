@@ -47,7 +47,8 @@ func TestRestartKeepsEverything(t *testing.T) {
 			if got := n.ReadAll(p.ID); len(got) != 6 {
 				t.Errorf("clean %v: partition %d has %d records", clean, i, len(got))
 			}
-			// The producer's state came back: a retry is a duplicate, the next batch fits.
+			// The producer's state was recovered: a retry is a duplicate, and the next batch is in
+			// sequence.
 			a := n.One(n.ProduceRequest(p.ID,
 				shardtest.BatchSpec{Records: 2, Value: 50, Producer: int64(i), Sequence: 4}))
 			if a.Err != nil || !a.Duplicate || a.Offset != 4 {
@@ -59,7 +60,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 				t.Errorf("clean %v: next %+v", clean, a)
 			}
 		}
-		// Ids of producers are not given out twice, those of partitions neither.
+		// Producer IDs and partition IDs are never reused.
 		fresh := n.Create("fresh", 1).Partitions[0].ID
 		if fresh <= topic.Partitions[3].ID+1 {
 			t.Errorf("partition id %d was used before", fresh)
@@ -87,7 +88,8 @@ func TestUncleanRestartRaisesTheEpoch(t *testing.T) {
 	}
 }
 
-// Fails of a direct write: who waits is told, offsets return, producers too.
+// When a direct write fails, waiting requests get an error, and offsets and producer state are
+// rolled back.
 func TestFailedWriteRollsBack(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
@@ -137,9 +139,9 @@ func TestFailedWriteRollsBack(t *testing.T) {
 	}
 }
 
-// A log that returned to its durable point between two chunks of an answer may have grown again
-// beyond what the reader has: it is told that the log was cut, and neither goes on behind records
-// that it never saw nor hears of an offset that there is not.
+// The log is rolled back between two chunks of a response, and then grows past the reader's offset
+// again. The reader must get LOG_TRUNCATED. It must neither skip records nor get an out-of-range
+// error.
 func TestRollbackBetweenChunksIsTold(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, again := range []int{0, 1, 6} {
@@ -209,7 +211,7 @@ func TestFullDisk(t *testing.T) {
 	if got := n.ReadAll(id); len(got) == 0 {
 		t.Error("nothing can be read while the disk is full")
 	}
-	// What makes room works; what takes room does not.
+	// Operations that free space succeed, and those that need space fail.
 	if !shardtest.Clustered() { // one node's full disk does not block a cluster's metadata
 		if a := n.Admin(&proto.CreateTopicRequest{Name: "more", Partitions: 1}); a.Err == nil ||
 			a.Err.Code != proto.CodeStorageFull {
@@ -241,11 +243,11 @@ func TestDamageNamesTheRange(t *testing.T) {
 	}
 }
 
-// Idempotent producers against a map of what was acked, through crashes: every
-// acked record is where it was acked, once; a batch that was not acked is absent
-// or there once; retries are answered with the first offset.
+// Idempotent producers are checked against a model, across crashes. Every acked record is stored
+// once, at its acked offset. An unacked batch is stored at most once. Retries get the original
+// offset.
 func TestIdempotentProducersThroughCrashes(t *testing.T) {
-	// Each run starts several brokers; a fourth of the usual number is enough.
+	// Each run starts several brokers, so a quarter of the usual number is enough.
 	checks := flag.Lookup("rapid.checks")
 	before := checks.Value.String()
 	defer func() { _ = checks.Value.Set(before) }()
@@ -266,7 +268,7 @@ func TestIdempotentProducersThroughCrashes(t *testing.T) {
 			switch action := rapid.IntRange(0, 9).Draw(rt, "action"); {
 			case action == 0:
 				n.Crash(rapid.Uint64().Draw(rt, "seed"), mem.CrashOptions{})
-				// What was not acked is sent again, in order, as a client does.
+				// Unacked batches are resent in order, as a client would.
 				for _, p := range topic.Partitions {
 					for _, s := range history[p.ID] {
 						if s.at < 0 {
@@ -285,7 +287,7 @@ func TestIdempotentProducersThroughCrashes(t *testing.T) {
 					a.Err != nil && a.Err.Code != proto.CodeDuplicateSequence {
 					rt.Fatalf("step %d: %+v again: %+v", step, s, a)
 				}
-			case action == 2: // sent, and nobody hears the answer
+			case action == 2: // sent, but the response is lost
 				producer := rapid.Int64Range(0, 1).Draw(rt, "producer")
 				key := fmt.Sprint(id, producer)
 				s := &sent{shardtest.BatchSpec{Records: 1, Value: 20, Producer: producer,

@@ -21,13 +21,13 @@ const (
 )
 
 // delayedBatch is a delayed produce. When it is due, it is appended, or rejected if there is still
-// no room.
+// no memory for it.
 type delayedBatch struct {
 	request mail.Request
 	due     int64 // monotonic
 }
 
-// delayer appends batches to one partition, immediately or when there is room.
+// delayer appends batches to one partition, immediately or when there is enough memory.
 type delayer struct {
 	*port.Partition
 	appender *appender

@@ -16,8 +16,8 @@ import (
 
 const delayedValue = 900 << 10
 
-// delayNode has a partition of a policy that holds two batches of delayedValue, and a disk that has
-// stopped.
+// delayNode has a stalled disk, and a partition with an overload policy and memory for two batches
+// of delayedValue.
 func delayNode(t *testing.T, policy string) (*shardtest.Node, func() mail.Request) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.PartitionBytes = 2 << 20 })
 	id := n.Create("t", 1, "producer.overload", policy).Partitions[0].ID
@@ -43,7 +43,7 @@ func TestRejectAnswersAtOnce(t *testing.T) {
 	}
 }
 
-// Under delay every batch is stored, in the order of arrival, however many the partition may hold.
+// With delay, every batch is stored in arrival order, whatever the partition's memory limit.
 func TestDelayWaitsForRoom(t *testing.T) {
 	n, produce := delayNode(t, "delay")
 	var ids []uint64
@@ -73,7 +73,7 @@ func TestDelayWaitsForRoom(t *testing.T) {
 	}
 }
 
-// Who waits longer than its time-out is told that nothing was stored.
+// A batch that is delayed past its timeout gets an error saying that nothing was stored.
 func TestDelayEndsWithTheRequest(t *testing.T) {
 	n, produce := delayNode(t, "delay")
 	for range 3 {
@@ -92,8 +92,8 @@ func TestDelayEndsWithTheRequest(t *testing.T) {
 	}
 }
 
-// Under throttle a batch waits a little once the partition holds half of what it may, and is
-// refused at all of it.
+// With throttle, a batch is delayed once the partition has used half of its memory, and rejected at
+// the limit.
 func TestThrottleSlowsDown(t *testing.T) {
 	n, produce := delayNode(t, "throttle")
 	produce()
@@ -117,7 +117,7 @@ func TestThrottleSlowsDown(t *testing.T) {
 	}
 }
 
-// answersBefore sends a request behind a flood of batches, and counts those answered before it.
+// answersBefore sends a request after a flood of batches, and counts those answered before it.
 func answersBefore(t *testing.T, n *shardtest.Node, flooded core.PartitionID, r mail.Request) int {
 	t.Helper()
 	for range floodBatches {

@@ -12,8 +12,8 @@ import (
 // total count is reported separately.
 const describedCorruptRangesMax = 100
 
-// describe responds with a partition's offsets, size and known corruption. RequestVerify first
-// starts a scrub. A partition that cannot serve responds with the reason.
+// describe responds with a partition's offsets, size and corrupt ranges. RequestVerify first starts
+// a scrub. A partition that cannot serve responds with the reason.
 func (p *partition) describe(r *mail.Request) {
 	m := p.machine
 	if r.Kind == mail.RequestVerify {

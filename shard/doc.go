@@ -1,13 +1,14 @@
 // Package shard is the state machine that owns a node's partitions. It handles produces, fetches,
 // pushes, offset lookups and trims. One shard also owns the metadata.
 //
-// A Machine is event-driven. Its loop (shard/reactor, or a simulator) calls it on one thread:
+// A Machine is event-driven. Its event loop (shard/reactor, or a simulator) calls it on one thread.
+// One iteration of that loop is a turn, and a reactor is a network thread.
 //
 //	Receive   a request from a reactor
 //	Message   a request or response from another shard
 //	Complete  a finished disk operation (JobDone: a finished job)
 //	Tick      the current time, for timeouts, retention and flush intervals
-//	Flush     the end of a turn: gathers writes into one journal group, sends responses
+//	Flush     the end of a turn: gathers writes into one journal write, sends responses
 //
 // It has no goroutines, channels, locks, wall clock or sockets. The same calls in the same order
 // with the same clock produce the same responses in the same order. Map iteration order never
@@ -16,17 +17,18 @@
 // # A partition
 //
 // A localReplica holds a partition's committed state (partitionState), and serves requests from a
-// copy of it (partition). The state consists of the parts that parts.go lists. replica_serving.go
-// creates and drops the copy.
+// copy of it (partition). The state consists of parts, such as the idempotent producers and the
+// committed offsets, which parts.go lists. Each part is rebuilt by replaying the log's entries,
+// which are called frames. replica_serving.go creates and drops the copy.
 //
 // # A produce
 //
 // A partition's write path is a chain in which each stage knows only the stages after it.
 //
 //	Receive ─> receive.go ─> inspect.go ─> delay.go ─> produce.go ─> producer_state.go: sequence
-//	           partition     compressed    waits for   checks, log   │
-//	                         records       room                      v
-//	answer <────────────────────────────────────────────────────── ack.go
+//	           partition     compressed    waits for   validates,     │
+//	                         records       memory      appends        v
+//	response <──────────────────────────────────────────────────── ack.go
 //
 // A partition's produces are acknowledged in offset order, once the log has reached the topic's
 // durability level at their offsets. A duplicate takes its original's position in that queue, so it
@@ -34,17 +36,17 @@
 //
 // # A fetch
 //
-//	Receive ─> receive.go ─> fetch.go ─> fetch_wait.go: until there is enough
+//	Receive ─> receive.go ─> fetch.go ─> fetch_wait.go: waits for enough data
 //	                            │  ^
-//	                            │  └── the reactor returned the last chunk: the next
+//	                            │  └── the reactor has sent a chunk: read the next one
 //	                            v
-//	                         port.Partition.Read ─> answer
+//	                         port.Partition.Read ─> response
 //
 // A fetch without enough data waits on its partition, with a timer in the shard's timer wheel.
 //
 // # A push
 //
-//	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> port.Partition.Read ─> answer
+//	Receive ─> receive.go ─> subscription.go ─> delivery.go ─> port.Partition.Read ─> response
 //	                         partitions with    one push,
 //	                         unread data        with its memory
 //

@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/push"
 )
 
-// What the package's tests look at, which are outside of it.
+// Internals exported for the external test package.
 
 const AcksNone = acksNone
 const DeliverBytesShared = deliverBytesShared
@@ -50,7 +50,7 @@ func (x *subscribers) Shares() []*subscribedPartition                 { return x
 func (x *subscription) Ready() *push.RoundRobin[*subscribedPartition] { return &x.ready }
 func (x *partition) PendingBytes() int64                              { return x.acker.pendingBytes }
 
-// Produced says of a batch what the table of producers remembers.
+// Produced returns the fields of a batch that the producer table remembers.
 func Produced(id core.ProducerID, epoch int16, sequence, span int32) producedBatch {
 	return producedBatch{id, epoch, sequence, span}
 }

@@ -11,9 +11,9 @@ import (
 
 // fetch is one FETCH, from its arrival until the reactor returns its last batches.
 //
-// Invariant: it is in exactly one place: the partition's waiters (waiting >= 0), a run or memory
-// queue (queued), the store (reading) or the reactor (out). If done is set, it has finished and is
-// released when it comes back from there.
+// Invariant: it is in exactly one place: the partition's waiters (waiterIndex >= 0), a run or
+// memory queue (queued), the store (reading) or the reactor (atReactor). If done is set, it has
+// finished and is released when it comes back from there.
 type fetch struct {
 	read      segment.Read
 	timer     port.Timer
@@ -93,7 +93,7 @@ func (p *fetches) fetch(r *mail.Request) *proto.Error {
 	return nil
 }
 
-// clampLimit caps asked at limit. 0 selects the limit.
+// clampLimit caps requested at limit. 0 selects the limit.
 func clampLimit(requested uint32, limit int) int {
 	if requested == 0 || int64(requested) > int64(limit) {
 		return limit

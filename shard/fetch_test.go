@@ -33,7 +33,7 @@ func TestFetchReadsWhatWasProduced(t *testing.T) {
 		t.Errorf("left behind: %d bytes, %d peers, %d timers", m.Memory.Answers, m.ConnectionCount(),
 			n.Timers())
 	}
-	// From the middle of a batch: the whole batch comes.
+	// A fetch from the middle of a batch returns the whole batch.
 	a = n.One(n.FetchRequest(id, 3))
 	if records = shardtest.RecordsIn(t, a.Batches); len(records) != 4 || records[0].Offset != 2 {
 		t.Errorf("from 3: %d records", len(records))
@@ -99,7 +99,7 @@ func TestFetchComesInChunks(t *testing.T) {
 			t.Fatalf("chunk %d: answers %+v", chunks, got)
 		}
 		more = got[0].More
-		if got[0].Batches == nil { // the next batch did not fit what was left
+		if got[0].Batches == nil { // the next batch exceeded the remaining limit
 			break
 		}
 		if got[0].Batches.Bytes > core.AnswerChunkBytesMax {
@@ -158,15 +158,15 @@ func TestFetchLimits(t *testing.T) {
 	}
 }
 
-// A read that had begun before the durability was raised shows no more than one that
-// begins afterwards. Its waiting and its memory end like those of any other.
+// A read that started before the durability was raised returns no more than one that starts
+// afterward. It waits and releases its memory as usual.
 func TestReadsUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	for _, way := range []string{"fetch", "push"} {
 		n := shardtest.New(t, 1)
 		topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 		id := topic.Partitions[0].ID
-		shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
+		shardtest.ProduceN(n, id, 2, 1, 10) // the first write of an epoch is fsynced at any durability
 		m := n.Machines[0]
 		p := m.Partitions()[id]
 		raised := *topic

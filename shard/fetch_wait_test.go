@@ -68,7 +68,7 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 	n.Send(&subscribe)
 	n.RunUntilIdle()
 	got := n.Answers()
-	queued := n.FetchRequest(id, 0) // still in the machine's queue when the connection goes
+	queued := n.FetchRequest(id, 0) // still in the run queue when the connection closes
 	queued.Conn = conn
 	n.Send(&queued)
 	n.Send(&mail.Request{Kind: mail.RequestDisconnect, Conn: conn})
@@ -93,15 +93,14 @@ func TestDisconnectForgetsWaiters(t *testing.T) {
 	}
 }
 
-// A raised durability hides what was written and is not synced yet. Who waits for
-// it meanwhile is woken by the sync, although that shows nothing but what was
-// shown before.
+// Raising the durability hides records that are written but not fsynced. The fsync wakes a fetch
+// that waits for them, although the high watermark only returns to its earlier value.
 func TestFetchWaitsThroughARaisedDurability(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "in a cluster, raising the durability does not lower the high watermark")
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 1, "durability", "batch", "flush.ms", "60000")
 	id := topic.Partitions[0].ID
-	shardtest.ProduceN(n, id, 2, 1, 10) // the first of a term is synced at any durability
+	shardtest.ProduceN(n, id, 2, 1, 10) // the first write of an epoch is fsynced at any durability
 	p := n.Machines[0].Partitions()[id]
 	if p.HighWatermark() != 2 || p.Replica.CommittedOffset(core.DurabilitySync) != 1 {
 		t.Fatalf("high watermark %d, durable %d", p.HighWatermark(),

@@ -30,7 +30,7 @@ type groupCount struct {
 
 	timer       port.Timer
 	rpcs        []groupCountRPC
-	outstanding int // questions without a response
+	outstanding int // RPCs without a response
 	failed      bool
 
 	existing, waiting int

@@ -11,10 +11,11 @@ import (
 
 // This file is the receiving side of dead-lettering and scheduling: a partition stores, exactly
 // once, the messages that a queue group or a scheduler on any shard sends it. Each queue group
-// window acts as a separate producer, whose sequences are the numbers of its dead records. Unlike a
-// client, it may skip sequences, for records that produce no dead-lettered message. Everything up
-// to the newest sequence counts as stored, however it was batched. A sender that lost track after a
-// crash or a lost response therefore resends what it has, and learns how much was already stored.
+// window acts as a separate idempotent producer, which numbers its records in the order in which
+// they failed. Unlike a client, it may skip sequences, for records that produce no dead-lettered
+// message. Everything up to the newest sequence counts as stored, however it was batched. A sender
+// that lost track after a crash or a lost response therefore resends what it has, and learns how
+// much was already stored.
 
 // internalWrite is a batch from another shard in the commit queue. The sender releases the only
 // other copy when it gets the response, so the batch must be durable first.

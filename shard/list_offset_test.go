@@ -36,7 +36,7 @@ func TestListOffsetsAndDescribe(t *testing.T) {
 		Offset: -1}); a.Err != nil || a.LogStartOffset != 6 {
 		t.Errorf("trim to the end: %+v", a)
 	}
-	shardtest.ProduceN(n, id, 1, 1, 1) // the next offset is still the next
+	shardtest.ProduceN(n, id, 1, 1, 1) // the next offset is unchanged
 	if a := look(mail.LookupLatest); a.Offset != 7 {
 		t.Errorf("latest after an emptied log: %+v", a)
 	}

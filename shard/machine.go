@@ -27,7 +27,7 @@ type Machine struct {
 	metadataEpoch uint64
 	metadata      *metadata.Service // nil unless this shard owns the metadata partition
 
-	advanced core.Queue[*partition] // partitions whose log has moved since the last advance
+	advanced core.Queue[*partition] // partitions whose log has advanced in this turn
 	// Partitions whose next check did not fit in the worker queue.
 	awaitingWorker core.Queue[*inspector]
 	delaying       core.Queue[*delayer] // partitions with delayed batches

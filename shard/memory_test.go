@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Without memory for answers a fetch waits, and is served when answers return.
+// Without response memory, a fetch waits until other responses release theirs.
 func TestFetchWaitsForMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 4 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
@@ -41,8 +41,8 @@ func TestFetchWaitsForMemory(t *testing.T) {
 	}
 }
 
-// A connection that does not take its answers keeps an eighth of the memory at
-// most; others go on.
+// A connection that does not read its responses uses at most an eighth of the memory, and does not
+// block others.
 func TestOneConnectionCannotTakeAllMemory(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
@@ -63,8 +63,8 @@ func TestOneConnectionCannotTakeAllMemory(t *testing.T) {
 	}
 }
 
-// Requests of a connection that takes nothing must not stand before those of the
-// others in the queue for memory: only so many try again when batches return.
+// A stuck connection's requests must not block others in the memory queue, because only a limited
+// number are retried when memory is released.
 func TestStuckConnectionDoesNotStarveOthers(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID
@@ -130,8 +130,8 @@ func TestStuckSubscriptionsDoNotStarveOthers(t *testing.T) {
 	}
 }
 
-// Who waits for the shard's memory goes on once there is room, whoever made it,
-// and a machine whose memory is full comes to rest.
+// Readers that wait for the shard's memory resume whenever any is released, and a machine without
+// free memory does not spin.
 func TestMemoryThatReturnsIsUsedByAll(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 })
 	id := n.Create("t", 1).Partitions[0].ID

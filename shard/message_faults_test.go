@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Whatever becomes of the messages, a topic is shown when every shard has its partitions, and is
-// gone from every shard when it was deleted, also when news of its creation comes after that.
+// Despite lost, duplicated and late messages, a topic becomes visible once every shard has its
+// partitions, and a deleted topic stays deleted on every shard.
 func TestTopicsWithFaultyMessages(t *testing.T) {
 	for seed := range uint64(20) {
 		n := shardtest.New(t, 3)

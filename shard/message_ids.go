@@ -17,7 +17,8 @@ import (
 const (
 	// idMemoryBytes is the approximate memory that one ID uses in a table.
 	idMemoryBytes = 80
-	// idStateEnd leaves room for the frames that are sent to another replica along with a state.
+	// idStateEnd limits the size of a state snapshot that includes IDs. It leaves room for the
+	// frames that are sent to another replica along with the snapshot.
 	idStateEnd = core.StateOwnerBytesMax - 2<<20
 	// idSweepInterval is how often the IDs of idle partitions are checked for expiry.
 	idSweepInterval = int64(time.Second)
@@ -49,7 +50,7 @@ func (d *messageIDs) window() time.Duration {
 	return 0
 }
 
-// evictExpired drops the IDs that have left the window, and returns how many stay.
+// evictExpired drops the IDs that have left the window, and returns how many remain.
 func (d *messageIDs) evictExpired() int {
 	if d.table.Len() > 0 {
 		m, window := d.partition.Shard, int64(d.window())
@@ -66,7 +67,8 @@ func (d *messageIDs) shareTable(with *messageIDs) {
 	d.shared, with.table, with.partition.AttributesEnd = true, d.table, d.partition.AttributesEnd
 }
 
-// sweep calls forget and adds the remaining IDs to the budget. A shared table is counted once.
+// sweep calls evictExpired and adds the remaining IDs to the budget. A shared table is counted
+// once.
 func (d *messageIDs) sweep() {
 	if n := d.evictExpired(); n > 0 && !d.shared {
 		d.budget.usage.Add(d.partition.Topic.ID, n)

@@ -87,7 +87,7 @@ func TestATopicLeavesRoomForTheIDsOfOthers(t *testing.T) {
 func TestATopicThatDeduplicatesGrowsOnlyWithConsent(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Defaults.Message.DedupWindow = time.Minute
-	shardtest.PowerLoss(n) // defaults are read at a start
+	shardtest.PowerLoss(n) // defaults are read at startup
 	const key = "dedup.window.ms"
 	n.Create("own", 1, key, "1h")
 	n.Create("off", 1, key, "0")

@@ -43,7 +43,8 @@ func (h metadataHost) GatherLagging(wait time.Duration, done func(mail.Lagging, 
 	h.machine.gatherLagging(wait, done)
 }
 
-// reportWrites asks for a renewal of the node's start token after a write. It is rate limited.
+// reportWrites tells the metadata service that a log was written, so that it renews the node's
+// start token (see metadata/raft_history.go). It is rate limited.
 func (s *replicas) reportWrites() {
 	if m := s.machine; s.wrote && m.Now >= s.reportWriteAt {
 		s.wrote, s.reportWriteAt = false, m.Now+int64(metadata.RenewAfterWrites)

@@ -15,8 +15,8 @@ import (
 // Invariant: log.StartOffset <= HighWatermark() <= log.EndOffset.
 type partition struct {
 	partitionState
-	local         *localReplica // the replica that it serves an epoch for; nil without a cluster
-	advanceQueued bool          // in machine.moved
+	local         *localReplica // the replica that it serves for; nil on a single broker
+	advanceQueued bool          // in machine.advanced
 
 	// The write path, in order. Each stage knows only the stages after it.
 	inspector inspector
@@ -51,7 +51,8 @@ func newPartition(m *Machine, id core.PartitionID, topic *core.Topic,
 	p.acker = acker{Partition: of, counts: &m.counts, ackTimeout: ackTimeout{partition: &p.acker}}
 	p.appender = appender{partitionState: &p.partitionState, acker: &p.acker, owner: p}
 	p.delayer = delayer{Partition: of, appender: &p.appender, acker: &p.acker, delaying: &m.delaying}
-	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker, awaitingWorker: &m.awaitingWorker}
+	p.inspector = inspector{Partition: of, delayer: &p.delayer, acker: &p.acker,
+		awaitingWorker: &m.awaitingWorker}
 	new(readPath).attach(p)
 	return p
 }
@@ -120,7 +121,7 @@ func (p *partition) deletedError() *proto.Error {
 	return proto.CodeUnknownTopic.Errorf("topic %s was deleted", p.TopicLabel())
 }
 
-// retire stops serving for good. Waiting and later requests fail with why.
+// retire stops serving permanently. Waiting and later requests fail with why.
 func (p *partition) retire(why *proto.Error) {
 	p.Retired, p.RetiredErr = true, why
 	p.acker.failAcks(why)

@@ -20,7 +20,7 @@ import (
 func TestProduceIsAckedWhenDurable(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
-	// the epoch is open: its first frame is waited for whatever the durability
+	// open the epoch, whose first frame is fsynced at any durability
 	shardtest.ProduceN(n, id, 1, 1, 1)
 	n.Held = true
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 3, Value: 10, Producer: -1})
@@ -43,8 +43,7 @@ func TestProduceIsAckedWhenDurable(t *testing.T) {
 	}
 }
 
-// A batch that was appended while the group before it was being synced is not
-// acked with that group.
+// A batch that is appended during the previous journal write's fsync is not acked with that write.
 func TestAckWaitsForItsOwnSync(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -157,8 +156,8 @@ func TestProduceRefuses(t *testing.T) {
 	}
 }
 
-// A record in seconds instead of milliseconds is old and kept; one further ahead than
-// the topic allows, or in microseconds, would pin its segment and is refused.
+// A timestamp in seconds instead of milliseconds looks old and is accepted. One that is too far
+// ahead, such as in microseconds, would pin its segment and is rejected.
 func TestTimestampBounds(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -211,8 +210,8 @@ func TestAppendTimeIsTheBrokers(t *testing.T) {
 	}
 }
 
-// A duplicate must not be answered before its original is durable, and must not
-// wait for what came after the original.
+// A duplicate must not be acked before its original is durable, and must not wait for later
+// batches.
 func TestDuplicateJoinsTheOriginal(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -341,8 +340,8 @@ func TestProduceTimesOutAndKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// The produces of a partition have one timer: each is still told when its own time
-// has passed, in whatever order the times are, and those without an answer are not told.
+// A partition's produces share one timer, but each times out at its own deadline, in any order.
+// Those that want no response get none.
 func TestProducesOfAPartitionTimeOutEachByItself(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -432,8 +431,8 @@ func TestCheckingABatchNeedsMemory(t *testing.T) {
 	shardtest.WantCode(t, produce(2), proto.CodeOverloaded)
 }
 
-// With compression.validate a batch whose compressed records do not fit its
-// header is refused; without, the broker does not look.
+// With compression.validate, a batch whose compressed records don't match its header is rejected.
+// Without it, the broker does not check.
 func TestCompressedRecordsAreChecked(t *testing.T) {
 	n := shardtest.New(t, 1)
 	batch := n.Batch(shardtest.BatchSpec{Records: 50, Value: 50, Codec: proto.CodecGzip,
@@ -457,7 +456,7 @@ func TestCompressedRecordsAreChecked(t *testing.T) {
 	}
 }
 
-// A partition that could not be opened says so to everybody, and can be deleted.
+// A partition that could not be opened returns an error for every request, and can be deleted.
 func TestUnavailablePartition(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID
@@ -488,10 +487,10 @@ func TestUnavailablePartition(t *testing.T) {
 	}
 }
 
-// Five batches in flight and the second is refused: those behind it fail too, and
-// sent again in order each is stored once.
+// If the second of five batches in flight is rejected, the later ones fail too. When they are
+// resent in order, each is stored once.
 func TestTheTailFailsBehindARefusedBatch(t *testing.T) {
-	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 }) // a share is 2 MiB
+	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 16 << 20 }) // the quota is 2 MiB
 	id := n.Create("t", 1).Partitions[0].ID
 	var batches []proto.Batch
 	for i, size := range []int{1000 << 10, 1000 << 10, 10, 10, 10} {

@@ -30,7 +30,7 @@ type idempotent struct {
 	epoch   int16
 	batches []idempotentBatch // of this epoch
 	seen    int64             // when the last one was stored
-	wraps   bool              // begins just below the end of the sequences
+	wraps   bool              // starts just before the sequence wraps around
 }
 
 type idempotentBatch struct {
@@ -38,7 +38,7 @@ type idempotentBatch struct {
 	at   core.Offset
 }
 
-// wrapStart is a few batches below the sequence after which 0 comes.
+// wrapStart is a few batches before the sequence wraps around to 0.
 const wrapStart = 1<<31 - 4
 
 func (p *idempotent) next() int32 {
@@ -52,7 +52,7 @@ func (p *idempotent) next() int32 {
 	return 0
 }
 
-// producerModel holds a node with one partition against a map of its producers.
+// producerModel checks a node with one partition against a map of its producers.
 type producerModel struct {
 	t         *rapid.T
 	n         *shardtest.Node
@@ -68,11 +68,9 @@ type producerModelCounts struct {
 
 const producerModelExpiry = time.Hour // of the harness
 
-// TestProducerModel: whatever happens between, a batch is stored once and in the
-// order of its sequences, a retry is answered with the offset of the original, and
-// what does not follow is refused: through crashes, failed writes, damaged states,
-// the end of the sequences, and producers that are silent for longer than they are
-// remembered.
+// A batch is stored once and in sequence order, a retry gets the original's offset, and an
+// out-of-order batch is rejected. This holds across crashes, failed writes, corrupt state files,
+// sequence wraparound and producer expiry.
 func TestProducerModel(t *testing.T) {
 	checks := flag.Lookup("rapid.checks")
 	before := checks.Value.String()
@@ -115,7 +113,7 @@ func (m *producerModel) step() {
 		s := m.draw(p)
 		s.Epoch, s.Sequence = p.epoch+1, 0
 		m.store(p, s)
-	case action == 10 && p.epoch > 0: // an old one has ended
+	case action == 10 && p.epoch > 0: // an old epoch is fenced
 		s := m.draw(p)
 		s.Epoch--
 		m.refused(p, s)
@@ -132,7 +130,7 @@ func (m *producerModel) step() {
 	}
 }
 
-// draw is the batch that is next for a producer.
+// draw returns a producer's next batch.
 func (m *producerModel) draw(p *idempotent) shardtest.BatchSpec {
 	return shardtest.BatchSpec{
 		Records:  rapid.IntRange(1, 3).Draw(m.t, "records"),
@@ -141,8 +139,8 @@ func (m *producerModel) draw(p *idempotent) shardtest.BatchSpec {
 	}
 }
 
-// prime has the partition remember a batch just below the end of the sequences, as
-// it would after two thousand million records.
+// prime makes the partition remember a batch just before the sequence wraps around, as it would
+// after two billion records.
 func (m *producerModel) prime(p *idempotent) {
 	if p.wraps && p.epoch == 0 && len(p.batches) == 0 {
 		table := m.n.Machines[0].Partitions()[m.partition].Producers()
@@ -154,22 +152,22 @@ func (m *producerModel) prime(p *idempotent) {
 	}
 }
 
-// silent says whether a producer may have been forgotten.
+// silent reports whether a producer may have expired.
 func (m *producerModel) silent(p *idempotent) bool {
 	return m.n.Clock.Wall-p.seen > int64(producerModelExpiry)
 }
 
-// forgotten takes an answer that says so.
+// forgotten handles a response which says that the producer has expired.
 func (m *producerModel) forgotten(p *idempotent, a *mail.Answer) bool {
 	if a.Err == nil || a.Err.Code != proto.CodeUnknownProducer || !m.silent(p) {
 		return false
 	}
 	m.counts.unknown++
-	delete(m.producers, p.id) // it begins anew, as one with a new id would
+	delete(m.producers, p.id) // it starts over, like a new producer
 	return true
 }
 
-// ask sends a batch and waits for its answer: after a failed write that takes a while.
+// ask sends a batch and waits for its response, which takes a while after a failed write.
 func (m *producerModel) ask(s shardtest.BatchSpec) mail.Answer {
 	got := m.n.Ask(m.n.ProduceRequest(m.partition, s))
 	for range 20 {
@@ -196,7 +194,7 @@ func (m *producerModel) store(p *idempotent, s shardtest.BatchSpec) {
 	m.took(p, s, a.Offset)
 }
 
-// took notes a batch that was stored.
+// took records a batch that was stored.
 func (m *producerModel) took(p *idempotent, s shardtest.BatchSpec, at core.Offset) {
 	if at != core.Offset(m.stored) {
 		m.t.Fatalf("%+v was stored at %d, the log ended at %d", s, at, m.stored)
@@ -221,7 +219,7 @@ func (m *producerModel) again(p *idempotent, which int) {
 	switch {
 	case m.forgotten(p, &a):
 	case m.silent(p) && a.Err == nil && !a.Duplicate && b.spec.Sequence == 0:
-		// Forgotten, and sequence 0 begins anew: what the expiry costs.
+		// The producer has expired, so sequence 0 is stored again. That is the cost of expiry.
 		delete(m.producers, p.id)
 		m.stored += b.spec.Records
 	case remembered && (a.Err != nil || !a.Duplicate || a.Offset != b.at):
@@ -250,8 +248,7 @@ func (m *producerModel) refused(p *idempotent, s shardtest.BatchSpec) {
 	m.counts.refused++
 }
 
-// fail has the disk fail the write of a batch: it is answered with an error that
-// may be tried again, and the retry is stored once.
+// fail makes a batch's write fail. The batch gets a retriable error, and the retry is stored once.
 func (m *producerModel) fail(p *idempotent) {
 	m.prime(p)
 	s := m.draw(p)
@@ -277,7 +274,7 @@ func (m *producerModel) fail(p *idempotent) {
 	m.retry(p, s)
 }
 
-// retry sends a batch until it is taken.
+// retry sends a batch until it is accepted.
 func (m *producerModel) retry(p *idempotent, s shardtest.BatchSpec) {
 	for range 20 {
 		m.prime(p)
@@ -297,8 +294,8 @@ func (m *producerModel) retry(p *idempotent, s shardtest.BatchSpec) {
 	m.t.Fatalf("%+v is never taken", s)
 }
 
-// unheard sends a batch whose answer nobody hears, and crashes: the retry is
-// answered with where it was stored, or is stored now.
+// unheard sends a batch and crashes before the response. The retry either gets the original offset
+// or is stored now.
 func (m *producerModel) unheard(p *idempotent) {
 	m.prime(p)
 	s := m.draw(p)
@@ -313,7 +310,7 @@ func (m *producerModel) unheard(p *idempotent) {
 	m.retry(p, s)
 }
 
-// restart ends the node, cleanly or not, with some of its states damaged.
+// restart restarts the node, cleanly or not, and corrupts some of its state files.
 func (m *producerModel) restart(stop bool) {
 	n := m.n
 	if stop {
@@ -337,7 +334,7 @@ func (m *producerModel) restart(stop bool) {
 	n.Restart(fs)
 	for _, p := range m.producers {
 		if p.wraps && len(p.batches) == 0 {
-			p.seen = 0 // the primed one is gone with the process
+			p.seen = 0 // the primed batch is lost in a restart
 			p.wraps = p.epoch == 0
 		}
 	}
@@ -357,7 +354,7 @@ func (m *producerModel) stop() {
 	m.t.Fatal("the node does not stop")
 }
 
-// stateFiles are the states of all partitions of topics, in order of their names.
+// stateFiles returns the state files of all topic partitions, sorted by name.
 func stateFiles(t *rapid.T, fs *mem.FS) (names []string) {
 	var walk func(dir string)
 	walk = func(dir string) {
@@ -380,8 +377,7 @@ func stateFiles(t *rapid.T, fs *mem.FS) (names []string) {
 	return names
 }
 
-// check reads the partition: each batch of the producers that are known is there
-// once, where it was acked.
+// check verifies that each batch of the known producers is stored once, at its acked offset.
 func (m *producerModel) check() {
 	got := m.n.ReadAll(m.partition)
 	if len(got) != m.stored {

@@ -180,7 +180,7 @@ func (t *producerTable) add(id core.ProducerID, now int64) *producer {
 	if t.byID == nil {
 		t.byID = make(map[core.ProducerID]*producer)
 	}
-	spared := 0 // a scheduler adds a producer in each era, which must not fill the table
+	spared := 0 // scheduler producers are kept, but may fill only half of the table
 	for t.oldest != nil && (len(t.byID) >= core.ProducersPerPartitionMax ||
 		t.expiry > 0 && now-t.oldest.appended > t.expiry) {
 		// A scheduler may resend a batch after any amount of downtime.

@@ -77,7 +77,7 @@ func TestProducersAreBounded(t *testing.T) {
 		t.Errorf("%d producers, the longest silent must go first", len(table.byID))
 	}
 	table.append(Produced(10, 0, 1, 1), 1, 50)             // still active
-	table.append(Produced(1_000_000, 0, 0, 1), 1, 101+1-1) // 101: nobody has expired yet
+	table.append(Produced(1_000_000, 0, 0, 1), 1, 101+1-1) // 101: no producer has expired yet
 	if len(table.byID) != core.ProducersPerPartitionMax {
 		t.Errorf("%d producers", len(table.byID))
 	}
@@ -87,8 +87,8 @@ func TestProducersAreBounded(t *testing.T) {
 	}
 }
 
-// A clock that jumps a year, there or back, and a partition that nobody writes to for
-// as long, age no producer; one that is silent while others send is forgotten.
+// Neither a one-year clock jump in either direction nor a year without writes expires a producer. A
+// producer expires if it is idle while others send.
 func TestClockJumpForgetsNoProducer(t *testing.T) {
 	const day = 24 * int64(time.Hour)
 	for _, jump := range []int64{365 * day, -365 * day} {
@@ -115,8 +115,8 @@ func TestClockJumpForgetsNoProducer(t *testing.T) {
 	}
 }
 
-// The table against a map of everything that was ever appended: what it accepts
-// is new and in order, what it calls a duplicate was stored where it says.
+// The table is checked against a map of all appends: accepted batches are new and in order, and
+// duplicates have the original's offset.
 func TestProducerTableModel(t *testing.T) {
 	type key struct {
 		id       core.ProducerID
@@ -193,8 +193,8 @@ func FuzzProducerState(f *testing.F) {
 	})
 }
 
-// A client of Kafka goes on with its sequence where the partition has forgotten it. Once it is
-// known again, it is held to its sequence as everybody.
+// A Kafka client may continue its sequence after the partition has forgotten it. From then on, its
+// sequence is checked as usual.
 func TestForgottenProducersMayGoOn(t *testing.T) {
 	table := producerTable{expiry: int64(time.Hour)}
 	batch := Produced(7, 0, 41, 1)

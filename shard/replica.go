@@ -28,21 +28,22 @@ type localReplica struct {
 	resigned         bool // resigned from the current appointment
 	epochEstablished bool // a majority has the first entry of the appointment's epoch
 
-	transferee         core.NodeID // the target of a leadership handoff, or 0
-	transfereeCaughtUp bool        // the heir has all entries
+	transferee         core.NodeID // the target of a leadership transfer, or 0
+	transfereeCaughtUp bool        // the transferee has all entries
 	transferDeadline   int64       // monotonic
 
 	held       core.Queue[heldRequest] // requests that wait for the replica to serve
 	confirming core.Queue[heldRequest] // requests that wait for a quorum to confirm the leader
-	// The confirmation round that all requests wait for, or 0.
+	// The round of leadership confirmation (as in Raft's ReadIndex) that all requests wait for, or
+	// 0.
 	confirmRound uint32
 
 	scrubs   []*followerScrub // scrubs that this leader has requested
 	ownScrub *ownScrub        // the last scrub requested of this follower
 
-	corruptTransferAt int64 // monotonic; earliest next handoff because of corruption
+	corruptTransferAt int64 // monotonic; earliest next leadership transfer because of corruption
 
-	advanceQueued, watched bool // in replicas.moved and replicas.watched
+	advanceQueued, watched bool // in replicas.toAdvance and replicas.watched
 	removed                bool
 }
 

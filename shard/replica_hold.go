@@ -11,7 +11,7 @@ import (
 )
 
 // A leader change takes milliseconds, and a client's backoff much longer, so requests wait here
-// while this node opens an epoch or hands off leadership. Requests for the latest state also wait,
+// while this node takes over or transfers leadership. Requests for the latest state also wait,
 // until a quorum has confirmed that this node is still the leader.
 
 const (
@@ -35,20 +35,22 @@ type heldRequest struct {
 	mail.Request
 	deadline int64  // monotonic
 	round    uint32 // the confirmation round that it waits for
-	// err is the response if this node still leads, and the batch is already freed. It is nil
-	// if the request has not been processed yet.
+	// err is the response to send if this node is still the leader. If it is set, the request has
+	// been processed and its batch freed.
 	err *proto.Error
 	// offsetRead replaces the request when a group coordinator asks for a committed offset.
 	offsetRead *mail.Message
 }
 
-// paused reports whether the replica is about to serve, or about to learn the new leader.
+// paused reports whether requests should be held, because the replica is about to serve or to learn
+// the new leader.
 func (r *localReplica) paused() bool {
 	if r.log == nil || r.machine().Stopping {
 		return false
 	}
 	state := r.log.State()
-	return r.transferee != 0 || r.confirmRound != 0 || r.serving == nil && (state.IsOpening() || state.IsLeader())
+	return r.transferee != 0 || r.confirmRound != 0 ||
+		r.serving == nil && (state.IsOpening() || state.IsLeader())
 }
 
 // receive handles a request for the partition. After an error, the caller still owns the request.
@@ -123,7 +125,7 @@ func (r *localReplica) hold(in *core.Queue[heldRequest], q *mail.Request,
 }
 
 // holdOffsetRead delays a coordinator's read of a committed offset until a majority has confirmed
-// the leader. A deposed leader would not know the commits that its successor has taken.
+// the leader. A deposed leader would not know the commits that its successor has accepted.
 func (r *localReplica) holdOffsetRead(msg *mail.Message) *proto.Error {
 	err := r.hold(&r.confirming, &mail.Request{}, r.replicas.replicator.ConfirmLeadership(r.log.Slot))
 	if err == nil {

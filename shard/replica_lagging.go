@@ -35,8 +35,8 @@ func (m *Machine) handleLaggingRequest(r *mail.Request) {
 	m.gatherLagging(laggingTimeout, func(found mail.Lagging, _ bool) { m.Reply(&request, found) })
 }
 
-// gatherLagging asks the shards of every node that is not silent. complete is false if one of them
-// has not responded in time.
+// gatherLagging asks the shards of every reachable node. complete is false if one of them has not
+// responded in time.
 func (m *Machine) gatherLagging(wait time.Duration, done func(found mail.Lagging, complete bool)) {
 	shards := m.Addresses()
 	c := &laggingCall{machine: m, done: done, found: make(mail.Lagging),

@@ -19,8 +19,8 @@ func (r *localReplica) readsFromFollower(q *mail.Request) bool {
 			q.Kind == mail.RequestDescribe) && r.caughtUp()
 }
 
-// caughtUp reports whether this follower is current. It must hear from every voter, because a
-// silent one may have become leader while the old leader is still up and has nothing to send.
+// caughtUp reports whether this follower is current. It must hear from every voter, because an
+// unreachable one may have become leader while the old leader is still up and has nothing to send.
 func (r *localReplica) caughtUp() bool {
 	return r.log != nil && r.log.KeepsUp() && !r.machine().Stopping &&
 		!slices.ContainsFunc(r.appointment.Voters[:], func(node core.NodeID) bool {

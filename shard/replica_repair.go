@@ -10,12 +10,12 @@ import (
 const (
 	// corruptCheckInterval is how often leaders check their logs for corruption.
 	corruptCheckInterval = int64(time.Second)
-	// corruptTransferInterval is the interval between a leader's handoff attempts, each of which
+	// corruptTransferInterval is the interval between a leader's transfer attempts, each of which
 	// delays its requests.
 	corruptTransferInterval = int64(10 * time.Second)
 )
 
-// transferCorrupt hands off leadership of the partitions whose logs are corrupt here. Consumers
+// transferCorrupt transfers leadership of the partitions whose logs are corrupt here. Consumers
 // then read from the new leader, and this replica repairs its log with a copy.
 func (s *replicas) transferCorrupt() {
 	now := s.machine.Now

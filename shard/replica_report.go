@@ -13,7 +13,7 @@ import (
 // repeated on every tick until the metadata shows its outcome, so it survives a lost message or a
 // controller change.
 
-// transferTimeout is how long a leader pauses new requests while waiting for its heir to be
+// transferTimeout is how long a leader pauses new requests while waiting for the transferee to be
 // appointed.
 const transferTimeout = int64(700 * time.Millisecond)
 
@@ -57,7 +57,8 @@ func (r *localReplica) report() {
 	r.replicas.queueReport(note)
 }
 
-// targetsInSync reports whether all planned voters are in sync and could take over.
+// targetsInSync reports whether all target replicas of a reassignment are in sync and could take
+// over.
 func (r *localReplica) targetsInSync() bool {
 	target := r.appointment.Target[:r.appointment.Target.Count()]
 	return r.serving != nil && r.appointment.Active && len(target) > 0 &&
@@ -68,7 +69,8 @@ func (r *localReplica) targetsInSync() bool {
 func (r *localReplica) position() controller.Note {
 	state, last := r.log.State(), r.log.Last()
 	return controller.Note{Kind: controller.NotePosition, Partition: r.applied.ID,
-		// A former standalone broker has raised its log's term without a promise.
+		// A former standalone broker has raised its log's term without storing a promise (its vote
+		// for an epoch).
 		Epoch: core.LeaderEpoch(max(state.Promise.Epoch, r.applied.Log.Term())),
 		Term:  last.Term, Index: last.Index, LeadsOrOpens: r.log.LeadsOrOpens(),
 		Suspect: state.Suspect || r.corrupt()}
@@ -91,10 +93,10 @@ func (r *localReplica) transferLeadership(epoch core.LeaderEpoch, to core.NodeID
 	r.watch()
 }
 
-// queueReport adds to this turn's report.
+// queueReport queues a report for the controller.
 func (s *replicas) queueReport(n controller.Note) { s.reports = n.Append(s.reports) }
 
-// sendReport passes the turn's notes to this node's metadata service, which forwards them to the
+// sendReport passes the turn's reports to this node's metadata service, which forwards them to the
 // controller.
 func (s *replicas) sendReport() {
 	if len(s.reports) == 0 {
@@ -133,7 +135,7 @@ func (m *Machine) parseNotes(message *mail.Message) []controller.Note {
 }
 
 // TransferLeaderships asks for this shard's leaderships to move to other nodes before shutdown. It
-// reports whether none is left that another node could take.
+// returns true once no leadership remains that another node could take over.
 func (m *Machine) TransferLeaderships() bool {
 	s := m.replicas
 	if !m.clustered() {

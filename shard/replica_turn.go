@@ -150,7 +150,7 @@ func (s *replicas) Committed(slot replica.Slot) {
 	}
 }
 
-// EpochEstablished has the controller make an epoch active.
+// EpochEstablished asks the controller to activate an epoch whose first entry a quorum has stored.
 func (s *replicas) EpochEstablished(slot replica.Slot, epoch core.Term) {
 	if r := s.bySlot[slot]; epoch == r.appointment.Epoch {
 		r.epochEstablished = true

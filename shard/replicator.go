@@ -18,10 +18,10 @@ type replicas struct {
 	sorted     []*localReplica // by id, for snapshots; nil after a change
 
 	toAdvance    core.Queue[*localReplica] // to be advanced in this turn
-	transferring []*localReplica           // waiting for their heirs' acks; checked every turn
+	transferring []*localReplica           // waiting for their transferees' acks; checked every turn
 	watched      []*localReplica           // checked every tick
 	held         int                       // held requests, across all replicas
-	reports      []byte                    // this turn's report to the controller
+	reports      []byte                    // this turn's reports to the controller
 	timer        port.Timer
 	linksLost    int   // as last seen
 	tickedAt     int64 // monotonic

@@ -18,8 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// TestScenarios plays the stories of testdata. After each command the answers
-// that reactors got are printed.
+// TestScenarios runs the scripts in testdata. After each command, it prints the responses.
 //
 //	create NAME [partitions=N] [KEY=VALUE]...   delete NAME    alter NAME [partitions=N] [KEY=VALUE]...
 //	produce NAME/N [records=] [value=] [producer= epoch= sequence=] [acks=0] [wait=] [leader=] [codec=] [keyless]
@@ -123,7 +122,7 @@ func (s *scenario) describe(a *mail.Answer) string {
 	return out
 }
 
-// args are the words behind a command.
+// args are a command's arguments.
 type args struct {
 	s *scenario
 	d *datadriven.TestData
@@ -281,7 +280,7 @@ func (s *scenario) command(d *datadriven.TestData) {
 	s.RunUntilIdle()
 }
 
-// The same calls give the same answers, byte for byte: one run against another.
+// Two runs with the same calls produce the same responses, byte for byte.
 func TestSameSeedSameTrace(t *testing.T) {
 	run := func(seed uint64) (uint64, int) {
 		n := shardtest.New(t, 3)

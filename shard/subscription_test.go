@@ -55,7 +55,7 @@ func TestPushNeedsCredit(t *testing.T) {
 		t.Fatalf("the rest: %+v", got)
 	}
 	n.ReturnBatches(id, got[0].Batches)
-	// New data is pushed by itself while there is credit.
+	// New data is pushed automatically while there is credit.
 	r := n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Producer: -1})
 	got = n.Ask(r)
 	if len(got) != 2 || got[1].Kind != mail.AnswerDeliver ||
@@ -172,7 +172,7 @@ func TestPushTellsOfDeletion(t *testing.T) {
 	}
 }
 
-// A client that seeks for ever without giving credit must not fill the memory.
+// A client that seeks repeatedly without granting credit must not exhaust memory.
 func TestSeeksWithoutCreditAreForgotten(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 2)

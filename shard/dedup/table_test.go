@@ -26,7 +26,7 @@ func batchOf(ids ...string) proto.Batch {
 	return b
 }
 
-// admit stores ids at an offset, which is their time too.
+// admit stores IDs at an offset, which is also their timestamp.
 func admit(t *testing.T, table *Table, base int64, room int, want string, ids ...string) {
 	t.Helper()
 	found, ok := table.Admit(&records, Admission{batchOf(ids...), core.Offset(base), base, room})

@@ -70,7 +70,7 @@ func (g *Group) resolveTopics(catalog Catalog, now int64) bool {
 	changed := false
 	topics, left, room := make([]*Topic, 0, len(names)), core.GroupPartitionsMax,
 		g.SizeMax-g.membersSize()
-	total := 0                   // partitions that the group shares
+	total := 0                   // partitions that the group assigns
 	for _, name := range names { // topics already assigned have priority over new ones
 		if mine := old[found[name].ID]; mine != nil {
 			left -= len(mine.Partitions)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A view that is older than the one that topics were taken from takes nothing away, and who joins
-// with it gets what it asks for from the next one that is not.
+// An outdated metadata view revokes nothing. A member that joins with one gets its topics from the
+// next current view.
 func TestOlderViewTakesNothingAway(t *testing.T) {
 	now := int64(time.Hour)
 	topics := &catalog{order: []string{"a", "b"}}

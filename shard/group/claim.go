@@ -8,10 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// A takeover or seek can reach a partition after its group was deleted, and the partition cannot
-// distinguish that from a new group. So after each one, the shard asks the coordinator whether the
-// group exists, and deletes the state if not. A new group with the same name is unaffected, because
-// its epochs are higher than those of all earlier groups.
+// A takeover (a new owner claiming a partition) or a seek can reach a partition after its group was
+// deleted, and the partition cannot distinguish that from a new group. So after each one, the shard
+// asks the coordinator whether the group exists, and deletes the state if not. A new group with the
+// same name is unaffected, because its epochs are higher than those of all earlier groups.
 
 const (
 	// claimChecksMax limits a shard's claim checks in flight.

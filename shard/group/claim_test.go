@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// knows is how many groups a partition keeps something of.
+// knows returns the number of groups that a partition has state for.
 func knows(n *shardtest.Node, id core.PartitionID) int {
 	p := n.Owner(id).Parts(id)
 	if p.Cursors.Writes != 0 {
@@ -19,8 +19,8 @@ func knows(n *shardtest.Node, id core.PartitionID) int {
 	return p.Cursors.Table.Groups()
 }
 
-// A take-over or a seek that comes after its group was deleted leaves nothing behind, and the group
-// does not begin there when it is made again.
+// A takeover or seek that arrives after its group was deleted leaves no state, so a recreated group
+// does not start from it.
 func TestLateTakeOverLeavesNothing(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprint(shards), func(t *testing.T) {
@@ -65,8 +65,8 @@ func TestLateTakeOverLeavesNothing(t *testing.T) {
 	}
 }
 
-// What drops a claim of a group that is gone leaves a new group of its name alone, also one that
-// takes over at the moment.
+// Dropping a deleted group's claim does not affect a new group with the same name, even during its
+// takeover.
 func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
@@ -78,7 +78,7 @@ func TestLateClaimLeavesANewGroupAlone(t *testing.T) {
 	n.Own(id, "g", 4)
 	own := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
 		Body: &mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 9}}
-	n.Send(&own) // it is gathered
+	n.Send(&own) // it is pending
 	deleteOffsets(4)
 	n.RunUntilIdle()
 	n.Answers()

@@ -13,7 +13,7 @@ import (
 // which are opaque bytes here.
 //
 //	empty ── join ──> joining ── all have joined ──> syncing ── the leader assigns ──> stable
-//	                     ^───────── a member comes, goes or subscribes anew ─────────────┘
+//	                     ^───────── a member joins, leaves or resubscribes ──────────────┘
 //
 // Invariants: the phase is classicEmpty exactly while there are no members; all members support a
 // common protocol; a member's RebalanceDeadline is set while the rebalance waits for its JoinGroup

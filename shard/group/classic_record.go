@@ -11,7 +11,7 @@ import (
 
 // The record of a classic group is that of a stream group without topics, followed by:
 //
-//	phase u8 | generation | protocol type | protocol | leader: its place+1 in the list of members
+//	phase u8 | generation | protocol type | protocol | leader: its index+1 in the list of members
 //	for each member: assignment | protocols uvarint, each: name | metadata
 //
 // It needs core.LevelCluster, because earlier releases treat data after the topics as corruption.

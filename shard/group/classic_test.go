@@ -47,7 +47,7 @@ func TestClassicRebalance(t *testing.T) {
 	expect(t, "committed", n.committed(), 3)
 }
 
-// What members were told holds after a power cut, in every phase.
+// Responses to members stay valid after a power loss, in every phase.
 func TestClassicGroupSurvives(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.join("a", joinRequest("", "range"))
@@ -67,7 +67,7 @@ func TestClassicTimeouts(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.stable()
 	b := n.join("b", joinRequest("", "range"))
-	for range 3 { // a lives and does not join; b waits for longer than its session
+	for range 3 { // a is alive but does not join; b waits longer than its session timeout
 		n.pass(6 * time.Second)
 		expect(t, "a", n.beat("a", 1), rebalanceInProgress)
 	}
@@ -148,8 +148,8 @@ func TestClassicGroupNeedsItsLevel(t *testing.T) {
 		proto.CodeUnsupportedVersion)
 }
 
-// Whatever members send and whenever, each request is answered once, all who are told of a
-// generation are told the same leader, and a group that is left alone becomes empty.
+// For any order of requests, each gets one response, all members of a generation see the same
+// leader, and an abandoned group becomes empty.
 func TestClassicGroupAtRandom(t *testing.T) {
 	for seed := range uint64(10) {
 		n, random := newKafkaNode(t, 1), rand.New(rand.NewPCG(seed, 0))

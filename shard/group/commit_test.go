@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Commits beyond the end, below the start and backwards are refused or change nothing.
+// Commits that are out of range or move backward are rejected or have no effect.
 func TestCommitBounds(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1)
@@ -52,7 +52,7 @@ func TestCommitBounds(t *testing.T) {
 	}
 }
 
-// What is committed in one turn goes to the disk in one frame.
+// The commits of one turn are written in one frame.
 func TestCommitsOfATurnShareAFrame(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
@@ -76,8 +76,8 @@ func TestCommitsOfATurnShareAFrame(t *testing.T) {
 	}
 }
 
-// A commit of what is committed already, or of what lies before, is answered without a frame. Of a
-// topic that was raised to sync since, it is answered when the first one is durable.
+// A commit at or below the committed offset writes no frame. If the topic was raised to sync in the
+// meantime, the response waits until the original is durable.
 func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1, "durability", "batch", "flush.ms", "60000")
@@ -116,8 +116,8 @@ func TestCommitOfWhatIsCommittedWritesNothing(t *testing.T) {
 	}
 }
 
-// Cursors survive the removal of every segment that held their frames, and states that stand for
-// them.
+// Committed offsets survive the deletion of every segment that held their frames, because state
+// files include them.
 func TestCursorsOutliveTheirSegments(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Store = segment.Options{StateBytes: 256 << 10, RetainNanos: 1, FlushBytes: 64 << 10}
@@ -142,7 +142,7 @@ func TestCursorsOutliveTheirSegments(t *testing.T) {
 	}
 }
 
-// A commit behind a write that fails is lost with it, said to be lost, and can be sent again.
+// A commit that follows a failed write is lost too, gets an error, and can be retried.
 func TestCommitBehindAFailedWrite(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	for _, durability := range []string{"sync", "batch"} {
@@ -197,8 +197,7 @@ func TestCommitBehindAFailedWrite(t *testing.T) {
 	}
 }
 
-// Who takes a partition over is answered when that survives a power cut, in a topic of any
-// durability.
+// A takeover gets its response only once it is durable, whatever the topic's durability.
 func TestTakeOverIsDurableBeforeItIsAnswered(t *testing.T) {
 	for _, durability := range []string{"sync", "batch", "none"} {
 		n := shardtest.New(t, 1)
@@ -206,8 +205,8 @@ func TestTakeOverIsDurableBeforeItIsAnswered(t *testing.T) {
 		n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 2, Value: 5, Producer: -1}))
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 1})
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 1, Offset: 1})
-		// A commit makes nobody the owner: it is not synced, and a take-over that finds the epoch
-		// there would be answered at once.
+		// A commit never changes the owner: it is not fsynced, and a takeover that found the epoch
+		// already set would be answered immediately.
 		_, _ = n.Cursor(id, mail.Cursor{Op: mail.CursorCommit, Group: "g", Owner: 7, Offset: 1})
 		n.MustCursor(id, mail.Cursor{Op: mail.CursorOwn, Group: "g", Owner: 7})
 		n.Crash(1, mem.CrashOptions{Data: mem.FateDrop, Entries: mem.FateDrop,
@@ -218,9 +217,8 @@ func TestTakeOverIsDurableBeforeItIsAnswered(t *testing.T) {
 	}
 }
 
-// Only the owner commits: neither who was it before, nor who never was, nor who was it of a group
-// that has been deleted. A group that is made again under the name begins with nothing, and its
-// epochs are above those of before.
+// Only the current owner can commit, not a former owner, a non-owner or the owner from a deleted
+// group. A recreated group starts empty, with higher epochs.
 func TestOnlyTheOwnerCommits(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1)
@@ -241,8 +239,7 @@ func TestOnlyTheOwnerCommits(t *testing.T) {
 	if err := commit(epoch, 3); err != nil {
 		t.Fatal(err)
 	}
-	// A commit is on its way while the group is deleted: it was sent before, and comes to the log
-	// behind the deletion.
+	// A commit that was sent before the group's deletion reaches the log after it.
 	for _, m := range []proto.Message{&proto.LeaveGroupRequest{Group: "g", MemberID: "a",
 		MemberEpoch: a.MemberEpoch}, &proto.DeleteGroupRequest{Group: "g"}} {
 		if r := n.One(n.GroupRequest("g", m)); r.Err != nil {
@@ -256,7 +253,7 @@ func TestOnlyTheOwnerCommits(t *testing.T) {
 			cs.Table.Groups(), cs.Writes)
 	}
 	if wrote := n.Machines[0].Snapshot().CursorFrames - frames; wrote != 3 {
-		// taken over, committed, forgotten
+		// take over, commit, delete
 		t.Errorf("%d frames were written", wrote)
 	}
 	if again := n.Join("g", "a", "", "orders"); again.MemberEpoch <= epoch {

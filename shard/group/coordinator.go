@@ -16,20 +16,20 @@ import (
 // A frame has the full record, or a tombstone, of each group that changed in a turn.
 //
 //	payload  version u8 (1) | entries to the end
-//	entry    kind u8 (1 record, 2 gone) | name: length uvarint, bytes | body: length uvarint, bytes
+//	entry    kind u8 (1 record, 2 tombstone) | name: length uvarint, bytes | body: length uvarint, bytes
 //
 // A command takes effect in memory immediately, but its response waits until the record is durable.
 // Anything a member is told therefore survives the coordinator.
 //
 // Invariants: ByName holds exactly the groups at the end of the log and the dirty ones; replies
-// wait in log order; floor is at least the last epoch of every deleted group.
+// wait in log order; epochFloor is at least the last epoch of every deleted group.
 type Coordinator struct {
 	partition  *port.Partition
 	groups     *Shard
 	ByName     map[string]*groupState
 	peak       int      // peak size of ByName
 	sorted     []string // the names of ByName, ascending
-	size       int      // total weight of ByName
+	size       int      // total size of ByName
 	Tally      tally
 	epochFloor int64
 
@@ -47,7 +47,7 @@ type Coordinator struct {
 	unchecked string // the group that this command would create
 
 	scanBudget   int   // remaining budget of topics to check against patterns
-	scanBudgetAt int64 // monotonic time when looks was last refilled
+	scanBudgetAt int64 // monotonic time when scanBudget was last refilled
 }
 
 // groupState is a group with its coordinator-side state.
@@ -56,7 +56,7 @@ type groupState struct {
 	coordinator *Coordinator
 	timer       port.Timer
 	record      []byte     // as last appended; nil: it is not in the log
-	size        int        // in coordinator.weight
+	size        int        // in coordinator.size
 	tally       tally      // in coordinator.tally
 	stored      core.Index // index of the last frame about this group
 	dirty       bool       // in coordinator.dirty
@@ -108,14 +108,15 @@ const (
 	// groupFrameBytesMax bounds a frame of several records; a record alone may be larger.
 	groupFrameBytesMax = core.GatherFrameBytesMax / 2
 
-	// epochsPerEra is far more than a group uses in one era of its partition's leader epochs.
+	// epochsPerEra is how far epochs jump after the log may have lost entries (see
+	// port.EraCounter). It is far more than a group ever uses.
 	epochsPerEra = 1 << 40
 
 	// groupRepliesMax limits the responses waiting for the disk.
 	groupRepliesMax = 16_384
 )
 
-// A frame with the largest record must fit in a journal group of the smallest journal, or it could
+// A frame with the largest record must fit in a journal write of the smallest journal, or it could
 // never be stored.
 const _ = uint(datafolder.JournalFileBytesMin/2 - 4*core.DiskAlignment - core.GroupRecordBytesMax)
 

@@ -182,7 +182,7 @@ func cutText(b []byte) (head, rest []byte, ok bool) {
 	return b[width : width+int(n)], b[width+int(n):], true
 }
 
-// AppendState appends the logged records: floor i64, then a frame's payload.
+// AppendState appends the logged records: the epoch floor (i64), then a frame's payload.
 func (c *Coordinator) AppendState(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(c.epochFloor))
 	b = append(b, groupFrameVersion)

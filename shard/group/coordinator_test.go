@@ -17,14 +17,14 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// coordinatorOf is who keeps a group.
+// coordinatorOf returns a group's coordinator.
 func coordinatorOf(n *shardtest.Node, group string) *group.Coordinator {
 	r := n.GroupRequest(group, &proto.DescribeGroupRequest{Group: group})
 	return n.Owner(r.Partition).Parts(r.Partition).Coordinator
 }
 
-// A client that joins ever more large groups is refused, with the limit and what to do, before
-// their records outgrow a frame or a state file; groups that are deleted give their room back.
+// Joins are rejected, with the limit and advice, before the groups' records outgrow a frame or a
+// state file. Deleting groups frees their space.
 func TestGroupsAreBoundedByBytes(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Groups()
@@ -55,7 +55,7 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 		c.Changed(e)
 		n.RunUntilIdle()
 	}
-	// Groups of one coordinator, each as large as it may be.
+	// Groups of maximum size on one coordinator.
 	var groups []string
 	var c *group.Coordinator
 	for i := 0; c == nil || c.Weight() < core.GroupsBytesMax-core.GroupRecordBytesMax; i++ {
@@ -111,8 +111,7 @@ func TestGroupsAreBoundedByBytes(t *testing.T) {
 	}
 }
 
-// What the groups of one partition keep there is bounded also while what they send waits, and who
-// is in goes on.
+// A partition's offset state is bounded, counting pending writes. Existing groups can still commit.
 func TestOffsetsAreBoundedByBytes(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
@@ -151,7 +150,7 @@ func TestOffsetsAreBoundedByBytes(t *testing.T) {
 	n.Clock.Advance(time.Second)
 }
 
-// members are those that a group has, as DESCRIBE_GROUP shows them.
+// members returns a group's members according to DESCRIBE_GROUP.
 func members(n *shardtest.Node, group string) (ids []string) {
 	n.T.Helper()
 	a := n.One(n.GroupRequest(group, &proto.DescribeGroupRequest{Group: group}))
@@ -210,8 +209,7 @@ func TestGroupChangeThatIsLostIsNotSeen(t *testing.T) {
 	}
 }
 
-// What a member was told is there after a power cut, also when writes of the groups' segments fail
-// in between.
+// Responses to members stay valid after a power loss, even if segment writes fail in between.
 func TestGroupsThroughFailedSegments(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "after a failed write, a cluster elects a new leader instead")
 	n := shardtest.New(t, 1)
@@ -259,8 +257,7 @@ func TestGroupsThroughFailedSegments(t *testing.T) {
 	}
 }
 
-// Many patterns and many new topics cost a bounded part of a second, and every group finds its
-// topics in the end.
+// Topic scans are rate limited, and every group eventually finds its topics.
 func TestLooksForTopicsAreBounded(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Groups()
@@ -281,7 +278,7 @@ func TestLooksForTopicsAreBounded(t *testing.T) {
 	}
 }
 
-// The sweep looks at some groups at a time and comes to all.
+// The sweep checks a few groups at a time, and reaches all of them.
 func TestSweepComesToAllGroups(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	n.Groups()

@@ -19,7 +19,7 @@ const (
 	// CursorWritesMax limits a partition's commits that are waiting for a frame or an fsync.
 	CursorWritesMax = 4096
 
-	// CursorFrameBytesMax limits one cursor frame. The remainder goes into the next turn's frame.
+	// CursorFrameBytesMax limits one state frame. The remainder goes into the next turn's frame.
 	CursorFrameBytesMax = core.GatherFrameBytesMax / 2
 )
 
@@ -27,7 +27,7 @@ const (
 // has none.
 //
 // Invariants: Table holds exactly the entries of the frames that have reached their durability
-// level; the commit queue holds the later frames; gathered is not in a frame yet.
+// level; the commit queue holds the later frames; pending is not in a frame yet.
 type Cursors struct {
 	*port.Partition
 	Groups *Shard
@@ -36,7 +36,7 @@ type Cursors struct {
 
 	Table          cursor.Table
 	pending        []*CursorWrite
-	Writes         int        // entries that are gathered or in flight
+	Writes         int        // entries that are pending or in flight
 	queueFrames    int        // frames in flight that have queue group entries
 	Growth         int        // bytes that those writes may add to the table's snapshot
 	WindowGrowth   int        // bytes that they may add to the windows' snapshot

@@ -88,7 +88,7 @@ func (d *deletion) broadcast(message mail.Message) {
 	}
 }
 
-// deletionCheckInterval is how often a deletion that waits for shards looks at the metadata.
+// deletionCheckInterval is how often a deletion that waits for shards checks the metadata.
 const deletionCheckInterval = int64(250 * time.Millisecond)
 
 // Expire restarts the step if partition leaders may have changed since the requests were sent.
@@ -258,7 +258,7 @@ func (c *Coordinator) armSweep() {
 	m.Wheel.Arm(&c.sweep, c, m.Now+every)
 }
 
-// sweepMax bounds the groups that one step of the sweep looks at.
+// sweepMax bounds the groups that one step of the sweep checks.
 const sweepMax = 1_000
 
 // Expire deletes groups that have been empty for too long, a few at a time.

@@ -1,5 +1,7 @@
-// Package group implements consumer groups on a shard. It coordinates the groups stored in the
-// shard's partitions of core.GroupsTopic, and keeps committed offsets in every other partition.
+// Package group implements consumer groups on a shard. In the code, a stream group is an ordinary
+// consumer group, as opposed to a queue group, and a cursor is a group's committed offset and owner
+// in one partition. The package coordinates the groups stored in the shard's partitions of
+// core.GroupsTopic, and keeps committed offsets in every other partition.
 //
 //	command.go      handles group commands at the coordinator
 //	coordinator.go  the groups of one partition; coordinator_log.go stores what changed in a turn

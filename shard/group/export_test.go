@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What the package's tests look at, which are outside of it.
+// Internals exported for the external test package.
 
 const DeletionsMax = deletionsMax
 const LagDoubt = lagErrorMax

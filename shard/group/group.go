@@ -24,7 +24,7 @@ const (
 //
 // Invariants: members are sorted by ID, and instance IDs are unique. A stream group's partition has
 // at most one holder, and a target only if a member subscribes to its topic. A queue group's
-// partition has neither, and is shared by subscribers. Issued epochs are at most Last.
+// partition has neither, and is shared by subscribers. Issued epochs are at most LastEpoch.
 type Group struct {
 	Name       string
 	Kind       Kind
@@ -44,7 +44,7 @@ type Group struct {
 	// timesEmptied counts how often the group became empty. It is not stored.
 	timesEmptied uint64
 
-	// SizeMax is the limit on Weight. The coordinator sets it from its remaining space.
+	// SizeMax is the limit on Size. The coordinator sets it from its remaining space.
 	SizeMax int
 	// AssignmentsMax limits a queue group's member-partition pairs, but each partition gets at
 	// least one member.
@@ -58,7 +58,7 @@ type Group struct {
 	scanned      int    // topics checked against patterns in this scan
 }
 
-// Topic is a topic that the group shares.
+// Topic is a topic whose partitions the group assigns.
 type Topic struct {
 	ID         core.TopicID
 	Name       string

@@ -20,8 +20,8 @@ func partitionsOf(a *proto.GroupAssignment) (list []uint32) {
 	return list
 }
 
-// A group through its life: members share, one takes over durably, the zombie is fenced, and
-// all of it survives power cuts in between.
+// A group's life cycle, with power losses in between: members are assigned partitions, one takes
+// over durably, and the zombie is fenced.
 func TestGroupThroughCrashes(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprint(shards), func(t *testing.T) {

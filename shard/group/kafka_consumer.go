@@ -17,7 +17,8 @@ import (
 // they applied, whereas Kafka members list the partitions that they own.
 
 const (
-	// Member epochs with which a heartbeat joins, leaves, or leaves to come back.
+	// Member epochs that a heartbeat uses to join, to leave, or to leave temporarily (static
+	// members).
 	joinEpoch        = 0
 	leaveEpoch       = -1
 	staticLeaveEpoch = -2

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// consume is a heartbeat of the consumer protocol; without partitions it lists none.
+// consume sends a consumer protocol heartbeat. Without partitions, it omits the list.
 func (n *kafkaNode) consume(id, instance string, epoch int32,
 	owned ...int32) *kmsg.ConsumerGroupHeartbeatResponse {
 	m := &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: id, InstanceID: &instance,
@@ -24,8 +24,8 @@ func (n *kafkaNode) consume(id, instance string, epoch int32,
 	return later[kmsg.ConsumerGroupHeartbeatResponse](n, "", m)()
 }
 
-// A partition goes to a native member only when Kafka's has said that it has let go, also when the
-// coordinator has forgotten what it told.
+// A partition moves to a native member only after the Kafka member has released it, even if the
+// coordinator no longer knows what it sent.
 func TestConsumerProtocolBesideANativeMember(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	a := n.consume("a", "", 0)
@@ -50,7 +50,7 @@ func TestConsumerProtocolBesideANativeMember(t *testing.T) {
 	expect(t, "another epoch", n.consume("a", "", a.MemberEpoch+1).ErrorCode, fencedMemberEpoch)
 }
 
-// A member never lists what it was given and lost again between two of its heartbeats.
+// A member never lists a partition that was assigned and revoked between two of its heartbeats.
 func TestConsumerProtocolFreesWhatWasNeverTold(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	n.consume("a", "", 0)

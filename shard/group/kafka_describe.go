@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Every group is shown through both protocols, whichever its members use.
+// Every group can be described through both protocols, whichever its members use.
 
 // consumerProtocolType identifies classic members whose metadata and assignments can be decoded.
 const consumerProtocolType = "consumer"

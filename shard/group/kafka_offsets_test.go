@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Commits go forth and back, over several reservations of epochs and power cuts.
+// Commits move forward and backward, across several epoch reservations and power losses.
 func TestKafkaCommitsAreDurable(t *testing.T) {
 	n := newKafkaNode(t, 1)
 	for i := range int64(1100) {
@@ -29,7 +29,7 @@ func TestKafkaCommitOfTheSameWritesNothing(t *testing.T) {
 	expect(t, "frames", n.Machines[0].Parts(0).Groups.Counts.CursorFrames, 1)
 }
 
-// No repetition of an earlier commit takes back a later one.
+// A retry of an earlier commit never undoes a later one.
 func TestKafkaCommitsWithFaultyMessages(t *testing.T) {
 	for seed := range uint64(10) {
 		n := newKafkaNode(t, 3)

@@ -26,7 +26,7 @@ const (
 	staleMemberEpoch     = 113
 )
 
-// kafkaNode has a topic of four partitions, and sends requests of Kafka's clients about group g.
+// kafkaNode has a topic with four partitions, and sends Kafka requests for group g.
 type kafkaNode struct {
 	*shardtest.Node
 	topic   *core.Topic
@@ -41,7 +41,7 @@ func newKafkaNode(t *testing.T, shards int) *kafkaNode {
 	return n
 }
 
-// request is of a client that gets the id when it joins without one.
+// request builds a request from a client that is given this ID if it joins without one.
 func (n *kafkaNode) request(id string, m any) mail.Request {
 	r := n.GroupRequest("g", nil)
 	r.Body.(*mail.GroupCommand).Kafka = &mail.KafkaCommand{Group: "g", Request: m, NewMemberID: id,
@@ -49,7 +49,8 @@ func (n *kafkaNode) request(id string, m any) mail.Request {
 	return r
 }
 
-// later sends a request, and returns a way to look for its response: nil while it waits.
+// later sends a request, and returns a function that returns its response, or nil while it is
+// pending.
 func later[R any](n *kafkaNode, id string, m any) func() *R {
 	r := n.request(id, m)
 	n.Send(&r)
@@ -69,7 +70,7 @@ func later[R any](n *kafkaNode, id string, m any) func() *R {
 	return look
 }
 
-// pass lets time go by in steps that no coordinator takes for its own pause.
+// pass advances time in steps too short for a coordinator to mistake for a process pause.
 func (n *kafkaNode) pass(d time.Duration) {
 	for ; d > 0; d -= 500 * time.Millisecond {
 		n.Clock.Advance(500 * time.Millisecond)

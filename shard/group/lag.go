@@ -126,7 +126,7 @@ func (l *lagPass) dropped(index int) {
 	}
 }
 
-// scanPartition adds up to most groups of the current partition, and returns how many. After the
+// scanPartition adds up to limit groups of the current partition, and returns how many. After the
 // last group, it advances to the next partition.
 func (l *lagPass) scanPartition(p *Cursors, limit int) (scanned int) {
 	end, start, now := p.HighWatermark(), p.Replica.LogStartOffset(), l.shard.Now

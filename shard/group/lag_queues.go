@@ -26,8 +26,8 @@ func (l *lagPass) addQueue(p *Cursors, group string) {
 // riskFraction is how much of a retention limit unfinished jobs may use before they are at risk.
 const riskFraction = 0.75
 
-// addRetention notes what retention means for a queue group whose oldest unfinished job in the
-// partition has the given age.
+// addRetention counts whether a queue group's unfinished jobs are at risk from retention, or are
+// delaying it. age is that of its oldest unfinished job in the partition.
 func (l *lagPass) addRetention(p *Cursors, g *lagging, age time.Duration) {
 	c := &p.Topic.Config
 	if p.Table.Window(g.group) == nil || c.Cleanup == core.CleanupCompact {
@@ -61,7 +61,7 @@ func (l *lagPass) queueSum(group string) *QueueStats {
 	return to
 }
 
-// evict adds a group that is not shown any more to the others.
+// evict adds a group that is no longer reported individually to the others.
 func (s *queueSums) evict(sum *Lag) {
 	if g := s.bySum[sum]; g != nil {
 		s.others.add(g)

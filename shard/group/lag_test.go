@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// lag is what the snapshots of all shards say of a group.
+// lag sums a group's lag over the snapshots of all shards.
 func lag(n *shardtest.Node, group string) (sum group.Lag) {
 	sum.Group = group
 	for _, m := range n.Machines {
@@ -29,7 +29,7 @@ func lag(n *shardtest.Node, group string) (sum group.Lag) {
 
 func wantLag(n *shardtest.Node, records int64, age time.Duration) {
 	n.T.Helper()
-	lag(n, "g") // what is not in memory is asked for
+	lag(n, "g") // starts the disk reads
 	n.RunUntilIdle()
 	if got, want := lag(n, "g"), (group.Lag{Group: "g", Partitions: 2, Records: records,
 		Nanos: int64(age)}); got != want {
@@ -37,8 +37,8 @@ func wantLag(n *shardtest.Node, records int64, age time.Duration) {
 	}
 }
 
-// The lag of a group counts what it has not committed, and how long ago the oldest of that was
-// stored: also when nobody has looked since, and when the broker was started again.
+// Lag counts a group's uncommitted records and the age of the oldest, even without recent scrapes
+// and after a restart.
 func TestGroupLag(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 2)
@@ -69,7 +69,7 @@ func TestGroupLag(t *testing.T) {
 	produce(0) // 10 to 19
 	advance(10 * time.Second)
 	wantLag(n, 16, 90*time.Second)
-	commit(0, 12) // behind the older ones
+	commit(0, 12) // after the older ones
 	wantLag(n, 8, 10*time.Second)
 	advance(time.Second)
 	wantLag(n, 8, 11*time.Second)
@@ -88,7 +88,7 @@ func TestGroupLag(t *testing.T) {
 	}
 }
 
-// A machine that stops begins to read nothing for a page, nor for a pass that was under way.
+// A stopping machine starts no reads for a scrape or for a pass in progress.
 func TestLagOfAMachineThatStops(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
@@ -110,23 +110,22 @@ func TestLagOfAMachineThatStops(t *testing.T) {
 	}
 }
 
-// However many groups and partitions there are, one snapshot looks at a bounded number of
-// offsets and shows a bounded number of groups; the others are added up, and all are there in
-// the end.
+// One snapshot scans a bounded number of offsets and reports a bounded number of groups. The other
+// groups are summed, and all are eventually counted.
 func TestLagOfManyGroups(t *testing.T) {
 	t.Run("of many partitions", func(t *testing.T) { lagOfManyGroups(t, 500, 3_000, 40) })
 	t.Run("of one partition", func(t *testing.T) { lagOfManyGroups(t, 1, 20_000, 1) })
 }
 
 func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
-	// each group reads so many partitions
+	// partitions per group
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", uint32(partitions))
 	m := n.Machines[0]
 	n.One(n.ProduceRequest(topic.Partitions[7%partitions].ID,
 		shardtest.BatchSpec{Records: 10, Value: 5, Producer: -1}))
 	for i := range topic.Partitions {
-		_, _ = n.Cursor(topic.Partitions[i].ID, mail.Cursor{Group: "g"}) // which makes the table
+		_, _ = n.Cursor(topic.Partitions[i].ID, mail.Cursor{Group: "g"}) // creates the table
 		m.Parts(topic.Partitions[i].ID).Cursors.Register()
 	}
 	for g := range groups {
@@ -175,7 +174,7 @@ func lagOfManyGroups(t *testing.T, partitions, groups, each int) {
 	}
 }
 
-// shown is how many of the shown groups are behind.
+// shown is the number of reported groups that have lag.
 func shown(s *shard.Snapshot) (behind int) {
 	for _, l := range s.Lags {
 		behind += int(l.Records / 10)
@@ -183,7 +182,7 @@ func shown(s *shard.Snapshot) (behind int) {
 	return behind
 }
 
-// A pass goes on where it was when a topic is deleted meanwhile, and counts nothing twice.
+// A pass keeps its position when a topic is deleted, and counts nothing twice.
 func TestLagWhileATopicIsDeleted(t *testing.T) {
 	n := shardtest.New(t, 1)
 	for _, name := range []string{"a", "b"} {
@@ -208,7 +207,7 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 		m.Parts(0).Groups.Lag.Step(10)
 	}
 	if got := m.Parts(0).Groups.Lag.Done[0].Partitions; got != 40 {
-		// those of a were counted before they went
+		// a's partitions were counted before the deletion
 		t.Errorf("%d partitions were counted", got)
 	}
 	if got := lag(n, "g").Partitions; got != 20 {
@@ -216,10 +215,10 @@ func TestLagWhileATopicIsDeleted(t *testing.T) {
 	}
 }
 
-// Marks are bounded, never tell an age above the true one, and say when it may be far below.
+// Marks are bounded, never overestimate an age, and report when they may underestimate it badly.
 func TestLagMarks(t *testing.T) {
 	const second = int64(time.Second)
-	for _, every := range []int{1, 15, 600} { // seconds between pages; a record comes each second
+	for _, every := range []int{1, 15, 600} { // seconds between scrapes; one record arrives each second
 		var marks group.LagMarks
 		now := int64(0)
 		for i := range 20_000 {

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// This file handles joins, leaves and expiry. share.go and queue.go reassign the partitions.
+// This file handles joins, leaves and expiry. assign.go and queue.go reassign the partitions.
 
 // Join adds a member or updates its subscription. The pattern must already be validated.
 func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error) {
@@ -50,11 +50,12 @@ func (g *Group) Join(j *JoinParams, catalog Catalog, now int64) (*Member, error)
 		}
 	}
 	m.LastHeartbeat, m.Away = now, false
-	if m.SessionTimeout != j.SessionTimeout || m.RebalanceTimeout != j.RebalanceTimeout || m.Client != j.Client ||
-		m.Host != j.Host {
+	if m.SessionTimeout != j.SessionTimeout || m.RebalanceTimeout != j.RebalanceTimeout ||
+		m.Client != j.Client || m.Host != j.Host {
 		g.Dirty = true
 	}
-	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host = j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
+	m.SessionTimeout, m.RebalanceTimeout, m.Client, m.Host =
+		j.SessionTimeout, j.RebalanceTimeout, j.Client, j.Host
 	wanted := m.pattern == nil && m.Pattern == "" && m.Names == nil || m.Pattern != j.Pattern ||
 		!slices.Equal(m.Names, names)
 	m.Names, m.Pattern, m.pattern = names, j.Pattern, pattern

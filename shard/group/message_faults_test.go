@@ -8,9 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Whatever becomes of the messages between shards, a group that is deleted leaves nothing behind,
-// also where a member takes a partition over after that, and what comes late takes nothing from the
-// next group of the name.
+// Despite lost, duplicated and late messages, a deleted group leaves no state, even after a late
+// takeover. Late messages do not affect the next group with that name.
 func TestGroupsWithFaultyMessages(t *testing.T) {
 	for seed := range uint64(20) {
 		n := shardtest.New(t, 3)
@@ -52,7 +51,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 			if known() != 0 {
 				t.Fatalf("seed %d: %d partitions know the deleted group", seed, known())
 			}
-			n.Own(topic.Partitions[round].ID, "g", epoch) // it was on its way
+			n.Own(topic.Partitions[round].ID, "g", epoch) // it was in flight
 			n.Until("the end of a late claim", func() bool { return known() == 0 })
 			n.Replay()
 		}
@@ -65,8 +64,7 @@ func TestGroupsWithFaultyMessages(t *testing.T) {
 	}
 }
 
-// An offset whose deletion did not reach the disk is deleted when the shard is asked again, and the
-// group stays until then.
+// If the deletion of an offset is lost, it is retried, and the group remains until then.
 func TestLostDeletionIsAskedAgain(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("orders", 1)

@@ -39,19 +39,19 @@ func (c *catalog) set(name string, id byte, partitions int) {
 		Partitions: make([]core.TopicPartition, partitions)}
 }
 
-// clone is the catalog as it is now.
+// clone returns a copy of the catalog.
 func (c *catalog) clone() catalog {
 	return catalog{epoch: c.epoch, topics: maps.Clone(c.topics), order: c.order}
 }
 
-// place is a partition of a topic; a topic that was made again under its name is another one.
+// place identifies a partition. A recreated topic has different ones.
 type place struct {
 	topic     string
 	id        core.TopicID
 	partition int
 }
 
-// client is a member as its process sees it: it acts on the last answer that it got.
+// client is a member's own view. It acts on the last response that it received.
 type client struct {
 	id, instance string
 	epoch        int64
@@ -59,7 +59,7 @@ type client struct {
 	owns         map[place]int64 // with the owner epoch
 }
 
-// world is a group, its clients, and what no run may break.
+// world is a group, its clients, and the state for checking invariants.
 type world struct {
 	t       *rapid.T
 	group   *Group
@@ -67,11 +67,11 @@ type world struct {
 	now     int64
 	serial  int
 	topics  byte
-	behind  catalog // the view of a reactor that hears of changes late
+	behind  catalog // the view of a reactor that learns of changes late
 	clients []*client
 	gone    []*client // removed without knowing it: zombies
 	fences  map[place]int64
-	owners  map[place]string // who had it under that epoch
+	owners  map[place]string // the owner under that epoch
 }
 
 func (w *world) join(instance string) {
@@ -110,7 +110,7 @@ func (w *world) join(instance string) {
 	w.apply(c, m)
 }
 
-// view is what the reactor of a client has: the newest, or the one that is behind.
+// view returns the view of a client's reactor, which may be stale.
 func (w *world) view(behind bool) *catalog {
 	if behind {
 		return &w.behind
@@ -118,8 +118,7 @@ func (w *world) view(behind bool) *catalog {
 	return &w.catalog
 }
 
-// apply is what a client does with an answer: it gives up, and takes over at the partition's
-// leader.
+// apply handles a response as a client does: it releases revoked partitions and claims new ones.
 func (w *world) apply(c *client, m *Member) {
 	may := map[place]int64{}
 	for _, t := range w.group.Topics {
@@ -134,7 +133,7 @@ func (w *world) apply(c *client, m *Member) {
 			continue
 		}
 		for _, other := range w.clients {
-			// who is removed or replaced is fenced; who lives has to give up first
+			// a removed or replaced owner is fenced; a live one must release the partition first
 			if _, has := other.owns[at]; has && other != c && w.group.Member(other.id) != nil {
 				w.t.Fatalf("%s is given %v under epoch %d, and %s has not given it up", c.id, at,
 					epoch, other.id)
@@ -145,7 +144,7 @@ func (w *world) apply(c *client, m *Member) {
 				w.fences[at])
 		}
 		if epoch == w.fences[at] && w.owners[at] != c.id {
-			// who was told to give it up may keep it after all
+			// a revocation may be canceled
 			w.t.Fatalf("%s is given %v under epoch %d, as %s was", c.id, at, epoch, w.owners[at])
 		}
 		w.fences[at], w.owners[at] = epoch, c.id
@@ -153,8 +152,8 @@ func (w *world) apply(c *client, m *Member) {
 	c.owns, c.applied = may, m.Version
 }
 
-// beat is one heartbeat; lost says that its answer does not arrive, behind that it comes through a
-// reactor that is.
+// beat sends one heartbeat. lost drops its response, and behind sends it through a reactor with a
+// stale view.
 func (w *world) beat(c *client, lost, behind bool) {
 	m := w.group.Member(c.id)
 	if m == nil {
@@ -212,8 +211,8 @@ func (w *world) check() {
 	}
 }
 
-// converge lets everybody heartbeat until nothing changes, which takes a few rounds whatever
-// came before.
+// converge sends heartbeats from all members until nothing changes, which must take only a few
+// rounds.
 func (w *world) converge() {
 	w.now += 2 * int64(time.Second)
 	for _, m := range w.group.Members {
@@ -264,8 +263,8 @@ func (w *world) converge() {
 	}
 }
 
-// Whatever members and topics do, and whatever answers are lost: a partition never has two
-// owners under its newest epoch, epochs rise, and once it is quiet everything is with somebody.
+// Under any membership changes, topic changes and lost responses, a partition never has two owners
+// in its newest epoch, epochs rise, and every partition is eventually assigned.
 func TestGroupModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{t: t, group: New("g", Stream, 5, 1), fences: map[place]int64{},
@@ -327,7 +326,7 @@ func TestGroupModel(t *testing.T) {
 					t.Fatal(err)
 				}
 				w.group = again
-				// a broker that starts serves when every reactor has the newest
+				// after a restart, every reactor has the newest view
 				w.behind = w.catalog.clone()
 			},
 			"fence": func(t *rapid.T) {

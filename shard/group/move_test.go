@@ -7,8 +7,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A member that lives and does not give up what it was told to is removed after its rebalance
-// time-out, also when it is told to give up more meanwhile.
+// A live member that does not release revoked partitions is removed after its rebalance timeout,
+// even if more are revoked in the meantime.
 func TestMoveBy(t *testing.T) {
 	topics := &catalog{epoch: 1, topics: map[string]*core.Topic{}}
 	topics.set("t", 1, 6)

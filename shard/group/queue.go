@@ -93,8 +93,8 @@ func (s *queueAssignor) resize(p *Partition, readers []*Member) {
 	}
 }
 
-// balance moves one share of a partition from its busiest member to a subscriber whose load is at
-// least two lower.
+// balance moves a partition from its busiest member to a subscriber whose load is at least two
+// lower.
 func (s *queueAssignor) balance(p *Partition, readers []*Member) bool {
 	from := busiest(p.Workers)
 	var to *Member

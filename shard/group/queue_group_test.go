@@ -21,8 +21,8 @@ func joinQueue(n *shardtest.Node, group, member string, topics ...string) (*prot
 	return a.Body.(*proto.JoinGroupResponse), nil
 }
 
-// Every member of a queue group has every partition, under the epoch of its membership, and who
-// joins later takes nothing.
+// Every member of a queue group gets every partition under its member epoch, and a new member
+// revokes nothing.
 func TestQueueGroupIsJoined(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("orders", 3)

@@ -21,7 +21,7 @@ func queueCrowd(t testing.TB, members, partitions, sharesMax int) (*Group, *cata
 	return g, c
 }
 
-// shares are the places of each member's.
+// shares returns each member's partitions.
 func shares(g *Group) map[*Member]map[place]bool {
 	all := make(map[*Member]map[place]bool, len(g.Members))
 	for _, m := range g.Members {
@@ -37,7 +37,7 @@ func shares(g *Group) map[*Member]map[place]bool {
 	return all
 }
 
-// While it fits everybody has everything, and who comes or goes disturbs nobody.
+// Below the limit, every member has every partition, and joins and leaves don't affect the others.
 func TestQueueMembersShareEverything(t *testing.T) {
 	g, c := queueCrowd(t, 5, 12, 1000)
 	versions := map[*Member]int64{}
@@ -56,7 +56,8 @@ func TestQueueMembersShareEverything(t *testing.T) {
 	}
 }
 
-// Beyond the bound each partition goes to as many as fit, and those who join take only their part.
+// Above the limit, each partition gets as many members as fit, and new members take only their fair
+// share.
 func TestQueueSharesAreBounded(t *testing.T) {
 	g, c := queueCrowd(t, 20, 10, 100)
 	before := shares(g)
@@ -101,7 +102,7 @@ type queueWorld struct {
 	serial  int
 	topics  byte
 	fenced  int64                     // the last fence
-	known   map[string]map[place]bool // by member: what it was told
+	known   map[string]map[place]bool // by member: the assignment that it received
 	version map[string]int64          // by member: with which version
 }
 
@@ -131,7 +132,7 @@ func (w *queueWorld) join(t *rapid.T) {
 	w.tell(m)
 }
 
-// tell is a heartbeat's or a join's answer.
+// tell delivers the response to a heartbeat or join.
 func (w *queueWorld) tell(m *Member) {
 	w.known[m.ID], w.version[m.ID] = shares(w.group)[m], m.Version
 }
@@ -194,8 +195,8 @@ func (w *queueWorld) check() {
 	}
 }
 
-// Whatever members and topics do: partitions are shared by as many readers as may, evenly, and
-// whoever has something else than it knows hears of it.
+// Under any changes, partitions are shared evenly by as many subscribers as allowed, and every
+// member learns of changes to its assignment.
 func TestQueueModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &queueWorld{t: t, group: New("q", Queue, 5, 1), known: map[string]map[place]bool{},
@@ -256,8 +257,7 @@ func TestQueueModel(t *testing.T) {
 	})
 }
 
-// The largest group is shared out without a word about who has what, or in the room that its weight
-// says.
+// The record of the largest group either needs no member lists or fits in its computed size.
 func TestQueueRecordHoldsTheLargestGroup(t *testing.T) {
 	for _, n := range []struct{ members, partitions int }{{1000, 32}, {1000, 400}, {200, 10_000}} {
 		g, _ := queueCrowd(t, n.members, n.partitions, 1<<15)

@@ -15,11 +15,11 @@ import (
 //	version u8 | kind u8 | last, epoch, empty since: uvarint
 //	members uvarint, each: id, instance, client, host | epoch, session ms, rebalance ms, version | away u8 | pattern | names
 //	topics uvarint, each: id 16 bytes | name | partitions uvarint, each
-//	  of a stream group: holder+1, target+1 (places in the list of members) | epoch when held
-//	  of a queue group: sharers uvarint, 0 for all members that read the topic, each: place+1
+//	  of a stream group: holder+1, target+1 (indexes in the list of members) | epoch when held
+//	  of a queue group: workers uvarint (0 for all subscribers of the topic), each: index+1
 //
-// Texts are a uvarint length and bytes, and numbers are uvarints. A classic group's record has more
-// fields (classic_record.go). A queue group's record ends with its settings, if it has any
+// Strings are a uvarint length and bytes, and numbers are uvarints. A classic group's record has
+// more fields (classic_record.go). A queue group's record ends with its settings, if it has any
 // (kafka_share.go).
 const recordVersion = 1
 

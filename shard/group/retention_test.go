@@ -17,7 +17,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Groups whose time is over go with their offsets; those that live, or have committed since, stay.
+// Expired groups are deleted with their offsets. Groups with members or recent commits are kept.
 func TestOffsetsRetention(t *testing.T) {
 	n := shardtest.New(t, 3, func(o *port.Options) { o.OffsetsRetention = time.Hour })
 	topic := n.Create("orders", 6)
@@ -72,8 +72,8 @@ func TestOffsetsRetention(t *testing.T) {
 	}
 }
 
-// A clock that is set forgets no group, neither while the broker runs nor when it was set while it
-// was down; and groups whose time is over are forgotten all the same, with a line in the log.
+// Changing the clock expires no group, whether the broker is running or down. Groups still expire
+// on time, and that is logged.
 func TestSetClockForgetsNoGroup(t *testing.T) {
 	var decoded bytes.Buffer
 	n := shardtest.New(t, 2, func(o *port.Options) { o.OffsetsRetention = time.Hour })
@@ -131,7 +131,7 @@ func TestSetClockForgetsNoGroup(t *testing.T) {
 	}
 }
 
-// Many groups that lived and died leave nothing, in memory and in a state.
+// Deleted groups leave nothing in memory or in the state snapshot.
 func TestManyGroupsLiveAndDie(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("orders", 1).Partitions[0].ID
@@ -177,7 +177,7 @@ func TestManyGroupsLiveAndDie(t *testing.T) {
 	}
 }
 
-// What a coordinator has held for many groups at a time is given back when they are gone.
+// A coordinator frees its memory after many groups are deleted.
 func TestGroupsLeaveNoMemory(t *testing.T) {
 	const groups = 5_000
 	n := shardtest.New(t, 1)

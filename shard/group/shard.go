@@ -10,7 +10,7 @@ import (
 type Shard struct {
 	*port.Shard
 
-	cursorDirty      []*Cursors // with entries for this turn's cursor frames
+	cursorDirty      []*Cursors // with entries for this turn's state frames
 	cursorPartitions []*Cursors // partitions that groups read, in order of first use
 	cursorPayload    []byte     // payload of one frame; reused
 

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Time-outs that are missing or absurd are refused with what is allowed.
+// Missing or invalid timeouts are rejected with the allowed range.
 func TestTimeoutsAreChecked(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Groups()
@@ -26,8 +26,8 @@ func TestTimeoutsAreChecked(t *testing.T) {
 	}
 }
 
-// A silent member is removed after its session time-out, not before, and not because the
-// broker itself slept.
+// A member without heartbeats is removed after its session timeout, but not earlier, and not
+// because the broker was paused.
 func TestSessionTimeout(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("orders", 2)
@@ -38,7 +38,7 @@ func TestSessionTimeout(t *testing.T) {
 	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Fatalf("before its time: %v", err)
 	}
-	n.Clock.Advance(time.Minute) // in one step: it was the broker that slept
+	n.Clock.Advance(time.Minute) // in one step, as if the broker was paused
 	n.RunUntilIdle()
 	if _, err := n.Heartbeat("g", "a", a.MemberEpoch, a.Assignment.Version); err != nil {
 		t.Fatalf("after a pause of the broker: %v", err)
@@ -76,9 +76,9 @@ func TestHeartbeatWaits(t *testing.T) {
 	}
 }
 
-// A heartbeat of a static member waits while another process takes its place. The old process is
-// told so, and not what the new one has: under the same owner epochs no fence would hold between
-// the two.
+// Another process replaces a static member whose heartbeat is waiting. The old process must get an
+// error instead of the new assignment, or both would have the same owner epochs and neither would
+// be fenced.
 func TestHeartbeatOfAReplacedProcess(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("orders", 2)

@@ -27,7 +27,7 @@ type decider interface {
 	// apply lists a committed change's orders for the shards. It returns false if the state has
 	// rejected the command, and the change has failed.
 	apply(c *change) bool
-	// finish publishes a change that all shards have applied, and has its request answered.
+	// finish publishes a change that all shards have applied, and responds to its request.
 	finish(c *change)
 
 	// pending returns the changes that this node has proposed and that the state does not include.
@@ -44,7 +44,7 @@ type decider interface {
 	appendState(b []byte) []byte
 	rolledBack(next core.Offset, err error)
 
-	// These methods concern the node's place in its cluster.
+	// These methods concern the node's role in its cluster.
 
 	// registeredIn reports whether state has this startup of the node registered.
 	registeredIn(state *cluster.Metadata) bool

@@ -27,9 +27,11 @@ func PlacementOf(state *cluster.Metadata, id core.PartitionID) Placement {
 	return at
 }
 
-// withoutReplaced removes a node whose data directory is being replaced from a base, provided the
-// quorum size stays the same: one node out of an odd number. A leader among suspect replicas waits
-// for the whole base. A trailing 0 takes the place of the removed node.
+// withoutReplaced removes a node whose data directory is being replaced from base, the voters of
+// the last active epoch. It does so only if the quorum size stays the same, which is the case for
+// one node out of an odd number. Otherwise a new leader whose replicas may have lost data would
+// wait for that node, because it waits for the whole base. A trailing 0 takes the place of the
+// removed node.
 func withoutReplaced(state *cluster.Metadata, base []core.NodeID) []core.NodeID {
 	lost := slices.IndexFunc(base, func(id core.NodeID) bool {
 		n := state.Node(id)

@@ -13,7 +13,7 @@ type threeBrokers struct{ core.View }
 
 func (threeBrokers) Brokers() []core.Broker { return []core.Broker{{ID: 1}, {ID: 2}, {ID: 3}} }
 
-// Kafka's Metadata response omits silent nodes, so a node that is cut off must report none.
+// Kafka's Metadata response omits unreachable nodes, so a node that is cut off must report none.
 func TestIsolatedNodeReportsNoSilentPeers(t *testing.T) {
 	for name, c := range map[string]struct {
 		heard map[core.NodeID]int64

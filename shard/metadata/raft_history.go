@@ -9,10 +9,12 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Each startup draws a random token, stores it in the metadata log and then registers it with the
+// Start tokens let the cluster detect a data directory that was restored from an old copy. Each
+// startup generates a random token, stores it in the metadata log and then registers it with the
 // cluster. A running node renews its token whenever it has written to a log, and tells its peers
-// once the renewal is durable. They then recognize a snapshot from before those writes. Now and then
-// the node also registers the renewed token, for peers that restart. See core.History.
+// once the renewal is durable. They then recognize a disk snapshot from before those writes.
+// Periodically, the node also registers the renewed token, for peers that restart. See
+// core.History.
 
 const (
 	// renewIntervalDefault is the time between two registrations of a renewed token.
@@ -27,7 +29,7 @@ const (
 
 // tokens is the Raft node's record of its data directory's history.
 type tokens struct {
-	history        *core.History   // nil until the first token is drawn; replaced, never modified
+	history        *core.History   // nil until the first token is generated; replaced, never modified
 	queuedToken    core.StartToken // the newest token that was queued for the log
 	durableHistory *core.History   // the newest one that this process has on disk
 	wrote          bool            // a log has advanced since the last renewal

@@ -107,7 +107,7 @@ func (rn *raftNode) admit(r mail.Request) {
 	rn.pendingReads = append(rn.pendingReads, waiting)
 }
 
-// Done records the outcome of a proposal or a confirmation.
+// Done records the outcome of a proposal or a ReadIndex request.
 func (rn *raftNode) Done(token consensus.Token, o consensus.Outcome) {
 	rn.results = append(rn.results, raftResult{token, o})
 }

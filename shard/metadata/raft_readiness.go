@@ -89,7 +89,8 @@ func (rn *raftNode) heardFromController() bool {
 	return rn.leaderMessages != before || rn.group.Status().Leader == rn.shard.Options.Rules.Node
 }
 
-// checkStale tells the reactors and the log when this node loses or regains touch with the cluster.
+// checkStale tells the reactors and the log when this node loses or regains contact with the
+// cluster.
 func (rn *raftNode) checkStale() {
 	reason := ""
 	if !rn.service.ready || rn.heardFromController() {

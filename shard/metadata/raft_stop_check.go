@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// stopCheckInterval is the least time between two checks for the can-stop probe, which needs no
+// stopCheckInterval is the minimum time between two checks for the can-stop probe, which needs no
 // authentication. It is also how long a check waits for the leaders.
 const stopCheckInterval = 500 * time.Millisecond
 

@@ -59,7 +59,7 @@ type Status struct {
 	// Recovering is true if this startup only fetches the metadata from the other nodes.
 	Recovering bool
 	// Recovered is true if the node has not registered since it fetched the metadata. Its history
-	// was lost, so nobody can tell whether its partitions are an old copy.
+	// was lost, so there is no way to know whether its partitions are an old copy.
 	Recovered bool
 	// DiskStalled is true if a write to the metadata log has been waiting for too long.
 	DiskStalled bool

@@ -56,10 +56,8 @@ func TestTopicOverSeveralShards(t *testing.T) {
 	}
 }
 
-// No view may show a topic before its shards have its partitions, and no answer
-// may come before the command is durable.
-// While its command waits for the disk, a creation is neither told to a shard, nor
-// shown, nor answered: a power cut could still undo it.
+// No view may show a topic before its shards have its partitions. Until the command is durable, a
+// power loss could undo it, so the shards, the view and the client must not learn of it.
 func TestCreateIsDurableBeforeItIsSeen(t *testing.T) {
 	n := shardtest.New(t, 2)
 	n.Held = true
@@ -235,7 +233,7 @@ func TestChangeTimesOut(t *testing.T) {
 	}
 }
 
-// Every request that waits for a disk is answered in its time, and once.
+// Every request that waits for a disk gets exactly one response, within its timeout.
 func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 	bodies := []any{&proto.MetadataRequest{Names: []string{"new", "newer"}}}
 	if !shardtest.Clustered() { // a cluster node reserves producer IDs in advance
@@ -265,7 +263,7 @@ func TestWhatWaitsForTheMetadataTimesOut(t *testing.T) {
 	}
 }
 
-// The snapshot stands for the log's end: it holds what is on its way to be applied.
+// The snapshot reflects the log's end, so it includes commands that are not applied yet.
 func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "a cluster node's snapshot holds Raft entries")
 	n := shardtest.New(t, 1)
@@ -287,8 +285,8 @@ func TestSnapshotHoldsWhatIsOnItsWay(t *testing.T) {
 	}
 }
 
-// A command of a newer build stops the start by name: to skip it would let this
-// node disagree with the others.
+// An unknown command from a newer build fails startup and is named in the error. Skipping it would
+// make this node diverge from the others.
 func TestCommandOfANewerBuildStopsTheStart(t *testing.T) {
 	n := shardtest.New(t, 1)
 	a := n.Service()

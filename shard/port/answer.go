@@ -57,7 +57,7 @@ func (s *Shard) Refuse(r *mail.Request, err *proto.Error) {
 	}
 }
 
-// RefuseNow is Refuse without Withhold.
+// RefuseNow is like Refuse, but bypasses DeferError.
 func (s *Shard) RefuseNow(r *mail.Request, err *proto.Error) {
 	kind := mail.AnswerError
 	switch r.Kind { // these errors concern one partition, not the whole subscription

@@ -14,7 +14,7 @@ func (s *Shard) StampMillis() int64 { return s.Stamp / int64(time.Millisecond) }
 // WallMillis is the wall clock in milliseconds.
 func (s *Shard) WallMillis() int64 { return s.Wall / int64(time.Millisecond) }
 
-// SteadyNow is the steady time in milliseconds.
+// SteadyNow returns the steady time in milliseconds: the broker's own clock, which cannot be set.
 func (s *Shard) SteadyNow() int64 {
 	return s.store.SteadyClock().At(s.Now) / int64(time.Millisecond)
 }

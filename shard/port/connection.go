@@ -19,8 +19,8 @@ type Connection struct {
 	subscriptions []Subscription // in the order of their creation
 
 	reservedBytes int64 // bytes of responses that are being read or sent
-	// Readers waiting for the connection's share of memory. It is empty while held is 0, so there
-	// is always a pending release that will wake them.
+	// Readers waiting for the connection's memory quota. It is empty while reservedBytes is 0, so
+	// there is always a pending release that will wake them.
 	waiting core.Queue[ConnectionReader]
 }
 
@@ -126,7 +126,7 @@ func FindSubscription[S Subscription](c *Connection, id uint64, begin func() S) 
 	if begin == nil {
 		return none, nil
 	}
-	if n >= subscriptionsMax { // c is not empty, so it needs no Release
+	if n >= subscriptionsMax { // c is not empty, so it needs no ReleaseConnection
 		err := proto.CodeTooManySubscriptions.Errorf(
 			"the connection has reached its limit of %d subscriptions of this kind on one shard",
 			n)

@@ -7,5 +7,6 @@
 //	Connection  a client connection's fetches and subscriptions on the shard
 //
 // Response memory is the one resource that all components compete for. A reader that gets none is
-// queued, for its connection's share or for the shard's memory, and resumes in arrival order.
+// queued, for its connection's memory quota or for the shard's memory, and resumes in arrival
+// order.
 package port

@@ -30,7 +30,7 @@ type Reader interface {
 }
 
 // ConnectionReader reads records for a connection, and waits when the connection has used up its
-// share of memory.
+// memory quota.
 type ConnectionReader interface {
 	// ReadLater schedules the reader to run again.
 	ReadLater()
@@ -63,13 +63,13 @@ func (s *Shard) Admit(waiting, bytes int64) *proto.Error {
 	return nil
 }
 
-// HasReadMemory reports whether the shard has memory to read bytes more.
+// HasReadMemory reports whether the shard has the memory to read that many more bytes.
 func (s *Shard) HasReadMemory(bytes int64) bool {
 	return s.Memory.Answers == 0 ||
 		s.Memory.Answers+bytes <= max(s.Options.MemoryBytes/2, memoryQuotaMin)
 }
 
-// HasReadMemoryFor reports whether a connection's share of memory has room to read bytes more.
+// HasReadMemoryFor reports whether a connection's memory quota allows reading that many more bytes.
 func (s *Shard) HasReadMemoryFor(c *Connection, bytes int64) bool {
 	return c.reservedBytes == 0 || c.reservedBytes+bytes <= s.memoryQuota()
 }
@@ -92,7 +92,7 @@ func (s *Shard) ReserveMemory(c *Connection, bytes int64) {
 	c.reservedBytes += bytes
 }
 
-// ReleaseMemory releases memory charged by Hold.
+// ReleaseMemory releases memory charged by ReserveMemory.
 func (s *Shard) ReleaseMemory(c *Connection, bytes int64) {
 	s.ReserveMemory(c, -bytes)
 	c.resume()
@@ -123,7 +123,7 @@ func (c *Connection) resume() {
 }
 
 // ResumeReaders runs the readers that have waited longest for the shard's memory, while the first
-// one fits and more returns true. A reader whose connection has used up its share moves to that
+// one fits and more returns true. A reader whose connection has used up its quota moves to that
 // connection's queue, so it does not block the others.
 func (s *Shard) ResumeReaders(more func() bool) {
 	for n := 0; n < resumeMax && more() && s.CanResumeReader(); n++ {

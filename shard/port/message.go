@@ -9,33 +9,33 @@ import (
 )
 
 const (
-	// rpcBackoffMin and rpcBackoffMax are the initial and maximum backoff for resending a question. A
+	// rpcBackoffMin and rpcBackoffMax are the initial and maximum backoff for resending an RPC. A
 	// busy disk can take longer than that, so the receiver recognizes a retry and continues the
 	// work that it has started.
 	rpcBackoffMin = 200 * time.Millisecond
 	rpcBackoffMax = 5 * time.Second
 
-	// pendingRPCsMax is the number of pending questions that CanSendRPC allows.
+	// pendingRPCsMax is the number of pending RPCs that CanSendRPC allows.
 	pendingRPCsMax = 1024
 
 	// messagesWaitingMax limits the messages waiting for room in a ring. Further messages are
-	// dropped, and recovered by retrying the question.
+	// dropped, and recovered by retrying the RPC.
 	messagesWaitingMax = 2 * pendingRPCsMax
 )
 
 // messages holds a shard's outgoing messages, to other shards and to itself.
 //
-// Invariant: questions holds exactly the pending questions, keyed by number.
+// Invariant: rpcs holds exactly the pending RPCs, keyed by request ID.
 type messages struct {
 	rpcs     map[uint64]*RPC
-	lastID   uint64                   // of the newest question
+	lastID   uint64                   // of the newest RPC
 	waiting  core.Queue[mail.Message] // messages waiting for room in a ring
 	loopback core.Queue[mail.Message] // messages to this shard
 	out      mail.Message             // passed by reference; a message on the stack would escape
 }
 
-// init numbers questions starting from the wall clock, so that a late response to the previous
-// process matches no question.
+// init numbers RPCs starting from the wall clock, so that a late response to the previous process
+// matches no RPC.
 func (m *messages) init(wall int64) {
 	m.rpcs, m.lastID = make(map[uint64]*RPC), uint64(wall)
 }
@@ -43,16 +43,16 @@ func (m *messages) init(wall int64) {
 // RPC is a request to a shard that is resent until it gets a response. The caller embeds or
 // keeps it, and can reuse it once it has finished.
 type RPC struct {
-	shard   *Shard // nil while the question is not in use
+	shard   *Shard // nil while the RPC is not in use
 	handler RPCHandler
 	message mail.Message
 	timer   Timer
 	backoff time.Duration // before it is sent again
 }
 
-// RPCHandler receives the response to a question.
+// RPCHandler receives the response to an RPC.
 type RPCHandler interface {
-	// Answered handles the response. The question has finished and can be reused immediately.
+	// Answered handles the response. The RPC has finished and can be reused immediately.
 	Answered(answer *mail.Message)
 }
 
@@ -109,15 +109,15 @@ func (s *Shard) Addresses() (list []mail.Address) {
 	return list
 }
 
-// CanSendRPC reports whether there is room for another question. Callers that send many must wait until
+// CanSendRPC reports whether there is room for another RPC. Callers that send many must wait until
 // there is.
 func (s *Shard) CanSendRPC() bool { return len(s.messages.rpcs) < pendingRPCsMax }
 
-// PendingRPCs returns the number of pending questions.
+// PendingRPCs returns the number of pending RPCs.
 func (s *Shard) PendingRPCs() int { return len(s.messages.rpcs) }
 
-// SendRPC resends a question until it gets a response. A question for a partition goes to that
-// partition's current leader, and any other goes to m.To.
+// SendRPC sends an RPC, and retries it until it gets a response. An RPC for a partition goes to
+// that partition's current leader, and any other goes to m.To.
 func (s *Shard) SendRPC(q *RPC, handler RPCHandler, m *mail.Message) {
 	core.Assert(q.shard == nil, "a request to another shard must finish before it is reused")
 	s.messages.lastID++
@@ -137,10 +137,10 @@ func (q *RPC) send() {
 	s.SendMessage(&q.message)
 }
 
-// Expire resends the question.
+// Expire resends the RPC.
 func (q *RPC) Expire() { q.send() }
 
-// Cancel cancels a question. It does nothing if the question has already finished.
+// Cancel cancels an RPC. It does nothing if the RPC has already finished.
 func (q *RPC) Cancel() {
 	if s := q.shard; s != nil {
 		s.Wheel.Disarm(&q.timer)
@@ -149,9 +149,9 @@ func (q *RPC) Cancel() {
 	}
 }
 
-// Answered passes a response to its asker. A response to a finished or withdrawn question is
-// dropped. NOT_LEADER and SHUTTING_DOWN leave the question open, so it is resent to the partition's
-// leader at that time.
+// Answered passes a response to its handler. A response to a finished or canceled RPC is dropped.
+// NOT_LEADER and SHUTTING_DOWN leave the RPC pending, so it is resent to the partition's leader at
+// that time.
 func (s *Shard) Answered(answer *mail.Message) {
 	q := s.messages.rpcs[answer.RequestID]
 	if q == nil || answer.Code == proto.CodeNotLeader || answer.Code == proto.CodeShuttingDown {
@@ -162,7 +162,7 @@ func (s *Shard) Answered(answer *mail.Message) {
 	handler.Answered(answer)
 }
 
-// AnswerRPC responds to a shard's question.
+// AnswerRPC responds to a shard's RPC.
 func (s *Shard) AnswerRPC(to mail.Address, requestID uint64, answer mail.Message) {
 	s.messages.out = answer
 	m := &s.messages.out

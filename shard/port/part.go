@@ -62,7 +62,9 @@ type RetentionHolder interface {
 	RetentionHold() core.Offset
 }
 
-// EraCounter is a part with counters that other partitions remember.
+// EraCounter is a part with counters that other partitions remember, such as epochs and sequence
+// numbers. A partition's era is a number that rises when its log may have lost committed entries,
+// for example after a restore from an old copy.
 type EraCounter interface {
 	// Restored moves the counters to a new era, because the log may have lost committed frames.
 	Restored(era int64)

@@ -19,7 +19,7 @@ type Partition struct {
 	Commits CommitQueue
 	// Unavailable is the reason why the partition cannot serve, or nil.
 	Unavailable error
-	Retired     bool // retired: late completions must stop
+	Retired     bool // it no longer serves; late completions must do nothing
 	RetiredErr  *proto.Error
 	Unreadable  bool // a read has failed that another replica may be able to serve
 	Stats       PartitionStats

@@ -103,8 +103,8 @@ func (p *Partition) ReadError(r *segment.Read) *proto.Error {
 }
 
 // FailOverCorruptRead reports whether another voter may have the records that are unreadable here,
-// and if so requests a leadership handoff. Clients must not be told of the corruption in that case,
-// because consumers and queues would skip the records.
+// and if so requests a leadership transfer. Clients must not be told of the corruption in that
+// case, because consumers and queues would skip the records.
 func (p *Partition) FailOverCorruptRead() bool {
 	p.Unreadable = slices.ContainsFunc(p.Topic.Partitions[p.Number].Voters, p.Replica.IntactOn)
 	p.Shard.SawUnreadable = true

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// What passes by itself is no failure of the disk, however deep the store says it.
+// Transient errors are not reported as disk failures, however deeply they are wrapped.
 func TestStorageErrorsByWhatPasses(t *testing.T) {
 	for _, c := range []struct {
 		err  error

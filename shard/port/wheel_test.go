@@ -18,7 +18,8 @@ func (w *testWait) Expire() { w.fired(w) }
 
 const tickNanos = 1 << wheelTickBits
 
-// The wheel against a list of times: never early, at most a tick late, each once.
+// The wheel is checked against a list of deadlines: each timer fires once, never early and at most
+// a tick late.
 func TestWheelModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w Wheel

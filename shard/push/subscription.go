@@ -13,7 +13,7 @@ import (
 type Subscription[S subscribed] struct {
 	Shard      *port.Shard
 	Client     *port.Connection
-	Partitions []S   // excludes ended shares
+	Partitions []S   // excludes ended partitions
 	Credit     int64 // lent by the reactor and not yet used by a delivery
 
 	kind        Kind
@@ -29,7 +29,7 @@ type Subscription[S subscribed] struct {
 // Kind is the behavior specific to one kind of subscription.
 type Kind interface {
 	port.Subscription
-	// Resume schedules the subscription's shares, if it can deliver.
+	// Resume schedules the subscription's partitions, if it can deliver.
 	Resume()
 }
 
@@ -59,8 +59,8 @@ func (s *Subscription[S]) CanDeliver() bool {
 // Ended reports whether the subscription has ended.
 func (s *Subscription[S]) Ended() bool { return s.ended }
 
-// Find returns the subscription's share of a partition. others, if not nil, lists the partition's
-// shares, and the shorter list is searched.
+// Find returns the subscription's entry for a partition. others, if not nil, lists the partition's
+// subscribers, and the shorter list is searched.
 func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	if others == nil || len(s.Partitions) < len(others) {
 		others = s.Partitions
@@ -74,13 +74,13 @@ func (s *Subscription[S]) Find(id core.PartitionID, others []S) (found S) {
 	return found
 }
 
-// Add adds a share to the subscription and to its source's list.
+// Add adds a partition to the subscription and to its source's list.
 func (s *Subscription[S]) Add(h S, source *[]S) {
 	add(&s.Partitions, h, ofSubscription)
 	add(source, h, ofSource)
 }
 
-// Remove removes a share from both lists. It returns false if the share had already ended.
+// Remove removes a partition from both lists. It returns false if the partition had already ended.
 func (s *Subscription[S]) Remove(h S, source *[]S) bool {
 	if h.base().Ended {
 		return false
@@ -91,7 +91,7 @@ func (s *Subscription[S]) Remove(h S, source *[]S) bool {
 	return true
 }
 
-// End calls leave for each share, and removes the subscription from its connection.
+// End calls leave for each partition, and removes the subscription from its connection.
 func (s *Subscription[S]) End(leave func(S)) {
 	s.ended = true
 	for len(s.Partitions) > 0 {
@@ -100,7 +100,7 @@ func (s *Subscription[S]) End(leave func(S)) {
 	s.Client.RemoveSubscription(s.kind)
 }
 
-// Fits reports whether the connection's share of memory has room for a delivery. If not, the
+// Fits reports whether the connection's memory quota has room for a delivery. If not, the
 // subscription resumes when other responses have released some.
 func (s *Subscription[S]) Fits(bytes int64) bool {
 	if s.Shard.HasReadMemoryFor(s.Client, bytes) {

@@ -15,8 +15,8 @@ type testShare struct {
 
 func (s *testShare) PartitionID() core.PartitionID { return s.id }
 
-// Shares that join and leave in any order are found while they are there, by each of both lists,
-// and never by another subscription to the same partition.
+// Partitions that are added and removed in any order are found through both lists, and never by
+// another subscription.
 func TestSharesLeaveBothLists(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	subscriptions := make([]Subscription[*testShare], 3)
@@ -69,8 +69,8 @@ func (s *testServer) Serve() Next {
 	return s.next
 }
 
-// A round waits for one turn at a time, also when it is wanted again while it is served, and goes
-// on as its server says.
+// A RoundRobin is queued at most once, even if it is enqueued while being served, and then follows
+// its server's result.
 func TestRoundHasOneTurn(t *testing.T) {
 	var shard port.Shard
 	var turns RunQueue
@@ -100,7 +100,7 @@ func TestRoundHasOneTurn(t *testing.T) {
 	}
 }
 
-// Shares that have ended do not fill a round.
+// Ended partitions do not accumulate in a RoundRobin.
 func TestEndedSharesAreForgotten(t *testing.T) {
 	var r RoundRobin[*testShare]
 	live := &testShare{}

@@ -10,8 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A LEASE whose begin takes the disk longer than the client waits is refused, and can be tried
-// again at once.
+// A LEASE that times out while the group's first entry is being written can be retried immediately.
 func TestLeaseIsTriedAgainWhileItsBeginWaits(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
@@ -40,8 +39,8 @@ func TestLeaseIsTriedAgainWhileItsBeginWaits(t *testing.T) {
 	}
 }
 
-// A member that comes and goes leaves nothing behind once what it had leased is settled, however
-// long the leases could have lasted.
+// A departed member leaves no state once its leases are settled, however long they could have
+// lasted.
 func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 500)
 	w, stays := n.Worker(id, 1), n.Worker(id, 2)
@@ -77,7 +76,7 @@ func TestMembersThatComeAndGoLeaveNothing(t *testing.T) {
 	w.Ack(1, 300, 301)
 }
 
-// lease2 takes the worker's partition off and on again.
+// lease2 removes the worker's partition from its subscription and adds it again.
 func lease2(w *shardtest.Worker, t *testing.T) {
 	t.Helper()
 	leave := w.Request(mail.RequestUnlease)
@@ -85,7 +84,7 @@ func lease2(w *shardtest.Worker, t *testing.T) {
 	w.Lease(0)
 }
 
-// What waits for the disk is bounded by ranges, of which one SETTLE may have many.
+// The limit on pending settlements counts ranges, since one SETTLE may have many.
 func TestSettlesThatWaitAreBounded(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
@@ -108,7 +107,7 @@ func TestSettlesThatWaitAreBounded(t *testing.T) {
 	w.WantState(2, 10, 0, 8, 0, 0)
 }
 
-// Credit, and a delivery that has left, cost nothing for partitions that have no records.
+// Adding credit and finishing a delivery cost nothing for partitions without records.
 func TestIdlePartitionsCostNothing(t *testing.T) {
 	const partitions = 50
 	n := shardtest.New(t, 1)
@@ -133,7 +132,7 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 		t.Errorf("%d groups in the round", m.Parts(0).Queues.Leasable.Len())
 	}
 	w.Full = false
-	// Those that found no credit wait again when there is some.
+	// Partitions that were parked without credit become ready when there is some.
 	recall := w.Request(mail.RequestLeaseRecall)
 	m.Receive(&recall)
 	w.RunUntilIdle()
@@ -143,7 +142,7 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 	}
 	w.RunUntilIdle()
 	got := w.Credit(partitions)
-	for range 5 { // a few deliveries at a time leave for the socket
+	for range 5 { // only a few deliveries are in flight at a time
 		w.RunUntilIdle()
 		got = append(got, w.NewDeliveries()...)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// nullQueue is a null node with a member that settles what it is given, each record on its own.
+// nullQueue is a NullDiskNode with a member that settles each record individually.
 type nullQueue struct {
 	*shardtest.NullDiskNode
 	settle  mail.Settle
@@ -31,7 +31,7 @@ func newNullQueue(t testing.TB, settings ...string) *nullQueue {
 	return q
 }
 
-// turn produces so many batches, and settles what has been delivered.
+// turn produces a number of batches, and settles the delivered records.
 func (q *nullQueue) turn(batches int) {
 	for range batches {
 		q.Produce()
@@ -57,7 +57,7 @@ func (q *nullQueue) turn(batches int) {
 	q.Turns(2)
 }
 
-// A record that is leased and settled on its own allocates nothing; a SETTLE allocates its answer.
+// Leasing and settling a record allocates nothing. A SETTLE allocates only its response.
 func TestQueueTurnAllocatesNothing(t *testing.T) {
 	for _, settings := range [][]string{{"queue.attempts", "durable"},
 		{"queue.attempts", "relaxed"}} {
@@ -79,8 +79,7 @@ func TestQueueTurnAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkQueueTurn is the shard's part of a record from its production to its settlement, each
-// settled on its own.
+// BenchmarkQueueTurn measures the shard's work for one record, from produce to individual ack.
 func BenchmarkQueueTurn(b *testing.B) {
 	q := newNullQueue(b)
 	for b.Loop() {

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Offsets that compaction has left out are settled by the way.
+// Offsets that compaction has removed are settled automatically.
 func TestQueueOverCompactedRecords(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("c", 1, "cleanup.policy", "compact", "segment.bytes", "1MiB",

@@ -16,23 +16,23 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// queueBooks are what clients know of a queue group.
+// queueBooks is the clients' view of a queue group.
 type queueBooks struct {
 	t        *rapid.T
 	n        *shardtest.Node
 	id       core.PartitionID
 	workers  []*shardtest.Worker
-	acked    map[int64]bool // by an answer
-	ending   map[int64]bool // somebody has asked for its end, perhaps without an answer
+	acked    map[int64]bool // confirmed by a response
+	ending   map[int64]bool // an outcome was sent, perhaps without a response
 	seen     map[int64]int  // deliveries
-	released map[int64]int  // that were asked to be taken back
+	released map[int64]int  // releases that were sent
 	holder   map[int64]*shardtest.Worker
 	attempt  map[int64]uint32
 	most     int
 	strict   bool // counts are durable
 }
 
-// note takes down what came.
+// note records the deliveries.
 func (b *queueBooks) note() {
 	b.n.RunUntilIdle()
 	answers := b.n.Answers()
@@ -65,7 +65,7 @@ func (b *queueBooks) lease() {
 	b.note()
 }
 
-// heldBy are records of a worker, in order.
+// heldBy returns a worker's records in order.
 func (b *queueBooks) heldBy(w *shardtest.Worker) (list []int64) {
 	for o, holder := range b.holder {
 		if holder == w {
@@ -103,11 +103,10 @@ func (b *queueBooks) settleSome(w *shardtest.Worker, o proto.Settlement, most in
 	return &r
 }
 
-// Members that lease, settle in every way, come and go, through power cuts at any moment: no record
-// is with two of them, none is delivered more often than allowed, what was acknowledged never comes
-// again, and every record ends.
+// Members lease, settle, join and leave, with power losses at any time. No record is leased to two
+// members or delivered too often, acked records are never redelivered, and every record ends.
 func TestQueueThroughCrashes(t *testing.T) {
-	// Each run starts several brokers; a fourth of the usual number is enough.
+	// Each run starts several brokers, so a quarter of the usual number is enough.
 	checks := flag.Lookup("rapid.checks")
 	before := checks.Value.String()
 	defer func() { _ = checks.Value.Set(before) }()
@@ -130,7 +129,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 			for i := range uint32(3) {
 				b.workers = append(b.workers, n.Worker(id, 1+i))
 			}
-			gone := func() { // nobody has anything any more
+			gone := func() { // all leases are lost
 				clear(b.holder)
 				for _, w := range b.workers {
 					w.Got = nil
@@ -183,7 +182,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 					n.Clock.Advance(time.Duration(rapid.IntRange(1, 2500).Draw(rt, "ms")) *
 						time.Millisecond)
 					for o := range b.holder {
-						// the leases that are over are lost, and the others may be kept
+						// expired leases are lost, and the others may be kept
 						q := n.Machines[0].Parts(id).Queue.ByName()["g"]
 						if info, ok := q.Window().Blocker(o); !ok || info.Offset != o ||
 							!info.Leased || info.Lease <= n.Clock.Monotonic() {
@@ -197,7 +196,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 						delete(b.holder, o)
 					}
 					b.note()
-				default: // the power goes while things are on their way
+				default: // a power loss with requests in flight
 					n.Held = true
 					b.settleSome(w, rapid.SampledFrom([]proto.Settlement{proto.SettlementAck,
 						proto.SettlementNack, proto.SettlementRelease}).Draw(rt, "outcome"), 4)
@@ -211,7 +210,7 @@ func TestQueueThroughCrashes(t *testing.T) {
 						n.Held = false
 						n.Turn()
 						answers := n.Answers()
-						for _, w := range b.workers { // what was pushed was seen
+						for _, w := range b.workers { // pushed records count as seen
 							answers = w.Take(answers)
 							for _, d := range w.NewDeliveries() {
 								b.seen[d.Offset]++

@@ -5,10 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/shard/queue/window"
 )
 
-// A level is the source of its dead letters.
+// A level supplies the records that its dead-letter writer moves.
 var _ deadLetterSource = (*level)(nil)
 
-// writeDeadLetters schedules the dead-letter writer of each level that has dying records.
+// writeDeadLetters schedules the dead-letter writer of each level that has records to dead-letter.
 func (q *queueGroup) writeDeadLetters() {
 	for _, v := range q.levels {
 		if v.window.Dying() == 0 {

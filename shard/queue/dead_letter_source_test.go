@@ -47,7 +47,7 @@ func dyingWindow(n *shardtest.Node, id core.PartitionID, w *window.Window) *fake
 	return d
 }
 
-// die has records die in the order given, of a reason with their offset in it.
+// die fails records permanently in the given order, with their offset in the reason.
 func (d *fakeSource) die(offsets ...int64) {
 	for _, o := range offsets {
 		for a := uint16(1); a <= 3; a++ {
@@ -59,7 +59,7 @@ func (d *fakeSource) die(offsets ...int64) {
 	d.b.Schedule()
 }
 
-// fill produces records whose values are their offsets, some to a batch.
+// fill produces batches of records whose values are their offsets.
 func fill(n *shardtest.Node, id core.PartitionID, batches, records int, codec proto.Codec) {
 	n.T.Helper()
 	var b proto.BatchBuilder
@@ -83,8 +83,8 @@ func fill(n *shardtest.Node, id core.PartitionID, batches, records int, codec pr
 	}
 }
 
-// letters are the dead letters of a partition as they lie there: offsets of their records, held to
-// what fill made.
+// letters returns the original offsets of a partition's dead-lettered records, and checks them
+// against the output of fill.
 func letters(n *shardtest.Node, id, source core.PartitionID) (offsets []int64) {
 	n.T.Helper()
 	for _, r := range n.ReadAll(id) {

@@ -14,8 +14,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// What members do, all the way: records that they reject or fail with reach the dead-letter topic
-// on another shard once, through power cuts at any turn, and everything in the window ends.
+// End to end: rejected and failed records reach the dead-letter topic on another shard exactly
+// once, with a power loss in any turn, and every record in the window ends.
 func TestDeadLettersThroughCrashes(t *testing.T) {
 	for cut := range 24 {
 		n := shardtest.New(t, 2)
@@ -41,7 +41,7 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 		n.RunUntilIdle()
 		w.Got = nil
 		w.Lease(-1)
-		for _, d := range w.Credit(100) { // what was not rejected durably is rejected now
+		for _, d := range w.Credit(100) { // repeat the rejections that were not durable
 			w.MustSettle(shardtest.Outcome(proto.SettlementReject, d.Attempt, d.Offset, d.Offset+1))
 		}
 		for range 5 {
@@ -66,8 +66,8 @@ func TestDeadLettersThroughCrashes(t *testing.T) {
 	}
 }
 
-// A record of the largest size that its topic takes goes where there is room for its provenance,
-// from there on without growing, and stays at last where there is none: nothing goes round.
+// A maximum-size record is dead-lettered if the target has room for its provenance, and does not
+// grow on later hops. Where there is no room, it stays in place instead of looping.
 func TestLargestRecordsDie(t *testing.T) {
 	n := shardtest.New(t, 2)
 	tight := n.Create("tight", 1, "max.message.bytes", "33KiB").Partitions[0].ID
@@ -95,7 +95,7 @@ func TestLargestRecordsDie(t *testing.T) {
 		if id == first {
 			w.WantState(1, 1, 0, 0, 0, 0)
 		} else {
-			w.WantState(0, 1, 0, 0, 0, 1) // dead, where it can be seen
+			w.WantState(0, 1, 0, 0, 0, 1) // dead, and visible
 		}
 	}
 	for id, want := range map[core.PartitionID]int{first: 1, roomy: 1, tight: 0} {
@@ -105,7 +105,7 @@ func TestLargestRecordsDie(t *testing.T) {
 	}
 }
 
-// Ids of the broker's own producers are nobody else's.
+// Clients cannot use the broker's own producer IDs.
 func TestDeadLetterProducersAreReserved(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("t", 1).Partitions[0].ID

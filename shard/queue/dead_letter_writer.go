@@ -40,9 +40,9 @@ const (
 
 // deadLetterSource is a window with records to dead-letter.
 type deadLetterSource interface {
-	// Pending appends the dying records, like window.Window.AppendDying.
+	// Pending appends the records that await dead-lettering, like window.Window.AppendDying.
 	Pending(list []window.DyingRecord, number uint64, most int) []window.DyingRecord
-	// ProducerID is the id under which the window's dead letters are produced.
+	// ProducerID is the ID under which the window's dead letters are produced.
 	ProducerID() core.ProducerID
 	// Resolve submits ops that end dying records. They are applied asynchronously:
 	// deadLetterWriter.schedule is called once they are.

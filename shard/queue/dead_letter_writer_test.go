@@ -22,8 +22,8 @@ func (d *fakeSource) Pending(list []window.DyingRecord, number uint64,
 	return d.w.AppendDying(list, number, most)
 }
 
-// Records go to the partition of the dead-letter topic that theirs has by its number, in the order
-// in which they died, whichever shards the two are on.
+// Records go to the dead-letter partition that matches their partition number, in the order in
+// which they failed, on any shard.
 func TestDeadLettersAreWritten(t *testing.T) {
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecZstd} {
 		n := shardtest.New(t, 2)
@@ -63,10 +63,11 @@ func TestDeadLettersAreWritten(t *testing.T) {
 	}
 }
 
-// A power cut between the letter and the window's word that it lies there: it is not written again,
-// however many more have died since, and what the cut took along is.
+// The power fails after a record is dead-lettered but before it is settled. It is not written
+// again, however many more have failed since. Records that the power loss dropped are written
+// again.
 func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
-	for _, held := range []bool{false, true} { // held: the letters are not on the disk yet
+	for _, held := range []bool{false, true} { // held: the dead-lettered records are not on disk yet
 		n := shardtest.New(t, 2)
 		dead := n.Create("dead", 1, "durability", "none")
 		topic := n.Create("t", 2, "dead.letter.topic", "dead")
@@ -113,7 +114,7 @@ func TestDeadLetterIsOnceOverCrashes(t *testing.T) {
 	}
 }
 
-// Ops that are lost with the log's tail are handed over again, and nothing is written for them.
+// Ops that are lost with the log's tail are resubmitted, without writing the records again.
 func TestDeadLetterAgain(t *testing.T) {
 	n := shardtest.New(t, 1)
 	dead, topic := n.Create("dead", 1), n.Create("t", 1, "durability", "batch")
@@ -136,8 +137,7 @@ func TestDeadLetterAgain(t *testing.T) {
 	}
 }
 
-// While the dead-letter topic cannot take them, records wait and are tried again, less and less
-// often; they arrive once.
+// While the dead-letter topic rejects them, records are retried with backoff, and arrive once.
 func TestDeadLetterIsTriedAgain(t *testing.T) {
 	for what, c := range map[string]struct {
 		fault   mem.Fault
@@ -148,10 +148,10 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 			Err: core.ErrDiskFull}, []int64{2, 0, 1}, true},
 		"failed sync": {mem.Fault{Kind: core.DiskSync, Path: "topics/*", Count: 2},
 			[]int64{2, 0, 1}, true},
-		// which the store repeats
+		// which the store retries
 		"failed read": {mem.Fault{Kind: core.DiskRead, Path: "topics/*", Count: 2},
 			[]int64{2, 0, 1}, false},
-		// until it takes it for damage
+		// until it treats the error as corruption
 		"unreadable": {mem.Fault{Kind: core.DiskRead, Path: "topics/*", Count: 6}, []int64{0, 1},
 			false},
 	} {
@@ -162,7 +162,7 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 			n := shardtest.New(t, 2)
 			dead, topic := n.Create("dead", 1), n.Create("t", 1, "dead.letter.topic", "dead")
 			id := topic.Partitions[0].ID
-			for range 3 { // letters that large are written from where they lie
+			for range 3 { // records this large are written directly to their segment
 				a := n.One(n.ProduceRequest(id, shardtest.BatchSpec{Records: 1, Value: 300 << 10,
 					Producer: -1}))
 				if a.Err != nil {
@@ -204,8 +204,8 @@ func TestDeadLetterIsTriedAgain(t *testing.T) {
 	}
 }
 
-// A partition of the dead-letter topic that cannot serve keeps nothing else up, and is asked with
-// growing pauses.
+// An unavailable partition of the dead-letter topic blocks nothing else, and is retried with
+// backoff.
 func TestDeadLetterBacksOff(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead, topic := n.Create("dead", 1), n.Create("t", 1, "dead.letter.topic", "dead")
@@ -236,8 +236,8 @@ func TestDeadLetterBacksOff(t *testing.T) {
 	}
 }
 
-// What cannot become a dead letter stays in its partition, with the reason for that; its neighbours
-// become some.
+// A record that cannot be dead-lettered stays in its partition with the reason. Its neighbors are
+// dead-lettered.
 func TestDeadLetterOfWhatCannotBe(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB")
@@ -271,7 +271,7 @@ func TestDeadLetterOfWhatCannotBe(t *testing.T) {
 	}
 }
 
-// Records that are gone from the log are done.
+// Records that are no longer in the log are settled.
 func TestDeadLetterOfWhatIsGone(t *testing.T) {
 	n := shardtest.New(t, 1, func(o *port.Options) {})
 	dead, topic := n.Create("dead", 1), n.Create("t", 1)
@@ -293,8 +293,8 @@ func TestDeadLetterOfWhatIsGone(t *testing.T) {
 	}
 }
 
-// Without a dead-letter topic, as when it was unset meanwhile, records stay where they are with the
-// reason that they had.
+// If the dead-letter topic was unset in the meantime, records stay in place with their original
+// reason.
 func TestDeadLetterWithoutTopic(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("t", 1)
@@ -310,8 +310,8 @@ func TestDeadLetterWithoutTopic(t *testing.T) {
 	}
 }
 
-// Thousands that die together become dead letters by hundreds, in turns in which the shard does
-// other work too.
+// Thousands of failed records are dead-lettered in batches of hundreds, without blocking the
+// shard's other work.
 func TestDeadLettersGoTogether(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead, topic := n.Create("dead", 1), n.Create("t", 2, "dead.letter.topic", "dead")
@@ -372,7 +372,7 @@ func TestDeadLettersAtOnce(t *testing.T) {
 		t.Errorf("%d active, %d queued, busy %v", m.Parts(0).Queues.DeadLetterWriters().Active(),
 			m.Parts(0).Queues.DeadLetterWriters().Queue.Len(), m.Busy())
 	}
-	sources[0].b.End() // its letter is out
+	sources[0].b.End() // its batch is in flight
 	sources[len(sources)-1].b.End()
 	n.Held = false
 	n.RunUntilIdle()
@@ -388,8 +388,8 @@ func TestDeadLettersAtOnce(t *testing.T) {
 	}
 }
 
-// The topic of the letters is another one while they are on their way, and the first is deleted:
-// they go to the new one.
+// If the dead-letter topic is changed and the old one deleted while records are in flight, they go
+// to the new one.
 func TestDeadLetterMovesOn(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead, other := n.Create("dead", 1).Partitions[0].ID, n.Create("other", 1).Partitions[0].ID
@@ -421,8 +421,7 @@ func TestDeadLetterMovesOn(t *testing.T) {
 	}
 }
 
-// The topic of the records is deleted, whatever their dead-letter writer is doing: nothing is held
-// for it any more.
+// Deleting the source topic frees all resources of its dead-letter writer, in any state.
 func TestDeadLetterOfADeletedTopic(t *testing.T) {
 	for turns := range 12 {
 		n := shardtest.New(t, 2)
@@ -449,8 +448,8 @@ func TestDeadLetterOfADeletedTopic(t *testing.T) {
 	}
 }
 
-// Records that die and are gone from the log are ended many at a time: retention may take a whole
-// window.
+// Dying records that are no longer in the log are settled in bulk, because retention may delete a
+// whole window.
 func TestTrimmedRecordsEndTogether(t *testing.T) {
 	n := shardtest.New(t, 1)
 	n.Create("dead", 1)
@@ -483,9 +482,8 @@ func (a *askedSource) Pending(list []window.DyingRecord, number uint64,
 	return a.fakeSource.Pending(list, number, most)
 }
 
-// A record that was found not to fit comes back, because the power went before that was on the
-// disk, and fits now. Letters of records behind it must not make it pass for one that has its
-// letter.
+// A record was too large, but a power loss undid that decision, and now it fits. Later records that
+// were dead-lettered must not make it look like a duplicate.
 func TestDeadLetterOfWhatCouldNotBe(t *testing.T) {
 	n := shardtest.New(t, 2)
 	dead := n.Create("dead", 1, "max.message.bytes", "1KiB").Partitions[0].ID

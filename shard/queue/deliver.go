@@ -87,8 +87,8 @@ func (q *queueGroup) afterServing(moreToScan bool) push.Next {
 	return push.AwaitMemory
 }
 
-// claim reserves the records for the share's next delivery. changed reports that some records were
-// out of attempts or blocked by their key, so another try may find others.
+// claim reserves the records for the consumer's next delivery. changed reports that some records
+// were out of attempts or blocked by their key, so another try may find others.
 func (s *consumer) claim() (v *level, span window.Span, changed bool) {
 	q := s.queue
 	below := q.attemptsBelow()

@@ -18,10 +18,10 @@ const (
 	queueBlockersMax = 10
 	queueDeadMin     = 5
 
-	// deadRangesMax is the most ranges of dead records that it lists for a partition.
+	// deadRangesMax limits the ranges of dead records that it lists for a partition.
 	deadRangesMax = 1000
 
-	// queueRetryingMax is the most retrying jobs that it lists for a partition.
+	// queueRetryingMax limits the retrying jobs that it lists for a partition.
 	queueRetryingMax = 100
 )
 

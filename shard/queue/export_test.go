@@ -16,13 +16,13 @@ func (p *Partition) Reserve(group, member string, records int) *grant {
 	return s.reserve(q.levels[0], span)
 }
 
-// FailRead ends such a delivery as a read does that fails.
+// FailRead ends such a delivery with a read error.
 func (p *Partition) FailRead(group, member string, records int, err *proto.Error) {
 	p.Reserve(group, member, records).Failed(err)
 }
 
-// Kept counts the shares that have ended and are kept for their leases: by the group, by the
-// subscription of its newest, and with those that have not ended by a member.
+// Kept counts the ended consumers that the group and the newest subscription keep for their leases,
+// and all consumers that are listed by member.
 func (p *Partition) Kept(group, member string) (ofGroup, ofSubscription, ofMember int) {
 	q := p.byName[group]
 	for s := q.members[member]; s != nil; s = s.older {

@@ -78,7 +78,7 @@ func (q *queueGroup) header() window.Header {
 	return window.Header{Owner: s.Owner, Time: q.shard().StampMillis()}
 }
 
-// FrameEntries appends the groups' entries to a cursor frame's payload. Each group notes how many
+// FrameEntries appends the groups' entries to a state frame's payload. Each group notes how many
 // ops were included, and FrameAppended removes them once the log has accepted the frame.
 func (p *Partition) FrameEntries(payload []byte) []byte {
 	// A dirty group has no ops if its window has been replaced.
@@ -144,7 +144,7 @@ func (t *opBatch) Committed() {
 	}
 }
 
-// apply is Stored for one group.
+// apply is Committed for one group.
 func (t *opBatch) apply() {
 	q := t.queue
 	p := q.partition
@@ -279,7 +279,7 @@ func (p *Partition) Changed(e *cursor.Entry) {
 	q.release()
 }
 
-// failConsumers ends the group's shares and sends their workers the error.
+// failConsumers ends the group's consumers and sends their workers the error.
 func (q *queueGroup) failConsumers(err *proto.Error) {
 	for _, s := range slices.Clone(q.consumers) {
 		if s.started {

@@ -27,7 +27,7 @@ type grant struct {
 	batched  int      // records in the batches that are sent, leased or not
 }
 
-// reserve begins a delivery of claimed records to the share.
+// reserve begins a delivery of claimed records to the consumer.
 func (s *consumer) reserve(v *level, span window.Span) *grant {
 	g := grants.Get(s.queue.partition.Shard)
 	g.consumer, g.level, g.span = s, v, span
@@ -210,7 +210,7 @@ func (g *grant) push() {
 	}
 }
 
-// clearFinalAttempts removes the grant's final-attempt records from the share's count. They have
+// clearFinalAttempts removes the grant's final-attempt records from the consumer's count. They have
 // been leased or released, so the window counts them from now on.
 func (g *grant) clearFinalAttempts() {
 	g.consumer.finalAttempts -= g.span.FinalAttempts

@@ -34,7 +34,7 @@ const (
 	// delays.
 	expiryCheckInterval = 10 * time.Millisecond
 
-	// departedSlack is how many ended shares are kept without checking whether they still hold
+	// departedSlack is how many ended consumers are kept without checking whether they still hold
 	// leases.
 	departedSlack = 16
 
@@ -53,7 +53,8 @@ const (
 // queueGroup is a queue group in one partition: its windows and the workers that lease from them.
 //
 // Invariants: ops, settles and grants are not in a frame yet, and belong to the current window;
-// shares holds only shares that have not ended; dirty is set while the group is in partition.dirty.
+// consumers holds only consumers that have not ended; dirty is set while the group is in
+// partition.dirty.
 type queueGroup struct {
 	partition *Partition
 	name      string
@@ -75,10 +76,10 @@ type queueGroup struct {
 	framedHeader window.Header
 
 	consumers []*consumer
-	departed  []*consumer                // ended shares that may still hold leases
-	stopped   []*consumer                // left when the partition stopped; see Partition.Inherit
-	members   map[string]*consumer       // each member's newest share in shares or left
-	ready     push.RoundRobin[*consumer] // shares that are waiting for records
+	departed  []*consumer                // ended consumers that may still hold leases
+	stopped   []*consumer                // departed when the partition stopped; see Partition.Inherit
+	members   map[string]*consumer       // each member's newest entry in consumers or departed
+	ready     push.RoundRobin[*consumer] // consumers that are waiting for records
 	holders   uint32                     // the last holder ID issued
 
 	sweeper   *sweeper // nil until it is needed
@@ -91,7 +92,7 @@ type queueGroup struct {
 	counts    group.QueueCounts
 	index     int // index in partition.list
 
-	pruneAt int // length of left at which pruneDeparted scans the window
+	pruneAt int // length of departed at which pruneDeparted scans the window
 }
 
 // queueFor returns a group's state in the partition, creating it if needed.
@@ -116,7 +117,7 @@ func (p *Partition) queueFor(group string) *queueGroup {
 	return q
 }
 
-// release drops the group if it has no windows, shares or pending work.
+// release drops the group if it has no windows, consumers or pending work.
 func (q *queueGroup) release() {
 	if q.dropped || q.started() || len(q.consumers) > 0 || len(q.ops) > 0 || len(q.settles) > 0 ||
 		len(q.grants) > 0 {
@@ -169,7 +170,7 @@ func (q *queueGroup) enqueue() {
 	}
 }
 
-// onHold reports whether deliveries are on hold, even if records are available.
+// onHold reports whether deliveries are blocked, even if records are available.
 func (q *queueGroup) onHold() bool {
 	return q.partition.Retired || q.settings.Paused || q.lacksLevels() || q.awaitsPermits() ||
 		q.backedUp() || q.searching() || q.recoveringLocks()

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A group that is deleted, or forgotten, has no window any more; its members are told.
+// A deleted or expired group loses its window, and its members get an error.
 func TestForgottenQueue(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
@@ -49,7 +49,7 @@ func TestForgottenQueue(t *testing.T) {
 	shardtest.WantRecords(t, "begun anew", w.Credit(9), shardtest.Records(1, 6, 10))
 }
 
-// The members of a topic that is deleted, and of a broker that stops, are told.
+// Members get an error when the topic is deleted or the broker stops.
 func TestQueueEndsWithItsPartition(t *testing.T) {
 	for _, way := range []string{"delete", "stop"} {
 		n, id := shardtest.NewQueue(t, 10)
@@ -111,12 +111,12 @@ func TestQueueRollsBack(t *testing.T) {
 	w.WantState(1, 10, 7, 0, 0, 0)
 }
 
-// A LEASE that comes after its group was deleted leaves nothing behind, and what drops it leaves a
-// new group of the name alone.
+// A LEASE that arrives after its group was deleted leaves no state, and the cleanup does not affect
+// a new group with the same name.
 func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
-	w.Lease(0) // nobody knows which groups there are: it stays
+	w.Lease(0) // there is no coordinator to ask, so it stays
 	m := n.Machines[0]
 	m.Message(&mail.Message{Kind: mail.MessageDeleteOffsets, From: m.Address(), RequestID: 1,
 		Epoch: n.View.Epoch(), Group: "g", Owner: 0})
@@ -139,7 +139,7 @@ func TestLeaseAfterItsGroupWasDeleted(t *testing.T) {
 	}
 }
 
-// Groups that come and go leave nothing behind.
+// Deleted groups leave no state.
 func TestShortLivedQueues(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	m := n.Machines[0]

@@ -18,13 +18,13 @@ import (
 // leaseSubscription is this shard's part of one lease subscription. Its credit is counted in
 // records.
 //
-// Invariant: each started share is either in its group's ready round or resting. No share is
-// resting while the subscription can accept deliveries.
+// Invariant: each started consumer is either in its group's ready queue or parked. No consumer is
+// parked while the subscription can accept deliveries.
 type leaseSubscription struct {
 	push.Subscription[*consumer]
-	departed []*consumer // ended shares that may still hold leases
-	// parked holds the shares that are parked until the subscription can accept deliveries again.
-	// Some may have ended.
+	departed []*consumer // ended consumers that may still hold leases
+	// parked holds the consumers that are parked until the subscription can accept deliveries
+	// again. Some may have ended.
 	parked    []*consumer
 	announced bool // the reactor knows that records are waiting for credit
 }
@@ -40,17 +40,17 @@ type consumer struct {
 	holder       uint32
 	bytesMax     int64 // maximum size of a delivery
 	concurrency  int   // how many records the member processes at a time; 0 if unknown
-	// finalAttempts counts the final-attempt records that are claimed for the share but not leased
-	// yet.
+	// finalAttempts counts the final-attempt records that are claimed for the consumer but not
+	// leased yet.
 	finalAttempts int
 	leaseDeadline int64     // upper bound on its lease deadlines; monotonic
-	older         *consumer // the same member's previous share
+	older         *consumer // the same member's previous consumer
 	started       bool      // its group has a window
 	waiting       bool      // in queue.ready
 	served        bool      // has had a delivery since it started waiting
 }
 
-// PartitionID returns the ID of the share's partition.
+// PartitionID returns the ID of the partition.
 func (s *consumer) PartitionID() core.PartitionID { return s.queue.partition.ID }
 
 // leaseSubscription returns the lease subscription that a request names, creating it if needed.
@@ -170,7 +170,7 @@ type queueBegin struct {
 	consumer *consumer
 }
 
-// Written starts the share once the group's first entry is durable.
+// Written starts the consumer once the group's first entry is durable.
 func (b *queueBegin) Written(_ *group.CursorWrite, outcome cursor.Outcome) {
 	s, q, m := b.consumer, b.consumer.queue, b.consumer.queue.shard()
 	switch {
@@ -194,10 +194,10 @@ func (b *queueBegin) Failed(_ *group.CursorWrite, err *proto.Error) {
 	b.consumer.end(false)
 }
 
-// start responds to the request and makes the share wait for records.
+// start responds to the request and makes the consumer wait for records.
 func (s *consumer) start(r *mail.Request) {
 	p, m := s.queue.partition, s.queue.shard()
-	// The share may have ended in the meantime, and its group may have been dropped.
+	// The consumer may have ended in the meantime, and its group may have been dropped.
 	known, _ := p.Cursors.Table.Get(s.queue.name)
 	m.Answer = mail.Answer{
 		Kind: mail.AnswerLease, Conn: r.Conn, ID: r.ID, Partition: p.ID,
@@ -254,7 +254,7 @@ func (m *Shard) LeaseRecall(r *mail.Request) {
 		m.Answer.Records, l.Credit = uint32(l.Credit), 0
 		m.Answer.More = l.claimable()
 		if l.announced = m.Answer.More; !l.announced {
-			l.unparkAll() // otherwise no share would ask for credit when records arrive
+			l.unparkAll() // otherwise no consumer would ask for credit when records arrive
 		}
 	}
 	m.Send(r.Reactor)
@@ -286,9 +286,9 @@ func (l *leaseSubscription) announceMore() {
 	l.Send()
 }
 
-// Resume makes the resting shares wait for records again. Shares that got none of the last credit
-// go first. Otherwise the first partition would take all credit and starve the others for as long
-// as it has records.
+// Resume makes the parked consumers wait for records again. Consumers that got none of the last
+// credit go first. Otherwise the first partition would take all credit and starve the others for as
+// long as it has records.
 func (l *leaseSubscription) Resume() {
 	if l.CanDeliver() {
 		l.unparkAll()
@@ -311,7 +311,7 @@ func (l *leaseSubscription) unparkAll() {
 	l.parked = l.parked[:0]
 }
 
-// park parks the share until its subscription can accept deliveries again.
+// park parks the consumer until its subscription can accept deliveries again.
 func (s *consumer) park() {
 	l := s.subscription
 	s.waiting = false
@@ -342,14 +342,14 @@ func (l *leaseSubscription) End() {
 	}
 }
 
-// fail ends the share and sends the client the error.
+// fail ends the consumer and sends the client the error.
 func (s *consumer) fail(err *proto.Error) {
 	s.subscription.Refuse(mail.AnswerLeased, s.queue.partition.ID, err)
 	s.end(false)
 }
 
-// end removes the share from its group and subscription. If back is set, its leases end too, and
-// their attempts count.
+// end removes the consumer from its group and subscription. If abandon is set, its leases end too,
+// and their attempts count.
 func (s *consumer) end(abandon bool) {
 	q, l := s.queue, s.subscription
 	if !l.Remove(s, &q.consumers) {
@@ -378,7 +378,7 @@ func (s *consumer) end(abandon bool) {
 	q.release()
 }
 
-// abandonLeases ends the leases of a share, which may itself have ended earlier.
+// abandonLeases ends the leases of a consumer, which may itself have ended earlier.
 func (s *consumer) abandonLeases() {
 	q := s.queue
 	for _, v := range q.levels {
@@ -390,7 +390,7 @@ func (s *consumer) abandonLeases() {
 	q.enqueue()
 }
 
-// forget drops a share that has no leases.
+// forget drops a consumer that has no leases.
 func (s *consumer) forget() {
 	q, l := s.queue, s.subscription
 	same := func(other *consumer) bool { return other == s }
@@ -409,8 +409,9 @@ func (s *consumer) forget() {
 	}
 }
 
-// pruneDeparted drops ended shares whose leases have expired. Finding those whose leases were all
-// settled takes a scan of the whole window, so that happens only when the list has doubled in size.
+// pruneDeparted drops ended consumers whose leases have expired. Finding those whose leases were
+// all settled takes a scan of the whole window, so that happens only when the list has doubled in
+// size.
 func (q *queueGroup) pruneDeparted() {
 	var holders map[uint32]struct{}
 	scan := len(q.departed) >= q.pruneAt
@@ -432,14 +433,14 @@ func (q *queueGroup) pruneDeparted() {
 	}
 }
 
-// dropDeparted drops all ended shares, once no leases remain.
+// dropDeparted drops all ended consumers, once no leases remain.
 func (q *queueGroup) dropDeparted() {
 	for len(q.departed) > 0 {
 		q.departed[len(q.departed)-1].forget()
 	}
 }
 
-// claimLimits returns the limits for a delivery to the share.
+// claimLimits returns the limits for a delivery to the consumer.
 func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 	limits := v.claimLimits(records)
 	if s.concurrency > 0 {
@@ -448,7 +449,7 @@ func (s *consumer) claimLimits(v *level, records int64) window.ClaimLimits {
 	return limits
 }
 
-// claimable reports whether any record can be leased to the share now.
+// claimable reports whether any record can be leased to the consumer now.
 func (s *consumer) claimable() bool {
 	return s.queue.claimable() && slices.ContainsFunc(s.queue.levels, s.claimableAt)
 }

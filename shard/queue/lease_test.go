@@ -12,8 +12,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Members share a partition, each record goes to one of them, and what they settle in any order
-// moves low. All of it survives a power cut but who had what.
+// Members share a partition, each record goes to one of them, and settling in any order advances
+// low. Everything except the leases survives a power loss.
 func TestQueueShares(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -36,14 +36,13 @@ func TestQueueShares(t *testing.T) {
 	shardtest.WantRecords(t, "after the power cut", b.Credit(5),
 		[]shardtest.Delivered{{Offset: 3, Attempt: 2}, {Offset: 5, Attempt: 2},
 			{Offset: 6, Attempt: 2}, {Offset: 10, Attempt: 1}, {Offset: 11, Attempt: 1}})
-	// What a had is lost to it, and its late outcome does nothing.
+	// a has lost its leases, so its late outcome has no effect.
 	results, err := a.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 3, 4),
 		shardtest.Outcome(proto.SettlementNack, 1, 5, 7))
 	if err != nil || results[0].Error.Code != proto.CodeLeaseLost || results[1].Settled != 0 {
 		t.Fatalf("%+v, %v", results, err)
 	}
-	// An attempt that is not the one that is leased is lost too, and the rest of a range takes
-	// effect.
+	// An outcome for the wrong attempt is rejected too, but the rest of the range takes effect.
 	results, _ = b.TrySettle(shardtest.Outcome(proto.SettlementAck, 1, 3, 4),
 		shardtest.Outcome(proto.SettlementAck, 2, 3, 7))
 	if results[0].Error.Code != proto.CodeLeaseLost ||
@@ -53,7 +52,8 @@ func TestQueueShares(t *testing.T) {
 	b.WantState(10, 12, 8, 2, 0, 0)
 }
 
-// A delivery is seen only when its count is on disk, an outcome is answered only then too.
+// A delivery is pushed only once its attempt count is durable, and the same goes for the response
+// to an outcome.
 func TestQueueCountsBeforeItDelivers(t *testing.T) {
 	for _, level := range []string{"sync", "batch", "none"} {
 		n, id := shardtest.NewQueue(t, 10, "durability", level, "flush.ms", "60000")
@@ -84,7 +84,7 @@ func TestQueueCountsBeforeItDelivers(t *testing.T) {
 	}
 }
 
-// With relaxed counting a delivery needs no frame; a power cut forgets what was counted since the
+// With relaxed attempts, a delivery needs no frame, and a power loss drops the attempts since the
 // last outcome.
 func TestRelaxedAttempts(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10, "queue.attempts", "relaxed", "queue.max.deliveries", "4")
@@ -104,8 +104,8 @@ func TestRelaxedAttempts(t *testing.T) {
 			{Offset: 2, Attempt: 1}})
 }
 
-// A lease that is over gives the record to others, until its attempts are used up; whoever is still
-// at work extends it.
+// An expired lease makes the record available until its attempts are exhausted. A member that is
+// still working extends its lease.
 func TestLeaseTimeOut(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5, "queue.ack.timeout.ms", "1000", "queue.max.deliveries", "2")
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -125,7 +125,8 @@ func TestLeaseTimeOut(t *testing.T) {
 	}
 	a.WantState(0, 5, 0, 4, 0, 0)
 	b.Ack(2, 2, 3)
-	// The last attempt of 3 is over: it dies, also when its member comes back with an outcome.
+	// The last of 3 attempts has timed out. The record fails permanently, even if its member then
+	// sends an outcome.
 	shardtest.WantRecords(t, "b", b.Wait(1050*time.Millisecond), shardtest.Records(2, 0, 2))
 	results, _ := b.TrySettle(shardtest.Outcome(proto.SettlementNack, 2, 3, 4))
 	if results[0].Error.Code != proto.CodeLeaseLost {
@@ -140,8 +141,8 @@ func TestLeaseTimeOut(t *testing.T) {
 	}
 }
 
-// What a connection had goes to others at once when it is gone, or its subscription; what is taken
-// off only keeps its leases. Records whose attempts are used up die.
+// Closing a connection or ending a subscription releases its records immediately. Removing only a
+// partition keeps the leases. Records without attempts left fail permanently.
 func TestLeavingGivesBack(t *testing.T) {
 	for _, way := range []string{"disconnect", "close", "remove, then disconnect"} {
 		n, id := shardtest.NewQueue(t, 10, "queue.max.deliveries", "2")
@@ -188,9 +189,8 @@ func TestLeavingGivesBack(t *testing.T) {
 	}
 }
 
-// A lease that is lost, in whichever way, is a failure: the record waits by the back-off before it
-// comes again. Whoever had it may still say what becomes of it, and go on with it over another
-// connection, until somebody else has it.
+// A lost lease counts as a failure, so the record backs off before redelivery. Until another member
+// leases it, the previous member may still settle or resume it, even on another connection.
 func TestLostLeasesWait(t *testing.T) {
 	for _, way := range []string{"disconnect", "time-out", "power cut"} {
 		n, id := shardtest.NewQueue(t, 5, "queue.backoff.ms", "2000", "queue.ack.timeout.ms",
@@ -228,8 +228,8 @@ func TestLostLeasesWait(t *testing.T) {
 	}
 }
 
-// A member that goes while the count of its delivery is written has seen nothing: it does not
-// count.
+// If a member leaves while its attempt count is being written, it has seen nothing and the attempt
+// does not count.
 func TestUnseenDeliveryDoesNotCount(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -244,7 +244,7 @@ func TestUnseenDeliveryDoesNotCount(t *testing.T) {
 	b.WantState(0, 5, 0, 5, 0, 0)
 }
 
-// Credit is spent on what is pushed, told when it is missing, and given back when it is recalled.
+// Pushes use credit, a lack of credit is reported, and a recall returns the unused credit.
 func TestLeaseCredit(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10)
 	w := n.Worker(id, 1)
@@ -276,7 +276,7 @@ func TestLeaseCredit(t *testing.T) {
 	}
 }
 
-// Partitions are given to those who wait in turn, in parts, so that nobody takes what many could.
+// Records are split among the waiting members round-robin, so that no member takes them all.
 func TestLeasesInTurn(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 100)
 	var all []*shardtest.Worker
@@ -285,7 +285,7 @@ func TestLeasesInTurn(t *testing.T) {
 		w.Lease(0)
 		all = append(all, w)
 	}
-	n.Held = true // so that credit comes before records go
+	n.Held = true // so that all credit arrives before the first delivery
 	for _, w := range all {
 		r := w.Request(mail.RequestLeaseCredit)
 		r.Records = 100
@@ -307,8 +307,7 @@ func TestLeasesInTurn(t *testing.T) {
 	}
 }
 
-// A delivery whose read was under way when the durability was raised leases nothing of what that
-// hides, and goes on later.
+// If the durability is raised during a delivery's read, the hidden records are leased only later.
 func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	n := shardtest.New(t, 1)
 	topic := n.Create("jobs", 1, "durability", "batch", "flush.ms", "60000")
@@ -343,8 +342,8 @@ func TestLeasesUnderWayHideWhatARaisedDurabilityHides(t *testing.T) {
 	}
 }
 
-// Records that the log cannot give any more stay, dead, with that reason, and the others go on. A
-// busy disk is asked again; what else fails is told.
+// Corrupt records are marked dead with that reason, and the others are delivered. A busy disk is
+// retried, and other errors are reported.
 func TestQueueReadErrors(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	w := n.Worker(id, 1)

@@ -103,7 +103,7 @@ func (q *queueGroup) searching() bool {
 	return false
 }
 
-// nextLevel returns the level for the share's next delivery and how many records it may deliver
+// nextLevel returns the level for the consumer's next delivery and how many records it may deliver
 // before another level's turn, or nil if no level has records. It is a weighted round robin in
 // which the highest level goes first.
 func (s *consumer) nextLevel(attemptsBelow int) (next *level, records int64) {
@@ -198,8 +198,8 @@ func (v *level) failAllPermanently(exhausted []window.Range, reason window.Reaso
 	}
 }
 
-// failPermanently permanently fails records: it dead-letters them, or marks them dead if there is
-// no dead-letter topic. It also stores their attempt count if that is not on disk yet.
+// failPermanently dead-letters records, or marks them dead if there is no dead-letter topic. It
+// also stores their attempt count if that is not on disk yet.
 func (v *level) failPermanently(base, next int64, attempts uint16, reason window.Reason, text string) {
 	if v.queue.config().Attempts == core.QueueAttemptsRelaxed {
 		v.add(window.Op{Kind: window.Lease, Base: base, Next: next, Attempts: attempts})

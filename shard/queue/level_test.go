@@ -46,7 +46,7 @@ func TestLowPrioritiesDoNotStarve(t *testing.T) {
 	}
 }
 
-// What the group had reached when a level came stays with the level that it was in.
+// Records that the group had reached before a level was added stay in their level.
 func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0)
 	produce(n, id, proto.CodecNone, "11..1")
@@ -65,7 +65,7 @@ func TestLevelsAreAddedWhileTheGroupRuns(t *testing.T) {
 	w.WantState(5, 5, 0, 0, 0, 0)
 }
 
-// Urgent records lie so far apart that one read brings only some of those that were claimed.
+// Urgent records are so far apart that one read returns only some of those that were claimed.
 func TestALevelIsChargedWhatItDelivers(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2")
 	for range 6 {
@@ -110,7 +110,7 @@ func TestLevelsTakeTurnsWithAKey(t *testing.T) {
 	}
 }
 
-// The record at work is compressed, so that the urgent one is found first.
+// The record in progress is compressed, so that the urgent one is found first.
 func TestAKeyStaysWithItsRecordThroughAPowerCut(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 0, "queue.priorities", "2", "queue.backoff.ms", "10s")
 	alter(n, "order=key")

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Whatever becomes of the messages between shards, each dead letter is there once.
+// Despite lost, duplicated and late messages, each record is dead-lettered once.
 func TestDeadLettersWithFaultyMessages(t *testing.T) {
 	for seed := range uint64(20) {
 		n := shardtest.New(t, 3)

@@ -32,8 +32,7 @@ func TestTooManyQueues(t *testing.T) {
 	}
 }
 
-// Deliveries wait for memory that others hold, and go on when it comes back: that of their
-// connection, and that of the shard.
+// Deliveries wait for their connection's or the shard's memory, and resume when it is released.
 func TestQueueWaitsForMemory(t *testing.T) {
 	const count = 60
 	n := shardtest.New(t, 1, func(o *port.Options) { o.MemoryBytes = 32 << 20 })

@@ -113,14 +113,15 @@ func (p *Partition) Inherit(previous port.Part) {
 	}
 }
 
-// inheritHolders adds an ended share for each share that may hold leases in the group that q
+// inheritHolders adds an ended consumer for each consumer that may hold leases in the group that q
 // replaces.
 func (q *queueGroup) inheritHolders(old *queueGroup) {
 	q.holders = old.holders
 	for _, was := range old.stopped {
 		l := was.subscription
-		s := &consumer{SubscribedPartition: push.SubscribedPartition{Ended: true}, subscription: l, queue: q, member: was.member,
-			timeout: was.timeout, holder: was.holder, leaseDeadline: was.leaseDeadline, older: q.members[was.member]}
+		s := &consumer{SubscribedPartition: push.SubscribedPartition{Ended: true}, subscription: l,
+			queue: q, member: was.member, timeout: was.timeout, holder: was.holder,
+			leaseDeadline: was.leaseDeadline, older: q.members[was.member]}
 		q.members[s.member] = s
 		q.departed, l.departed = append(q.departed, s), append(l.departed, s)
 	}

@@ -26,7 +26,7 @@ type permits struct {
 	hold  proto.QueueHold
 
 	next    limit.Report // accumulates the next report
-	counted int          // the partition's held count as the limiter knows it
+	counted int          // the limiter's count of this partition's permits and leases
 	due     bool         // send a report even if nothing has changed
 
 	rpc        port.RPC

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// team is a member with much credit for each of four partitions with a backlog, on two shards.
+// team is one member with ample credit for each of four partitions with a backlog, on two shards.
 type team struct {
 	*shardtest.Node
 	workers []*shardtest.Worker
@@ -46,7 +46,7 @@ func (m *team) pass(d time.Duration) {
 	}
 }
 
-// settle gives all that is leased one outcome.
+// settle applies one outcome to all leased records.
 func (m *team) settle(outcome proto.Settlement) {
 	for _, w := range m.workers {
 		for _, d := range w.NewDeliveries() {
@@ -115,7 +115,7 @@ func TestBreakerOpensAndCloses(t *testing.T) {
 	m.settle(proto.SettlementNack)
 	m.wantLeased(10, 10, proto.QueueHoldConcurrency)
 	m.settle(proto.SettlementNack)
-	for range 8 { // more than a record has deliveries
+	for range 8 { // more than a record's attempts
 		m.settle(proto.SettlementNack)
 		m.pass(1900 * time.Millisecond)
 		m.wantLeased(0, 0, proto.QueueHoldBreaker)

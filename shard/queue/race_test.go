@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A member takes the partition off again before the group has begun there: the LEASE is answered
-// all the same, and the group has begun for the next.
+// A member removes the partition before the group has started there. The LEASE still gets a
+// response, and the group is started for the next member.
 func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
@@ -26,8 +26,7 @@ func TestLeaseTakenOffBeforeItBegins(t *testing.T) {
 	shardtest.WantRecords(t, "begun", w.Credit(5), shardtest.Records(1, 0, 5))
 }
 
-// Where deliveries are counted in memory, how often a dead record was delivered is on disk with its
-// death.
+// With relaxed attempts, a dead record's attempt count is stored with its failure.
 func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 	for name, die := range map[string]func(w *shardtest.Worker){
 		"nacked": func(w *shardtest.Worker) {
@@ -57,7 +56,7 @@ func TestRelaxedDeathTellsItsAttempts(t *testing.T) {
 	}
 }
 
-// A record counts as delayed until its time has come, and not while somebody has it again.
+// A record counts as delayed until it is due, and not while it is leased again.
 func TestDelayedAreCountedOnce(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
@@ -73,7 +72,8 @@ func TestDelayedAreCountedOnce(t *testing.T) {
 	w.WantState(0, 2, 4, 1, 0, 0)
 }
 
-// A member goes while its delivery is being read: whoever waits gets the records at once.
+// If a member leaves while its delivery is being read, a waiting member gets the records
+// immediately.
 func TestRecordsOfAMemberThatGoesWhileTheyAreRead(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)

@@ -75,7 +75,7 @@ func (v *level) endDelays(r *proto.SettledRange) (records int64) {
 	return records
 }
 
-// release returns the share's leased jobs to the queue without counting their attempts.
+// release returns the consumer's leased jobs to the queue without counting their attempts.
 func (s *consumer) release() {
 	if s.queue.partition.Retired || s.queue.shard().Stopping {
 		return

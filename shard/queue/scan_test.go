@@ -109,7 +109,7 @@ func TestTheBacklogOfALimitedKeyDoesNotBlockOtherKeys(t *testing.T) {
 	}
 }
 
-// ackAll acknowledges until nothing more comes, and returns what has come.
+// ackAll acks until no more records arrive, and returns all deliveries.
 func ackAll(w *shardtest.Worker, got []shardtest.Delivered) (all []shardtest.Delivered) {
 	for ; len(got) > 0; got = w.NewDeliveries() {
 		all = append(all, got...)
@@ -140,7 +140,7 @@ func TestAFailingKeyWaitsAloneBeyondTheWindow(t *testing.T) {
 	w.WantState(321, 321, 0, 0, 0, 0)
 }
 
-// olderView is that of a broker whose upgrade is not final.
+// olderView is the view of a broker whose upgrade is not finalized.
 type olderView struct{ core.View }
 
 func (olderView) Level() core.Level { return core.LevelQueues }

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// A seek begins anew at its offset, for members of its epoch; what the others have is lost. Nobody
-// else moves a queue group's offset.
+// A seek restarts the group at its offset and ends the leases of members from earlier epochs.
+// Nothing else can move a queue group's offset.
 func TestQueueSeek(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	w := n.Worker(id, 1)
@@ -41,7 +41,7 @@ func TestQueueSeek(t *testing.T) {
 		t.Fatal(err)
 	}
 	shardtest.WantRecords(t, "after the seek", w.Credit(9), shardtest.Records(1, 2, 11))
-	// A group that was set before anybody leased begins there.
+	// A group whose offset was set before its first lease starts there.
 	n.MustCursor(id, mail.Cursor{Op: mail.CursorSeek, Group: "h", Owner: 1, Offset: 4})
 	r := w.Request(mail.RequestLease)
 	r.ID, r.Body = 78, &mail.Lease{Group: "h", Member: "x", Owner: 2, Start: -1}
@@ -50,8 +50,7 @@ func TestQueueSeek(t *testing.T) {
 	}
 }
 
-// A seek meets leases and outcomes on their way to the disk: they do nothing to the window that it
-// begins.
+// Leases and outcomes that are being written during a seek have no effect on the new window.
 func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a, b := n.Worker(id, 1), n.Worker(id, 2)
@@ -70,7 +69,7 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	settle.ID, settle.Body = 5, &mail.Settle{Group: "g", Member: "m1",
 		Ranges: []proto.SettledRange{shardtest.Outcome(proto.SettlementAck, 1, 10, 15)}}
 	n.Send(&settle)
-	b.Credit(3) // claims 15 to 17 of the window before
+	b.Credit(3) // claims 15 to 17 of the old window
 	n.Held = false
 	others := b.Take(a.RunUntilIdle())
 	b.RunUntilIdle()
@@ -94,7 +93,7 @@ func TestSeekMeetsWhatIsUnderWay(t *testing.T) {
 	b.WantState(12, 15, 8, 0, 0, 0)
 }
 
-// What has no frame yet when a seek takes effect, because one is under way, is void too.
+// Ops that are still waiting for a frame when a seek takes effect are discarded too.
 func TestSeekMeetsWhatWaits(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	a := n.Worker(id, 1)
@@ -109,7 +108,7 @@ func TestSeekMeetsWhatWaits(t *testing.T) {
 		n.Turn()
 	}
 	settle(101, 10, 11)
-	settle(103, 11, 12) // goes with the seek, and behind it
+	settle(103, 11, 12) // in the same frame as the seek, after it
 	seek := mail.Request{Kind: mail.RequestCursor, Partition: id, LeaderEpoch: -1,
 		Body: &mail.Cursor{Op: mail.CursorSeek, Group: "g", Owner: 9, Offset: 12}}
 	n.Send(&seek)

@@ -28,7 +28,8 @@ func alter(n *shardtest.Node, settings ...string) {
 }
 
 // produce stores a batch with a record for each character: a letter is its key, a digit its
-// priority, and a dot has neither. A capital has the key of its small letter, and priority 1.
+// priority, and a dot has neither. An uppercase letter has the key of its lowercase form, and
+// priority 1.
 func produce(n *shardtest.Node, id core.PartitionID, codec proto.Codec, records string) {
 	n.T.Helper()
 	var b proto.BatchBuilder

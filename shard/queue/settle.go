@@ -178,7 +178,7 @@ func (q *queueGroup) failsPermanently(r *proto.SettledRange) bool {
 		r.Outcome == proto.SettlementNack && attemptsMax > 0 && r.Attempt >= uint32(attemptsMax)
 }
 
-// extend renews the share's leases in a range.
+// extend renews the consumer's leases in a range.
 func (s *consumer) extend(v *level, r *proto.SettledRange) int64 {
 	deadline := s.deadline(r)
 	return s.noteDeadline(deadline, v.window.Extend(s.holder, uint16(r.Attempt), r.BaseOffset,

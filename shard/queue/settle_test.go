@@ -10,8 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// What becomes of a record: again at once, later, by the back-off, never again, as if it had not
-// been looked at.
+// The outcomes: retry now, after a delay or after the backoff, reject, and release.
 func TestOutcomes(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 10, "queue.backoff.ms", "1000,2000")
 	w := n.Worker(id, 1)
@@ -49,7 +48,7 @@ func TestOutcomes(t *testing.T) {
 	shardtest.WantRecords(t, "the longer one", w.Wait(1900*time.Millisecond), nil)
 	shardtest.WantRecords(t, "the longer one", w.Wait(200*time.Millisecond),
 		[]shardtest.Delivered{{Offset: 2, Attempt: 3}})
-	// Its last attempt: it dies, and waits for somebody who takes it out.
+	// After its last attempt, it stays dead until it is discarded.
 	w.MustSettle(shardtest.Outcome(proto.SettlementNack, 3, 2, 3))
 	w.Ack(1, 5, 10)
 	w.WantState(2, 10, 0, 0, 0, 2)
@@ -66,8 +65,7 @@ func TestOutcomes(t *testing.T) {
 	w.WantState(10, 10, 0, 0, 0, 0)
 }
 
-// A record whose delay is over, and that nobody has taken, is told as available wherever it is
-// told.
+// A record whose delay has ended is reported as available everywhere.
 func TestDelayThatIsOverIsTold(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
@@ -86,7 +84,7 @@ func TestDelayThatIsOverIsTold(t *testing.T) {
 	}
 }
 
-// A delay is counted by a clock that nobody sets, and survives a power cut.
+// A delay is unaffected by clock changes, and survives a power loss.
 func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 5)
 	w := n.Worker(id, 1)
@@ -111,8 +109,8 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 	shardtest.WantRecords(t, "in time", w.Wait(4*time.Second), shardtest.Records(2, 0, 1))
 	w.Credit(5)
 	w.Ack(2, 0, 1)
-	// Nor does a start on another clock move it. After a power cut it may be longer by what the
-	// file of the clock does not know.
+	// A restart with a different clock does not affect it either. After a power loss, it may be
+	// longer by the time since the clock file was last written.
 	nack = shardtest.Outcome(proto.SettlementNack, 2, 1, 3)
 	nack.DelayMs = 60_000
 	w.MustSettle(nack)
@@ -128,8 +126,8 @@ func TestDelaysOutliveCrashesAndClocks(t *testing.T) {
 		shardtest.Records(3, 1, 3))
 }
 
-// A record that dies goes to the dead-letter topic once, also when the power goes in between, and a
-// seek leaves what is on its way to itself.
+// A failed record is dead-lettered once, even with a power loss in between, and a seek does not
+// affect records in flight.
 func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	n := shardtest.New(t, 1)
 	dead := n.Create("dead", 1).Partitions[0].ID
@@ -150,7 +148,7 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	if got := n.ReadAll(dead); len(got) != 2 || string(got[0].Key) != "key-0" {
 		t.Fatalf("%d dead letters", len(got))
 	}
-	// The count of 2 and 3 is used up by the power cut: they die without being delivered again.
+	// The power loss uses up the attempts of 2 and 3, so they fail without another delivery.
 	shardtest.PowerLoss(n)
 	w.Lease(-1)
 	shardtest.WantRecords(t, "after the power cut", w.Credit(2), shardtest.Records(1, 4, 6))
@@ -162,7 +160,7 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	if got := n.ReadAll(dead); len(got) != 4 {
 		t.Fatalf("%d dead letters", len(got))
 	}
-	// The power goes when they lie there and nobody knows.
+	// The power fails after they are stored but before they are settled.
 	n.Held = true
 	w.Disconnect()
 	for range 3 {
@@ -185,8 +183,8 @@ func TestDyingRecordsReachTheirTopic(t *testing.T) {
 	w.WantState(6, 7, 3, 1, 0, 0)
 }
 
-// Everything expires into the dead-letter topic at once: each record is there once, and the window
-// holds no more than its limit.
+// All leases expire at once. Each record is dead-lettered once, and the window stays within its
+// limit.
 func TestAllExpireAtOnce(t *testing.T) {
 	const count = 6_000
 	n := shardtest.New(t, 2)
@@ -232,8 +230,8 @@ func TestAllExpireAtOnce(t *testing.T) {
 	}
 }
 
-// Many messages that are delayed by a day take their window and few bytes of state; a restart in
-// between delivers none early, and none that was acknowledged.
+// Many messages that are delayed by a day fill the window but need little state. After a restart,
+// none is delivered early, and no acked one is redelivered.
 func TestManyDelayedByADay(t *testing.T) {
 	const count = 2_000
 	n := shardtest.New(t, 1)
@@ -271,13 +269,13 @@ func TestManyDelayedByADay(t *testing.T) {
 	w.Credit(2 * count)
 	got := w.Wait(21*time.Hour + 50*time.Minute)
 	for _, d := range got {
-		if d.Offset != 0 && d.Offset < count { // 0 is dead at last, and the window opens
+		if d.Offset != 0 && d.Offset < count { // 0 has finally failed, and the window advances
 			t.Fatalf("%v came early", d)
 		}
 	}
 	w.NewDeliveries()
 	got = w.Wait(20 * time.Minute)
-	due := map[int64]bool{} // a lease lasts half a minute, so they come more than once in that time
+	due := map[int64]bool{} // a lease lasts half a minute, so they are redelivered in that time
 	for _, d := range got {
 		if d.Offset >= 10 && d.Offset < count {
 			due[d.Offset] = true

@@ -24,7 +24,7 @@ type sweeper struct {
 	turn  int    // the level to read next
 }
 
-// needsSweep reports whether the group's expired jobs have to be looked for.
+// needsSweep reports whether the group must be checked for expired jobs without a worker.
 func (q *queueGroup) needsSweep() bool {
 	p := q.partition
 	return len(q.consumers) == 0 && p.Topic.Config.Message.Expired == core.ExpiredDeadLetter &&
@@ -34,7 +34,7 @@ func (q *queueGroup) needsSweep() bool {
 		})
 }
 
-// armSweep schedules a look for expired jobs, unless one is scheduled or under way.
+// armSweep schedules a check for expired jobs, unless one is scheduled or under way.
 func (q *queueGroup) armSweep(wait time.Duration) {
 	if q.sweeper == nil {
 		q.sweeper = &sweeper{queue: q}
@@ -100,7 +100,7 @@ func (s *sweeper) ReadDone(r *segment.Read) {
 	q.enqueue() // a worker may have joined, and be waiting for memory
 }
 
-// nextLevel waits before it turns to the next level.
+// nextLevel moves on to the next level, and schedules its check.
 func (s *sweeper) nextLevel() {
 	if s.turn++; s.queue.needsSweep() {
 		s.queue.armSweep(sweepInterval / time.Duration(len(s.queue.levels)))

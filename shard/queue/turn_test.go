@@ -9,8 +9,9 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// opBatches are how many records of each partition a worker gets for so many credits of a size.
-func opBatches(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]int {
+// turns returns how many records a worker gets from each partition, for a number of credit grants
+// of one size.
+func turns(w *shardtest.Worker, credits int, size uint32) map[core.PartitionID]int {
 	w.N.T.Helper()
 	got := map[core.PartitionID]int{}
 	for range credits {
@@ -31,8 +32,8 @@ func opBatches(w *shardtest.Worker, credits int, size uint32) map[core.Partition
 	return got
 }
 
-// Partitions that have records get a member's credit in turn, however small it is: one with a
-// backlog does not keep the others, nor what is tried again in them, waiting until it is done.
+// Partitions share a member's credit round-robin, however small it is. One with a backlog does not
+// starve the others or their retries.
 func TestPartitionsTakeTurns(t *testing.T) {
 	const partitions, credits, window = 4, 40, 1000
 	for _, members := range []uint32{1, 2} {
@@ -59,7 +60,7 @@ func TestPartitionsTakeTurns(t *testing.T) {
 			got := map[core.PartitionID]int{}
 			for range credits {
 				for _, w := range workers {
-					for id, records := range opBatches(w, 1, size) {
+					for id, records := range turns(w, 1, size) {
 						got[id] += records
 					}
 				}

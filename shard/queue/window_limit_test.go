@@ -36,8 +36,8 @@ func TestQueueWindow(t *testing.T) {
 	shardtest.WantRecords(t, "the next window", w.NewDeliveries(), shardtest.Records(1, 20, 40))
 }
 
-// Without a dead-letter topic dead records are passed over: they hold no window, their places are
-// told until somebody takes them out or the log is trimmed, and who has given them up hears of it.
+// Without a dead-letter topic, dead records don't block the window. They are listed until they are
+// discarded or trimmed, and the member that failed them is notified.
 func TestDeadRecordsHoldNothing(t *testing.T) {
 	shardtest.SingleBrokerOnly(t, "it needs a restart during which no time passes")
 	n, id := shardtest.NewQueue(t, 100, "queue.window.max", "20", "queue.max.deliveries", "1")
@@ -86,7 +86,7 @@ func TestDeadRecordsHoldNothing(t *testing.T) {
 	}
 }
 
-// What retention or a trim takes away is settled, and counted.
+// Records that retention or a trim deletes are settled and counted.
 func TestTrimSettles(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20)
 	w := n.Worker(id, 1)
@@ -107,7 +107,7 @@ func TestTrimSettles(t *testing.T) {
 		6)); results[0].Settled != 1 {
 		t.Errorf("%+v", results)
 	}
-	// Also past everything that was ever leased, in one step.
+	// That includes records that were never leased, in one step.
 	if a := n.One(mail.Request{Kind: mail.RequestTrim, Partition: id, LeaderEpoch: -1,
 		Offset: 15}); a.Err != nil {
 		t.Fatal(a.Err)
@@ -117,8 +117,8 @@ func TestTrimSettles(t *testing.T) {
 	shardtest.WantRecords(t, "the rest", w.Credit(9), shardtest.Records(1, 15, 20))
 }
 
-// One message that is never acknowledged holds the window, which is shown, and no disk: retention
-// goes on, and settles it.
+// A message that is never acked blocks the window, which is reported, but not retention, which
+// deletes and settles it.
 func TestUnackedRecordHoldsNoSpace(t *testing.T) {
 	n := shardtest.New(t, 1)
 	id := n.Create("jobs", 1, "retention.bytes", "4MiB", "segment.bytes", "1MiB",

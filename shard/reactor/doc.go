@@ -1,10 +1,12 @@
-// Package reactor drives shard machines. Each shard has one pinned thread, along with the rings,
-// disk driver and wakers that the machine sees only as ports.
+// Package reactor drives shard machines. Each shard has one pinned thread that runs its event loop,
+// along with the ring buffers, disk driver and wakers that the machine sees only as interfaces. A
+// turn is one iteration of the loop, a kick wakes a parked thread, and a reactor in the diagram is
+// a network thread.
 //
 //	          requests (SPSC, one per reactor)          messages (SPSC, one per other shard)
 //	reactor ──────────────────────────> Loop <────────────────────────── Loop
 //	   ^                                 │ turn: Tick, Receive, Message, Complete, JobDone, Flush
-//	   └── answers (SPSC), one kick ─────┤
+//	   └── responses (SPSC), one kick ───┤
 //	                                     └──> DiskDriver ──> Park until a completion, a kick or a timer
 //
 // Start builds a node: it opens the data directory, recovers every shard's store and the metadata,

@@ -81,7 +81,7 @@ func TestInlineTurns(t *testing.T) {
 	}
 }
 
-// For the race detector: reactors and the shard's thread take turns of one machine.
+// For the race detector: reactors and the shard's thread run turns of the same machine.
 func TestReactorsContendForTurns(t *testing.T) {
 	eachDisk(t, func(t *testing.T, open func() (Disks, func())) {
 		disks, done := open()

@@ -93,7 +93,7 @@ func (p *pipe) Writev(list [][]byte) error {
 	return nil
 }
 
-// linkPair is two nodes, of which the first ships to the second.
+// linkPair is two nodes, of which the first replicates to the second.
 type linkPair struct {
 	ends  [2]*linkEnd
 	pipes []*pipe
@@ -123,7 +123,7 @@ func newLinkPair(t *testing.T) *linkPair {
 			Mail: &e.nodes, Log: log})
 		e.peerLinks, p.ends[i] = newPeerLinks(link.Address{Node: id}, &e.nodes.Shards[0], log), e
 	}
-	t.Cleanup(func() { // each asserts that all its slabs are at home
+	t.Cleanup(func() { // each asserts that all its slabs were released
 		_, _, _ = slabs.Close(), p.ends[0].memory.Close(), p.ends[1].memory.Close()
 	})
 	p.tick(3)
@@ -146,7 +146,7 @@ func (p *linkPair) tick(times int) {
 	}
 }
 
-// move gives all threads more turns than a credit's worth of packets needs.
+// move runs more turns on all threads than a full credit of packets needs.
 func (p *linkPair) move() {
 	for range 200 {
 		for _, e := range p.ends {
@@ -163,7 +163,7 @@ func (p *linkPair) move() {
 	}
 }
 
-// ship sends a batch and a message behind it.
+// ship sends a batch and then a message.
 func (p *linkPair) ship() bool {
 	to, slab := link.Address{Node: 2}, p.slabs.Get(1000)
 	slab.Bytes[0] = p.sent
@@ -250,7 +250,7 @@ func TestRemovedAndReplacedNodesAreCutOff(t *testing.T) {
 	}
 }
 
-// One refusal may be that of a node which has not heard of a replacement yet.
+// A single rejection may come from a node that does not know of the replacement yet.
 func TestRefusedFolderEndsANodeOnlyWhenNobodyAdmitsIt(t *testing.T) {
 	p, other := newLinkPair(t), members(2)
 	other.brokers[1].DirectoryID[1]++

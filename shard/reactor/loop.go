@@ -31,8 +31,8 @@ const (
 	parkBusyTime = 2 * time.Second
 
 	// parkQuietMax is the longest sleep of a shard that has been idle for parkQuietTime and whose
-	// store is quiet. Each sleep costs more than the turn that follows it, because the Go runtime
-	// first searches for other work to run.
+	// store is idle too. Each sleep costs more than the turn that follows it, because the Go
+	// runtime first searches for other work to run.
 	parkQuietMax  = int64(time.Second)
 	parkQuietTime = 3 * time.Second
 

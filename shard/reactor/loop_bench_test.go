@@ -14,9 +14,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk"
 )
 
-// BenchmarkLoop measures sync produces of one record through the rings: how
-// many per second with a window, and how long one takes alone, for several
-// bounds of the spin.
+// BenchmarkLoop measures the throughput and latency of single-record sync produces through the
+// rings, for several spin limits.
 func BenchmarkLoop(b *testing.B) {
 	for _, spin := range []time.Duration{0, 50 * time.Microsecond, spinLong} {
 		for _, window := range []int{1, 16, 512} {
@@ -26,7 +25,7 @@ func BenchmarkLoop(b *testing.B) {
 					b.Fatal(err)
 				}
 				node, reactors := startNode(b, NewDirDisks(dataDir, nil), testConfig(1, 1), nil)
-				// Before the first request the loop is idle; it reads the bound with its next turn.
+				// The loop is idle before the first request, and reads the limit in its next turn.
 				node.loops[0].spinLimit.Store(int64(spin))
 				benchmarkLoop(b, node, reactors[0], window)
 				if err := node.Stop(10 * time.Second); err != nil {

@@ -9,7 +9,7 @@ import (
 // replaces them.
 type budget struct {
 	ingest int64 // arena per reactor and shard, for incoming batches
-	local  int64 // a shard's own arena: tail cache, journal groups, reads
+	local  int64 // a shard's own arena: tail cache, journal writes, reads
 	reads  int64 // a shard's arena for reads only, in case log tails fill local
 	cache  int64 // part of local that keeps written frames for readers
 	hold   int64 // limit for a machine's batches and responses

@@ -12,10 +12,12 @@ func TestShardsGetTheirBudgetsOnTheHeap(t *testing.T) {
 	plan := core.PlanMemory(c)
 	pool := core.NewMemoryPool(plan.Pool)
 	n := &Node{budget: planBudget(c), dataDir: new(datafolder.Dir),
-		options: Options{Config: c, Memory: pool, DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
+		options: Options{Config: c, Memory: pool,
+			DecompressBudget: core.NewDecompressBudget(plan.Inspection, pool)}}
 	for id := range core.ShardID(2) {
 		o := n.machineOptions(id)
-		if o.DecompressBudget != n.options.DecompressBudget || o.ScheduleMemoryBytes != int64(plan.Scheduled) {
+		if o.DecompressBudget != n.options.DecompressBudget ||
+			o.ScheduleMemoryBytes != int64(plan.Scheduled) {
 			t.Errorf("shard %d has no budget for decompression or for scheduled messages", id)
 		}
 		o.IDLoan.Use(int(o.MemoryBytes))

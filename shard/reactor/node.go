@@ -18,7 +18,7 @@ type Node struct {
 	// Links is indexed by reactor and shard. The server creates its reactors from it.
 	Links [][]*mail.Link
 	Views *mail.Views
-	// ClusterID and Incarnation come from the data directory.
+	// ClusterID and DirectoryID come from the data directory.
 	ClusterID   string
 	DirectoryID [16]byte
 	// Starts is the startup count of a cluster node's data directory.

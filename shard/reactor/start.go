@@ -39,8 +39,8 @@ type Options struct {
 	Progress func(Progress)
 	// SegmentFiles is how many segments each shard keeps open; 0 leaves it to the store.
 	SegmentFiles int
-	// Memory is the pool that shards borrow from, and Expander has their workers' memory for
-	// decompression. Both may be nil.
+	// Memory is the pool that shards borrow from, and DecompressBudget limits their workers' memory
+	// for decompression. Both may be nil.
 	Memory           *core.MemoryPool
 	DecompressBudget *core.DecompressBudget
 	// BootID is passed to segment.Options. If it is "", Start uses the host's boot ID.

@@ -24,7 +24,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// memDisks is a data folder in memory.
+// memDisks is an in-memory data directory.
 type memDisks struct{ fs *mem.FS }
 
 func (d memDisks) FS() core.FS { return d.fs }
@@ -37,7 +37,7 @@ type systemClock struct{ start time.Time }
 func (c systemClock) Now() int64       { return time.Now().UnixNano() }
 func (c systemClock) Monotonic() int64 { return int64(time.Since(c.start)) + 1 }
 
-// testReactor stands for a network thread: it has one ring to each shard.
+// testReactor simulates a network thread, with one ring to each shard.
 type testReactor struct {
 	t       testing.TB
 	node    *Node
@@ -58,7 +58,7 @@ func (r *testReactor) Kick() {
 func testConfig(shards, reactors int, change ...func(*core.Config)) *core.Config {
 	c := core.DefaultConfig(core.Machine{CPUs: 4, MemoryBytes: 512 * core.MiB})
 	c.Broker.Shards, c.Broker.Reactors = shards, reactors
-	c.Producer.PartitionMax = 0 // what it was made from is other shards
+	c.Producer.PartitionMax = 0 // it was derived from another shard count
 	c.Storage.JournalSize, c.Storage.JournalFileSize = 8*core.MiB, core.MiB
 	c.Storage.TailCache = 16 * core.MiB
 	c.Storage.MinFree = 1
@@ -118,7 +118,7 @@ func (r *testReactor) send(partition core.PartitionID, q mail.Request) uint64 {
 	return r.id
 }
 
-// answer waits for the answer to a request.
+// answer waits for the response to a request.
 func (r *testReactor) answer(id uint64) mail.Answer {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
@@ -240,9 +240,8 @@ func eachDisk(t *testing.T, run func(t *testing.T, open func() (Disks, func())))
 	}
 }
 
-// What is recovered of the metadata is read by the threads of all shards at once, none
-// of which may still have to make something of it: a read leaves it as it was, byte by
-// byte. The race detector sees as well what one of them would write elsewhere.
+// All shards' threads read the recovered metadata concurrently, so a read must not modify a single
+// byte of it. The race detector catches writes elsewhere.
 func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	fs := mem.New()
 	node, reactors := startNode(t, memDisks{fs}, testConfig(1, 1), nil)
@@ -250,11 +249,11 @@ func TestThreadsShareTheRecoveredMetadata(t *testing.T) {
 	if err := node.Stop(5 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	// Folders without a segment are looked up, which is a first read.
+	// Directories without a segment are looked up, which is the first read.
 	if err := fs.RemoveAll(format.TopicsDir + "/" + topic.ID.String()); err != nil {
 		t.Fatal(err)
 	}
-	// A start comes to it with commands that nobody has looked at the result of.
+	// Startup replays commands without building a view of the result.
 	node.loops[0].machine.Metadata().State().Apply(&cluster.ProducerReserve{})
 	metadata, err := node.afterRecovery()
 	if err != nil {
@@ -298,7 +297,7 @@ func TestNodeServesAndRestarts(t *testing.T) {
 		var topic *core.Topic
 		for round := range 3 {
 			disks, closeDisks := open()
-			// The number of shards changes at the last start.
+			// The number of shards changes in the last restart.
 			node, reactors := startNode(t, disks, testConfig(2+round/2, 2), nil)
 			if round == 0 {
 				topic = reactors[0].create("t", 6)
@@ -364,7 +363,7 @@ func TestAnotherNodeIDIsRefused(t *testing.T) {
 	}
 }
 
-// oneDriver are disks that serve only the first shard that comes.
+// oneDriver gives a driver only to the first shard that asks.
 type oneDriver struct {
 	memDisks
 	taken *atomic.Bool
@@ -377,7 +376,7 @@ func (d oneDriver) Driver(w core.Waker) (core.DiskDriver, error) {
 	return d.memDisks.Driver(w)
 }
 
-// A shard that cannot start ends the others, however far they have come.
+// A shard that cannot start stops the others, at any stage of their startup.
 func TestStartFailsOnOneShard(t *testing.T) {
 	node, err := tryStart(oneDriver{memDisks{mem.New()}, new(atomic.Bool)}, testConfig(4, 1), nil)
 	if node != nil || err == nil || !strings.Contains(err.Error(), "no more drivers") {
@@ -385,7 +384,7 @@ func TestStartFailsOnOneShard(t *testing.T) {
 	}
 }
 
-// stallingDisks let nobody have a driver before they are released.
+// stallingDisks blocks every request for a driver until it is released.
 type stallingDisks struct {
 	memDisks
 	asked   chan struct{}
@@ -398,7 +397,7 @@ func (d stallingDisks) Driver(w core.Waker) (core.DiskDriver, error) {
 	return d.memDisks.Driver(w)
 }
 
-// Who stops a broker that recovers for minutes does not wait for the end of that.
+// Stopping a broker does not wait for a long recovery to finish.
 func TestStartIsGivenUp(t *testing.T) {
 	disks := stallingDisks{memDisks{mem.New()}, make(chan struct{}), make(chan struct{})}
 	stop := make(chan struct{})
@@ -421,14 +420,14 @@ func TestStartIsGivenUp(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		t.Fatal("the start does not end")
 	}
-	// Nothing is left behind that the next start would meet.
+	// The aborted startup leaves nothing that affects the next one.
 	node, _ := startNode(t, disks.memDisks, testConfig(2, 1), nil)
 	if err := node.Stop(5 * time.Second); err != nil {
 		t.Error(err)
 	}
 }
 
-// A journal that cannot be written ends the process: the node says so.
+// A journal write failure is fatal, and the node reports it.
 func TestFailedJournalIsFatal(t *testing.T) {
 	fs := mem.New()
 	node, reactors := startNode(t, memDisks{fs}, testConfig(1, 1), nil)
@@ -451,7 +450,7 @@ func TestFailedJournalIsFatal(t *testing.T) {
 	}
 }
 
-// A disk that answers nothing any more must not keep the process from ending.
+// A hung disk must not block shutdown.
 func TestStopIsBounded(t *testing.T) {
 	fs := mem.New()
 	node, reactors := startNode(t, memDisks{fs}, testConfig(1, 1), nil)
@@ -490,7 +489,7 @@ func TestSnapshotsArePublished(t *testing.T) {
 	}
 }
 
-// What a burst has touched goes back to the kernel, but not between two bursts.
+// Memory from a burst is returned to the kernel, but not between two bursts.
 func TestIdleShardReturnsMemory(t *testing.T) {
 	memory, err := arena.NewLocal(8 << 20)
 	if err != nil {
@@ -549,9 +548,9 @@ func (w *countingWaker) PrepareToPark() {}
 func (w *countingWaker) Unpark()        {}
 func (w *countingWaker) FD() int        { return -1 }
 
-// The tail cache keeps slabs of the arena that batches come in through. One slab
-// pins its whole block of memory to one size, so that few of them can keep every
-// batch of another size out: the shard has to give some up when it is told.
+// The tail cache keeps slabs from the arena for incoming batches. One slab pins its whole block to
+// one size class, so a few can lock out batches of other sizes. The shard must evict some on
+// request.
 func TestStarvedReactorIsRelieved(t *testing.T) {
 	node, reactors := startNode(t, memDisks{mem.New()}, testConfig(1, 1), nil)
 	r := reactors[0]

@@ -10,8 +10,8 @@ import (
 // cursor iterates over a run with one block in memory. The run may be consumed or extended between
 // steps.
 type cursor struct {
-	// head is the message at place if ready is set. Otherwise its position is a lower bound for the
-	// messages from place on, so that a run is not read until it may hold the next message.
+	// head is the message at location if ready is set. Otherwise its position is a lower bound for
+	// the messages from location on, so that a run is not read until it may hold the next message.
 	head     message
 	ready    bool
 	run      *state.Run
@@ -21,7 +21,7 @@ type cursor struct {
 	kept     int // size of the copy that backs head and rest; 0 if the reader does
 }
 
-// seek loads the first message at or after place whose block extends past a position. It returns
+// seek loads the first message at or after location whose block extends past a position. It returns
 // false if the block has to be read first.
 func (c *cursor) seek(after state.Position) bool {
 	blocks := c.run.Blocks

@@ -9,7 +9,7 @@
 //	                                  staged batches ─outbox─> partitions of the topic
 //
 // The blocks of runs and the staged batches are records in that log. They take effect with the
-// cursor frame that follows them, whose ops update the table in package state. Every replica keeps
+// state frame that follows them, whose ops update the table in package state. Every replica keeps
 // the table. Only the leader runs the engine, which is rebuilt from the table and the log whenever
 // it starts.
 package schedule

@@ -18,7 +18,7 @@ var seeds = flag.Uint64("seeds", 2, "how many runs against the model")
 type model []modelled
 
 type modelled struct {
-	key, id string // the id is its value too
+	key, id string // the ID is also its value
 	due     int64
 }
 
@@ -45,7 +45,7 @@ func same(t *testing.T, what string, got, want []string) {
 	}
 }
 
-// With a tiny memtable, power cuts fall into flushes, merges and deliveries.
+// With a tiny memtable, power losses interrupt flushes, merges and deliveries.
 func TestAgainstASortedSlice(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-long runs it")
@@ -87,7 +87,7 @@ func runModel(t *testing.T, seed uint64) {
 			slices.SortStableFunc(m, func(a, b modelled) int { return cmp.Compare(a.due, b.due) })
 			n.schedule(records...)
 		case roll < 28 && step > 120: // before, runs grow until their tier is merged
-			check() // nothing is on its way
+			check() // nothing is in flight
 			key, id := fmt.Sprint(random.IntN(50)), fmt.Sprint(random.IntN(sent+1))
 			n.cancel(false, key)
 			n.cancel(true, id)

@@ -39,7 +39,7 @@ func (n *node) started() {
 	n.pass(20 * time.Millisecond)
 }
 
-// crash cuts the power, and has the node down for a while.
+// crash cuts the power, and keeps the node down for a while.
 func (n *node) crash(seed uint64, down time.Duration) {
 	n.Clock.Advance(down)
 	n.View = nil // so that nothing is done before the memtable has its size
@@ -85,7 +85,8 @@ func (n *node) command(body proto.Message) mail.Request {
 	return mail.Request{Kind: mail.RequestSchedule, Partition: n.id, LeaderEpoch: -1, Body: body}
 }
 
-// must turns until a request is answered and no further, so that flushes and merges stay under way.
+// must runs turns only until a request gets its response, so that flushes and merges stay in
+// progress.
 func (n *node) must(r mail.Request) any {
 	n.T.Helper()
 	n.Send(&r)
@@ -109,7 +110,7 @@ func (n *node) cancel(byID bool, value string) {
 		Matches: []proto.ScheduledMatch{{ByID: byID, Value: []byte(value)}}}))
 }
 
-// listed are the values of all that wait.
+// listed returns the values of all pending messages.
 func (n *node) listed() (values []string) {
 	for request := (proto.DescribeScheduledRequest{MessagesMax: 97}); ; {
 		page := n.must(n.command(&request)).(*proto.DescribeScheduledResponse)

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// readFailuresMax is how many times a device may fail a read before the data counts as corrupt.
-// With a backoff that grows by retryWait, that takes five minutes.
+// readFailuresMax is how many times a read may fail before the data counts as corrupt. With a
+// backoff that grows by retryWait, that takes five minutes.
 const readFailuresMax = 250
 
 // reader reads the log for a component that polls in each step until its batches are loaded. It

@@ -37,7 +37,7 @@ func TestAMessageArrivesAsItWasSent(t *testing.T) {
 		header("a", "b"), header(proto.HeaderDeliverPartition, "2"))
 	sent.Value = []byte(strings.Repeat("v", 5000))
 	n.schedule(sent)
-	// What was acknowledged is not held to a later limit.
+	// A lowered limit does not apply to messages that were already acked.
 	n.must(mail.Request{Kind: mail.RequestAdmin, Body: &proto.AlterTopicRequest{Name: "t",
 		Set: []proto.TopicConfig{{Key: "max.message.bytes", Value: "4096"}}}})
 	n.pass(time.Second)
@@ -80,7 +80,7 @@ func TestCancelledMessagesAreRemovedAndLaterOnesStay(t *testing.T) {
 	n.schedule(record("a", "a1", after(time.Hour)), record("b", "b1", after(2*time.Hour)))
 	n.RunUntilIdle()
 	n.cancel(false, "b")
-	n.cancel(true, "a") // an id is no key
+	n.cancel(true, "a") // an ID does not match a key
 	n.schedule(record("b", "b2", after(3*time.Hour)))
 	n.pass(11 * time.Second)
 	if s := n.stats(); s.Messages != 2 || s.Cancels != 0 {
@@ -144,7 +144,7 @@ func TestAMessageForNextYearHoldsNoSpace(t *testing.T) {
 	same(t, "delivered", n.delivered(), []string{"next year"})
 }
 
-// A single broker's log goes back to its durable point, and the table with it.
+// A single broker's log is rolled back to its durable point, and so is the table.
 func TestAFailedWriteLosesNothing(t *testing.T) {
 	n := newNode(t, 128<<10, 1)
 	var want []string

@@ -13,7 +13,8 @@ const (
 	// of that range. So the scheduler switches producer ID every 2^sequenceBits messages.
 	sequenceBits = 29
 	producerBits = 12
-	// The bits of a sequence from eraShift up are its era. Each era has its own producer IDs.
+	// The bits of a sequence from eraShift up are its era (see port.EraCounter). Each era has its
+	// own producer IDs.
 	eraShift = sequenceBits + producerBits
 
 	// Schedulers' IDs are within the range reserved for the broker's own producers.

@@ -18,7 +18,7 @@ type DataDir struct {
 	dir *datafolder.Dir
 }
 
-// Disk is one shard's driver for a Folder.
+// Disk is one shard's driver for a DataDir.
 type Disk struct {
 	Dir    *DataDir
 	shard  core.ShardID

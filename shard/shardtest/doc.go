@@ -2,9 +2,9 @@
 // memory, its clock moves only when the test advances it, and its reactors are a list of responses.
 // The tests of the shard and its components use it.
 //
-//	Node           shards with their rings; New, Turn, Settle, Ask, Crash
+//	Node           shards with their rings; New, Turn, RunUntilIdle, Ask, Crash
 //	Worker         a queue group worker on its own connection
-//	NullDiskNode      one shard on a disk that stores nothing, for allocation tests and benchmarks
+//	NullDiskNode   one shard on a disk that stores nothing, for allocation tests and benchmarks
 //	MessageFaults  fault injection for messages between shards
 //
 // A package whose TestMain calls Main runs its tests in two modes: on a single broker, and then on a

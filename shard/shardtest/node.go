@@ -224,7 +224,7 @@ func (n *Node) Answers() (all []mail.Answer) {
 	return all
 }
 
-// Ask sends a partition or metadata request, calls Settle, and returns the responses.
+// Ask sends a partition or metadata request, calls RunUntilIdle, and returns the responses.
 func (n *Node) Ask(r mail.Request) []mail.Answer {
 	n.Send(&r)
 	n.RunUntilIdle()

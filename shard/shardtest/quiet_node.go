@@ -55,7 +55,7 @@ func (p *slabPool) Put(s *core.Slab) { p.free[len(s.Bytes)] = append(p.free[len(
 // nullDiskCacheBytes is small so that the cache fills quickly. Until then, each batch allocates.
 const nullDiskCacheBytes = 8 << 20
 
-// NullDiskNode is one machine on a quiet disk with one topic.
+// NullDiskNode is one machine on a disk that stores nothing, with one topic.
 type NullDiskNode struct {
 	*Node
 	disk  *nullDisk

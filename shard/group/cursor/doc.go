@@ -1,5 +1,5 @@
 // Package cursor holds a partition's state for the groups that read it: each group's offset, and
-// the owner that may commit it. It is a pure state machine over the entries of cursor frames
+// the owner that may commit it. It is a pure state machine over the entries of state frames
 // (docs/adr/0024-cursors.md):
 //
 //	payload  version u8 (1) | entries to the end

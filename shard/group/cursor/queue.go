@@ -95,8 +95,8 @@ func (t *Table) QueueNames() (names []string) {
 // queueBytes is a window's overhead in a snapshot, excluding its contents and its group's name.
 const queueBytes = 2 + 8 + 4
 
-// QueueBytes returns the maximum size of the windows' snapshot, excluding its head. It is computed
-// on demand, because claims also grow windows.
+// QueueBytes returns the maximum size of the windows' snapshot, excluding its header. It is
+// computed on demand, because claims also grow windows.
 func (t *Table) QueueBytes() (bytes int) {
 	for p, w := range t.allWindows {
 		bytes += queueBytes + len(p.group) + w.Bytes()
@@ -127,7 +127,7 @@ func (t *Table) textCapacity() int {
 	return room
 }
 
-// limitDeadRanges makes a window drop its oldest dead job positions if the windows together exceed
+// limitDeadRanges makes a window drop its oldest ranges of dead jobs if the windows together exceed
 // their limit.
 func (t *Table) limitDeadRanges(w *window.Window) {
 	ranges := 0
@@ -147,7 +147,7 @@ func (t *Table) StartEpoch(group string) int64 {
 	return -1
 }
 
-// addWindow adds a group's next priority level. begun is used only for the first.
+// addWindow adds a group's next priority level. startEpoch is used only for the first.
 func (t *Table) addWindow(p *groupEntry, w *window.Window, startEpoch int64) {
 	if p.levels == nil {
 		p.startEpoch, t.windows = startEpoch, append(t.windows, p)
@@ -211,10 +211,10 @@ func (t *Table) beginQueue(group string, state State, head window.Header, op *wi
 
 // queueSnapshotVersion is the version of the layout of the windows' snapshot:
 //
-//	version u16 | windows u32 | in the order of names: name u16+bytes | begun i64 | window: length u32, bytes
+//	version u16 | windows u32 | in the order of names: name u16+bytes | start epoch i64 | window: length u32, bytes
 //
 // A group with priority levels (core.LevelQueues) appears once per level, in ascending order.
-// Higher levels store their Since instead of begun.
+// Higher levels store their Since instead of the start epoch.
 const queueSnapshotVersion = 1
 
 // AppendQueues appends the windows to b.

@@ -43,8 +43,8 @@ func drawOp(t *rapid.T) window.Op {
 	return op
 }
 
-// Whatever is stored of queue groups, and set, and forgotten in between: a replay from any snapshot
-// comes to the same table and the same windows.
+// After any sequence of queue ops, seeks and deletions, a replay from any snapshot produces the
+// same table and windows.
 func TestQueueTableModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
@@ -132,8 +132,7 @@ func TestQueueTableModel(t *testing.T) {
 	})
 }
 
-// What is under way for a window that was set to another offset does nothing to the next one,
-// wherever it lies in the log.
+// Ops in flight during a seek have no effect on the new window, wherever they are in the log.
 func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 	var table Table
 	apply := func(want Outcome, e Entry) {
@@ -158,7 +157,7 @@ func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 	}
 	apply(Done, Entry{Kind: Delete, Group: "g"})
 	apply(Stale, queueEntry("g", 5, 4, settle))
-	// A group that is set before it begins, begins there.
+	// A group whose offset was set before it started begins at that offset.
 	apply(Done, Entry{Kind: Seek, Group: "g", Epoch: 7, Offset: 1})
 	apply(Stale, queueEntry("g", 6, 4, window.Op{Kind: window.Begin, Base: 4, Next: 4}))
 	apply(Done, queueEntry("g", 7, 4, window.Op{Kind: window.Begin, Base: 4, Next: 4}))
@@ -168,7 +167,7 @@ func TestSeekVoidsWhatIsUnderWay(t *testing.T) {
 	apply(Unreadable, Entry{Kind: Queue, Group: "g", Queue: []byte{1}})
 }
 
-// What members say of dead records has one bound for all groups of a partition.
+// The error text of dead records has one limit for all groups of a partition.
 func TestTextRoom(t *testing.T) {
 	var table Table
 	text := make([]byte, core.SettleReasonBytesMax)

@@ -75,7 +75,7 @@ func stateBytes(group string, s *State) int { return entryBytes + len(group) + l
 // Groups returns the number of groups in the table.
 func (t *Table) Groups() int { return len(t.byGroup) }
 
-// Bytes is the size of the snapshot without its head.
+// Bytes is the size of the snapshot without its header.
 func (t *Table) Bytes() int { return t.bytes }
 
 // Get returns a group's state, or None and false if the group is unknown.
@@ -93,7 +93,7 @@ func (t *Table) All(each func(group string, s *State)) {
 	}
 }
 
-// Walk calls each for up to most unvisited groups, in no particular order, and reports whether the
+// Walk calls each for up to limit unvisited groups, in no particular order, and reports whether the
 // walk is complete. The next call then starts a new walk. A group that exists throughout is visited
 // exactly once, even if others are added or removed between calls.
 func (t *Table) Walk(limit int, each func(group string, s *State)) (all bool) {

@@ -22,8 +22,8 @@ func drawEntry(t *rapid.T) Entry {
 	}
 }
 
-// Whatever is stored and started again: offsets and owners never go back but by a seek,
-// and a replay from any snapshot comes to the same table.
+// Across any entries and restarts, offsets and owners move backward only through a seek, and a
+// replay from any snapshot produces the same table.
 func TestCursorModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
@@ -86,7 +86,7 @@ func TestCursorModel(t *testing.T) {
 	})
 }
 
-// A zombie's commit does nothing, a late repetition does nothing, and both are told apart.
+// A zombie's commit and a late retry both have no effect, and have different outcomes.
 func TestLateCommits(t *testing.T) {
 	var table Table
 	for _, c := range []struct {
@@ -120,7 +120,7 @@ func TestLateCommits(t *testing.T) {
 	}
 }
 
-// Bytes that are no frame, or no snapshot, are refused and leave an empty table.
+// Malformed frames and snapshots are rejected, and leave the table empty.
 func FuzzParse(f *testing.F) {
 	e := Entry{Kind: Commit, Group: "g", Epoch: 1, Offset: 2, Metadata: "m"}
 	f.Add(e.Append(AppendHeader(nil)))
@@ -153,8 +153,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// A walk in steps meets every group that stays once, whatever comes and goes between its steps, and
-// the next walk meets all again. What the table has once held leaves no memory behind.
+// A walk visits each remaining group once, even if others are added or removed between steps, and
+// the next walk starts over. Removed groups free their memory.
 func TestWalk(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var table Table

@@ -52,11 +52,12 @@ const (
 
 // Result is the result of Compose.
 type Result struct {
-	// Batch holds the dead letters for the first Letters deaths, in order. It belongs to the
+	// Batch holds the dead letters for the first Count failures, in order. It belongs to the
 	// Composer and is valid until the next call to Compose.
 	Batch proto.Batch
 	Count int
-	// Obstacle is why the first death produced no dead letter, or NoObstacle. Err has the details.
+	// Obstacle is why the first failure produced no dead letter, or NoObstacle. Err has the
+	// details.
 	Obstacle Obstacle
 	Err      error
 }
@@ -73,7 +74,7 @@ type Composer struct {
 	restarts int
 }
 
-// Compose builds dead letters for as many leading deaths as fit in one batch. source holds the
+// Compose builds dead letters for as many leading failures as fit in one batch. source holds the
 // batches read from the records' partition. now is the dead letters' timestamp in Unix
 // milliseconds. bytesMax is the dead-letter topic's batch size limit: if a record exceeds it with
 // its provenance, the worker's error text is omitted.

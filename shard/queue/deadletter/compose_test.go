@@ -19,7 +19,7 @@ const (
 
 var origin = Origin{Topic: "orders", Partition: 3, Group: "billing"}
 
-// source is a batch as it is stored, from an offset on.
+// source returns a stored batch that starts at an offset.
 func source(t testing.TB, codec proto.Codec, base int64, records ...proto.Record) proto.Batch {
 	t.Helper()
 	var b proto.BatchBuilder
@@ -48,7 +48,7 @@ func deaths(offsets ...int64) (list []Failure) {
 	return list
 }
 
-// letters are the records of a composition, held to what every batch of letters is.
+// letters returns a result's records, and checks the invariants of a dead-letter batch.
 func letters(t testing.TB, c *Result) (list []proto.Record) {
 	t.Helper()
 	if c.Obstacle != NoObstacle || c.Err != nil {
@@ -75,7 +75,7 @@ func letters(t testing.TB, c *Result) (list []proto.Record) {
 	return list
 }
 
-// What a record is stays as it is, whatever the codec, whatever its bytes.
+// A record's content is preserved, whatever the codec and its bytes.
 func TestDeadLetterIsTheRecord(t *testing.T) {
 	filler := bytes.Repeat([]byte("filler "), 200) // so that every codec makes it smaller
 	records := []proto.Record{
@@ -123,7 +123,7 @@ func TestDeadLetterIsTheRecord(t *testing.T) {
 	}
 }
 
-// A record of a topic with the broker's time tells that time.
+// A record from a topic that uses append time reports that time.
 func TestDeadLetterOfAppendTime(t *testing.T) {
 	batch := source(t, proto.CodecNone, 5, proto.Record{Value: []byte("v")})
 	batch.SetAppendTime(firstTime + 999)
@@ -135,7 +135,7 @@ func TestDeadLetterOfAppendTime(t *testing.T) {
 	}
 }
 
-// offsets are what a composition's letters say that they come from.
+// offsets returns the original offsets of a result's records.
 func offsets(t testing.TB, c *Result) (list []int64) {
 	t.Helper()
 	for _, r := range letters(t, c) {
@@ -168,7 +168,7 @@ func TestLettersAreInTheOrderOfDeaths(t *testing.T) {
 	if list := offsets(t, &got); !reflect.DeepEqual(list, order) {
 		t.Errorf("letters of %v", list)
 	}
-	// Back and forth through a batch is a walk each time, of which there are only so many.
+	// Each step backward in a batch restarts the iteration, and restarts are limited.
 	var shuttle []int64
 	for range restartsMax {
 		shuttle = append(shuttle, 14, 10)
@@ -179,7 +179,8 @@ func TestLettersAreInTheOrderOfDeaths(t *testing.T) {
 	}
 }
 
-// A run ends before a record that cannot become a letter; as the first one it is told of.
+// A batch ends before a record that cannot be dead-lettered. If that record is the first, the
+// obstacle is reported.
 func TestObstacles(t *testing.T) {
 	var filter proto.BatchFilter
 	full := source(t, proto.CodecNone, 10, numbered(10, 5)...)
@@ -212,15 +213,14 @@ func TestObstacles(t *testing.T) {
 	}
 }
 
-// setCRC makes the checksum right again, as of a batch whose records were wrong when they were
-// sent.
+// setCRC fixes the checksum, as if the records were already malformed when they were sent.
 func setCRC(b proto.Batch) {
 	crc := proto.CRC(b[21:])
 	b[17], b[18], b[19], b[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
 }
 
-// A letter is larger than its record: what the member said goes first, and then the record stays
-// where it is.
+// Provenance makes a record larger. If it is too large, the error text is dropped first, and then
+// the record stays in place.
 func TestSizeBounds(t *testing.T) {
 	value := bytes.Repeat([]byte("0123456789abcdef"), 4<<10)
 	for i := range value {
@@ -260,8 +260,7 @@ func TestSizeBounds(t *testing.T) {
 	}
 }
 
-// A batch of letters is within the topic's bound, and a large record does not take its neighbours
-// along.
+// A batch stays within the topic's limit, and a large record does not make its neighbors fail.
 func TestBatchesAreBounded(t *testing.T) {
 	records := numbered(0, 3000)
 	for i := range records {
@@ -296,7 +295,7 @@ func TestBatchesAreBounded(t *testing.T) {
 	}
 }
 
-// Whatever lies on the disk, a composition is letters of the deaths in their order, or an obstacle.
+// For any input, the result is either the failed records in order or an obstacle.
 func FuzzCompose(f *testing.F) {
 	f.Add([]byte(source(f, proto.CodecNone, 10, numbered(10, 3)...)), int64(10), int64(12), 1<<10)
 	f.Add([]byte(source(f, proto.CodecNone, 10,
@@ -317,7 +316,7 @@ func FuzzCompose(f *testing.F) {
 	})
 }
 
-// A letter that dies in its turn, again and again, does not grow: the provenance is replaced.
+// A record that is dead-lettered repeatedly does not grow, because its provenance is replaced.
 func TestLettersOfLettersDoNotGrow(t *testing.T) {
 	batch := source(t, proto.CodecNone, 7,
 		proto.Record{Key: []byte("k"), Value: bytes.Repeat([]byte("v"), 1000),

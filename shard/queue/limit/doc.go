@@ -2,8 +2,8 @@
 // deliveries per second, and the failure rate that opens its circuit breaker. It is a pure state
 // machine (docs/adr/0051-queue-order-and-limits.md).
 //
-//	partition ── Report: holds, wants, outcomes ──> Limiter, beside the group's coordinator
-//	          <── permits, or why there are none ──
+//	partition ── Report: in flight, wanted, outcomes ──> Limiter, on the group's coordinator
+//	          <── permits, or why there are none ───────
 //
 // A permit allows one delivery of one record. A report carries a partition's current state rather
 // than a delta, so the next report makes up for a lost one, and nothing has to be stored.

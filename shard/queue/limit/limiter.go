@@ -178,7 +178,7 @@ func (l *Limiter) Advance(now int64) (due int64) {
 }
 
 // sweep expires a holder's reserved and inherited permits, and reports whether it dropped the
-// holder for being silent too long.
+// holder because it has stopped reporting.
 func (l *Limiter) sweep(now int64, h *holder) (forgotten bool) {
 	forgotten = now-h.reportedAt > int64(ReportTimeout)
 	if now >= h.reservedUntil || forgotten {

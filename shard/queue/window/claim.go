@@ -97,7 +97,8 @@ func (w *Window) finalAttemptsLeft(limits *ClaimLimits) int {
 }
 
 // Claim reserves the lowest leasable records, both redeliveries and new ones, that one read can
-// cover. Records with no attempts left are appended to spent instead, and the caller must end them.
+// cover. Records with no attempts left are appended to exhausted instead, and the caller must end
+// them.
 func (w *Window) Claim(limits *ClaimLimits, exhausted []Range) (Span, []Range) {
 	w.tags++
 	s := Span{Base: -1, Tag: w.tags}

@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Whatever ends records, in whichever order, exactly the oldest of each key can be claimed.
+// Exactly the oldest records of each key can be claimed, in whatever order records end.
 func TestGateOpensForTheOldestOfEachKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfN(rapid.Uint64Range(0, 3), 200, 200).Draw(t, "keys")

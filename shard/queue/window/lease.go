@@ -145,7 +145,8 @@ type BackoffFunc func(attempts uint16) int64
 // AbandonLeases ends the leases of a holder that has disconnected. The records become available
 // after a backoff. Those with no attempts left wait for the grace period, in case their worker
 // returns with an outcome, and are then ended by Expire.
-func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc, grace int64) {
+func (w *Window) AbandonLeases(holder uint32, now int64, attemptsMax uint16, backoff BackoffFunc,
+	grace int64) {
 	if w.byMark[leased] == 0 {
 		return
 	}

@@ -14,8 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// check counts what a window keeps up to date, and holds each record against the rules of its
-// fields.
+// check recomputes a window's counters, and verifies each record's invariants.
 func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	var byState [states]int
 	var byMark [marks]int
@@ -73,7 +72,7 @@ func (w *Window) check(t interface{ Fatalf(string, ...any) }) {
 	}
 }
 
-// plain is a window as a list of what is known of each record.
+// plain is a simple model of a window: a list of each record's state.
 type plain struct {
 	low      int64
 	known    map[int64]durable
@@ -122,20 +121,20 @@ func (p *plain) apply(op *Op) {
 // flight is a delivery between its claim and its grant.
 type flight struct {
 	span   Span
-	frame  int // that counts it; -1 not yet
+	frame  int // the frame with its attempt count; -1 if none yet
 	holder uint32
 }
 
-// rig is a group in one partition: its window, its log, and who has what.
+// rig is a group in one partition: its window, its log and its leases.
 type rig struct {
 	w       *Window
 	plain   plain
 	stored  []Op
-	frames  [][]Op // on their way
+	frames  [][]Op // in flight
 	ops     []Op   // in no frame yet
 	flights []flight
-	held    map[int64]uint32 // by the holders' own books
-	until   map[int64]int64  // when they have lost it
+	held    map[int64]uint32 // according to the holders
+	until   map[int64]int64  // when their leases end
 	given   map[int64]int    // deliveries, as members have seen them
 	holders uint32
 	now     int64
@@ -148,7 +147,7 @@ func newRig() *rig {
 		passed: map[int64]durable{}}, held: map[int64]uint32{}, until: map[int64]int64{}, given: map[int64]int{}, most: 3}
 }
 
-// rest has records with odd attempts rest.
+// rest makes records with an odd attempt count back off.
 func (r *rig) rest(attempts uint16) int64 { return 30 * int64(attempts%2) }
 
 func (r *rig) spent(exhausted []Range) {
@@ -234,7 +233,7 @@ func (r *rig) durable(t *rapid.T, n int) {
 	r.flights = kept
 }
 
-// forget says that the holders have lost what they had.
+// forget records that the holders have lost their leases.
 func (r *rig) forget(which func(o int64) bool) {
 	for o := range r.held {
 		if which(o) {
@@ -243,9 +242,8 @@ func (r *rig) forget(which func(o int64) bool) {
 	}
 }
 
-// A queue group, whatever is leased, settled, given back, forgotten, lost and started again: no
-// record is with two members, none is delivered more often than allowed, what is settled stays
-// settled, and every start comes to the same.
+// Under any operations, lost writes and restarts, no record is leased to two members or delivered
+// too often, settled records stay settled, and every recovery reaches the same state.
 func TestQueueModel(t *testing.T) {
 	// A record lives through many steps.
 	steps := flag.Lookup("rapid.steps")
@@ -295,7 +293,7 @@ func TestQueueModel(t *testing.T) {
 				if s.Records == 0 {
 					return
 				}
-				// A read may find less, and gaps.
+				// A read may return fewer records, and gaps.
 				next := rapid.Int64Range(s.Base, s.Next).Draw(t, "read up to")
 				got := s.Records - r.w.Unclaim(s.Tag, next, s.Next)
 				if rapid.IntRange(0, 4).Draw(t, "gap") == 0 && next > s.Base {
@@ -440,7 +438,7 @@ func TestQueueModel(t *testing.T) {
 			"frame": func(*rapid.T) { r.frame() },
 			"sync": func(t *rapid.T) {
 				r.durable(t, rapid.IntRange(0, len(r.frames)).Draw(t, "frames"))
-				// What was trimmed is with nobody any more.
+				// Trimmed records are no longer leased.
 				r.forget(func(o int64) bool {
 					return o < r.w.Low() || r.w.at(r.w.slotOf(o)).state == Settled
 				})

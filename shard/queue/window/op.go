@@ -123,7 +123,7 @@ func (h Header) Append(b []byte) []byte {
 	return binary.AppendVarint(b, h.Time)
 }
 
-// Append appends the op to a body. behind is the previous op's Next, or 0 for the first op.
+// Append appends the op to a body. previous is the previous op's Next, or 0 for the first op.
 func (op *Op) Append(b []byte, previous int64) []byte {
 	b = append(b, op.Level<<kindBits|byte(op.Kind))
 	b = binary.AppendVarint(b, op.Base-previous)
@@ -194,7 +194,7 @@ func (r *reader) varint() int64 {
 	return v
 }
 
-// uvarint reads a number and fails if it exceeds most.
+// uvarint reads a number and fails if it exceeds limit.
 func (r *reader) uvarint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.b)
 	switch {

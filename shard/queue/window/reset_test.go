@@ -2,8 +2,8 @@ package window
 
 import "testing"
 
-// After a seek the same records may die again. They become dead letters in the order of their
-// numbers, so that none is passed over.
+// After a seek, the same records may fail again. They are dead-lettered in sequence order, so that
+// none is skipped.
 func TestDyingAfterAReset(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: MarkDying, Base: 0, Next: 2, Reason: Nacked}, 0)

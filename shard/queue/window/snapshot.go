@@ -13,22 +13,23 @@ import (
 // A snapshot holds the durable state. Trailing records without any are omitted, so that the
 // snapshot does not depend on how far claims have reached.
 //
-//	low varint | identity u64 | numbered uvarint | records uvarint | runs until there are so many
-//	run  records uvarint | state u8 | attempts uvarint | of delayed ones: time varint | of dying ones: the first
-//	     one's number uvarint, the others' follow | of dying and dead ones: reason u8, text: length uvarint, bytes
+//	low varint | identity u64 | next sequence uvarint | records uvarint | runs that cover them
+//	run  records uvarint | state u8 | attempts uvarint | if delayed: time varint
+//	     | if dying: the first record's sequence uvarint (the others are consecutive)
+//	     | if dying or dead: reason u8, text: length uvarint, bytes
 //
 // If there are dead records below low, the runs are followed by a count (uvarint) and that many
-// places:
+// ranges:
 //
-//	place  base, from the next of the place before: uvarint | records uvarint | attempts uvarint | reason u8, text
+//	range  base minus the previous range's end: uvarint | records uvarint | attempts uvarint | reason u8, text
 //
 // Since core.LevelWindows, a run may have the state compactedRun, and then counts as one record in
-// the header. The places, whose count may be 0, may be followed by the byte breakerOpenFlag.
+// the header. The ranges, whose count may be 0, may be followed by the byte breakerOpenFlag.
 //
 // From core.LevelSafeguards on, that byte may also have lastErrorsFlag. A count follows then, and
 // that many last errors:
 //
-//	error  offset, from that of the error before: uvarint | reason u8, text
+//	error  offset minus the previous error's offset: uvarint | reason u8, text
 
 const (
 	compactedRun    = 0x80 | Settled

@@ -44,7 +44,7 @@ const (
 
 // record is a window's state for one record. It is kept to 16 bytes because there are many.
 type record struct {
-	// at is the deadline of a leased, settling or resting record, in monotonic nanoseconds.
+	// at is the deadline of a leased, settling or backingOff record, in monotonic nanoseconds.
 	// Otherwise it is the end of a Delayed record's delay in milliseconds, or a Dying record's
 	// sequence number.
 	at       int64
@@ -90,7 +90,7 @@ type Window struct {
 	errors       lastErrors
 
 	deadRanges   []deadRange // dead records below low, ascending
-	deadBelowLow int         // number of records in passed
+	deadBelowLow int         // number of records in deadRanges
 
 	tags     uint32 // the last claim tag issued
 	leaseDue int64  // lower bound on lease deadlines; monotonic
@@ -262,7 +262,7 @@ func (w *Window) Shrink() {
 	}
 }
 
-// advance moves low past settled and dead records. Dead records are kept in passed, where they
+// advance moves low past settled and dead records. Dead records are kept in deadRanges, where they
 // block nothing.
 func (w *Window) advance() {
 	for w.low < w.high {
@@ -394,7 +394,7 @@ func (w *Window) settleAll(next slot) {
 	}
 	w.advance()
 	w.low, w.high, w.first, w.errors = next, next, next, lastErrors{}
-	w.dying = core.Queue[int64]{} // after a Reset the same offsets may die again
+	w.dying = core.Queue[int64]{} // after a Reset the same offsets may fail again
 }
 
 // Reset restarts the window at an offset, which may be an earlier one. Sequence numbers of dying

@@ -34,8 +34,8 @@ func ack(w *Window, holder uint32, base, next int64) {
 	}
 }
 
-// The window bounds what is out: with the first record unsettled nothing goes beyond it, and all
-// goes on when it is.
+// While the first record is unsettled, nothing beyond the window is delivered. Deliveries resume
+// once it is settled.
 func TestFullWindow(t *testing.T) {
 	w := New(0, 1)
 	limits := ClaimLimits{Records: 1000, End: 10_000, WindowMax: 500}
@@ -53,7 +53,7 @@ func TestFullWindow(t *testing.T) {
 	w.check(t)
 }
 
-// Records that others have are read over, a few at a time, and redelivered ones come first.
+// A delivery spans small gaps of records that others have leased, and redeliveries come first.
 func TestBridges(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 100, End: 100, WindowMax: 1000}, 1)
@@ -69,7 +69,7 @@ func TestBridges(t *testing.T) {
 	w.check(t)
 }
 
-// A window holds no more than the limit, whatever an op says, and text has its bound.
+// No op can grow a window beyond its limit, and error text is bounded.
 func TestBounds(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Lease, Base: 10, Next: math.MaxInt64, Attempts: 1}, 0)
@@ -92,7 +92,8 @@ func TestBounds(t *testing.T) {
 	w.check(t)
 }
 
-// A seek begins anew, and dying records keep their numbers: those before are still on their way.
+// A seek restarts the window, but sequence numbers keep rising, because earlier dying records may
+// be in flight.
 func TestReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 10, End: 10, WindowMax: 100}, 1)
@@ -108,7 +109,7 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// A delay that a clock which went back makes endless is over.
+// A delay ends if a clock that was set back would make it too long.
 func TestEndlessDelay(t *testing.T) {
 	w := New(0, 1)
 	w.Apply(&Op{Kind: Retry, Base: 0, Next: 1, Attempts: 1, Time: 5000}, 0)
@@ -123,7 +124,7 @@ func TestEndlessDelay(t *testing.T) {
 	w.check(t)
 }
 
-// Whatever op comes for a settled record, it stays settled.
+// No op changes a settled record.
 func TestSettledStaysSettled(t *testing.T) {
 	for _, op := range []Op{{Kind: Lease, Attempts: 1}, {Kind: Retry, Attempts: 1},
 		{Kind: Retry, Attempts: 1, Time: 9}, {Kind: MarkDying}, {Kind: MarkDead}} {
@@ -173,7 +174,7 @@ func TestSteadyDeliveryAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkRecord is a record from its claim to its end, acknowledged on its own.
+// BenchmarkRecord measures one record from its claim to its individual ack.
 func BenchmarkRecord(b *testing.B) {
 	w := New(0, 1)
 	end := int64(0)
@@ -187,7 +188,7 @@ func BenchmarkRecord(b *testing.B) {
 	}
 }
 
-// Bytes that are no body, or no snapshot, are refused; what is read is written the same.
+// Malformed bodies and snapshots are rejected, and valid ones round-trip.
 func FuzzParse(f *testing.F) {
 	ops := []Op{{Kind: Begin, Base: 5, Next: 5, Identity: 7},
 		{Kind: Lease, Base: 5, Next: 9, Attempts: 2}, {Kind: Settle, Base: 5, Next: 6},
@@ -226,7 +227,7 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		if w, err := Restore(b); err == nil {
-			w.SkipDead() // as the table does: a former build left dead records at low
+			w.SkipDead() // as the table does, because an earlier build left dead records at low
 			w.check(t)
 			again, err := Restore(w.AppendSnapshot(nil))
 			if err != nil || string(again.AppendSnapshot(nil)) != string(w.AppendSnapshot(nil)) {
@@ -236,8 +237,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// Records that die again after the group was set back have new numbers, and come in the order of
-// those: their old places in the queue are no more.
+// Records that fail again after a seek get new sequence numbers, and are returned in that order
+// rather than in their old positions.
 func TestDyingAgainAfterReset(t *testing.T) {
 	w := New(0, 1)
 	deliver(w, ClaimLimits{Records: 3, End: 3, WindowMax: 10}, 1)

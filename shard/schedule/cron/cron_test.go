@@ -7,7 +7,7 @@ import (
 )
 
 func TestTimes(t *testing.T) {
-	// Each time is the next one after that before it.
+	// Each time is the next due time after the previous one.
 	for _, c := range []struct{ name, text, zone, times string }{
 		{"weekdays", "0 9 * * MON-FRI", "Europe/Berlin",
 			"2026-03-27T08:59+01 2026-03-27T09:00+01 2026-03-30T09:00+02"},

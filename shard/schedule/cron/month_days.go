@@ -95,8 +95,7 @@ func (d *monthDays) matches(t time.Time) bool {
 	return day || weekday
 }
 
-// nextLocalTime returns the first clock reading after t that the expression names, or the zero
-// time.
+// nextLocalTime returns the first local time after t that the expression names, or the zero time.
 func (e *Expression) nextLocalTime(t time.Time) time.Time {
 	const day = 24 * time.Hour
 	// A fifth Monday in February can be 40 years away. Nothing that occurs at all takes longer.

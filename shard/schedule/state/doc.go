@@ -2,9 +2,9 @@
 // messages are stored, which are released or canceled, and its recurring schedules. It is a pure
 // state machine driven by ops.
 //
-// The payload of a cursor frame is a list of ops, and so is a snapshot. Numbers are zigzag varints.
+// The payload of a state frame is a list of ops, and so is a snapshot. Numbers are zigzag varints.
 //
-//	op  kind u8 | numbers, as many as the kind has | length | bytes
+//	op  kind u8 | the kind's numbers | length | bytes
 //
 //	kind           numbers                                           bytes
 //	1 block        run, offset, count, bytes, last due, last offset
@@ -14,7 +14,7 @@
 //	5 stage        offset, partition, count, due
 //	6 delivered    offset
 //	7 sequence     sequence
-//	8 cancel       below, 0 for a key, 1 for an id or 2 for all      the key or id
+//	8 cancel       below, 0 for a key, 1 for an ID or 2 for all      the key or ID
 //	9 forget       count
 //	10 set                                                           an ALTER_SCHEDULE request
 //	11 recur       due, next due                                     the schedule's name

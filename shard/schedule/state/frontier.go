@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Position is a message's place in delivery order. It is unique to the message.
+// Position is a message's sort key in delivery order. It is unique to the message.
 type Position struct {
 	Due    int64       // Unix milliseconds
 	Offset core.Offset // at which it was produced to the schedule topic

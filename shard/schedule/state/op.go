@@ -43,7 +43,7 @@ func (o *Ops) Block(run int64, b Block) {
 	o.add(opBlock, "", run, int64(b.Offset), b.Count, b.Bytes, b.Last.Due, int64(b.Last.Offset))
 }
 
-// Consume drops the messages of a run before a place.
+// Consume drops the messages of a run before a location.
 func (o *Ops) Consume(run int64, to Location) { o.add(opConsume, "", run, int64(to.Block), to.Index) }
 
 // Sorted records that messages are no longer needed at the offsets where they were produced.

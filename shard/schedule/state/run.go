@@ -30,7 +30,7 @@ type Run struct {
 	consumed     int64 // messages consumed from the first block
 }
 
-// First returns the place of the first remaining message.
+// First returns the location of the first remaining message.
 func (r *Run) First() Location { return Location{r.Blocks[0].Offset, r.consumed} }
 
 func (r *Run) add(b Block) {
@@ -39,7 +39,7 @@ func (r *Run) add(b Block) {
 	r.Bytes += b.Bytes
 }
 
-// consume drops the messages before a place.
+// consume drops the messages before a location.
 func (r *Run) consume(to Location) {
 	for len(r.Blocks) > 0 && r.First().Before(to) {
 		b := r.Blocks[0]

@@ -5,10 +5,11 @@ import (
 	"github.com/pulsemq/pulsemq/shard/port"
 )
 
-// RoundRobin holds the shares that are ready for records, and serves them round-robin. They belong
-// to one subscription, or to one queue group's workers in one partition.
+// RoundRobin holds the subscribed partitions that are ready for records, and serves them in turn.
+// They belong to one subscription, or to one queue group's workers in one partition.
 //
-// Invariant: queued is set while it is in the shard's Turns, being served, or waiting for memory.
+// Invariant: queued is set while it is in the shard's RunQueue, being served, or waiting for
+// memory.
 type RoundRobin[S subscribed] struct {
 	ready    core.Queue[S]
 	queued   bool
@@ -17,40 +18,40 @@ type RoundRobin[S subscribed] struct {
 	server   Server
 }
 
-// RunQueue queues the rounds of one kind that have work.
+// RunQueue queues the RoundRobins that have work, for one kind of subscription.
 type RunQueue struct{ core.Queue[port.Reader] }
 
-// Server delivers records to the shares of its round.
+// Server delivers records to the partitions in its RoundRobin.
 type Server interface {
-	// Serve starts deliveries, and returns when to serve the round next.
+	// Serve starts deliveries, and returns when to call it again.
 	Serve() Next
 	// NextReadSize returns the size of the next delivery's read.
 	NextReadSize() int64
 }
 
-// Next determines when a round is served next.
+// Next determines when a RoundRobin is served next.
 type Next uint8
 
 const (
 	Done        Next = iota // there is nothing to do until something happens
-	Requeue                 // after the other rounds have had their turn
+	Requeue                 // after the others in the run queue
 	AwaitMemory             // when the shard has memory for it
 )
 
-// Init sets up a round without shares.
+// Init sets up an empty RoundRobin.
 func (r *RoundRobin[S]) Init(shard *port.Shard, turns *RunQueue, server Server) {
 	r.shard, r.runQueue, r.server = shard, turns, server
 }
 
-// Serve gives each waiting round one turn, while more returns true.
+// Serve gives each queued RoundRobin one turn, while more returns true.
 func (t *RunQueue) Serve(more func() bool) {
 	for n := t.Len(); n > 0 && more(); n-- {
 		t.Pop().ReadNow()
 	}
 }
 
-// Enqueue schedules the round. It does nothing while the round is being served, because Serve's
-// result decides what happens next.
+// Enqueue schedules the RoundRobin. It does nothing while the RoundRobin is being served, because
+// Serve's result decides what happens next.
 func (r *RoundRobin[S]) Enqueue() {
 	if !r.queued {
 		r.queued = true
@@ -58,7 +59,7 @@ func (r *RoundRobin[S]) Enqueue() {
 	}
 }
 
-// ReadNow serves the round.
+// ReadNow serves the RoundRobin.
 func (r *RoundRobin[S]) ReadNow() {
 	switch r.server.Serve() {
 	case Done:
@@ -70,30 +71,30 @@ func (r *RoundRobin[S]) ReadNow() {
 	}
 }
 
-// NextReadSize returns the size of the round's next read.
+// NextReadSize returns the size of the RoundRobin's next read.
 func (r *RoundRobin[S]) NextReadSize() int64 { return r.server.NextReadSize() }
 
-// Len counts the shares that are ready, and some that have ended.
+// Len counts the partitions that are ready, and some that have ended.
 func (r *RoundRobin[S]) Len() int { return r.ready.Len() }
 
-// Push adds a share at the end.
+// Push adds a partition at the end.
 func (r *RoundRobin[S]) Push(s S) { r.ready.Push(s) }
 
-// Front is the share that has been ready longest; there must be one.
+// Front is the partition that has been ready longest; there must be one.
 func (r *RoundRobin[S]) Front() S { return *r.ready.Front() }
 
-// Pop removes and returns the front share.
+// Pop removes and returns the front partition.
 func (r *RoundRobin[S]) Pop() S { return r.ready.Pop() }
 
-// endedSlack is how many ended shares a round always tolerates.
+// endedSlack is how many ended partitions a RoundRobin always tolerates.
 const endedSlack = 16
 
-// MostlyEnded reports whether most of a round's shares have ended, given that at most live have
-// not.
+// MostlyEnded reports whether most partitions in a list have ended, given that at most live are
+// still subscribed.
 func MostlyEnded(partitions, live int) bool { return partitions > 2*live+endedSlack }
 
-// Purge removes ended shares once they outnumber the others. A client that seeks repeatedly without
-// credit leaves one each time.
+// Purge removes ended partitions once they outnumber the others. A client that seeks repeatedly
+// without credit leaves one each time.
 func (r *RoundRobin[S]) Purge(live int) {
 	if !MostlyEnded(r.ready.Len(), live) {
 		return

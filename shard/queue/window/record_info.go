@@ -10,7 +10,7 @@ type DyingRecord struct {
 }
 
 // AppendDying appends the dying records whose sequence number is at least number, in sequence
-// order, until list has most entries.
+// order, until list has limit entries.
 func (w *Window) AppendDying(list []DyingRecord, number uint64, limit int) []DyingRecord {
 	w.forgetNotDying()
 	for i := 0; i < w.dying.Len() && len(list) < limit; i++ {
@@ -47,7 +47,7 @@ type RecordInfo struct {
 	Delay      int64  // end of a delayed record's delay, in milliseconds
 	BackingOff bool   // backing off until Lease, because its last lease was lost
 	Reason     Reason
-	Text       string // why it died, or the last error of a record that has not ended
+	Text       string // why it failed permanently, or the last error of a record that has not ended
 }
 
 // IsDead reports whether the record is dead and will never be delivered again.

@@ -7,13 +7,14 @@ import "github.com/pulsemq/pulsemq/core"
 //
 // Invariant: until it has ended, it is listed by both its subscription and its source.
 type SubscribedPartition struct {
-	Ended   bool // skipped when it comes back from a round or the store
+	Ended   bool // skipped when it comes back from a RoundRobin or the store
 	indexes [2]int
 }
 
 func (s *SubscribedPartition) base() *SubscribedPartition { return s }
 
-// list identifies one of the two lists that a share is in. Removal from either takes constant time.
+// list identifies one of the two lists that a partition is in. Removal from either takes constant
+// time.
 type list int
 
 const (
@@ -24,7 +25,7 @@ const (
 type subscribed interface {
 	comparable
 	base() *SubscribedPartition
-	// PartitionID returns the ID of the share's partition.
+	// PartitionID returns the partition's ID.
 	PartitionID() core.PartitionID
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/shard/shardtest"
 )
 
-// Records of a large batch go to members a few at a time, and each delivery has those alone:
-// whatever the batch's size, a record is sent about once.
+// Each delivery from a large batch contains only the leased records, so a record is sent about
+// once, whatever the batch size.
 func TestLargeBatchesAreCut(t *testing.T) {
 	const records, value = 1_000, 200
 	for _, codec := range []proto.Codec{proto.CodecNone, proto.CodecLZ4} {
@@ -43,8 +43,8 @@ func deliveredOnce(from, count int64) []shardtest.Delivered {
 	return shardtest.Records(1, from, from+count)
 }
 
-// A member that says on how many records it works has no more than so many on their last delivery:
-// those that wait behind would die with it.
+// A member that declares its concurrency holds at most that many records on their final attempt.
+// Prefetched ones would fail permanently if it crashed.
 func TestLastDeliveriesDoNotWait(t *testing.T) {
 	n, id := shardtest.NewQueue(t, 20, "queue.max.deliveries", "2")
 	a, b := n.Worker(id, 1), n.Worker(id, 2)

@@ -2,12 +2,12 @@ package group
 
 import "fmt"
 
-// Maximum sizes of the parts of a record, excluding texts, with every number at its largest. A
+// Maximum sizes of the parts of a record, excluding strings, with every number at its largest. A
 // record can therefore exceed its limit only by adding a member or topic, which is rejected, and
 // never because epochs rise or partitions move.
 const (
 	headerSize      = 2 + 2*9 + 6 + 2*2 + shareSettingsBytes
-	textPrefixSize  = 3 // the length before a text
+	textPrefixSize  = 3 // the length prefix of a string
 	memberSize      = 5*textPrefixSize + 4*10 + 1 + 3
 	topicHeaderSize = 16 + textPrefixSize + 3
 	assignmentSize  = 2

@@ -57,7 +57,7 @@ func moved(before, after map[int]string) int {
 	return n
 }
 
-// One that joins gets its share and nothing else moves; one that leaves moves what it had.
+// A join moves only the new member's partitions, and a leave moves only the old member's.
 func TestOnlyWhatMustMoveMoves(t *testing.T) {
 	g, c := crowd(t, 20, 100)
 	before := holders(g)
@@ -74,7 +74,7 @@ func TestOnlyWhatMustMoveMoves(t *testing.T) {
 	}
 }
 
-// Loads differ by one at most, and those who are too many idle without a word.
+// Loads differ by at most one, and surplus members are idle.
 func TestLoadsAreLevelAndExtraMembersIdle(t *testing.T) {
 	for _, n := range []struct{ members, partitions int }{{7, 100}, {10, 3}, {1, 1}, {3, 3}} {
 		g, _ := crowd(t, n.members, n.partitions)
@@ -101,8 +101,8 @@ func TestLoadsAreLevelAndExtraMembersIdle(t *testing.T) {
 	}
 }
 
-// A partition is given out only after who had it has said that it stopped, and who keeps its
-// partitions is told nothing.
+// A partition is reassigned only after its holder has released it. Unaffected members get no new
+// assignment.
 func TestGivenUpBeforeGivenOut(t *testing.T) {
 	g, c := crowd(t, 2, 4)
 	versions := []int64{g.Members[0].Version, g.Members[1].Version}
@@ -129,7 +129,7 @@ func TestGivenUpBeforeGivenOut(t *testing.T) {
 	settle(t, g)
 }
 
-// A static member that comes back has what it had, under new epochs, and nobody moves.
+// A returning static member keeps its partitions under new epochs, and nothing moves.
 func TestStaticMemberReturns(t *testing.T) {
 	g, c := crowd(t, 3, 9)
 	join := func(id string) *Member {
@@ -160,7 +160,7 @@ func TestStaticMemberReturns(t *testing.T) {
 	}
 }
 
-// 200 members and 1,000 partitions: what one more costs.
+// The cost of one more member in a group with 200 members and 1,000 partitions.
 func BenchmarkJoinOfOneMore(b *testing.B) {
 	g, c := crowd(b, 200, 1000)
 	b.ResetTimer()

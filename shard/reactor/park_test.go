@@ -11,14 +11,13 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/mem"
 )
 
-// handClock goes on when it is told to.
+// handClock is a manually advanced clock.
 type handClock struct{ now int64 }
 
 func (c *handClock) Now() int64       { return 1_700_000_000e9 + c.now }
 func (c *handClock) Monotonic() int64 { return c.now }
 
-// A shard without work sleeps longer and longer: each sleep costs more than the turn
-// behind it.
+// An idle shard sleeps longer and longer, because each sleep costs more than the turn after it.
 func TestShardWithoutWorkSleepsLong(t *testing.T) {
 	clock := &handClock{now: 1}
 	node, err := StartStepwise(StepOptions{
@@ -45,14 +44,14 @@ func TestShardWithoutWorkSleepsLong(t *testing.T) {
 		}
 		return count
 	}
-	sleeps(80 * time.Second) // what the start has written goes to its segments after a minute
+	sleeps(80 * time.Second) // startup's writes reach their segments after a minute
 	if !node.Ready() {
 		t.Fatal("the node is not ready")
 	}
 	if n := sleeps(100 * time.Second); n > 120 {
 		t.Errorf("%d sleeps in 100 s without work", n)
 	}
-	node.loops[0].links[0].Reactor = node.loops[0].links[0].Shard // nobody reads the answers
+	node.loops[0].links[0].Reactor = node.loops[0].links[0].Shard // the responses are not read
 	for _, kind := range []mail.RequestKind{mail.RequestFetch, mail.RequestGroup} {
 		node.loops[0].links[0].Requests.Push(mail.Request{Kind: kind, Partition: 99})
 	}

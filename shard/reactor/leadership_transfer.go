@@ -10,7 +10,7 @@ import (
 // partitions.
 const transferPollInterval = 5 * time.Millisecond
 
-// transferRequest is the handoff request to one shard, and its result.
+// transferRequest is the leadership transfer request to one shard, and its result.
 type transferRequest struct{ requested, done atomic.Bool }
 
 // TransferLeaderships moves this node's leaderships to other nodes, while it can still redirect
@@ -30,7 +30,7 @@ func (n *Node) TransferLeaderships(limit time.Duration) bool {
 	return true
 }
 
-// RequestTransfer runs one step of TransferLeaderships, and reports whether the handoff is
+// RequestTransfer runs one step of TransferLeaderships, and reports whether the transfer is
 // complete.
 func (n *Node) RequestTransfer() bool {
 	if !slices.ContainsFunc(n.loops, func(l *Loop) bool { return !l.transfer.done.Load() }) {

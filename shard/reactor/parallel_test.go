@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Each number comes once, never more than parallelismMax at a time, and all are done at the end.
+// Each index is visited once, at most parallelismMax at a time, and all have finished on return.
 func TestTogether(t *testing.T) {
 	for _, n := range []int{0, 1, parallelismMax - 1, parallelismMax, 5*parallelismMax + 3} {
 		calls := make([]atomic.Int32, n)

@@ -19,8 +19,7 @@ func largeJoining(id string) *JoinParams {
 	return j
 }
 
-// A group takes members in until its record has no room, says so, and takes another one when one
-// has left.
+// A group rejects members once its record is full, and accepts one again after another has left.
 func TestMembersAreBoundedByBytes(t *testing.T) {
 	g, topics := New("g", Stream, 0, 1), &catalog{epoch: 1, topics: map[string]*core.Topic{}}
 	var refused error
@@ -36,7 +35,7 @@ func TestMembersAreBoundedByBytes(t *testing.T) {
 		got < core.GroupRecordBytesMax*3/4 {
 		t.Errorf("the record has %d bytes", got)
 	}
-	if _, err := g.Join(largeJoining("member-0"), topics, 0); err != nil { // it brings nothing more
+	if _, err := g.Join(largeJoining("member-0"), topics, 0); err != nil { // it adds no size
 		t.Errorf("a member that is there: %v", err)
 	}
 	g.Leave(g.Member("member-0"), false, 1, 0)
@@ -45,7 +44,7 @@ func TestMembersAreBoundedByBytes(t *testing.T) {
 	}
 }
 
-// Topics that do not fit are left out, and never those that the group shares already.
+// New topics that do not fit are left out, but topics that are already assigned never are.
 func TestTopicsThatDoNotFitAreLeftOut(t *testing.T) {
 	g, topics := New("g", Stream, 0, 1), &catalog{epoch: 1, topics: map[string]*core.Topic{}}
 	g.SizeMax = 3000

@@ -15,7 +15,8 @@ type deadRange struct {
 	attempts   uint16
 }
 
-// deadRangeBytes is the maximum size of a Place in a snapshot, excluding its text: 9+9+3+1+2 bytes.
+// deadRangeBytes is the maximum size of a DeadRange in a snapshot, excluding its text: 9+9+3+1+2
+// bytes.
 const deadRangeBytes = core.QueuePositionsBytesMax / core.QueuePositionsMax
 
 // DeadRange is a range of dead records below low.
@@ -69,7 +70,7 @@ func (w *Window) removeDead(from, next int64) {
 	w.deadRanges = left
 }
 
-// TrimDeadRanges forgets the oldest ranges of dead records below low, keeping no more than most.
+// TrimDeadRanges forgets the oldest ranges of dead records below low, keeping at most limit.
 func (w *Window) TrimDeadRanges(limit int) {
 	if n := len(w.deadRanges); n > limit {
 		w.removeDead(w.deadRanges[0].base, w.deadRanges[n-limit-1].next)
@@ -82,7 +83,7 @@ func (w *Window) DeadRangeBytes() int { return deadRangeBytes * len(w.deadRanges
 // DeadRangeCount returns the number of ranges of dead records below low.
 func (w *Window) DeadRangeCount() int { return len(w.deadRanges) }
 
-// AppendDeadRanges appends up to most ranges of dead records, starting at offset from.
+// AppendDeadRanges appends up to limit ranges of dead records, starting at offset from.
 func (w *Window) AppendDeadRanges(list []DeadRange, from int64, limit int) []DeadRange {
 	for i := range w.deadRanges {
 		p := &w.deadRanges[i]

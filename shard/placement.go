@@ -8,7 +8,7 @@ import (
 	"github.com/pulsemq/pulsemq/shard/metadata"
 )
 
-// Placement is a partition of a topic.
+// Placement identifies a partition of a topic, and the nodes that its replicas are moving between.
 type Placement metadata.Placement
 
 func (at Placement) appointment() replica.Appointment {
@@ -36,8 +36,8 @@ func (m *Machine) Placements(state *cluster.Metadata) (placements []Placement) {
 		if core.ShardOf(id, m.Options.Shards) != m.Options.Shard {
 			continue
 		}
-		// Also open a replica that this metadata omits. Newer metadata may include it again, which
-		// its promise reveals.
+		// Also open a replica that this metadata omits. Newer metadata may assign it to this node
+		// again, and the replica's stored leader epoch shows whether that is so.
 		at := Placement(metadata.PlacementOf(state, id))
 		if a := at.appointment(); !m.clustered() || a.Includes(m.Options.Rules.Node) ||
 			m.Store.Exists(at.identity()) {

@@ -39,7 +39,7 @@ func (l *lagLookups) end() {
 
 func (l *lagLookups) add(offset core.Offset) { l.wanted = append(l.wanted, offset) }
 
-// start looks up the wanted offsets of the partition at index place, within the budget.
+// start looks up the wanted offsets of the partition at an index, within the budget.
 func (l *lagLookups) start(p *Cursors, index int) {
 	if index >= l.from && len(l.wanted) > 0 {
 		slices.Sort(l.wanted) // they came in no order
