@@ -76,7 +76,7 @@ func (a *acceptor) run(l *net.TCPListener, admit func(conn *net.TCPConn, enrolle
 }
 
 // checkFreeDescriptors returns an error if the process lacks the descriptors to duplicate this
-// connection and all those being enrolled.
+// connection and all the others that are being registered.
 func (a *acceptor) checkFreeDescriptors(conn *net.TCPConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 
 // This file decides when a connection is admitted and whether it may stay open.
 
-// expectLogin removes all permissions from a new connection if authentication is required.
+// expectLogin marks a new connection as unauthenticated if authentication is required. If too many
+// connections are waiting to authenticate, it closes the oldest.
 func (c *Conn) expectLogin() {
 	g := &c.reactor.auth
 	if !g.required {
@@ -25,7 +26,8 @@ func (c *Conn) expectLogin() {
 	}
 }
 
-// enforcePolicy applies the latest policy before the session receives bytes or a shard's response.
+// enforcePolicy applies the latest access policy before the session receives input or records. It
+// also closes a connection that sends too much without authenticating.
 func (c *Conn) enforcePolicy() {
 	if c.login.policy != c.reactor.auth.policy {
 		c.checkAccess()
@@ -35,8 +37,8 @@ func (c *Conn) enforcePolicy() {
 	}
 }
 
-// checkAccess checks a connection against the policy, the certificates and the clock. It runs on
-// every tick, which limits how long revoked access lasts.
+// checkAccess closes a connection whose credentials have been revoked or have expired, or that did
+// not authenticate in time. It runs on every tick, which limits how long revoked access lasts.
 func (c *Conn) checkAccess() {
 	r, l := c.reactor, &c.login
 	g := &r.auth
@@ -82,13 +84,15 @@ func (c *Conn) certificateProblem() string {
 	return ""
 }
 
-// ownChangeGrace is how long a connection may wait for the response to a change of users.
+// ownChangeGrace is how long a connection that revoked its own credentials stays open to receive
+// the response.
 const ownChangeGrace = time.Second
 
-// BeginAccessChange keeps the connection open briefly if the change that it requests ends its own
-// login. Otherwise, users who change their own password might never learn that the change
-// succeeded. In that time, the connection's requests are discarded and it gets no records. A login
-// that has already ended cannot extend the grace period.
+// BeginAccessChange is called when the client requests a change to users or grants. If the change
+// revokes the client's own credentials, the connection stays open for ownChangeGrace. Otherwise,
+// users who change their own password might never learn that the change succeeded. During that
+// time, the connection's requests are discarded and it gets no records. A connection whose
+// credentials are already invalid cannot extend the grace period.
 func (c *Conn) BeginAccessChange() {
 	r, l := c.reactor, &c.login
 	if l.identity != nil && r.auth.policy.InvalidReason(l.identity, r.Wall()) == "" {

@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// backlogRequestsMax limits the rejectable requests waiting for space in one shard's ring. It
-	// equals the windows of 16 connections. Beyond that, requests get OVERLOADED.
+	// backlogRequestsMax limits the client requests that wait for space in one shard's ring. It
+	// equals the in-flight limit of 16 connections. Further requests get OVERLOADED, except those
+	// sent with Conn.Submit.
 	backlogRequestsMax = 16384
 
 	// overloadedWaitMs is the retry delay sent with OVERLOADED. It is long enough for a full ring
@@ -21,7 +22,7 @@ var ErrOverloaded = &proto.Error{Code: proto.CodeOverloaded,
 	Text:   "the broker is too busy to accept the request; try again shortly",
 	WaitMs: overloadedWaitMs}
 
-// backlogHasSpace reports whether a shard's backlog has space for a rejectable request.
+// backlogHasSpace reports whether a shard's backlog has space for another client request.
 func (r *Reactor) backlogHasSpace(shard core.ShardID) bool {
 	return r.backlogs[shard].Len() < backlogRequestsMax
 }
@@ -62,7 +63,7 @@ func (r *Reactor) commitRequest(shard core.ShardID, q *mail.Request) {
 	r.unpublished[shard] = true
 }
 
-// Return gives batches back to the shard that lent them. It ignores nil.
+// Return releases record batches to the shard that owns their memory. It ignores nil.
 func (r *Reactor) Return(shard core.ShardID, batches *mail.Batches) {
 	if batches != nil {
 		r.send(shard, &mail.Request{Kind: mail.RequestReturn, Batches: batches})

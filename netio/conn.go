@@ -74,8 +74,9 @@ func (c *Conn) IdleTime() int64 { return c.reactor.uptime - c.lastReadAt }
 // batch goes straight into its slab. It returns nil if any buffer will do.
 func (c *Conn) ReadBuffer() []byte { return c.readBuffer }
 
-// TrySubmit sends a request to a shard, which responds to the session. If the backlog is full, Ask
-// returns false, the caller still owns the request, and the client should get OVERLOADED.
+// TrySubmit sends a request to a shard, which responds to the session. It returns false if the
+// shard's backlog is full. The caller then still owns the request, and should return OVERLOADED to
+// the client.
 func (c *Conn) TrySubmit(shard core.ShardID, request *mail.Request) bool {
 	if !c.reactor.backlogHasSpace(shard) {
 		return false
@@ -87,15 +88,16 @@ func (c *Conn) TrySubmit(shard core.ShardID, request *mail.Request) bool {
 	return true
 }
 
-// Submit sends a request that cannot be rejected, such as one that returns or ends a resource.
-// These are bounded, because there is at most one for each resource lent or started earlier.
+// Submit sends a request to a shard even if its backlog is full. Use it for requests that must not
+// fail, such as one that releases a resource. The backlog stays bounded, because there is at most
+// one such request for each resource acquired earlier.
 func (c *Conn) Submit(shard core.ShardID, request *mail.Request) {
 	request.Conn = c.ref
 	c.usedShards |= 1 << shard
 	c.reactor.send(shard, request)
 }
 
-// AwaitTurn schedules a call to the session's Room on the reactor's next turn, to retry requests
+// AwaitTurn schedules a call to the session's Resume on the reactor's next turn, to retry requests
 // that found a backlog full.
 func (c *Conn) AwaitTurn() {
 	if !c.waiting {

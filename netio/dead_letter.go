@@ -5,17 +5,18 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A replay writes a dead letter to the topic in its mq-topic header, with the permissions of whoever
-// runs the replay. Several topics can share a dead-letter topic, so its producers must not be able
-// to name each other's topics. See ADR 64.
+// Replaying a dead-lettered message writes it to the topic in its mq-topic header, with the
+// permissions of the user who runs the replay. Several topics can share a dead-letter topic, so a
+// client that writes to it may put a topic in that header only if it has access to that topic. See
+// ADR 64.
 
 // deadLetterBytesMax limits a compressed batch that the reactor decompresses for this check.
 const deadLetterBytesMax = 4 << 20
 
-// deadLetterCheck remembers whether the batches for the last topic need the check. Batches for
-// other topics cost only the comparisons in update.
+// deadLetterCheck caches whether the topic that a connection last produced to is a dead-letter
+// topic, so that most batches cost only the comparisons in update.
 type deadLetterCheck struct {
-	epoch uint64 // gate.changes when topic was looked up
+	epoch uint64 // authState.changes when topic was looked up
 	topic *core.Topic
 	// target is the name of the dead-letter topic that the batches go to, or "".
 	target string
@@ -63,7 +64,7 @@ func (c *Conn) allowDeadLetters(target string, b proto.Batch) *proto.Error {
 	return nil
 }
 
-// mayDeadLetter reports whether the connection may write dead letters for a topic. Consumers may,
+// mayDeadLetter reports whether the connection may dead-letter a topic's messages. Consumers may,
 // because libraries dead-letter the messages that they fail to process.
 func (c *Conn) mayDeadLetter(topic string) bool {
 	rights := c.Permissions().On(proto.ResourceTopic, topic)

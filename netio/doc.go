@@ -1,4 +1,7 @@
-// Package netio is the broker's network layer. It links client connections to the shards' rings.
+// Package netio is the broker's network layer. It connects clients to shards, which are the threads
+// that own the partitions. A Reactor is a network thread. It exchanges requests and responses with
+// each shard through a pair of lock-free ring buffers, called rings. A turn is one pass in which a
+// reactor reads those responses.
 //
 //	             one event loop of gnet, one thread
 //	           ┌─────────────────────────────────────────────┐
@@ -8,9 +11,10 @@
 //	             stream     output,  protocol    slots,
 //	                        Ingest               backlogs
 //
-// A Reactor serves sessions of several protocols. Each Listener specifies the Kind of session for
-// its connections, and netio/native implements the broker's own protocol. A session deals with
-// frames, commands and responses. It uses sockets, buffers and rings only through its Conn.
+// A Reactor serves sessions of several protocols. Each Listener has a SessionFactory for its
+// protocol: netio/native implements the broker's own, and netio/kafka implements Kafka's. A session
+// deals with frames, commands and responses. It uses sockets, buffers and rings only through its
+// Conn.
 //
 // Conn, Session and Reactor are state machines, like the shard. Their inputs are bytes, shard
 // responses and ticks. Their outputs are writes to a core.Conn and requests in rings. They have no
@@ -24,17 +28,18 @@
 //
 // # Authentication and authorization
 //
-// Logins, permissions and quotas are implemented below the sessions, so all protocols share them.
-// admission.go checks connections against the policy, login.go runs authentication off the
-// reactor's thread, rights.go checks permissions, and quota.go throttles. local.go serves the Unix
-// socket in the data directory.
+// Authentication, permissions and quotas are implemented below the sessions, so all protocols share
+// them. admission.go checks connections against the policy, login.go runs authentication off the
+// reactor's thread, permissions.go checks permissions, and quota.go throttles. local.go serves the
+// Unix socket in the data directory.
 //
 // # Incoming batches
 //
 // Once a session knows a batch's destination, it streams the batch to Ingest. The batch is copied
-// once, in cache-sized chunks, and checksummed along the way. The rest of a large batch is read
-// from the socket straight into the slab. A rejected batch (too large, corrupt, or no slab
-// available) is dropped, and the session skips to the data after it.
+// once into a slab, a block of the shard's memory outside the Go heap. It is checksummed along the
+// way, in cache-sized chunks. The rest of a large batch is read from the socket straight into the
+// slab. A rejected batch (too large, corrupt, or no slab available) is dropped, and the session
+// skips to the data after it.
 //
 // # Outgoing responses
 //
@@ -49,5 +54,5 @@
 //	output of a connection         send buffer       the session stops fetching, then Conn.Slow
 //	connections, total and per IP  count             refused, with an error if the protocol allows
 //
-// Each kind of session has further limits of its own.
+// Each protocol has further limits of its own.
 package netio

@@ -5,8 +5,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Receive handles incoming bytes, which need not align with frames. Bytes that were read into Room
-// are already in place.
+// Receive handles incoming bytes, which need not align with frames. Bytes that were read into
+// ReadBuffer are already in place.
 func (c *Conn) Receive(b []byte) {
 	r := c.reactor
 	r.beginEvent()

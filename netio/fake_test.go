@@ -11,13 +11,13 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// testClock is moved by hand.
+// testClock is advanced manually.
 type testClock struct{ now int64 }
 
 func (c *testClock) Now() int64       { return c.now }
 func (c *testClock) Monotonic() int64 { return c.now }
 
-// testSocket keeps what is written to it, and takes as much as it has room for.
+// testSocket records what is written to it, and accepts bytes up to its capacity.
 type testSocket struct {
 	sent     []byte
 	buffered int
@@ -51,7 +51,7 @@ func (s *testSocket) Close() {
 	s.conn.OnClose()
 }
 
-// testSlabs counts those that are out.
+// testSlabs counts the slabs in use.
 type testSlabs struct{ out int }
 
 func (a *testSlabs) Get(n int) *core.Slab {
@@ -89,8 +89,8 @@ func testReactor(shards int) (*Reactor, *testClock, []*mail.Link) {
 			BatchRecordsMax: 100}}), clock, links
 }
 
-// echo is a protocol that says everything again, behind its name, and asks a shard when it is
-// sent a question mark.
+// echo is a protocol that echoes its input, prefixed with its name. A question mark makes it send a
+// request to a shard.
 type echo string
 
 func (e echo) Open(c *Conn) Session { return &echoSession{name: string(e), conn: c} }
@@ -137,7 +137,7 @@ func (s *echoSession) Resume()    {}
 func (s *echoSession) Busy() bool { return s.busy }
 func (s *echoSession) OnClose()   { s.lost++ }
 
-// testBatch has some records of some bytes.
+// testBatch returns a batch with the given number and size of records.
 func testBatch(t *testing.T, records, bytesEach int) []byte {
 	t.Helper()
 	var b proto.BatchBuilder

@@ -34,7 +34,7 @@ type handshakes struct {
 	log      *slog.Logger
 	config   *tls.Config
 	limit    int           // limit on handshakes in progress
-	tokens   chan struct{} // one per handshake in the last second
+	tokens   chan struct{} // rate limiter: holds one per handshake in the last second
 	failures atomic.Uint64
 
 	mu       sync.Mutex
@@ -60,7 +60,8 @@ func newHandshakes(security *Security, limit int, log *slog.Logger) *handshakes 
 	return h
 }
 
-// awaitToken is called after the ClientHello, so silent sockets use no tokens.
+// awaitToken is called after the ClientHello, so clients that send nothing do not count toward the
+// rate limit.
 func (h *handshakes) awaitToken(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	select {
 	case h.tokens <- struct{}{}:
@@ -191,7 +192,7 @@ func (s *Server) startTLS(conn *net.TCPConn, c *socket) {
 			return
 		}
 		s.forget(c)
-		var last []byte // the alert has been written
+		var last []byte // crypto/tls has already sent its alert
 		header, plain := errors.AsType[tls.RecordHeaderError](err)
 		if encode := s.listeners[c.listener].Refuse; plain && header.Conn != nil && encode != nil {
 			last = encode(errTLSRequired)

@@ -191,8 +191,8 @@ func (in *Ingest) Drop() {
 	}
 }
 
-// pack handles a complete batch that may share a slab. The batch is verified in place and copied
-// only if it is valid.
+// pack handles a complete batch that may share a slab with other batches. The batch is verified in
+// place and copied only if it is valid.
 func (in *Ingest) pack(to *Destination, b proto.Batch, left int) *proto.Error {
 	if e := in.checkHeader(b, to.RepairTime); e != nil {
 		return e

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// However a batch comes, in pieces of any size, copied or read into place, its shard gets it whole;
-// a bad one is refused, and no slab is lost.
+// A batch reaches its shard intact however it is split, and whether it is copied or read in place.
+// An invalid batch is rejected, and no slab leaks.
 func TestIngest(t *testing.T) {
 	batches := [][]byte{testBatch(t, 1, 100), testBatch(t, 20, 100), testBatch(t, 100, 100),
 		testBatch(t, 101, 100), testBatch(t, 1, 100<<10)}

@@ -60,14 +60,16 @@ func (c *connectionLimits) acquire(key limitKey) *proto.Error {
 	return nil
 }
 
-// fullFor reports whether the total limit, and only that, keeps out a connection from an address.
+// fullFor reports whether the total limit has been reached while the address is still below its
+// per-IP limit.
 func (c *connectionLimits) fullFor(key limitKey) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.count >= c.max && c.perIP[key] < c.perIPMax
 }
 
-// forceAcquire counts a connection that replaces one which is about to be closed.
+// forceAcquire counts a connection without checking the limits. The connection replaces one that is
+// about to be closed.
 func (c *connectionLimits) forceAcquire(key limitKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

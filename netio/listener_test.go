@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A name may stand for addresses that this machine does not have: one that works is enough.
+// A host name may resolve to addresses that this machine does not have. One usable address is
+// enough.
 func TestListenOnWhatThereIs(t *testing.T) {
 	const absent = "192.0.2.1" // for documentation only
 	listen := func(port int, hosts ...string) error {

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// SocketName is the Unix socket in the data directory. Its clients have full access without a
-	// login, since they could read and write the directory anyway.
+	// SocketName is the Unix socket in the data directory. Its clients have full access without
+	// authenticating, since they could read and write the directory anyway.
 	SocketName = "admin.sock"
 
-	// localPrefix starts the principal of a client of that socket. Its user ID follows.
+	// localPrefix and a Unix user ID form the principal name of a client of that socket.
 	localPrefix = "local:"
 
 	// socketPathBytesMax is the longest Unix socket path that works on every system.

@@ -40,7 +40,7 @@ var (
 type LoginStep struct {
 	Reply    []byte
 	Done     bool          // the connection is logged in
-	Lifetime time.Duration // of a token; 0 for a login without a known end
+	Lifetime time.Duration // of a token; 0 if the credentials have no known expiry
 	Err      *proto.Error
 }
 

@@ -70,11 +70,13 @@ func (r *Reactor) Topic(name string, id [16]byte) (*core.Topic, *proto.Error) {
 	return nil, r.UnlessStale(UnknownTopicName(name))
 }
 
-// Stale reports whether this node is out of touch with its cluster.
+// Stale reports whether this node has lost contact with its cluster, so its metadata may be
+// outdated.
 func (r *Reactor) Stale() bool { return r.views.Stale() != "" }
 
-// UnlessStale returns e, unless it reports an unknown topic or partition while this node is out of
-// touch with its cluster. It may have been created since, so the client gets a retriable error instead.
+// UnlessStale returns e, unless it reports an unknown topic or partition while the metadata is
+// stale. The topic or partition may have been created since, so the client gets a retriable error
+// instead.
 func (r *Reactor) UnlessStale(e *proto.Error) *proto.Error {
 	reason := r.views.Stale()
 	if reason == "" || e.Code != proto.CodeUnknownTopic && e.Code != proto.CodeInvalidPartition {

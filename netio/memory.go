@@ -22,9 +22,10 @@ const (
 	queuedResponseBytesMax = 256 << 10
 )
 
-// Reservation is a part of its reactor's memory for requests. The zero value holds nothing.
+// Reservation is memory reserved from a reactor's budget for requests. The zero value holds
+// nothing.
 type Reservation struct {
-	principal *Principal // nil without a login
+	principal *Principal // nil if not authenticated
 	bytes     int
 	// Small selects the budget for small requests, which large requests can't use up.
 	Small bool
@@ -53,7 +54,8 @@ func (r *Reactor) ReservationMax() int { return r.large.max / 4 * 3 }
 // Reserved returns the size of all reservations.
 func (r *Reactor) Reserved() int { return r.large.used + r.small.used }
 
-// Loan returns a loan from the broker's memory pool, for a protocol's own budget.
+// Loan lets a protocol's budget, which has own bytes guaranteed, borrow more from the broker's
+// memory pool.
 func (r *Reactor) Loan(own int) core.Loan { return r.pool.Loan(own) }
 
 // CanReserve reports whether the budget for large requests and the principal's share of it have room.
@@ -63,8 +65,8 @@ func (c *Conn) CanReserve(bytes int) bool { return c.canReserve(false, bytes) }
 func (c *Conn) CanReserveSmall(bytes int) bool { return c.canReserve(true, bytes) }
 
 // canReserve lets an authenticated principal use a quarter of the budget even if others have
-// emptied the pool. The pool is then overdrawn, and limitUnsent repays it if unread responses have
-// taken it. An administrator gets that quarter even if others have filled the budget.
+// emptied the pool. That overcommits the pool. If unread responses hold the memory, limitUnsent
+// then frees it. An administrator gets that quarter even if others have filled the budget.
 func (c *Conn) canReserve(small bool, bytes int) bool {
 	p := c.Principal
 	b, byPrincipal := c.reactor.budgetOf(small, p)
@@ -112,13 +114,13 @@ func (r *Reactor) unsentLimit() int { return min(r.settings.Unsent.Max, r.unsent
 func (r *Reactor) FlushDue() bool { return r.unflushed > r.unsentLimit()/8 }
 
 // AwaitDrain reports whether a session should wait for the socket to accept its queued responses
-// before it builds another. If so, the session's Room is called later. Unlike record batches, these
-// responses are on the heap, in one buffer that is copied as it grows.
+// before it builds another. If so, the session's Resume is called later. Unlike record batches,
+// these responses are on the heap, in one buffer that is copied as it grows.
 func (c *Conn) AwaitDrain() bool {
 	if c.out.headBytes() <= queuedResponseBytesMax {
 		return false
 	}
-	if !c.blocked { // the next flush may write everything, and then unblock would not call Room
+	if !c.blocked { // the next flush may write everything, and then unblock would not call Resume
 		c.AwaitTurn()
 	}
 	return true
@@ -127,8 +129,8 @@ func (c *Conn) AwaitDrain() bool {
 // unsentBytes is the output that the connection keeps on the heap.
 func (c *Conn) unsentBytes() int { return c.socket.Buffered() + c.out.headBytes() }
 
-// limitUnsent keeps unread responses within their budget, after an event of the connection current,
-// which may be nil.
+// limitUnsent keeps unread responses within their budget. current is the connection whose event is
+// being handled, or nil.
 func (r *Reactor) limitUnsent(current *Conn) {
 	if r.unsent > r.settings.Unsent.Guaranteed {
 		r.shedUnsent(r.unsentLimit(), 0, current)

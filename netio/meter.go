@@ -20,12 +20,12 @@ type meter struct {
 	produce, fetch bucket
 	connections    int // under meters.mu
 
-	// pendingEvictions is how many of the connections have to close to make room for other
-	// principals.
+	// pendingEvictions is how many of the connections must close to make room for other principals.
 	pendingEvictions atomic.Int64
 }
 
-// bucket is a token bucket as one number: the monotonic time at which all bytes are paid for.
+// bucket is a token bucket stored as one number: the monotonic time by which the quota's rate will
+// have covered all bytes charged so far.
 type bucket struct{ paid atomic.Int64 }
 
 func (b *bucket) charge(now int64, bytes int, perSecond uint64) {
@@ -40,13 +40,14 @@ func (b *bucket) charge(now int64, bytes int, perSecond uint64) {
 // debt returns how many nanoseconds the principal must wait. Zero or less means no wait.
 func (b *bucket) debt(now int64) int64 { return b.paid.Load() - now - quotaBurst }
 
-// idle reports whether the principal has no connections and has paid for all of its bytes.
+// idle reports whether the principal has no connections and its token buckets are full.
 func (m *meter) idle(now int64) bool {
 	return m.connections == 0 && max(m.produce.paid.Load(), m.fetch.paid.Load()) <= now
 }
 
-// meters has the meters of the principals that are connected or in debt, because reconnecting must
-// not clear a debt. Its lock is taken when a login begins or ends.
+// meters holds the meters of the principals that are connected or have recently used their quota,
+// because reconnecting must not reset a quota. It is locked when a connection authenticates or
+// closes.
 type meters struct {
 	mu     sync.Mutex
 	byName map[string]*meter

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A topic is reported once clients have asked for it over a span of missingSpanMin, which
-	// leaves out a client that only checks whether it exists.
+	// A topic is reported once clients have asked for it for at least missingSpanMin. This excludes
+	// a client that only checks whether it exists.
 	missingSpanMin = int64(5 * time.Second)
 	// missingTTL is a little longer than the time between a Kafka client's metadata refreshes.
 	missingTTL = int64(6 * time.Minute)
@@ -21,7 +21,7 @@ const (
 // missingTopics tracks the topics that clients wait for, by name.
 type missingTopics map[string]requestSpan
 
-// requestSpan is when a topic was first and last asked for, in Awake time.
+// requestSpan is when a topic was first and last asked for, in Reactor.Uptime.
 type requestSpan struct{ first, last int64 }
 
 // TopicMissing records that a client has asked for a topic that does not exist, and expects the

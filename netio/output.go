@@ -6,15 +6,15 @@ import (
 )
 
 const (
-	// copyBytesMax is the largest size at which record batches are copied after their head. Writing
-	// a few large slices is faster than writing many small ones.
+	// copyBytesMax is the largest size at which record batches are copied into the write buffer.
+	// Writing a few large slices is faster than writing many small ones.
 	copyBytesMax = 8 << 10
 
 	// controlBytesMax is the buffered size at which frames without records are written immediately.
 	controlBytesMax = 256 << 10
 )
 
-// Records is a queued frame: an encoded head followed by record batches.
+// Records is a queued frame: its encoded header and fields (the head), followed by record batches.
 type Records struct {
 	Shard   core.ShardID
 	Batches *mail.Batches // nil if there is only a head
@@ -51,7 +51,7 @@ type output struct {
 	headsSent   int // bytes of heads already written
 	chunk       int // size of the last write with records, which may still be buffered
 
-	// written counts the bytes passed to the socket, and taken those that it had accepted at the
+	// written counts the bytes passed to the socket, and accepted those that it had accepted at the
 	// last check. stuckSince is when it last made progress.
 	written    int64
 	accepted   int64
@@ -269,7 +269,7 @@ func (c *Conn) flushRecords() {
 			break
 		}
 		first = false
-		// Dequeue before writing, because a failed write calls Lost, which returns all queued
+		// Dequeue before writing, because a failed write calls OnClose, which returns all queued
 		// batches. These batches are returned after the write, which copies any bytes that the
 		// socket does not accept.
 		records, head := c.out.pop()
@@ -348,7 +348,7 @@ func (c *Conn) dropRecords() {
 const lingerTime = int64(2e9)
 
 // End closes the connection after its frames without records have been sent. The only further call
-// to the session is Lost.
+// to the session is OnClose.
 func (c *Conn) End() {
 	if c.state != connOpen {
 		return

@@ -23,8 +23,8 @@ const (
 // first of the batches, and after that only the shard does. A pack therefore ends with its event.
 //
 // Only complete, uncompressed batches are packed, because the shard copies and releases those in
-// the turn that receives them. A client that sends slowly or keeps the workers busy holds only
-// slabs sized for its own batches.
+// the turn that receives them. A batch that arrives slowly or needs decompression gets its own
+// slab, so it cannot pin a shared one.
 type packs []pack
 
 type pack struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// pausing is a session that wants no more bytes. Its first answer is too large for the socket.
+// pausing is a session that pauses reading. Its first response is too large for the socket.
 type pausing struct {
 	echoSession
 	received atomic.Int64
@@ -36,7 +36,7 @@ func (s *pausing) Receive(b []byte) {
 	}
 }
 
-// A pause reaches gnet's epoll, and outlasts gnet's own changes of it.
+// A pause changes gnet's epoll registration, and survives gnet's own changes to it.
 func TestPauseStopsReading(t *testing.T) {
 	must := func(_ any, err error) {
 		t.Helper()
@@ -52,7 +52,8 @@ func TestPauseStopsReading(t *testing.T) {
 			SendBufferMax: pausingAnswerBytes, SlowReaderTimeout: time.Hour}},
 		Links: [][]*mail.Link{links}, Views: views, Clock: clock,
 		Log: slog.New(slog.DiscardHandler),
-		Listeners: []Listener{{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return session }},
+		Listeners: []Listener{
+			{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return session }},
 			{Host: "127.0.0.1", NewFactory: func(*Reactor) SessionFactory { return echo("") }}},
 	})
 	must(nil, err)

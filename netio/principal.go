@@ -13,7 +13,7 @@ type Principal struct {
 	Name        string
 	permissions *access.Permissions
 
-	// The rest is zero without a login.
+	// The other fields are zero for Anonymous and unauthenticated.
 	key                     string
 	identity                *access.Identity // for its name and groups
 	connections             int
@@ -62,5 +62,5 @@ func (p *Principal) applyPolicy(policy *access.Policy) {
 	}
 }
 
-// viaSocket marks clients of the socket in the data directory, which need no login.
+// viaSocket marks clients of the socket in the data directory, which need not authenticate.
 const viaSocket = "socket"

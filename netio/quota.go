@@ -36,7 +36,8 @@ func (c *Conn) chargeProduce(bytes int) *proto.Error {
 	return nil
 }
 
-// holdAck delays an acknowledgment while its principal is in debt, and reports whether it did.
+// holdAck delays an acknowledgment while its principal is over its quota, and reports whether it
+// did.
 func (c *Conn) holdAck(shard core.ShardID, a *mail.Answer) bool {
 	p, r, debt := c.Principal, c.reactor, int64(0)
 	if p.quota.ProduceBytes != 0 && r.phase == Serving {
@@ -60,7 +61,7 @@ func (c *Conn) ChargeFetch(bytes int) {
 	}
 }
 
-// overFetchQuota reports whether the session must stop fetching until its Room is called.
+// overFetchQuota reports whether the session must stop fetching until its Resume is called.
 func (c *Conn) overFetchQuota() bool {
 	if c.FetchQuota() == 0 || c.Principal.meter.fetch.debt(c.reactor.now) <= 0 {
 		return false

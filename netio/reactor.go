@@ -24,7 +24,7 @@ type Reactor struct {
 
 	now       int64     // the monotonic clock at the current event
 	suspended int64     // total time that the process was suspended
-	uptime    int64     // now minus asleep
+	uptime    int64     // now minus suspended
 	view      core.View // the latest metadata at the current event
 	phase     Phase
 	auth      authState
@@ -39,7 +39,7 @@ type Reactor struct {
 	backlogs []core.Queue[mail.Request]
 	// unpublished marks links with requests that are not yet visible to the shard.
 	unpublished []bool
-	request     mail.Request // scratch request for place; zero when unused
+	request     mail.Request // scratch request for nextRequest; zero when unused
 	packs       packs
 
 	dirty   []*Conn // with output to be written at the end of the event

@@ -36,7 +36,7 @@ type Security struct {
 	Audit  core.Auditor
 	// Delegation is nil unless clients log in by certificate.
 	Delegation *secure.Delegation
-	// Timeout is the time from accept to login.
+	// Timeout limits the time from accepting a connection until it has authenticated.
 	Timeout time.Duration
 
 	steps  atomic.Int32 // authentication steps in progress
@@ -46,7 +46,8 @@ type Security struct {
 // AuthSession is a Session that serves nothing before authentication and authorizes every request.
 // Connections with other sessions are closed while authentication is required.
 type AuthSession interface {
-	// EndLogin tells the client, if its protocol can, why the connection is closed after the call.
+	// EndLogin sends the client the reason for the disconnect, if its protocol allows that. The
+	// connection is closed after the call.
 	EndLogin(why *proto.Error)
 }
 
@@ -59,7 +60,7 @@ type authState struct {
 	changes  uint64 // number of view changes
 
 	principals      map[string]*Principal    // connected principals, by name and groups
-	unauthenticated core.Queue[mail.ConnRef] // the newest connections, which may lack a login
+	unauthenticated core.Queue[mail.ConnRef] // recent connections, oldest first
 	overflow        core.Queue[mail.ConnRef] // the newest of them that are above the connection limit
 }
 
@@ -83,9 +84,9 @@ type transportAuth struct {
 // loginState is a connection's authentication state.
 type loginState struct {
 	transport       transportAuth
-	identity        *access.Identity // nil without a login
-	policy          *access.Policy   // of the last review
-	readRevocations uint32           // Principal.readRevocations at the last review
+	identity        *access.Identity // nil until authenticated
+	policy          *access.Policy   // as of the last checkAccess
+	readRevocations uint32           // Principal.readRevocations at the last checkAccess
 	hasRead         bool             // has used the consume or join permission
 
 	exchange *login.Exchange
@@ -93,9 +94,10 @@ type loginState struct {
 	optional bool // see Conn.OfferLogin
 	failures uint8
 
-	// graceUntil is the reactor time before which an ended login stays open; see BeginAccessChange.
+	// graceUntil is the Reactor.Now time until which the connection stays open with revoked
+	// credentials. See BeginAccessChange.
 	graceUntil int64
-	endReason  string // why the login has ended; it never resumes
+	endReason  string // why the credentials are no longer valid; never cleared
 }
 
 const reasonReadRevoked = "a read permission was revoked"
@@ -116,7 +118,7 @@ func (g *authState) acquire(id *access.Identity) (p *Principal, connections int)
 	return p, connections
 }
 
-// release undoes enter.
+// release undoes acquire.
 func (g *authState) release(p *Principal, now int64) {
 	if p.identity == nil {
 		return

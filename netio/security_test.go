@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// guardedRig is a reactor that requires logins, with one principal.
+// guardedRig is a reactor that requires authentication, with one principal.
 type guardedRig struct {
 	*Reactor
 	clock   *testClock
@@ -50,7 +50,7 @@ func newGuardedRig(quota proto.AccessQuota, rights ...proto.Right) *guardedRig {
 
 func (g *guardedRig) Record(core.AuditEvent) { g.audited++ }
 
-// give replaces what the principal has on all topics.
+// give replaces the principal's quota and its permissions on all topics.
 func (g *guardedRig) give(quota proto.AccessQuota, rights ...proto.Right) {
 	e := access.Entry{Name: "token:a", Quota: quota}
 	for _, right := range rights {

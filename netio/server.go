@@ -47,7 +47,7 @@ type Server struct {
 	network  network
 	accept   acceptor
 
-	security   *Security   // nil without logins
+	security   *Security   // nil without authentication
 	handshakes *handshakes // nil without TLS
 
 	views   *mail.Views
@@ -66,7 +66,7 @@ type ServerOptions struct {
 	Log   *slog.Logger
 	// CPUs holds the CPU for each reactor. If nil, the kernel chooses.
 	CPUs []int
-	// Security is nil for plain listeners without logins.
+	// Security is nil for plaintext listeners without authentication.
 	Security *Security
 	// Memory is the pool that the reactors borrow from. It may be nil.
 	Memory *core.MemoryPool
@@ -303,7 +303,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(late, err)
 }
 
-// await calls ask for every loop, and waits until all are done or the context ends.
+// await calls start for every loop, and waits until all are done or the context ends.
 func (s *Server) await(ctx context.Context, start func(*loop), done func(*loop) bool) error {
 	for _, l := range s.loops {
 		start(l)
@@ -354,8 +354,8 @@ func (s *Server) AddressesOf(name string) []net.Addr {
 // time is reported with its previous counters.
 const statsWaitMax = 200 * time.Millisecond
 
-// Stats returns copies of the reactors' counters, fresh ones if every reactor
-// takes a turn soon. It must not be called by a reactor or a shard.
+// Stats returns copies of the reactors' counters, after waiting up to statsWaitMax for fresh ones.
+// It must not be called by a reactor or a shard.
 func (s *Server) Stats() []*Stats {
 	for _, l := range s.loops {
 		l.reactor.snapshots.request()

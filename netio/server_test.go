@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Each listener has its own kind of sessions, and its own words for who is refused.
+// Each listener has its own session factory, and its own encoding of a refusal.
 func TestListenersMakeTheirSessions(t *testing.T) {
 	_, clock, links := testReactor(1)
 	views := &mail.Views{}
@@ -64,8 +64,8 @@ func TestListenersMakeTheirSessions(t *testing.T) {
 	}
 }
 
-// A reactor stands still by the monotonic clock: a wall clock that is set ahead is no reason
-// to restart the broker.
+// Stalls are measured with the monotonic clock, so a wall clock jump does not fail the health
+// check.
 func TestAlive(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	s := &Server{loops: []*loop{{reactor: r}}}

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Sessions of several kinds live on one reactor; each gets its own bytes and answers.
+// One reactor serves sessions of several protocols, and each gets only its own input and responses.
 func TestSeveralKindsOfSessions(t *testing.T) {
 	r, _, links := testReactor(1)
 	var sockets []*testSocket
@@ -48,7 +48,7 @@ func TestSeveralKindsOfSessions(t *testing.T) {
 	}
 }
 
-// A client that does not read hears why and is given up, whatever its session does.
+// A client that does not read gets an error and is disconnected, whatever its session does.
 func TestSlowClientsEnd(t *testing.T) {
 	r, clock, links := testReactor(1)
 	s := &testSocket{stuck: true}
@@ -71,8 +71,8 @@ func TestSlowClientsEnd(t *testing.T) {
 	}
 }
 
-// While the process stood still nobody wrote to the sockets. What happens before the tick that
-// learns of it gives no client up.
+// Time during which the process was suspended does not count as a stall, even in events before the
+// tick that detects the suspension.
 func TestPausesEndNoSlowClient(t *testing.T) {
 	r, clock, _ := testReactor(1)
 	s := &testSocket{stuck: true}
@@ -93,7 +93,7 @@ func TestPausesEndNoSlowClient(t *testing.T) {
 	}
 }
 
-// A withdrawn answer leaves those around it as they are, and pushes that have its number.
+// Withdrawing a response does not affect other responses, or pushes with the same ID.
 func TestWithdraw(t *testing.T) {
 	r, _, links := testReactor(1)
 	s := &testSocket{buffered: 1} // nothing with records is written now
@@ -120,7 +120,7 @@ func TestWithdraw(t *testing.T) {
 	}
 }
 
-// However heads are added and sent, each stands before its own records.
+// Each head is written just before its own records, in any order of queuing and flushing.
 func TestHeadsStayWithTheirRecords(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{}
@@ -150,7 +150,7 @@ func TestHeadsStayWithTheirRecords(t *testing.T) {
 	}
 }
 
-// What a busy connection has sent leaves no heads behind, also when it never has sent all.
+// Sent heads are freed even if the connection's queue is never empty.
 func TestHeadsOfABusyConnection(t *testing.T) {
 	r, _, _ := testReactor(1)
 	s := &testSocket{forgets: true}
@@ -168,7 +168,7 @@ func TestHeadsOfABusyConnection(t *testing.T) {
 	}
 }
 
-// A secret of one byte stands for TLS: what stands between socket and session sees all bytes.
+// A one-byte key stands in for TLS. The layer between socket and session sees all bytes.
 type secretStream struct {
 	*testSocket
 	key byte

@@ -13,9 +13,10 @@ type Settings struct {
 	// BatchBytesMax caps the max.message.bytes of every topic. 0 is core.BatchBytesMax.
 	BatchBytesMax int
 
-	// UnauthenticatedMax bounds the connections that wait for their login.
+	// UnauthenticatedMax bounds the connections that have not authenticated yet.
 	UnauthenticatedMax int
-	// OverflowMax bounds those of them that were accepted above network.max-connections.
+	// OverflowMax bounds the unauthenticated connections that were accepted above
+	// network.max-connections.
 	OverflowMax int
 
 	// The reactor's budgets from core.MemoryPlan. A Max of 0 is unlimited.

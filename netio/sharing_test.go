@@ -16,7 +16,8 @@ func (g *guardedRig) publish(entries ...access.Entry) {
 	g.views.Publish(policyView{policy: policy})
 }
 
-// connectAs opens a connection that the limits count, through the lobby if they are full.
+// connectAs opens a connection that counts toward the limits, as an overflow connection if they are
+// reached.
 func (g *guardedRig) connectAs(name string, limits *connectionLimits) *guardedSession {
 	c, session, _ := g.connect(false)
 	c.rawSocket = &socket{limits: limits}
@@ -68,7 +69,7 @@ func TestFullBrokerSharesConnectionsByPrincipal(t *testing.T) {
 	}
 }
 
-func TestSilentSocketsGiveWayInTheLobby(t *testing.T) {
+func TestIdleOverflowConnectionsAreClosedFirst(t *testing.T) {
 	g := newGuardedRig(proto.AccessQuota{})
 	g.settings.OverflowMax = 2
 	var sockets []*testSocket

@@ -10,7 +10,7 @@ import (
 // This file assigns, looks up and frees a reactor's connection slots.
 
 // Open registers a new connection and creates its session. The caller must pass input to Receive,
-// and call Lost when the connection is gone.
+// and call OnClose when the connection is gone.
 func (r *Reactor) Open(socket core.Conn, kind SessionFactory, address Address) *Conn {
 	r.beginEvent()
 	var number uint32

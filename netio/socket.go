@@ -25,7 +25,7 @@ type stream interface {
 // socket is a client's connection in a gnet loop.
 type socket struct {
 	loop          *loop
-	listener      int // listener index, which selects the session kind
+	listener      int // listener index, which selects the session factory
 	advertised    Address
 	stream        stream
 	events        gnet.Conn
@@ -33,7 +33,7 @@ type socket struct {
 	remote        string
 	address       limitKey
 	limits        *connectionLimits // the limits that count this socket
-	regularLimits *connectionLimits // the limits that apply after the lobby; nil outside it
+	regularLimits *connectionLimits // set only while this is an overflow connection
 	transport     transportAuth
 	closed        bool
 }

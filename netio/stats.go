@@ -31,7 +31,7 @@ type Stats struct {
 	WritesFailed       uint64 `metric:"pulsemq_writes_failed_total Failed writes to client connections."`
 	WindowBytesGranted int64  `metric:"pulsemq_window_bytes Total flow-control window granted to connections."`
 
-	// BusyNanos is the time spent on events of sockets and on turns.
+	// BusyNanos is the time spent handling socket events and turns.
 	BusyNanos int64
 
 	Logins       uint64 `metric:"pulsemq_logins_total Successful authentications of client connections."`

@@ -21,7 +21,7 @@ func (s *session) tooManyACLs() *proto.Error {
 }
 
 // errACLsHidden has the code SECURITY_DISABLED, which release 0.2 gave to every caller. A console
-// takes it to mean that there are no ACLs to show, and can fail on an authorization error.
+// interprets it to mean that there are no ACLs to show, and can fail on an authorization error.
 var errACLsHidden = invalidACL("permission denied: listing ACLs needs the secure permission on the cluster")
 
 // allowListing is allowSecurity for DescribeAcls. It audits no denial, because consoles keep asking.

@@ -60,8 +60,8 @@ type apiSpec struct {
 	serve    func(*session, *exchange) // nil if the request is handled as it streams in
 }
 
-// apis is sorted by key. Versions are offered in full ranges, because some clients send their
-// configured version without checking.
+// apis is sorted by key. Each API supports a wide range of versions, because some clients send
+// their configured version without checking.
 //
 // Produce is offered from version 0, although the record formats of versions 0 to 2 are rejected.
 // With a higher minimum, librdkafka assumes that the broker lacks compression.

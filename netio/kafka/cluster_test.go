@@ -22,7 +22,7 @@ func (threeNodeView) Brokers() (brokers []core.Broker) {
 	return brokers
 }
 
-// The shard decides which peers are silent: see TestIsolatedNodeReportsNoSilentPeers there.
+// The shard decides which peers are unreachable: see TestIsolatedNodeReportsNoSilentPeers there.
 func TestMetadataListsAllBrokersButSilentOnes(t *testing.T) {
 	for name, c := range map[string]struct {
 		stale  string

@@ -4,7 +4,7 @@
 //	size i32 | api i16 | version i16 | correlation i32 | client id | fields
 //
 // Produce is parsed as it streams in (parser.go, produce.go). Like a native batch, each batch goes
-// from the socket into a slab and becomes one shard request. Batches are stored and served as sent,
+// from the socket into a shard's memory and becomes one shard request. Batches need no conversion,
 // because PulseMQ uses Kafka's batch format. Fetch is also parsed by hand (fetch*.go), and can wait
 // on many partitions at once (watch.go). Other requests are less frequent: package kmsg decodes and
 // encodes them, and a plan (plan.go) queries the shards. Groups are in package shard/group.

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Every error has a name in Kafka's protocol that was chosen for it.
+// Every error code has an explicit mapping to a Kafka code.
 func TestEveryErrorIsTranslated(t *testing.T) {
 	for _, info := range proto.Codes() {
 		if _, ok := codes[info.Code]; !ok {

@@ -25,7 +25,7 @@ type exchange struct {
 	held int    // its share of session.held
 
 	memory netio.Reservation
-	waited bool // it has had its turn in the queue for memory
+	waited bool // it has reached the front of the memory wait queue
 
 	topics     []produceTopic
 	parts      []producePart

@@ -24,7 +24,7 @@ type testClock struct{ now int64 }
 func (c *testClock) Now() int64       { return c.now }
 func (c *testClock) Monotonic() int64 { return c.now }
 
-// testSocket keeps what is written to it.
+// testSocket records what is written to it.
 type testSocket struct {
 	sent     []byte
 	forgets  bool
@@ -56,7 +56,7 @@ func (s *testSocket) Close() {
 	s.conn.OnClose()
 }
 
-// testSlabs lend one slab again and again once it is back.
+// testSlabs reuses slabs once they are released.
 type testSlabs struct {
 	out   int
 	empty bool
@@ -89,7 +89,8 @@ type noKicks struct{}
 
 func (noKicks) Kick() {}
 
-// testView has the topic orders of four partitions, 16 to 19, and those that were created.
+// testView has the topic "orders" with four partitions, 16 to 19, and any topics that a test
+// creates.
 type testView struct {
 	core.View
 	topics []*core.Topic
@@ -140,7 +141,7 @@ func testTopic(id byte, name string, first core.PartitionID, partitions int) *co
 	return t
 }
 
-// bench is a reactor with one shard that keeps logs in memory and answers when it is told to.
+// bench is a reactor with one in-memory shard, which responds only when the test runs it.
 type bench struct {
 	t       testing.TB
 	clock   *testClock
@@ -214,7 +215,7 @@ func (b *bench) receive(p []byte) {
 	b.reactor.Flush()
 }
 
-// run lets shard and reactor work until nothing moves.
+// run steps the shard and the reactor until both are idle.
 func (b *bench) run() {
 	for moved := true; moved; {
 		moved = false
@@ -316,7 +317,7 @@ func (b *bench) admin(q *mail.Request) {
 	b.answer(q, a)
 }
 
-// fetch answers with all batches from an offset on, or has the request wait.
+// fetch responds with all batches from an offset on, or parks the request if there are none.
 func (b *bench) fetch(q *mail.Request, late bool) {
 	log := b.logs[q.Partition]
 	a := mail.Answer{Kind: mail.AnswerFetch, HighWatermark: core.Offset(len(log))}
@@ -334,7 +335,7 @@ func (b *bench) fetch(q *mail.Request, late bool) {
 	b.answer(q, a)
 }
 
-// expire ends the waits of all fetches.
+// expire times out all parked fetches.
 func (b *bench) expire() {
 	waiting := b.waiting
 	b.waiting = nil
@@ -344,7 +345,7 @@ func (b *bench) expire() {
 	b.run()
 }
 
-// request writes a request as a client does.
+// request encodes a request as a client does.
 func request(correlation int32, m kmsg.Request) []byte {
 	b := binary.BigEndian.AppendUint32(nil, 0)
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Key()))
@@ -360,7 +361,7 @@ func request(correlation int32, m kmsg.Request) []byte {
 	return b
 }
 
-// next reads the next answer that was sent, to the request that it has to belong to.
+// next reads the next response, which must belong to the given request.
 func next[M kmsg.Response](b *bench, correlation int32, version int16, m M) M {
 	b.t.Helper()
 	m.SetVersion(version)
@@ -407,7 +408,7 @@ func testBatch(t testing.TB, value string) []byte {
 	return bytes.Clone(batch)
 }
 
-// produce is a PRODUCE of one batch for each of the partitions.
+// produce returns a Produce request with one batch for each partition.
 func produce(version int16, acks int16, batch []byte, partitions ...int32) *kmsg.ProduceRequest {
 	m := kmsg.NewPtrProduceRequest()
 	m.Version, m.Acks, m.TimeoutMillis = version, acks, 1000
@@ -422,7 +423,7 @@ func produce(version int16, acks int16, batch []byte, partitions ...int32) *kmsg
 	return m
 }
 
-// fetchFrom is a FETCH of partitions 0 and up from an offset of each.
+// fetchFrom returns a Fetch request for partitions 0 and up, with one offset each.
 func fetchFrom(version int16, wait int32, offsets ...int64) *kmsg.FetchRequest {
 	m := kmsg.NewPtrFetchRequest()
 	m.Version, m.MaxWaitMillis, m.MinBytes, m.MaxBytes = version, wait, 1, 50<<20

@@ -45,11 +45,11 @@ type fetch struct {
 	full         bool // the response is full
 	largest      int  // largest first batch of a read; the next Fetch allows for that size
 
-	described  int // earlier parts have their high watermark or have requested it
+	described  int // next part for describeRest to check
 	describing int // high watermark requests in flight
 
 	waiting    bool
-	deadline   int64 // end of the wait, in Awake time
+	deadline   int64 // end of the wait, in Reactor.Uptime
 	wait       int64
 	polled     bool // some partitions have no watch and must be polled
 	throttleMs uint32

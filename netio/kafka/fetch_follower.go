@@ -14,8 +14,7 @@ import (
 
 const (
 	// redirectCooldown is how long the leader serves a consumer itself after redirecting it.
-	// Without the pause, a follower that turns the consumer away would keep it from reading
-	// anything.
+	// Without the pause, a follower that rejects the consumer would keep it from reading anything.
 	redirectCooldown = int64(30 * time.Second)
 
 	// redirectsMax bounds the redirects that a connection remembers. Beyond it, the leader serves the
@@ -23,7 +22,7 @@ const (
 	redirectsMax = 10_000
 )
 
-// redirects has, for each partition, the Awake time before which a connection is not redirected.
+// redirects holds, by partition, the Reactor.Uptime before which a connection is not redirected.
 type redirects struct {
 	until    map[core.PartitionID]int64
 	expireAt int64 // when every entry has expired

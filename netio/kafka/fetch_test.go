@@ -27,7 +27,7 @@ func TestFetchWaitsForTheFirst(t *testing.T) {
 			t.Errorf("partition %d: %+v", i, p)
 		}
 	}
-	// The others are still watched: only what has had records is read again.
+	// The other partitions are still watched, so only the one that had records is read again.
 	b.asked = 0
 	b.receive(request(2, fetchFrom(12, 500, 0, 0, 1, 0)))
 	b.run()
@@ -39,7 +39,7 @@ func TestFetchWaitsForTheFirst(t *testing.T) {
 	}
 }
 
-// When nothing comes, the answer is empty once the client's time is over. Watches go on.
+// Without new records, the response is empty after the client's maximum wait. Watches continue.
 func TestFetchEndsItsWait(t *testing.T) {
 	b := newBench(t)
 	b.receive(request(1, fetchFrom(12, 500, 0, 0)))
@@ -61,7 +61,7 @@ func TestFetchEndsItsWait(t *testing.T) {
 	}
 }
 
-// A FETCH of one partition leaves the wait to its shard.
+// For a Fetch of one partition, the shard does the waiting.
 func TestFetchOfOnePartition(t *testing.T) {
 	b := newBench(t)
 	m := fetchFrom(12, 500, 0)
@@ -87,7 +87,7 @@ func TestFetchEndsWithTheBroker(t *testing.T) {
 	}
 }
 
-// To read allocates nothing, from one partition or from several.
+// Fetching allocates nothing, from one partition or from several.
 func TestFetchAllocatesNothing(t *testing.T) {
 	for _, offsets := range [][]int64{{5}, {5, 5, 5}} {
 		b := newBench(t)
@@ -121,7 +121,7 @@ func TestFetchAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A client that has gone to another offset is not sent what the watch of its old one finds.
+// A client that seeks does not get the records found by the watch on its old offset.
 func TestFetchAfterASeek(t *testing.T) {
 	b := newBench(t)
 	b.receive(request(1, fetchFrom(12, 500, 0, 0)))
@@ -139,7 +139,7 @@ func TestFetchAfterASeek(t *testing.T) {
 	}
 }
 
-// What was found for an answer that is never sent goes back.
+// Batches that were read for a response that is never sent are released.
 func TestFetchThatIsLost(t *testing.T) {
 	b := newBench(t)
 	b.logs[16] = [][]byte{testBatch(t, "value")}
@@ -157,7 +157,7 @@ func TestFetchThatIsLost(t *testing.T) {
 	}
 }
 
-// Clients size their buffers by max_bytes: only an answer's first batch may exceed it.
+// Clients size their buffers by max_bytes, so only a response's first batch may exceed it.
 func TestFetchKeepsToItsBytes(t *testing.T) {
 	batch := testBatch(t, string(make([]byte, 200<<10)))
 	for limit, want := range map[int32]int{1: 1, 300 << 10: 1, 500 << 10: 2, 1 << 20: 4} {
@@ -178,7 +178,7 @@ func TestFetchKeepsToItsBytes(t *testing.T) {
 	}
 }
 
-// A partition with a backlog among idle ones is the only one that is read, and gets their bytes.
+// If only one partition has a backlog, only that one is read, and it gets the whole byte limit.
 func TestFetchOfOneBusyPartition(t *testing.T) {
 	b := newBench(t)
 	b.logs[16] = [][]byte{testBatch(t, "value")}

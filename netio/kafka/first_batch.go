@@ -7,13 +7,14 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A partition lets a Kafka producer that it does not know start at any sequence, because it may have
-// forgotten the producer. But if a new producer's first batch is rejected, the batches that follow
-// it in the pipeline must be rejected too, or they would overtake its retry. So a session remembers
-// the partitions to which it has sent sequence 0, until one of them stores a batch.
+// A partition accepts any first sequence number from an unknown Kafka producer, because it may have
+// expired that producer's state. But if a new producer's first batch is rejected, the batches that
+// follow it in the pipeline must be rejected too, or they would overtake its retry. So a session
+// remembers each partition to which it has sent sequence 0, until that partition stores a batch.
 
 const (
-	// firstBatchesMax bounds that memory. Further partitions accept any first sequence, as in Kafka.
+	// firstBatchesMax limits the partitions remembered. Further partitions accept any first
+	// sequence, as in Kafka.
 	firstBatchesMax = 1024
 	// firstBatchWait is how long a first batch is remembered. Its retry may have gone to another
 	// leader, and then this session never sees it stored.
@@ -25,7 +26,7 @@ type topicPartition struct {
 	number int32
 }
 
-// awaitsFirstBatch reports whether a partition must reject a producer that it does not know, unless
+// awaitsFirstBatch reports whether a partition must reject a batch from an unknown producer, unless
 // the batch has sequence 0.
 func (s *session) awaitsFirstBatch(p topicPartition) bool {
 	sent, found := s.firstBatches[p]

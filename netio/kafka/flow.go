@@ -94,7 +94,7 @@ func (s *session) shedHeld(bytes int) {
 	s.end(why, nil)
 }
 
-// holdFor is hold for memory that is released with the exchange x.
+// holdFor is like hold, for memory that is released with the exchange x.
 func (s *session) holdFor(x *exchange, bytes int) {
 	if s.hold(bytes) {
 		x.held += bytes

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/netio"
 )
 
-// heldBytesMax is the limit of the tests' reactors on the bytes of pending requests.
+// heldBytesMax is the test reactors' limit on the bytes of pending requests.
 const heldBytesMax = 32 << 20
 
 func TestProducersThatAreAheadAreNotRead(t *testing.T) {
@@ -42,7 +42,7 @@ func largeRequests() (metadata, unknownTopics []byte) {
 	return request(1, m), request(1, p)
 }
 
-// Many connections begin a request before any has sent much, and none ends it.
+// Many connections each start a request, and none finishes it.
 func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	metadata, unknownTopics := largeRequests()
 	for _, large := range [][]byte{metadata, unknownTopics} {
@@ -114,7 +114,7 @@ func TestSmallRequestsPassAFullReactor(t *testing.T) {
 	ask(b, fetchFrom(12, 0, 0, 0), kmsg.NewPtrFetchResponse())
 }
 
-// One client cannot fill the reactor with requests behind one that waits.
+// One client cannot fill the reactor with requests that are queued after a blocked one.
 func TestLargeRequestsThatWaitPauseReading(t *testing.T) {
 	b := newBench(t)
 	metadata, _ := largeRequests()

@@ -92,7 +92,7 @@ func (h *hintWriter) responseTags(w *writer) {
 }
 
 // fetchHint returns the leader to name with a partition's error, if it is newer than the one that
-// the client knows. A follower that turns a reader away names none, so the client refreshes its
+// the client knows. A follower that rejects a fetch gives no hint, so the client refreshes its
 // metadata and returns to the leader.
 func fetchHint(p *fetchPart, e *proto.Error) leaderHint {
 	hint := hintOf(e)

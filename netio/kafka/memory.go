@@ -34,8 +34,8 @@ const (
 	// freeBytesMax is the cost up to which a request reserves nothing, so heartbeats always pass.
 	freeBytesMax = 32 << 10
 
-	// listingBytes is the least that a request costs if its response is of unknown size. It limits
-	// how many of those the shards work on before the first response has been counted.
+	// listingBytes is the minimum cost of a request whose response size is unknown. It limits how
+	// many such requests are in flight before their actual size is known.
 	listingBytes = 512 << 10
 
 	// stepBytes covers a step of a plan, and createdTopicBytes a new topic's settings in a response.
@@ -84,7 +84,7 @@ func itemsCost(v reflect.Value) (bytes int) {
 }
 
 // listsState reports whether a small request can have a response as large as the broker's state,
-// which it keeps while it waits for shards.
+// and keeps that response in memory while it waits for shards.
 func listsState(m kmsg.Request) bool {
 	if m, ok := m.(*kmsg.OffsetFetchRequest); ok {
 		return m.Version >= 2 && m.Version < 8 && m.Topics == nil || slices.ContainsFunc(m.Groups,
@@ -106,8 +106,8 @@ func (s *session) canDecode(x *exchange) bool {
 		s.checkMemory(x, min(decodeCopies*len(x.body), s.reactor.ReservationMax()/2))
 }
 
-// checkMemory returns true if it is the exchange's turn and there is room. Otherwise the exchange
-// waits.
+// checkMemory reports whether cost bytes are available and no earlier request is waiting for
+// memory. Otherwise, it queues the exchange.
 func (s *session) checkMemory(x *exchange, cost int) bool {
 	if !s.conn.CanReserve(cost) || !x.waited && s.reactor.memoryWaits[s.conn.Principal] != nil {
 		s.awaitMemory(x, cost)
@@ -122,7 +122,7 @@ func (s *session) reserve(x *exchange, cost int) bool {
 	switch limit := s.reactor.ReservationMax(); {
 	case cost <= freeBytesMax:
 		return true
-	case !s.conn.LoggedIn(): // strangers have a small limit of their own
+	case !s.conn.LoggedIn(): // unauthenticated clients have their own small limit
 		return true
 	case cost > limit:
 		s.end("the request has too many items", proto.CodeFrameTooLarge.Errorf(
@@ -143,7 +143,7 @@ type memoryWait struct {
 	session   *session
 	exchange  *exchange
 	cost      int
-	deadline  int64 // Awake
+	deadline  int64 // Reactor.Uptime
 	principal *netio.Principal
 	element   *list.Element
 }
@@ -155,7 +155,7 @@ func (s *session) awaitMemory(x *exchange, cost int) {
 	if r.memoryWaits[w.principal] == nil {
 		r.memoryWaits[w.principal] = list.New()
 	}
-	if s.call = w; x.waited { // it had room to be decoded, and keeps its turn
+	if s.call = w; x.waited { // it has already waited once, so it keeps its position
 		w.element = r.memoryWaits[w.principal].PushFront(w)
 	} else {
 		w.element = r.memoryWaits[w.principal].PushBack(w)
@@ -208,7 +208,8 @@ func (s *session) chargeResponse(bytes int) {
 	}
 }
 
-// answerBytes estimates the memory of a shard's response, if it does not depend on the request's size.
+// answerBytes estimates the memory of a shard's response. It returns 0 for responses that the
+// request's own cost already covers.
 func answerBytes(body any) (bytes int) {
 	const memberBytes, offsetBytes, groupBytes = 512, 256, 128
 	switch body := body.(type) {

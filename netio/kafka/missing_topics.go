@@ -11,7 +11,7 @@ const (
 // missingTopics are the names that a reactor has logged in the current period.
 type missingTopics struct {
 	logged map[string]bool
-	until  int64 // Awake
+	until  int64 // Reactor.Uptime
 }
 
 // logMissingTopic reports a topic that Kafka would have created by default. Its clients wait for it

@@ -60,7 +60,7 @@ const (
 type parser struct {
 	phase   phase
 	header  header
-	begun   int64  // Awake when the request began
+	begun   int64  // Reactor.Uptime when the request began
 	size    int    // of the request
 	left    int    // unread bytes of the request
 	partial []byte // start of fields that span reads; pooled

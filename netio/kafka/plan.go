@@ -24,7 +24,8 @@ type step struct {
 // resultFunc receives a shard's response or an error.
 type resultFunc func(a *mail.Answer, e *proto.Error)
 
-// add adds a request for a partition. It fails immediately if another node leads the partition.
+// add adds a request for a partition. It calls done with an error immediately if another node leads
+// the partition.
 func (p *plan) add(topic authorizedTopic, number int32, q mail.Request, done resultFunc) {
 	partition, e := p.session.partition(topic, number)
 	if e != nil {

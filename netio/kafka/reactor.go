@@ -34,14 +34,14 @@ type reactor struct {
 	held      int               // sum over all sessions
 	heldLoan  core.Loan
 	unacked   int   // sum over all sessions
-	logged    int64 // Awake time of the last log line
+	logged    int64 // Reactor.Uptime of the last log line
 
 	memoryWaits map[*netio.Principal]*list.List // of *memoryWait; no list is empty
 
 	missing missingTopics
 
 	lagging      mail.Lagging
-	laggingUntil int64 // Awake
+	laggingUntil int64 // Reactor.Uptime
 }
 
 func newReactor(r *netio.Reactor, settings Settings, log *slog.Logger) *reactor {

@@ -87,7 +87,7 @@ func (r *reader) length(flexible bool, bytes int) int {
 	return n
 }
 
-// text reads a string of at most most bytes. It returns nil for null.
+// text reads a string of at most limit bytes. It returns nil for null.
 func (r *reader) text(flexible bool, limit int) []byte {
 	n := r.length(flexible, 2)
 	if n > limit {

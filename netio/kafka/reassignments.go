@@ -10,7 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// listReassignments responds with the replica moves that are pending, whoever started them.
+// listReassignments responds with the replica moves that are pending, including those not started
+// by a Kafka client.
 func (s *session) listReassignments(m *kmsg.ListPartitionReassignmentsRequest) {
 	p, response := &plan{session: s}, &kmsg.ListPartitionReassignmentsResponse{}
 	done := func(a *mail.Answer, e *proto.Error) {

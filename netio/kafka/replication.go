@@ -22,7 +22,7 @@ func (s *session) replicasOf(t *core.Topic) int {
 }
 
 // promotedFactor turns a requested factor of 2 into 3 where possible. In Kafka, two replicas
-// survive one failure, which takes three here.
+// survive one failure, but a majority quorum needs three for that.
 func (s *session) promotedFactor(requested int) int {
 	if requested == 2 && s.reactor.settings.PromoteTwoReplicas &&
 		len(s.reactor.View().Brokers()) >= core.FactorAuto {

@@ -18,7 +18,8 @@ var _ netio.AuthSession = (*session)(nil)
 type sasl struct {
 	begun     bool
 	mechanism string // until its first message
-	// raw follows SaslHandshake version 0: each SASL message is only a length and its bytes.
+	// raw is set after SaslHandshake version 0. Each SASL message then is only a length and its
+	// bytes.
 	raw bool
 }
 
@@ -68,7 +69,7 @@ func (s *session) saslAuthenticate(m *kmsg.SASLAuthenticateRequest) {
 	})
 }
 
-// parseRawHeader reads the length that precedes a bare SASL message.
+// parseRawHeader reads the length that precedes a raw SASL message.
 func (s *session) parseRawHeader(r *reader) {
 	size := int(r.i32())
 	if r.bad = size < 0 || size > netio.LoginBytesMax; r.short || r.bad {
@@ -79,7 +80,7 @@ func (s *session) parseRawHeader(r *reader) {
 	in.size, in.left, in.phase = size, size, phaseBody
 }
 
-// saslRaw handles a bare SASL message. That format cannot carry an error, so a failure closes the
+// saslRaw handles a raw SASL message. That format cannot carry an error, so a failure closes the
 // connection, as it does in Kafka.
 func (s *session) saslRaw(x *exchange) {
 	if !s.sasl.raw {
@@ -97,7 +98,8 @@ func (s *session) saslRaw(x *exchange) {
 	})
 }
 
-// loginStep has one SASL message checked. Later requests wait until respond has been called.
+// loginStep verifies one SASL message asynchronously. Later requests wait until respond has been
+// called.
 func (s *session) loginStep(message []byte, respond func(netio.LoginStep)) {
 	s.call = &s.sasl
 	s.conn.Login(s.sasl.mechanism, message, func(step netio.LoginStep) {

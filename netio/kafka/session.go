@@ -28,7 +28,7 @@ const (
 type session struct {
 	reactor    *reactor
 	conn       *netio.Conn
-	opened     int64 // Awake
+	opened     int64 // Reactor.Uptime
 	ended      bool
 	sawRequest bool // a valid request header has been read
 

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Every version that is offered is answered in the layout that clients of it expect.
+// Every advertised version gets a response in that version's format.
 func TestVersionsThatAreOffered(t *testing.T) {
 	b := newBench(t)
 	batch := testBatch(t, "value")
@@ -103,7 +103,7 @@ func TestVersionsThatAreOffered(t *testing.T) {
 					t.Errorf("InitProducerID %d with a transaction: %+v", version, got)
 				}
 			default:
-				// What they answer is compared with Kafka's answers in tools/kafka.
+				// tools/kafka compares these responses with Kafka's.
 				m := kmsg.RequestForKey(int16(a.api))
 				m.SetVersion(version)
 				if version > m.MaxVersion() || m.IsFlexible() != (version >= a.flexible) {
@@ -119,7 +119,7 @@ func TestVersionsThatAreOffered(t *testing.T) {
 	}
 }
 
-// A version that is not known is answered in the oldest layout, with the list.
+// An unknown version gets a response in the oldest format, with the supported versions.
 func TestVersionsOfTheFuture(t *testing.T) {
 	b := newBench(t)
 	m := kmsg.NewPtrApiVersionsRequest()
@@ -131,8 +131,7 @@ func TestVersionsOfTheFuture(t *testing.T) {
 	}
 }
 
-// Answers go out in the order of the requests, however long each takes, and bytes may arrive in
-// pieces of any size.
+// Responses are sent in request order, however long each takes and however the input is split.
 func TestAnswersKeepTheOrder(t *testing.T) {
 	batch := testBatch(t, "value")
 	versions := kmsg.NewPtrApiVersionsRequest()
@@ -207,7 +206,7 @@ func TestProduceThatIsRefused(t *testing.T) {
 
 func codeOfPart(m *kmsg.ProduceResponse) code { return code(m.Topics[0].Partitions[0].ErrorCode) }
 
-// Who wants no answer gets none; when its batch is refused its connection is closed.
+// A producer with acks=0 gets no response. If its batch is rejected, its connection is closed.
 func TestProduceWithoutAcks(t *testing.T) {
 	b := newBench(t)
 	b.receive(request(1, produce(9, 0, testBatch(t, "value"), 0)))
@@ -223,7 +222,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	}
 }
 
-// A producer that a partition has forgotten goes on where it was.
+// A producer whose state a partition has expired continues with its next sequence number.
 func TestProducersMayBeginAnywhere(t *testing.T) {
 	b := newBench(t)
 	ask(b, produce(9, -1, testBatch(t, "value"), 0), kmsg.NewPtrProduceResponse())
@@ -249,8 +248,8 @@ func TestMetadataCreatesTopics(t *testing.T) {
 	}
 }
 
-// A client that asks and does not read has its requests wait. One that goes on producing is given
-// up.
+// If a client does not read its responses, its requests wait. If it keeps producing, it is
+// disconnected.
 func TestClientsThatDoNotRead(t *testing.T) {
 	b := newBench(t)
 	b.socket.stuck = true
@@ -281,7 +280,7 @@ func TestClientsThatDoNotRead(t *testing.T) {
 	}
 }
 
-// What is lost in the middle of anything gives everything back.
+// A connection that closes at any point releases all of its resources.
 func TestLostConnections(t *testing.T) {
 	batch := testBatch(t, "value")
 	all := append(request(1, produce(9, -1, batch, 0, 1)), request(2, fetchFrom(12, 500, 0, 0))...)
@@ -302,7 +301,7 @@ func TestLostConnections(t *testing.T) {
 	}
 }
 
-// To produce allocates nothing.
+// Producing allocates nothing.
 func TestProduceAllocatesNothing(t *testing.T) {
 	b := newBench(t)
 	b.socket.forgets = true
@@ -350,7 +349,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// Whatever a client sends, the broker stands and gives back what it lent.
+// No input crashes the broker or leaks memory.
 func FuzzReceive(f *testing.F) {
 	batch := testBatch(f, "value")
 	versions := kmsg.NewPtrApiVersionsRequest()
@@ -385,7 +384,7 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-// The metadata take a bounded number of changes from all clients, and these do not try again.
+// The metadata accepts a limited number of concurrent changes, and Kafka clients do not retry them.
 func TestManyTopicsAreCreatedInTurn(t *testing.T) {
 	b, m := newBench(t), &kmsg.CreateTopicsRequest{Version: 7}
 	for _, name := range "abcdefghij" {

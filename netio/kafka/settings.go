@@ -63,8 +63,8 @@ const (
 	// answerBytesMax limits the size of the records in one response.
 	answerBytesMax = 8 << 20
 
-	// connectionShare is the fraction of a shard's memory for batches that it lends to one connection, with a
-	// minimum of connectionBytesMin. A response is held until complete, so it must fit in that.
+	// A shard lets one connection hold 1/connectionShare of its memory for fetched batches, and at
+	// least connectionBytesMin. A response is held until it is complete, so it must fit in that.
 	connectionShare    = 8
 	connectionBytesMin = 2 << 20
 )

@@ -16,12 +16,13 @@ import (
 const shareFetchRecordsMax = 10_000
 
 // shareFetch is the ShareFetch request being served. It applies acknowledgments, adds partitions,
-// and then lends its credit to each shard in turn until one has records. It responds only when all
-// credit is spent or returned, so nothing is leased to a client that is not fetching.
+// and then offers its credit (the number of records it can accept) to each shard in turn until one
+// has records. It responds only when all credit is spent or returned, so nothing is leased to a
+// client that is not fetching.
 type shareFetch struct {
 	*shareSession
 	request  *kmsg.ShareFetchRequest
-	deadline int64 // Awake
+	deadline int64 // Reactor.Uptime
 	results  map[shareKey]*shareResult
 	order    []shareKey
 }

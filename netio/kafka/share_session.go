@@ -51,7 +51,7 @@ type shareSession struct {
 type sharePart struct {
 	topic        *core.Topic
 	number       int32
-	wanted       bool             // the client has not forgotten it
+	wanted       bool             // not removed by the request's forgotten topics
 	leasing      bool             // it is in the subscription, or about to be
 	err          *proto.Error     // not yet reported to the client
 	attempts     map[int64]uint32 // by offset, for sent records; needed to settle them

@@ -18,8 +18,8 @@ const (
 // when more records arrive. Watches outlive the Fetch that started them, so if a client keeps
 // fetching 100 partitions of which one is busy, only the busy one is read each time.
 //
-// Invariant: out counts the outstanding shard requests, and byPartition holds the newest request
-// for each partition.
+// Invariant: inFlight counts the outstanding shard requests, and byPartition holds the newest
+// request for each partition.
 type watches struct {
 	session     *session
 	byPartition map[core.PartitionID]watch

@@ -33,8 +33,8 @@ type tokenVerifier struct {
 	oidc core.OIDCConfig
 	keys *keyCache
 
-	// prefix begins the names of this issuer's principals. It is empty for oidc.issuer, whose names
-	// must not begin with one of the reserved prefixes instead.
+	// prefix is prepended to the names of this issuer's principals. It is empty for oidc.issuer,
+	// whose names must not start with another issuer's prefix. reserved lists those prefixes.
 	prefix   string
 	reserved []string
 }

@@ -23,8 +23,9 @@ func (s *session) growWindow(needed int64) {
 }
 
 // growWindowForPoll makes room for a maximum-size batch alongside a long poll. A batch larger than
-// the window must be sent alone, so it and all later requests would wait seconds for the poll.
-// Group members may never send such a batch, so this uses at most half of the budget.
+// the window must be sent alone, so it and all later requests would wait seconds for the poll. Most
+// group members never send such a batch, so this applies only while less than half of the budget is
+// in use.
 func (s *session) growWindowForPoll() {
 	r := s.reactor
 	if want := int64(r.settings.BatchBytesMax) + windowBytesMin; s.window.granted < want &&

@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// BenchmarkServerProduce measures requests through sockets, reactor and rings to
-// a shard that answers at once, with the load client in the same process.
+// BenchmarkServerProduce measures requests through sockets, reactor and rings to a shard that
+// responds immediately. The client runs in the same process.
 func BenchmarkServerProduce(b *testing.B) {
 	for _, x := range []struct{ connections, inFlight, valueBytes int }{{1, 1, 256}, {8, 32, 256},
 		{8, 8, 200 << 10}} {

@@ -13,7 +13,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// logged has the reactor's log written into a buffer, and returns what reads and empties it.
+// logged redirects the reactor's log to a buffer, and returns a function that drains the buffer.
 func (b *bench) logged() func() []map[string]any {
 	var out bytes.Buffer
 	b.reactor.log = slog.New(slog.NewJSONHandler(&out, nil))
@@ -32,7 +32,7 @@ func (b *bench) logged() func() []map[string]any {
 	}
 }
 
-// Whoever changes a topic for everybody is in the log, with what was changed.
+// A change to a topic is logged with its author and details.
 func TestChangesAreLogged(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	log := b.logged()
@@ -67,7 +67,7 @@ func TestChangesAreLogged(t *testing.T) {
 			t.Errorf("%+v: the log says %v", x.request, got)
 		}
 	}
-	// A client that goes before the answer has changed as much.
+	// A change is logged even if its client disconnects before the response.
 	b.receive(s, proto.AppendFrame(nil, 50, &proto.DeleteTopicRequest{Name: "beta"}))
 	s.conn.OnClose()
 	if got := log(); len(got) != 1 || got[0]["change"] != "a topic was deleted" ||
@@ -76,8 +76,7 @@ func TestChangesAreLogged(t *testing.T) {
 	}
 }
 
-// A member without a name of its own has that of its client, and one that waits for topics which
-// do not exist is told of.
+// A member without a name gets its client's name. Subscribing to a missing topic logs a warning.
 func TestJoinTellsWho(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.view.topics = append(b.view.topics, testTopic(core.TopicID{9}, core.GroupsTopic, 1, 200))

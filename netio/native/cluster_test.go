@@ -18,7 +18,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// realClock is the machine's.
+// realClock is the system clock.
 type realClock struct{ start time.Time }
 
 func (c realClock) Now() int64       { return time.Now().UnixNano() }
@@ -46,7 +46,7 @@ type cluster struct {
 	down   atomic.Bool // shutdown has been called
 }
 
-// shutdown ends the server, once.
+// shutdown stops the server. Further calls do nothing.
 func (c *cluster) shutdown(ctx context.Context) error {
 	c.down.Store(true)
 	return c.server.Shutdown(ctx)
@@ -231,7 +231,7 @@ func (c *cluster) dial(t testing.TB) *client {
 	return &client{t: t, conn: conn}
 }
 
-// connect dials and says HELLO.
+// connect dials and sends HELLO.
 func (c *cluster) connect(t testing.TB) *client {
 	t.Helper()
 	cl := c.dial(t)
@@ -257,7 +257,7 @@ func (c *client) read() frame {
 	return f
 }
 
-// next is the next frame that is no CREDIT: windows grow whenever they are used.
+// next returns the next frame other than CREDIT, which can arrive whenever the window grows.
 func (c *client) next() (frame, error) {
 	for {
 		if f, err := c.nextOfAll(); err != nil || f.header.Command != proto.CommandCredit {

@@ -90,7 +90,7 @@ func boundBlockers(p *proto.QueuePartition, partitions int) {
 	}
 }
 
-// fitting returns the start of a list that fits into room bytes.
+// fitting returns the start of a list that fits in remaining bytes.
 func fitting(list []proto.QueueBlocker, remaining int) []proto.QueueBlocker {
 	for i := range list {
 		if remaining -= blockerBytes + len(list[i].MemberID) + len(list[i].Reason); remaining < 0 {

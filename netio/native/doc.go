@@ -1,5 +1,6 @@
 // Package native implements netio.Session for the broker's own protocol, with a handler for each
-// command in docs/protocol.
+// command in docs/protocol. Flow control works in both directions: the window limits a client's
+// requests in flight, and credit limits the records that the broker pushes to it.
 //
 //	frame.go         parses frames and enforces the window
 //	command.go       dispatches complete requests to handlers, in files named by subject
@@ -7,8 +8,7 @@
 //	scatter.go       splits requests that cover many partitions
 //	subscription.go  pushes records for SUBSCRIBE and LEASE
 //
-// PRODUCE is parsed from the fields before its batch, so that the batch can be streamed to
-// netio.Ingest.
+// PRODUCE is parsed only up to its batch, which is then streamed to netio.Ingest.
 //
 // # Limits, and what happens when they are reached
 //

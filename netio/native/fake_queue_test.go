@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// fakeLeasing is a lease subscription as a fake shard has it: each of its partitions leases every
-// record once, in order.
+// fakeLeasing is a fake shard's lease subscription. Each partition leases every record once, in
+// order.
 type fakeLeasing struct {
 	reactor  uint8
 	conn     mail.ConnRef
@@ -90,7 +90,7 @@ func (f *fakeShard) serveQueue(reactor uint8, q *mail.Request, a mail.Answer) {
 	f.answer(reactor, a)
 }
 
-// pushLeased leases batch by batch, of each lease subscription's partitions in turn.
+// pushLeased leases one batch at a time, round-robin over each subscription's partitions.
 func (f *fakeShard) pushLeased() {
 	for _, l := range f.leasings {
 		for _, id := range l.parts {

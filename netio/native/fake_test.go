@@ -14,20 +14,20 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// Bounds of netio that these tests reach.
+// Limits in netio that these tests reach.
 const (
 	lingerTime         = int64(2e9)
 	trimIdle           = int64(60e9)
 	backlogRequestsMax = 16384
 )
 
-// testClock is moved by hand.
+// testClock is advanced manually.
 type testClock struct{ now atomic.Int64 }
 
 func (c *testClock) Now() int64       { return 1_700_000_000_000_000_000 + c.now.Load() }
 func (c *testClock) Monotonic() int64 { return c.now.Load() }
 
-// testConn records what is written. It can be told to take only so much.
+// testConn records what is written. A test can limit how many bytes it accepts.
 type testConn struct {
 	sent     []byte // taken by the "socket"
 	buffered []byte
@@ -60,7 +60,7 @@ func (c *testConn) Writev(ps [][]byte) error {
 	return nil
 }
 
-// take moves bytes to the socket as far as it has room.
+// take moves buffered bytes to the socket, up to its capacity.
 func (c *testConn) take() {
 	n := len(c.buffered)
 	if c.room >= 0 {
@@ -81,13 +81,13 @@ func (c *testConn) Close() {
 	}
 }
 
-// frame is one that was sent to the client.
+// frame is a frame that was sent to the client.
 type frame struct {
 	header  proto.FrameHeader
 	payload []byte
 }
 
-// frames cuts what was sent.
+// frames splits the output into frames.
 func frames(t tb, b []byte) []frame {
 	t.Helper()
 	var list []frame
@@ -181,7 +181,7 @@ func testTopic(id core.TopicID, name string, partitions int, first core.Partitio
 	return t
 }
 
-// fakeShard keeps partitions in memory and answers at once.
+// fakeShard keeps partitions in memory and responds immediately.
 type fakeShard struct {
 	links      []*mail.Link // by reactor
 	logs       map[core.PartitionID]*fakeLog
@@ -238,7 +238,7 @@ func (f *fakeShard) log(id core.PartitionID) *fakeLog {
 	return f.logs[id]
 }
 
-// step serves what is in the rings and says whether there was anything.
+// step serves the requests in the rings, and reports whether there were any.
 func (f *fakeShard) step() bool {
 	any := false
 	for reactor, link := range f.links {
@@ -448,7 +448,7 @@ func (f *fakeShard) batches(list [][]byte) *mail.Batches {
 	return p
 }
 
-// bench is a reactor with fake shards, driven by hand.
+// bench is a reactor with fake shards that the test steps manually.
 type bench struct {
 	t       tb
 	clock   *testClock
@@ -521,15 +521,14 @@ func (b *bench) Open(c *netio.Conn) netio.Session {
 	return b.opened
 }
 
-// open makes a connection that has not said HELLO.
+// open returns a connection that has not sent HELLO.
 func (b *bench) open() (*session, *testConn) {
 	c := &testConn{room: -1}
 	c.conn = b.reactor.Reactor.Open(c, b, netio.Address{Host: "broker.test", Port: 9090})
 	return b.opened, c
 }
 
-// connect shakes hands and has the window grown, so that no CREDIT comes between what a
-// test is about.
+// connect completes the handshake and grows the window, so that no CREDIT interferes with the test.
 func (b *bench) connect() (*session, *testConn) {
 	s, c := b.greet()
 	want := b.reactor.settings.WindowBytes
@@ -539,7 +538,7 @@ func (b *bench) connect() (*session, *testConn) {
 	return s, c
 }
 
-// greet shakes hands.
+// greet completes the handshake.
 func (b *bench) greet() (*session, *testConn) {
 	s, c := b.open()
 	b.receive(s, proto.AppendFrame(nil, 1,
@@ -552,13 +551,13 @@ func (b *bench) greet() (*session, *testConn) {
 	return s, c
 }
 
-// receive is one event.
+// receive delivers bytes as one socket event.
 func (b *bench) receive(s *session, p []byte) {
 	s.conn.Receive(p)
 	b.reactor.Flush()
 }
 
-// run lets shards and reactor work until nothing moves.
+// run steps the shards and the reactor until all are idle.
 func (b *bench) run() {
 	for moved := true; moved; {
 		moved = false
@@ -581,7 +580,7 @@ func (b *bench) ask(s *session, c *testConn, id uint64, m proto.Message) []frame
 	return frames(b.t, c.sent)
 }
 
-// wantError checks that the only answer is an error with a code.
+// wantError checks that the only response is an error with the given code.
 func wantError(t tb, got []frame, id uint64, code proto.Code) *proto.Error {
 	t.Helper()
 	if len(got) != 1 || got[0].header.Command != proto.CommandError ||
@@ -598,7 +597,7 @@ func wantError(t tb, got []frame, id uint64, code proto.Code) *proto.Error {
 	return e
 }
 
-// decode reads the payload of the only answer.
+// decode decodes the payload of the only response.
 func decode[M proto.Message](t tb, got []frame, m M) M {
 	t.Helper()
 	if len(got) != 1 || got[0].header.Command != m.Command() || !got[0].header.Answer {
@@ -647,7 +646,7 @@ func fetch(partition uint32, offset int64) *proto.FetchRequest {
 		LastEpoch: -1, Offset: offset}
 }
 
-// tb is what the tests' helpers need of a test, be it ordinary or of rapid.
+// tb is the part of testing.TB and rapid.T that the helpers need.
 type tb interface {
 	Helper()
 	Logf(format string, args ...any)
@@ -655,8 +654,7 @@ type tb interface {
 	Fatalf(format string, args ...any)
 }
 
-// reusingArena gives the same slabs again and again. Slabs are got by one thread
-// and released by another.
+// reusingArena reuses its slabs. One thread gets them, and another releases them.
 type reusingArena struct{ home *ring.SPSC[*core.Slab] }
 
 func newReusingArena() *reusingArena {

@@ -7,8 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// fetchUnderWay is a session with a fetch of which one chunk waits behind a socket that takes
-// nothing.
+// fetchUnderWay returns a session with a fetch in flight. One chunk is queued for a blocked socket.
 func fetchUnderWay(t *testing.T) (*bench, *session, *testConn) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -25,7 +24,7 @@ func fetchUnderWay(t *testing.T) (*bench, *session, *testConn) {
 	return b, s, c
 }
 
-// oneEnd holds what the client was sent to one end of its request, with nothing behind it.
+// oneEnd checks that the request was finished exactly once, and that nothing was sent after that.
 func oneEnd(t *testing.T, b *bench, c *testConn, code proto.Code) {
 	t.Helper()
 	c.room = -1
@@ -45,7 +44,7 @@ func oneEnd(t *testing.T, b *bench, c *testConn, code proto.Code) {
 	}
 }
 
-// An error ends a request: what waits of its answer is not sent behind it.
+// An error ends a request, so its queued chunks are not sent after the error.
 func TestFailedFetchEndsWithItsError(t *testing.T) {
 	for name, kind := range map[string]mail.AnswerKind{"failed chunk": mail.AnswerFetch,
 		"refusal": mail.AnswerError} {
@@ -59,7 +58,7 @@ func TestFailedFetchEndsWithItsError(t *testing.T) {
 	}
 }
 
-// A shutdown refuses fetches that shards still have: whatever a shard says later is not told.
+// A shutdown rejects fetches that are in flight to shards, and drops the shards' later responses.
 func TestDrainedFetchEndsOnce(t *testing.T) {
 	for name, late := range map[string]mail.Answer{
 		"chunk":   {Kind: mail.AnswerFetch},

@@ -20,7 +20,7 @@ func (b *bench) ping(s *session, c *testConn) {
 	}
 }
 
-// wantEnd checks that the session has said its last word and closes.
+// wantEnd checks that the session has sent its final error and is closing.
 func (b *bench) wantEnd(s *session, c *testConn, id uint64, code proto.Code) *proto.Error {
 	b.t.Helper()
 	b.reactor.Flush()
@@ -66,7 +66,7 @@ func TestBrokenFramingEndsWithOneError(t *testing.T) {
 	}
 }
 
-// Only a batch has a slab to go to: any other payload is gathered on the heap, which is bounded.
+// Only a batch goes into a slab. Any other payload is buffered on the heap, so its size is limited.
 func TestLargePayloadWithoutABatch(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -126,7 +126,7 @@ func TestBeforeHello(t *testing.T) {
 	})
 }
 
-// HELLO is answered whatever version its header names, and a second time.
+// HELLO gets a response at any version, and also when it is repeated.
 func TestHello(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.open()
@@ -154,7 +154,7 @@ func TestHello(t *testing.T) {
 	}
 }
 
-// What is wrong with one request leaves the connection open.
+// An invalid request does not close the connection.
 func TestWrongRequestsKeepTheConnection(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -199,7 +199,7 @@ func TestWrongRequestsKeepTheConnection(t *testing.T) {
 	}
 }
 
-// requests is one of each kind, which all succeed.
+// requests returns one valid request of each command.
 func requests(t tb) []proto.Message {
 	batch := testBatch(t, 3, 50)
 	return []proto.Message{
@@ -227,8 +227,8 @@ func requests(t tb) []proto.Message {
 	}
 }
 
-// Every command cut at every byte: with its length corrected it is refused and
-// the connection stays; with its length kept nothing happens until the rest comes.
+// Each command is truncated at every byte. If the length field is adjusted, the request is rejected
+// and the connection stays open. If it is not, the broker waits for the rest.
 func TestTruncatedAtEveryByte(t *testing.T) {
 	for i, m := range requests(t) {
 		whole := proto.AppendFrame(nil, 50, m)
@@ -296,8 +296,8 @@ func transcript(t tb, stream []byte, cuts func(left int) int) []byte {
 	return c.sent
 }
 
-// However a stream is cut, the same requests are understood: every frame of
-// several kinds, good and bad, ended by broken framing.
+// Parsing does not depend on how the input is split. The input has valid and invalid frames of
+// several commands, and ends with a framing error.
 func TestSplitsDoNotMatter(t *testing.T) {
 	var stream []byte
 	id := uint64(1)
@@ -333,7 +333,7 @@ func TestSplitsDoNotMatter(t *testing.T) {
 	})
 }
 
-// Whatever arrives, the session lives, loses nothing and says only whole frames.
+// No input makes the session crash, leak memory or send a partial frame.
 func FuzzSession(f *testing.F) {
 	hello := proto.AppendFrame(nil, 1, &proto.HelloRequest{Magic: proto.Magic})
 	for i, m := range requests(f) {

@@ -16,7 +16,7 @@ func leasePartition(partition uint32, start int64) proto.LeasePartition {
 		OwnerEpoch: 3, StartOffset: start}
 }
 
-// leases takes the LEASED frames out of what was sent.
+// leases returns the LEASED frames in the output.
 func leases(t tb, list []frame) []proto.LeasedPush {
 	t.Helper()
 	var out []proto.LeasedPush
@@ -36,7 +36,7 @@ func leases(t tb, list []frame) []proto.LeasedPush {
 	return out
 }
 
-// unpushed are the frames that are no LEASED.
+// unpushed returns the frames other than LEASED.
 func unpushed(list []frame) (out []frame) {
 	for _, f := range list {
 		if f.header.Command != proto.CommandLeased {
@@ -85,7 +85,7 @@ func TestLease(t *testing.T) {
 	if len(seen) != 7 || records(leases(t, got)) != 14 {
 		t.Fatalf("leased of %v", seen)
 	}
-	// What comes later is pushed too, after a removal of others and not of its own.
+	// Later records are pushed too, unless their own partition has been removed.
 	decode(t, unpushed(b.ask(s, c, 51,
 		&proto.LeaseRequest{Subscription: 50,
 			Remove: []proto.TopicPartition{{TopicID: topicA,
@@ -96,7 +96,7 @@ func TestLease(t *testing.T) {
 	if got := leases(t, frames(t, c.sent)); len(got) != 1 || got[0].Partition != 2 {
 		t.Fatalf("%+v", got)
 	}
-	// Closed, nothing is.
+	// Nothing is pushed after the subscription is closed.
 	decode(t, b.ask(s, c, 52, &proto.LeaseRequest{Subscription: 50, Close: true}),
 		&proto.LeaseResponse{})
 	b.ask(s, c, 7, produce(2, testBatch(t, 1, 100)))
@@ -171,8 +171,7 @@ func TestLeaseErrors(t *testing.T) {
 	wantError(t, b.ask(s, c, 999, &proto.SubscribeRequest{}), 999, proto.CodeTooManySubscriptions)
 }
 
-// The credit goes where records are, whichever shard has had it before, and never more than there
-// is.
+// Credit moves to the shard that has records, and the total is never exceeded.
 func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 4})
 	s, c := b.connect()
@@ -185,7 +184,7 @@ func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
 		b.ask(s, c, 5, produce(partition, testBatch(t, 1, 100)))
 	}
 	c.sent = nil
-	// what is left lies with all shards
+	// The remaining credit is spread over all shards.
 	b.receive(s, proto.AppendFrame(nil, 5, produce(0, testBatch(t, 9, 100))))
 	b.run()
 	if n := records(leases(t, frames(t, c.sent))); n != 8 {
@@ -214,7 +213,8 @@ func TestLeaseCreditGoesWhereRecordsAre(t *testing.T) {
 	}
 }
 
-// What was leased before a partition was removed is the member's, and an error ends the part.
+// The member keeps records that were leased before their partition was removed. An error removes
+// the partition.
 func TestLeasePushesUnderWay(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -257,8 +257,8 @@ func TestLeasePushesUnderWay(t *testing.T) {
 	}
 }
 
-// A shard hears of the end of a connection that leased, and what is late for a closed subscription
-// is given back.
+// A shard is notified when a connection with leases closes. Late pushes for a closed subscription
+// are released.
 func TestLeaseEnds(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -274,7 +274,7 @@ func TestLeaseEnds(t *testing.T) {
 	}
 	c.sent = nil
 	stream := proto.AppendFrame(nil, 51, &proto.LeaseRequest{Subscription: 50, Close: true})
-	// the same name again, for another subscription
+	// Reuse the ID for another subscription.
 	b.receive(s, proto.AppendFrame(stream, 50, ask))
 	b.run()
 	if got := leases(t, frames(t, c.sent)); len(got) != 0 || b.shards[0].unreturned != 0 {
@@ -287,8 +287,8 @@ func TestLeaseEnds(t *testing.T) {
 	}
 }
 
-// Random partitions, credit and records: never more than the credit, each record once, no
-// credit is lost, and with enough of it everything comes.
+// With random partitions, credit and records, the credit is never exceeded or lost, each record is
+// pushed once, and all records arrive if there is enough credit.
 func TestLeaseModel(t *testing.T) {
 	batches := make([][]byte, 4)
 	for i := range batches {
@@ -483,8 +483,8 @@ func TestDescribeQueue(t *testing.T) {
 		Items: []proto.TopicPartition{{}}}), 5, proto.CodeInvalidRequest)
 }
 
-// However many partitions are asked for and whatever members said, the answer is a frame that
-// clients take.
+// The response fits in a frame, however many partitions are requested and however long the failure
+// reasons are.
 func TestDescribeQueueFitsAFrame(t *testing.T) {
 	for _, partitions := range []int{1, 200, core.PartitionsPerTopicMax} {
 		items := make([]proto.QueuePartition, partitions)
@@ -509,7 +509,8 @@ func TestDescribeQueueFitsAFrame(t *testing.T) {
 	}
 }
 
-// Clients check a lease and a delay by the protocol's limits; topics are held to the same.
+// Clients validate leases and delays against the protocol's limits, so topic settings must have the
+// same limits.
 func TestLeaseLimitsAreThoseOfTopics(t *testing.T) {
 	for name, same := range map[string]bool{
 		"nack":   core.QueueBackoffMax.Milliseconds() == proto.NackDelayMsMax,

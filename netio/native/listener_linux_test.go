@@ -12,9 +12,9 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Without file descriptors the broker goes on serving and accepts again when
-// there are some: gnet's own acceptor would have ended the process. Who comes while one is left
-// waits like the others: a connection needs two for a moment.
+// A broker that runs out of file descriptors keeps serving, and accepts again once some are free.
+// gnet's own acceptor would end the process. A client also waits if only one is free, because a new
+// connection briefly needs two.
 func TestServerOutOfDescriptors(t *testing.T) {
 	for left := range uint64(2) {
 		t.Run(fmt.Sprintf("%d left", left), func(t *testing.T) {
@@ -28,11 +28,11 @@ func TestServerOutOfDescriptors(t *testing.T) {
 	}
 }
 
-// outOfDescriptors returns false when the connection found descriptors after all.
+// outOfDescriptors returns false if the connection got its descriptors anyway.
 func outOfDescriptors(t *testing.T, left uint64) (waited bool) {
 	c := newCluster(t, testConfig(t), 1, 1)
 	served := c.connect(t)
-	// The client's end is made before the descriptors are gone.
+	// Create the client's socket before the descriptors run out.
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)

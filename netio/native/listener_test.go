@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Without an address that is configured each client is told the one that it has reached.
+// Without an advertised address, each client gets the address that it connected to.
 func TestAdvertisedAddressIsTheOneReached(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		config := testConfig(t)

@@ -15,7 +15,7 @@ const (
 	// freeItemsMax is how many items of small requests a connection can have in flight without a
 	// reservation, so that heartbeats and most fetches always pass.
 	freeItemsMax = 32
-	// frequentItemBytes is the least that an item takes in the payload of a frequent request.
+	// frequentItemBytes is the minimum size of an item in the payload of a frequent request.
 	frequentItemBytes = 12
 
 	// payloadCopies covers the buffer that collects a payload, and the decoded strings.

@@ -30,7 +30,7 @@ func TestMetadata(t *testing.T) {
 		p[0].LeaderEpoch != -1 || len(p[0].Replicas) != 1 {
 		t.Fatalf("partitions %+v", p)
 	}
-	// Brokers alone.
+	// Request only the brokers.
 	m = decode(t, b.ask(s, c, 6, &proto.MetadataRequest{Selection: proto.TopicSelectionNames}),
 		&proto.MetadataResponse{})
 	if len(m.Topics) != 0 || len(m.Brokers) != 1 {
@@ -139,7 +139,7 @@ func TestAutoCreate(t *testing.T) {
 	if s.inFlight.count != 0 || len(s.creating) != 0 {
 		t.Fatal("the request is still under way")
 	}
-	// What lies behind the page is left to the request that asks for that page.
+	// Topics after this page are left for the request that fetches their page.
 	requested = nil
 	list := &proto.MetadataRequest{Selection: proto.TopicSelectionNames, PageTopicsMax: 2,
 		Names: []string{"m1", "m2", "m3", "m4", "m5"}}
@@ -150,7 +150,7 @@ func TestAutoCreate(t *testing.T) {
 	if b.ask(s, c, 8, list); strings.Join(requested, " ") != "m1 m2 m3 m4" {
 		t.Fatalf("asked to create %q", requested)
 	}
-	// Nothing missing, nothing asked.
+	// If no topic is missing, no shard gets a request.
 	requested = []string{"gamma"}
 	b.ask(s, c, 6, &proto.MetadataRequest{Selection: proto.TopicSelectionNames,
 		Names: []string{"gamma"}})
@@ -190,7 +190,7 @@ func TestListOffsets(t *testing.T) {
 			scatterPartsMax+1)}), 8, proto.CodeInvalidRequest)
 }
 
-// A request for very many partitions is spread in pieces that the rings hold.
+// A request for many partitions is sent in pieces that fit in the rings.
 func TestScatterIsBounded(t *testing.T) {
 	b := newBench(t, benchOptions{ring: 16})
 	b.view.topics[0] = testTopic(topicA, "alpha", core.PartitionsPerTopicMax, 16)
@@ -222,7 +222,7 @@ func TestScatterIsBounded(t *testing.T) {
 	}
 }
 
-// When every way to a shard is full a scattered request waits; it is not refused.
+// When a shard's ring and backlog are full, a scattered request waits instead of being rejected.
 func TestScatterWaitsForRoom(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowRequests = 60_000 }})
 	s, c := b.connect()
@@ -299,7 +299,7 @@ func TestAdminCommands(t *testing.T) {
 	}
 }
 
-// Requests of a few bytes must not make the broker keep room for millions of results.
+// Requests of a few bytes must not make the broker allocate millions of results.
 func TestDescriptionsAreBounded(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.view.topics = append(b.view.topics,

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/ring/mail"
 )
 
-// packedEvent is frames of one event: a batch of each size, with ids from 1000 on.
+// packedEvent returns the frames of one event: a batch of each size, with IDs from 1000.
 func packedEvent(t tb, sizes ...int) (event []byte, batches [][]byte) {
 	for i, size := range sizes {
 		batch := testBatch(t, 1+i%3, size)
@@ -21,7 +21,7 @@ func packedEvent(t tb, sizes ...int) (event []byte, batches [][]byte) {
 	return event, batches
 }
 
-// requests takes what a shard has been sent.
+// requests removes and returns the requests that were sent to a shard.
 func (b *bench) requests(shard int) (list []mail.Request) {
 	for q, ok := b.links[shard].Requests.Pop(); ok; q, ok = b.links[shard].Requests.Pop() {
 		list = append(list, q)
@@ -29,8 +29,8 @@ func (b *bench) requests(shard int) (list []mail.Request) {
 	return list
 }
 
-// Small batches of one event share slabs, each has its own bytes, and the last release
-// of each slab carries it home, in whatever order they come.
+// An event's small batches share slabs without overlapping. A slab is freed when its last batch is
+// released, in any order.
 func TestSmallBatchesOfAnEventShareASlab(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
@@ -76,8 +76,8 @@ func TestSmallBatchesOfAnEventShareASlab(t *testing.T) {
 	}
 }
 
-// A shard may have given back all batches of an event when the next begins, so that
-// nothing of the next goes into the same slab.
+// A shard may release all of an event's batches before the next event, so the next event must use
+// another slab.
 func TestPackEndsWithItsEvent(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
@@ -92,8 +92,8 @@ func TestPackEndsWithItsEvent(t *testing.T) {
 	}
 }
 
-// What may be held for a while does not hold a slab that others lie in: a batch that
-// arrives in pieces, one whose records the shard has to decompress first, a large one.
+// A batch that may be held for a while gets its own slab: one that arrives in pieces, one that is
+// compressed, or a large one.
 func TestBatchesThatMayBeHeldHaveTheirOwnSlab(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
@@ -135,7 +135,7 @@ func TestBatchesThatMayBeHeldHaveTheirOwnSlab(t *testing.T) {
 	}
 }
 
-// A bad batch among good ones of an event is refused alone, and leaves nothing behind.
+// An invalid batch is rejected without affecting the event's other batches or leaking memory.
 func TestBadBatchInAPack(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 3})
 	s, c := b.connect()
@@ -171,7 +171,7 @@ func TestBadBatchInAPack(t *testing.T) {
 	}
 }
 
-// smallProduces is an event of 32 PRODUCE on each connection, and their answers.
+// smallProduces is an event with 32 PRODUCE requests on each connection, and their responses.
 func smallProduces(t tb, connections int) (step func(), requests int) {
 	const inFlight = 32
 	b := newBench(t, benchOptions{ring: 4096})
@@ -216,7 +216,7 @@ func smallProduces(t tb, connections int) (step func(), requests int) {
 }
 
 func TestSmallProducesAllocateNothing(t *testing.T) {
-	// short rounds: what else the process allocates meanwhile counts too
+	// Use short rounds, because the process's other allocations are counted too.
 	step, _ := smallProduces(t, 2)
 	for range 3 {
 		step()

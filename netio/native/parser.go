@@ -33,7 +33,7 @@ type parser struct {
 	phase   phase
 	header  proto.FrameHeader
 	left    int
-	begun   int64 // Awake time of the frame's first byte
+	begun   int64 // Reactor.Uptime of the frame's first byte
 	partial [proto.FrameHeaderBytes]byte
 	held    int    // bytes in partial
 	body    []byte // lent by the reactor

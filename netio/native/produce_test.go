@@ -29,7 +29,7 @@ func TestProduceIsStored(t *testing.T) {
 	}
 }
 
-// A refused batch is thrown away and nothing of it stays behind.
+// A rejected batch is discarded without leaking memory.
 func TestProduceRefused(t *testing.T) {
 	good := testBatch(t, 3, 200)
 	flipped := bytes.Clone(good)
@@ -117,7 +117,7 @@ func TestProduceRefused(t *testing.T) {
 	}
 }
 
-// fixChecksum makes a batch's checksum that of its bytes.
+// fixChecksum recomputes a batch's checksum.
 func fixChecksum(b proto.Batch) {
 	crc := proto.CRC(b[21:])
 	b[17], b[18], b[19], b[20] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
@@ -136,7 +136,7 @@ func TestProduceWithoutSlab(t *testing.T) {
 	decode(t, b.ask(s, c, 6, produce(0, testBatch(t, 1, 10))), &proto.ProduceResponse{})
 }
 
-// A batch in a slab has the room before it that a direct write needs.
+// A batch in a slab is preceded by the space that a direct write needs.
 func TestProduceLeavesRoom(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	b.shards[0].keep = true
@@ -188,8 +188,7 @@ func TestProduceReadDirectly(t *testing.T) {
 	}
 }
 
-// A damaged header is found before the rest of the batch is there, also when
-// that is read directly.
+// A corrupt header is detected before the rest of the batch arrives, even with direct reads.
 func TestProduceDirectlyRefused(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -225,7 +224,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	if s.window.bytes != 0 || s.inFlight.count != 0 {
 		t.Fatal("it still counts as unanswered")
 	}
-	// A refusal by the shard, long after the reactor has let it go.
+	// The shard rejects the batch long after the reactor has forgotten the request.
 	b.links[0].Answers.Push(mail.Answer{Kind: mail.AnswerError, Conn: s.conn.Ref(), ID: 5,
 		Err: proto.CodeStorageFull.Errorf("full")})
 	c.sent = nil
@@ -233,7 +232,7 @@ func TestProduceWithoutAcks(t *testing.T) {
 	wantError(t, frames(t, c.sent), 5, proto.CodeStorageFull)
 }
 
-// With the ring full requests wait in order, and beyond the backlog they are refused.
+// When the ring is full, requests wait in order. When the backlog is full too, they are rejected.
 func TestFullRing(t *testing.T) {
 	b := newBench(t, benchOptions{ring: 256,
 		settings: func(s *Settings) { s.WindowRequests = 60_000 }})
@@ -268,7 +267,7 @@ func TestFullRing(t *testing.T) {
 	}
 }
 
-// What waits for room goes before what comes later, also when there is room again.
+// Requests in the backlog go before newer ones, even when the ring has space again.
 func TestBacklogKeepsOrder(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -290,7 +289,7 @@ func TestBacklogKeepsOrder(t *testing.T) {
 	}
 }
 
-// requestStep is a PRODUCE and its answer, a FETCH and its answer.
+// requestStep is one PRODUCE and one FETCH, with their responses.
 func requestStep(t tb) func() {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

@@ -23,8 +23,7 @@ func (b *bench) fill(count, valueBytes int) (total int) {
 	return total
 }
 
-// All answers of a turn for one connection leave in one write, those without
-// records first.
+// A connection's responses from one turn are sent in one write, those without records first.
 func TestOneWritePerTurn(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -49,7 +48,7 @@ func TestOneWritePerTurn(t *testing.T) {
 	}
 }
 
-// An answer of many slices is written in pieces of a bounded number, and comes whole.
+// A response with many slices takes several writes, and arrives complete.
 func TestManySlices(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -74,8 +73,8 @@ func TestManySlices(t *testing.T) {
 	}
 }
 
-// The next chunk of data follows when the socket has taken the last; answers
-// without records do not wait.
+// The next chunk is written once the socket has accepted the previous one. Responses without
+// records do not wait.
 func TestChunksWaitForTheSocket(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -119,7 +118,7 @@ func TestChunksWaitForTheSocket(t *testing.T) {
 	}
 }
 
-// A socket that takes everything gets chunk after chunk without a pause.
+// A socket that accepts everything gets all chunks without a delay.
 func TestChunksFollowAtOnce(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -141,7 +140,7 @@ func TestChunksFollowAtOnce(t *testing.T) {
 	}
 }
 
-// A client that does not read has nothing more read for it, and is closed in the end.
+// The broker stops fetching for a client that does not read, and eventually disconnects it.
 func TestSlowReader(t *testing.T) {
 	b := newBench(t,
 		benchOptions{settings: func(s *Settings) {
@@ -166,7 +165,7 @@ func TestSlowReader(t *testing.T) {
 	if fetches != 1 {
 		t.Fatalf("%d fetches were read for a client that does not read, want 1", fetches)
 	}
-	// It reads a little now and then: it is slow, not dead.
+	// A client that reads occasionally is slow, but is not disconnected.
 	for range 10 {
 		b.clock.now.Add(testSettings().SlowReaderTimeout - 1)
 		c.room = 1
@@ -195,7 +194,7 @@ func TestSlowReader(t *testing.T) {
 	}
 }
 
-// One that reads again gets what it asked for.
+// A client that resumes reading gets its responses.
 func TestSlowReaderRecovers(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.SendBufferMax = 2 << 20 }})
 	s, c := b.connect()
@@ -215,7 +214,7 @@ func TestSlowReaderRecovers(t *testing.T) {
 	}
 }
 
-// Requests whose answers pile up unread close the connection at twice the bound.
+// The connection is closed when unread responses reach twice the limit.
 func TestAnswersPileUp(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.SendBufferMax = 100 << 10 }})
 	s, c := b.connect()
@@ -228,7 +227,7 @@ func TestAnswersPileUp(t *testing.T) {
 	}
 }
 
-// A write that fails ends the session from inside the write; nothing is returned twice.
+// A failed write closes the session from inside the write. No batch is released twice.
 func TestWriteFails(t *testing.T) {
 	for _, values := range []int{100, 900, 100 << 10} {
 		b := newBench(t, benchOptions{})
@@ -246,7 +245,7 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-// A late answer to a connection that is gone reaches nobody else.
+// A late response for a closed connection does not reach another connection.
 func TestSlotReuse(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	first, c := b.connect()
@@ -328,7 +327,7 @@ func TestKeepalive(t *testing.T) {
 	b.wantEnd(s, c, 0, proto.CodeConnectionIdle)
 }
 
-// A request that stands still holds a slab, so it does not get the whole idle time.
+// A stalled request holds a slab, so it times out before the idle timeout.
 func TestStandstillInsideAFrame(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -344,7 +343,7 @@ func TestStandstillInsideAFrame(t *testing.T) {
 	b.wantEnd(s, c, 0, proto.CodeConnectionIdle)
 }
 
-// One that drips a byte at a time is never still: it has a time for the whole request, by its size.
+// A request that trickles in is never idle, so it has an overall timeout that depends on its size.
 func TestDripInsideAFrame(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -368,7 +367,7 @@ func TestDripInsideAFrame(t *testing.T) {
 	}
 	b.wantEnd(s, c, 0, proto.CodeConnectionIdle)
 
-	// One that comes slowly, but faster than the least, is taken in.
+	// A slow request is accepted if it meets the minimum rate.
 	s, c = b.connect()
 	for at := 0; at < len(frame); at += 3 * frameBytesPerSecondMin {
 		b.receive(s, frame[at:min(len(frame), at+3*frameBytesPerSecondMin)])
@@ -381,8 +380,7 @@ func TestDripInsideAFrame(t *testing.T) {
 	_ = c
 }
 
-// A process that was stopped has not looked at its sockets: what its clients sent
-// meanwhile waits there, and none of them was silent.
+// A suspended process does not read its sockets, so its clients must not count as idle.
 func TestPauseIsNobodysSilence(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	frame := proto.AppendFrame(nil, 10, produce(0, testBatch(t, 1, 100)))
@@ -406,8 +404,8 @@ func TestPauseIsNobodysSilence(t *testing.T) {
 	}
 }
 
-// A process that stood still and is then shut down answers what is under way, and finds nobody
-// idle.
+// A process that is suspended and then shut down finishes its requests in flight, and treats no
+// client as idle.
 func TestDrainAfterAPause(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -439,8 +437,8 @@ func TestDrain(t *testing.T) {
 	b.wantEnd(late, c2, 1, proto.CodeShuttingDown)
 }
 
-// A member of a group always has a HEARTBEAT that waits: it is no work that a shutdown has to
-// wait for, and its time no latency.
+// A group member always has a HEARTBEAT waiting. It does not delay a shutdown or count toward
+// latency.
 func TestDrainWithHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -456,7 +454,7 @@ func TestDrainWithHeartbeat(t *testing.T) {
 	}
 }
 
-// A consumer that catches up has credit for hours of pushes: a shutdown ends them.
+// A consumer that is catching up may have credit for hours of pushes. A shutdown stops them.
 func TestDrainEndsPushes(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -477,7 +475,7 @@ func TestDrainEndsPushes(t *testing.T) {
 	}
 }
 
-// A keepalive longer than a third of the idle time would never be of use.
+// A keepalive interval above a third of the idle timeout would be useless.
 func TestKeepaliveFitsIdleTimeout(t *testing.T) {
 	config := testConfig(t)
 	config.Network.Keepalive, config.Network.IdleTimeout = 10*time.Minute, 90*time.Second

@@ -62,7 +62,7 @@ func TestServerProducesAndFetches(t *testing.T) {
 	}
 }
 
-// The reason reaches a client that has sent more than the broker read.
+// A client gets the error even if the broker has not read all of its input.
 func TestServerSaysWhyItCloses(t *testing.T) {
 	c := newCluster(t, testConfig(t), 1, 1)
 	cl := c.dial(t)
@@ -94,7 +94,7 @@ func TestServerLimitsConnections(t *testing.T) {
 	if n := c.server.ConnectionsRefused(); n != 1 {
 		t.Fatalf("%d refused", n)
 	}
-	// When one leaves there is room again.
+	// Closing a connection lets a new one in.
 	first.conn.Close()
 	for deadline := time.Now().Add(10 * time.Second); ; {
 		cl := c.dial(t)
@@ -157,7 +157,7 @@ func TestServerListenErrors(t *testing.T) {
 	}
 }
 
-// The wildcard of IPv6 serves IPv4 too; a name serves all its addresses on one port.
+// The IPv6 wildcard also serves IPv4. A host name serves all of its addresses on one port.
 func TestServerDualStack(t *testing.T) {
 	for _, host := range []string{"::", "localhost"} {
 		config := testConfig(t)
@@ -184,7 +184,7 @@ func TestServerDualStack(t *testing.T) {
 	}
 }
 
-// Requests under way are answered before the end; new ones are refused.
+// A shutdown finishes requests in flight and rejects new ones.
 func TestServerShutdown(t *testing.T) {
 	c := newCluster(t, testConfig(t), 2, 1)
 	cl := c.connect(t)
@@ -198,7 +198,7 @@ func TestServerShutdown(t *testing.T) {
 		defer cancel()
 		done <- c.shutdown(ctx)
 	}()
-	// Refused from some moment on; until then served, by the shard that stands still.
+	// Requests are accepted until draining begins, and wait for the stalled shard.
 	for {
 		id := cl.send(&proto.MetadataRequest{})
 		if f := cl.read(); f.header.Command != proto.CommandMetadata {
@@ -242,7 +242,7 @@ func TestServerShutdownLate(t *testing.T) {
 	wantError(t, cl.wantClosed(), 0, proto.CodeShuttingDown)
 }
 
-// A long poll does not hold up the end.
+// A long poll does not delay the shutdown.
 func TestServerShutdownWithLongPoll(t *testing.T) {
 	c := newCluster(t, testConfig(t), 1, 1)
 	cl := c.connect(t)
@@ -261,8 +261,8 @@ func TestServerShutdownWithLongPoll(t *testing.T) {
 	wantError(t, got[1:], 0, proto.CodeShuttingDown)
 }
 
-// Many clients at once, each with many requests in flight, on several reactors
-// and shards; some leave in the middle.
+// Many clients each have many requests in flight, on several reactors and shards. Some disconnect
+// midway.
 func TestServerManyClients(t *testing.T) {
 	c := newCluster(t, testConfig(t), 3, 2)
 	var all sync.WaitGroup
@@ -303,7 +303,7 @@ func TestServerManyClients(t *testing.T) {
 		}()
 	}
 	all.Wait()
-	// All slabs come home, also of those who left.
+	// All slabs are released, including those of clients that disconnected.
 	deadline := time.Now().Add(10 * time.Second)
 	for _, links := range c.links {
 		for _, link := range links {
@@ -317,8 +317,7 @@ func TestServerManyClients(t *testing.T) {
 	}
 }
 
-// A consumer over a slow socket gets everything: the broker's own look at the
-// socket moves the chunks on.
+// A consumer with a slow socket gets everything, because the broker polls the socket for progress.
 func TestServerManyChunks(t *testing.T) {
 	c := newCluster(t, testConfig(t), 1, 1)
 	cl := c.connect(t)
@@ -344,8 +343,7 @@ func TestServerManyChunks(t *testing.T) {
 	}
 }
 
-// A client that takes nothing of what it asked for is closed, and the broker keeps
-// a bounded part of it in memory.
+// A client that reads nothing is disconnected, and the memory held for it is bounded.
 func TestServerClosesSlowReaders(t *testing.T) {
 	config := testConfig(t)
 	config.Network.SendBufferMax = 2 << 20
@@ -372,7 +370,7 @@ func TestServerClosesSlowReaders(t *testing.T) {
 			t.Fatal("the slow reader is still there")
 		}
 	}
-	// It is told why, behind what it had been sent, if it reads after all.
+	// If it reads after all, it gets the error after the data that was already sent.
 	got := slow.wantClosed()
 	wantError(t, got[len(got)-1:], 0, proto.CodeSlowConsumer)
 	if n := len(pushes(t, got)); n == count {
@@ -381,9 +379,8 @@ func TestServerClosesSlowReaders(t *testing.T) {
 	decode(t, []frame{cl.ask(&proto.PingRequest{})}, &proto.PingResponse{})
 }
 
-// Steady producing allocates nothing in the reactor and below it: the process's
-// allocations per request, test client and shard included, which are written to
-// allocate nothing.
+// Steady producing allocates nothing. The test counts all of the process's allocations, so its
+// client and shard do not allocate either.
 func TestServerAllocatesNothing(t *testing.T) {
 	config := testConfig(t)
 	c := newQuietCluster(t, config)
@@ -409,8 +406,8 @@ func TestServerAllocatesNothing(t *testing.T) {
 		round()
 	}
 	metrics.Read(sample)
-	// Other things of the process allocate now and then; one per ten requests would
-	// already be a path that allocates.
+	// Other code in the process allocates occasionally. One allocation per ten requests would
+	// indicate an allocating path.
 	if n := sample[0].Value.Uint64() - before; n > rounds/10 {
 		t.Errorf("%d allocations in %d requests", n, rounds)
 	}

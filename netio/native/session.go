@@ -38,7 +38,7 @@ type session struct {
 	consuming bool // has fetched or subscribed
 
 	clientName string // as reported in HELLO
-	opened     int64  // Awake
+	opened     int64  // Reactor.Uptime
 
 	in       parser
 	inFlight pendingTable

@@ -11,8 +11,8 @@ type Settings struct {
 	NodeID core.NodeID
 
 	HandshakeTimeout int64 // for HELLO, and for a stalled partial frame
-	Keepalive        int64 // silence after which the broker sends a PING
-	IdleTimeout      int64 // silence after which the connection is closed
+	Keepalive        int64 // idle time after which the broker sends a PING
+	IdleTimeout      int64 // idle time after which the connection is closed
 	RequestTimeout   int64 // for requests that specify no timeout
 
 	WindowBytes    int64 // the largest window of one connection
@@ -37,7 +37,7 @@ type Settings struct {
 // requestTimeoutDefault applies to requests that specify no timeout.
 const requestTimeoutDefault = 30 * time.Second
 
-// keepalivesPerIdle is how many keepalive intervals a connection may be silent.
+// keepalivesPerIdle is how many keepalive intervals a connection may be idle.
 const keepalivesPerIdle = 3
 
 // NewSettings extracts the native sessions' settings from the configuration. The window budget is
@@ -46,7 +46,7 @@ func NewSettings(c *core.Config, windowBudgetBytes int64) Settings {
 	return Settings{
 		NodeID:           c.Broker.NodeID,
 		HandshakeTimeout: int64(c.Network.HandshakeTimeout),
-		// HELLO promises that a connection may be silent for three intervals, and a PING is useful
+		// HELLO promises that a connection may be idle for three intervals, and a PING is useful
 		// only before the idle timeout.
 		Keepalive:         int64(min(c.Network.Keepalive, c.Network.IdleTimeout/keepalivesPerIdle)),
 		IdleTimeout:       int64(c.Network.IdleTimeout),

@@ -14,7 +14,7 @@ func subscribe(partition uint32, offset int64, cookie uint32) proto.SubscribePar
 		Offset: offset, LastEpoch: -1, Cookie: cookie}
 }
 
-// pushes takes the DELIVER frames out of what was sent.
+// pushes returns the DELIVER frames in the output.
 func pushes(t tb, list []frame) []proto.DeliverPush {
 	t.Helper()
 	var out []proto.DeliverPush
@@ -31,7 +31,7 @@ func pushes(t tb, list []frame) []proto.DeliverPush {
 	return out
 }
 
-// answered takes the one answer that is no push.
+// answered returns the only response that is not a push.
 func answered(t tb, list []frame) []frame {
 	t.Helper()
 	var out []frame
@@ -72,13 +72,13 @@ func TestSubscribe(t *testing.T) {
 	if len(seen) != 8 {
 		t.Fatalf("pushed %v", seen)
 	}
-	// What comes later is pushed too.
+	// Later records are pushed too.
 	c.sent = nil
 	b.ask(s, c, 6, produce(2, testBatch(t, 1, 100)))
 	if got := pushes(t, frames(t, c.sent)); len(got) != 1 || got[0].Partition != 2 {
 		t.Fatalf("%+v", got)
 	}
-	// Closed, nothing is.
+	// Nothing is pushed after the subscription is closed.
 	decode(t, b.ask(s, c, 51, &proto.SubscribeRequest{Subscription: 50, Close: true}),
 		&proto.SubscribeResponse{})
 	b.ask(s, c, 7, produce(2, testBatch(t, 1, 100)))
@@ -129,8 +129,7 @@ func TestSubscribeErrors(t *testing.T) {
 	}
 }
 
-// A seek: what was pushed under the old cookie and had not been sent is dropped,
-// and what comes after it has the new one.
+// A seek drops unsent pushes with the old cookie, and later pushes have the new cookie.
 func TestSubscribeSeek(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()
@@ -166,8 +165,8 @@ func TestSubscribeSeek(t *testing.T) {
 	}
 }
 
-// With credit for less than one batch one batch comes; an idle shard does not
-// keep the credit from a busy one.
+// Credit for less than one batch delivers one batch. An idle shard does not withhold credit from a
+// busy one.
 func TestSubscribeLittleCredit(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 4})
 	s, c := b.connect()
@@ -184,7 +183,7 @@ func TestSubscribeLittleCredit(t *testing.T) {
 	}
 	size := len(pushes(t, got)[0].Batches)
 	for round := 0; total < 16; round++ {
-		// One batch was overdrawn: the credit for it, and a byte more.
+		// One batch overdrew the credit, so grant its size plus one byte.
 		got := b.ask(s, c, 60, &proto.CreditRequest{Subscription: 50, Bytes: uint64(size)})
 		n := len(pushes(t, got))
 		if n != 1 {
@@ -221,7 +220,7 @@ func TestSubscribeError(t *testing.T) {
 	}
 }
 
-// Changes of one subscription take effect in order, also when they come at once.
+// A subscription's changes take effect in order, even if they arrive together.
 func TestSubscribeChangesInOrder(t *testing.T) {
 	b := newBench(t, benchOptions{shards: 2})
 	s, c := b.connect()
@@ -257,7 +256,7 @@ func TestSubscribeChangesInOrder(t *testing.T) {
 	}
 }
 
-// A client that does not read is not read ahead for without end.
+// Read-ahead is bounded for a client that does not read.
 func TestSubscribeSlowReader(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.SendBufferMax = 2 << 20 }})
 	s, c := b.connect()
@@ -283,9 +282,9 @@ func TestSubscribeSlowReader(t *testing.T) {
 	}
 }
 
-// Random subscribing, seeking, credit and reading: never more than the credit
-// and one batch, no push without a subscription, each in order under its cookie,
-// and with enough credit everything comes.
+// With random subscribes, seeks, credit and reads, pushes exceed the credit by at most one batch,
+// belong to a subscription, and are in order for their cookie. All records arrive if there is
+// enough credit.
 func TestSubscribeModel(t *testing.T) {
 	batches := make([][]byte, 6)
 	for i := range batches {
@@ -327,7 +326,7 @@ func TestSubscribeModel(t *testing.T) {
 			if rapid.Bool().Draw(t, "run") {
 				b.run()
 			}
-			// Otherwise the shard works later, with older pushes under way.
+			// Otherwise, the shard runs later, with older pushes in flight.
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"produce": func(t *rapid.T) {
@@ -383,7 +382,7 @@ func TestSubscribeModel(t *testing.T) {
 	})
 }
 
-// flood fills the way to the first shard, which does not move.
+// flood fills the ring and backlog of the first shard, which is stalled.
 func (b *bench) flood() {
 	for id := uint64(2); ; {
 		s, c := b.connect()
@@ -398,8 +397,8 @@ func (b *bench) flood() {
 	}
 }
 
-// A shard that hears of a subscription hears of the connection's end too, or it
-// would keep the subscription for ever.
+// A shard with a subscription is notified when the connection closes, or it would keep the
+// subscription forever.
 func TestLostSubscriptionThatFoundNoRoom(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()
@@ -424,8 +423,7 @@ func TestLostSubscriptionThatFoundNoRoom(t *testing.T) {
 	}
 }
 
-// A partition that found no room at first and is refused then is not part of the
-// subscription.
+// A partition that is rejected after waiting for backlog space is not part of the subscription.
 func TestSubscribeFailsAfterItFoundNoRoom(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, c := b.connect()

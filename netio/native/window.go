@@ -3,7 +3,8 @@ package native
 const (
 	// windowBytesMin is the window that every connection is guaranteed from HELLO on. It is outside
 	// the budget, so network.max-connections connections fit however much the others use. A request
-	// may exceed the window if nothing else is in flight. The arena then decides whether it fits.
+	// may exceed the window if nothing else is in flight, and is then limited only by the shard's
+	// free memory.
 	windowBytesMin = 16 << 10
 
 	// windowGrowth is the factor by which a window grows when it is more than half used. A
@@ -18,8 +19,7 @@ const (
 	windowScarceShare = 8
 
 	// A window is resized only by more than a quarter, because each change costs a frame or two.
-	// Fair shares leave a quarter of the budget free, so that windows a quarter too large still
-	// fit.
+	// Fair shares add up to three quarters of the budget, which leaves space for that slack.
 	windowFairShare  = 4
 	windowSlackShare = 4
 )
@@ -103,5 +103,5 @@ func (b *windowBudget) fair(want int64) int64 {
 // scarce reports whether windows must shrink.
 func (b *windowBudget) scarce() bool { return b.total-b.granted < b.total/windowScarceShare }
 
-// worthResizing reports whether window exceeds fair by enough to be worth resizing.
+// worthResizing reports whether window exceeds fair by enough to justify a resize.
 func worthResizing(window, fair int64) bool { return window > fair+fair/windowSlackShare }

@@ -29,8 +29,8 @@ func TestWindowOfBytes(t *testing.T) {
 	}
 }
 
-// One request alone may be larger than its window, or nobody with a small window
-// could send a large batch.
+// A single request may exceed the window. Otherwise, a client with a small window could never send
+// a large batch.
 func TestWindowTakesOneLargeRequest(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) { s.WindowBytes = 64 << 10 }})
 	s, c := b.connect()
@@ -86,7 +86,7 @@ func (b *bench) credits(s *session, c *testConn, answer bool) []proto.CreditPush
 	return list
 }
 
-// windowUser is a connection and what it may have unanswered, as it knows it.
+// windowUser is a connection and the window that its client last received.
 type windowUser struct {
 	s      *session
 	c      *testConn
@@ -99,8 +99,8 @@ func (b *bench) user() *windowUser {
 	return &windowUser{s: s, c: c, window: s.window.granted, nextID: 100}
 }
 
-// burst sends batches until the window is full, and reads the answers and CREDITs. It
-// returns how often the window has changed.
+// burst sends batches until the window is full, and reads the responses and CREDITs. It returns how
+// often the window changed.
 func (b *bench) burst(k *windowUser, batch []byte) int {
 	b.t.Helper()
 	for unanswered := int64(0); ; k.nextID++ {
@@ -127,8 +127,8 @@ func (b *bench) read(k *windowUser) int {
 	return len(credits)
 }
 
-// Whoever comes finds room, however many come at once, however much the others have, and
-// whatever they do not answer.
+// Every new connection gets a window, however many arrive at once, however large the other windows
+// are, and even if other clients ignore PINGs.
 func TestWindowForEveryConnection(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
@@ -145,7 +145,7 @@ func TestWindowForEveryConnection(t *testing.T) {
 	}
 }
 
-// A window grows to its largest within a few answers when it is used, and not otherwise.
+// A window that is used reaches its maximum within a few responses. An unused one does not grow.
 func TestWindowGrowsWithUse(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
@@ -168,8 +168,8 @@ func TestWindowGrowsWithUse(t *testing.T) {
 	}
 }
 
-// Windows add up to the budget at most; a few busy connections share it, and more of them
-// have smaller ones; who becomes quiet gives up what it had.
+// The sum of the windows stays within the budget. Busy connections share it, and idle ones give up
+// their share.
 func TestWindowsShareTheBudget(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
@@ -222,7 +222,7 @@ func TestWindowsShareTheBudget(t *testing.T) {
 	}
 }
 
-// scarce makes a connection with a large window, and others that leave little of the budget.
+// scarce opens a connection with a large window, and others that use up most of the budget.
 func (b *bench) scarce() *windowUser {
 	b.t.Helper()
 	batch := testBatch(b.t, 1, 10<<10)
@@ -252,7 +252,7 @@ func TestShrunkWindowBindsAfterItIsRead(t *testing.T) {
 	if len(got) != 1 || int64(got[0].WindowBytes) >= was {
 		t.Fatalf("windows sent: %+v, had %d", got, was)
 	}
-	// The client has not read it yet and uses the old one.
+	// The client has not read the new window yet, and still uses the old one.
 	b.receive(s, proto.AppendFrame(nil, 10, produce(0, testBatch(t, 1, 60<<10))))
 	b.receive(s, proto.AppendFrame(nil, 11, produce(0, testBatch(t, 1, 60<<10))))
 	if s.state != stateOpen {
@@ -266,8 +266,7 @@ func TestShrunkWindowBindsAfterItIsRead(t *testing.T) {
 	b.wantEnd(s, c, 12, proto.CodeWindowExceeded)
 }
 
-// A client that does not answer the PING keeps its larger window for the handshake's time and no
-// longer.
+// A client that ignores the PING keeps its larger window only for the handshake timeout.
 func TestShrunkWindowBindsInTime(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes,
@@ -324,7 +323,7 @@ func TestWindowBudgetNeverOverdrawn(t *testing.T) {
 	})
 }
 
-// A member's heartbeat is always unanswered, so its batches are never alone.
+// A member always has a heartbeat in flight, so its batch is never the only request.
 func TestLargestBatchFitsBesideAHeartbeat(t *testing.T) {
 	b := newBench(t, benchOptions{settings: func(s *Settings) {
 		s.WindowBytes, s.WindowBudgetBytes, s.BatchBytesMax = 8<<20, 16<<20, 1<<20

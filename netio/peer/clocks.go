@@ -11,8 +11,8 @@ import (
 )
 
 // clockMonitor compares this node's wall clock with its peers', and gives the shards' clock the
-// time that the cluster agrees on. All times are stored as of the moment when the local monotonic
-// clock was 0, so a reading stays valid while its node is down.
+// time that the cluster agrees on. Times are stored as offsets from the local monotonic clock, so a
+// reading stays valid while its node is down.
 type clockMonitor struct {
 	clock   *core.ClusterClock
 	log     *slog.Logger
@@ -58,13 +58,16 @@ func (c *clockMonitor) Reported(peer *link.Hello, t link.Time) {
 	c.chooseTime()
 }
 
-// chooseTime chooses the cluster's time: the median, if a majority of the members is close to it.
-// Without a majority, the last agreement stays in force. A node that has seen none asks its peers
-// for theirs. If they have none either, it trusts its own clock, because a peer's may have been
-// reset. Retention is safe then: core.SteadyClock checks the clock against the data directory. An
-// empty directory has no such check, so its node takes the lower median, which expires nothing early.
-// A node whose clock has gone back takes the earliest clock that has not. Its own would reject
-// producers, or give messages timestamps so old that the next leader deletes them.
+// chooseTime selects the time that this node uses. In order of preference, that is the median of
+// the clocks if a majority of the members is close to it, the last time that this node saw a
+// majority agree on, and the agreed time that a peer reports.
+//
+// Without any of those, the node trusts its own clock, because a peer's may have been reset.
+// Retention is still safe, because core.SteadyClock checks the clock against the data directory.
+// There are two exceptions. A node with an empty data directory has no such check, so it uses the
+// lower median, which expires nothing early. A node whose clock has jumped back uses the earliest
+// peer clock that has not. With its own clock, it would reject producers, or give messages
+// timestamps so old that the next leader would delete them.
 func (c *clockMonitor) chooseTime() {
 	own := c.clock.Machine.Now() - c.clock.Monotonic()
 	c.sorted = append(c.sorted[:0], own)

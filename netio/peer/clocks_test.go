@@ -89,7 +89,7 @@ func TestClockStepIsCaughtAtOnce(t *testing.T) {
 		t.Errorf("the time is %d before the next comparison and %d after it, want %d", before,
 			clock.Now(), trueTime)
 	}
-	// When a majority of the clocks is set, the cluster follows.
+	// When a majority of the clocks is changed, the cluster's time follows.
 	c.Reported(&link.Hello{Node: 2}, link.Time{Wall: trueTime - month, Agreed: trueTime})
 	if clock.Correction() != 0 {
 		t.Errorf("the clock is still corrected by %v", time.Duration(clock.Correction()))

@@ -17,8 +17,8 @@ type delivery struct {
 	cost    int
 }
 
-// isMetadataMessage reports whether messages of a kind are for the metadata group. They go to its
-// shard, and are accepted even from nodes that are not in the metadata, which may be joining or
+// isMetadataMessage reports whether messages of a kind are for the metadata Raft group. They go to
+// its shard, and are accepted even from nodes that are not in the metadata, which may be joining or
 // have newer metadata than this node.
 func isMetadataMessage(kind mail.MessageKind) bool {
 	return kind == mail.MessageConsensus || kind == mail.MessageNodeStart
@@ -114,7 +114,8 @@ func (r *Router) releaseCredit() {
 // Pinged reports a peer's liveness to the shards.
 func (r *Router) Pinged(s *link.Session, p *link.Ping) {
 	if r.cluster == (link.ClusterID{}) && s.Peer().Cluster != r.cluster {
-		// A cluster keeps a connection to this empty node, so it expects a member at this address.
+		// This node has no cluster, but a cluster member is pinging it, so that cluster expects a
+		// member at this address.
 		r.notifyMetadata(&mail.Message{Kind: mail.MessageJoin})
 	}
 	if !s.IsHeartbeat() || s.Peer().Recovering { // it serves nothing, so it counts as down

@@ -1,5 +1,7 @@
 // Package peer runs the connections between nodes over sockets. cluster/link defines the protocol,
-// and this package dials, accepts, reads and writes.
+// and this package dials, accepts, reads and writes. A link is an outgoing connection that is
+// redialed when it fails. Shards, the threads that own the partitions, exchange messages with the
+// Router through ring buffers.
 //
 //	            one event loop of gnet, one thread
 //	          ┌──────────────────────────────────────┐

@@ -119,7 +119,7 @@ func (l *Loop) run(f func()) error {
 	}))
 }
 
-// Kick makes the loop call Kicked. Any thread may call it. Unlike Do, it does not allocate.
+// Kick makes the loop call OnKick. Any thread may call it. Unlike Do, it does not allocate.
 func (l *Loop) Kick() { l.wake.Kick() }
 
 // Busy returns the time that the loop has spent handling events. Any thread may call it.
@@ -139,7 +139,7 @@ func call(f func()) {
 	}
 }
 
-// Stop calls Kicked one last time and closes every connection.
+// Stop calls OnKick one last time and closes every connection.
 func (l *Loop) Stop() error {
 	done := make(chan struct{})
 	if l.run(func() {
@@ -183,7 +183,8 @@ func (l *Loop) kicked() {
 	l.flush()
 }
 
-// idleEventsMax is more events than pings and heartbeats cause in two ticks.
+// idleEventsMax is the number of recent events up to which the loop counts as idle. It is more than
+// pings and heartbeats cause in two ticks.
 const idleEventsMax = 32
 
 // wait blocks until the next event. A sleep lasts at most until the next tick.

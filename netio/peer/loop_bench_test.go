@@ -10,9 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What links cost beside bare TCP in the same run: batches of a size are sent, and each is answered
-// with a few bytes. "one" has one batch under way and measures round trips, "many" has 4 MiB and
-// measures bytes.
+// This benchmark compares links with plain TCP. Each batch gets a response of a few bytes. "one"
+// has one batch in flight and measures latency. "many" has 4 MiB in flight and measures throughput.
 func BenchmarkBatches(b *testing.B) {
 	for _, size := range []int{256, 256 << 10} {
 		for _, window := range []int{1, max(1, 4<<20/max(size, 4<<10))} {
@@ -23,7 +22,7 @@ func BenchmarkBatches(b *testing.B) {
 	}
 }
 
-// echo is two threads at each end of a plain connection.
+// echo runs two threads at each end of a plain TCP connection.
 func echo(b *testing.B, size, window int) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -71,7 +70,7 @@ func echo(b *testing.B, size, window int) {
 	}
 }
 
-// benchNode takes what comes into one piece of memory.
+// benchNode receives all frames into one buffer.
 type benchNode struct {
 	*testNode
 	memory []byte

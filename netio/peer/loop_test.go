@@ -12,8 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// testNode is a node that stores nothing: it acks every batch at once, when it has looked at its
-// frames.
+// testNode is a node that stores nothing. It checks each batch's frames and acks it immediately.
 type testNode struct {
 	t       testing.TB
 	id      core.NodeID
@@ -22,7 +21,7 @@ type testNode struct {
 	clock   core.Clock
 	owner   link.Owner // the node itself, or who has it inside
 
-	// Of the loop's thread.
+	// These fields are used only by the loop's thread.
 	links  []*link.Link
 	ship   func(n *testNode, s *link.Session) // when something can be sent
 	acked  map[core.NodeID]int
@@ -88,7 +87,7 @@ func (n *testNode) add(shard core.ShardID, other *testNode) *link.Link {
 	return l
 }
 
-// await asks on the node's thread until ok says yes.
+// await calls ok on the node's thread until it returns true.
 func (n *testNode) await(what string, ok func() bool) {
 	n.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -128,7 +127,7 @@ func (n *testNode) Acked(s *link.Session, a *link.Ack) {
 }
 func (n *testNode) Closed(_ *link.Session, err error) { n.closed = append(n.closed, err) }
 
-// frames are what batches of this test consist of: any beginning of it.
+// frames is the test data. Each batch is a prefix of it.
 var frames = func() []byte {
 	b := make([]byte, 17<<20)
 	for i := range b {
@@ -139,8 +138,7 @@ var frames = func() []byte {
 
 func frameOf(size int) []byte { return frames[:size] }
 
-// Three nodes exchange batches of all sizes, one goes and comes back at another address, and they
-// find each other.
+// Three nodes exchange batches of all sizes. One restarts at another address, and they reconnect.
 func TestThreeNodes(t *testing.T) {
 	sizes := []int{0, 1, 100, 4 << 10, 64 << 10, 300 << 10, 5 << 20, core.BatchBytesMax}
 	ship := func(n *testNode, s *link.Session) { // all sizes at first, then one for each ack
@@ -203,7 +201,7 @@ func TestThreeNodes(t *testing.T) {
 	talk()
 }
 
-// What comes from a stranger ends his connection, and nobody else's.
+// Invalid input from an unknown client closes only that client's connection.
 func TestStranger(t *testing.T) {
 	n := newNode(t, 1, nil)
 	socket, err := net.Dial("tcp", *n.address.Load())

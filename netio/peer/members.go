@@ -115,9 +115,9 @@ func (r *Router) isMember(node *link.Hello) bool {
 }
 
 // checkPeer allows replication only between data directories that are in this node's metadata. A
-// different directory with the same node ID is a different replica, and is not bound by the
-// previous one's promises. A node whose directory was retired while it was down finds out here,
-// because Raft no longer sends it anything.
+// different directory with the same node ID is a different replica, and does not know which leader
+// epochs the previous one promised to reject. A node whose directory was retired while it was down
+// finds out here, because Raft no longer sends it anything.
 func (r *Router) checkPeer(peer *link.Hello) *link.Refusal {
 	if v, ok := r.view.(interface{ Retired([16]byte) bool }); ok && v.Retired(peer.DirectoryID) {
 		reason := link.ReasonRetired

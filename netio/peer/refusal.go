@@ -16,9 +16,9 @@ const (
 	warnTicks = 600
 )
 
-// handleRefusal handles the refusal that ended a control connection. Only a node of the same
-// cluster can stop a member, because any other process at that address knows nothing about this
-// node's data.
+// handleRefusal handles the refusal that ended a control connection. A refusal shuts down a cluster
+// member only if it comes from the same cluster, because any other process at that address knows
+// nothing about this node's data.
 func (r *Router) handleRefusal(refusal *link.Refusal) {
 	var verdict mail.MessageKind
 	switch refusal.Reason {
@@ -51,7 +51,8 @@ func (r *Router) handleRefusal(refusal *link.Refusal) {
 }
 
 // mayBeReplacement reports whether the node that refuses this data directory may not know yet that
-// the previous one was retired. That is possible if another member admits it, or still might.
+// the previous one was retired. That is possible if another member has admitted this node, or if
+// admissionTicks have not passed yet.
 func (r *Router) mayBeReplacement() bool {
 	r.admissionDeadline = cmp.Or(r.admissionDeadline, r.ticks+admissionTicks)
 	return r.ticks < r.admissionDeadline || slices.ContainsFunc(r.open, func(c *connection) bool {

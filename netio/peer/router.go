@@ -19,7 +19,7 @@ type Router struct {
 
 	options       NodesOptions
 	shards        []mail.NodesLink
-	metadataShard core.ShardID // the metadata shard
+	metadataShard core.ShardID // owns the metadata partition
 	log           *slog.Logger
 
 	view    core.View
@@ -32,7 +32,7 @@ type Router struct {
 	tokens map[core.NodeID]announcedToken
 
 	connectedAt int             // the last tick at which every member was connected
-	warned      map[string]bool // refusals that were logged lately
+	warned      map[string]bool // refusals that were logged recently
 
 	admissionDeadline int // tick at which a refusal of this data directory becomes final; 0 if none
 

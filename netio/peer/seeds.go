@@ -126,7 +126,7 @@ func (r *Router) hasLinkTo(address string) bool {
 }
 
 // handleSeedConnected handles a seed's open connection. It becomes the control link if the peer is
-// a member. It stays a seed's if the peer joined the cluster while this node was away.
+// a member. It remains a seed connection if the peer joined the cluster while this node was away.
 func (r *Router) handleSeedConnected(s *seed, peer *link.Hello) {
 	if old := r.controlLink(peer.Node); old != nil {
 		r.Peers.Remove(old)

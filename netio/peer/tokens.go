@@ -5,8 +5,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// announcedToken is the newest token that a member has announced. A node renews its token after it
-// has written, so this is newer than the token in the metadata. It is kept in memory only.
+// announcedToken is the newest core.StartToken that a member has announced. The token lets the
+// cluster detect a node that restarts from an old copy of its data directory. A node renews its
+// token after writing data, so this one is newer than the token in the metadata. It is kept in
+// memory only.
 type announcedToken struct {
 	incarnation link.DirectoryID
 	token       core.StartToken

@@ -21,7 +21,7 @@ func expandLabel(secret []byte, label string, length byte) []byte {
 	return key
 }
 
-// firstRecord seals a short content, which ends with its type, as the first under a secret.
+// firstRecord encrypts a short content, which ends with its type, as the first record of a secret.
 func firstRecord(secret []byte, content string) []byte {
 	block, _ := aes.NewCipher(expandLabel(secret, "key", 16))
 	gcm, _ := cipher.NewGCM(block)
@@ -29,7 +29,7 @@ func firstRecord(secret []byte, content string) []byte {
 	return gcm.Seal(slices.Clone(header), expandLabel(secret, "iv", 12), []byte(content), header)
 }
 
-// crypto/tls never asks for new keys, as other libraries do, so the request is made by hand.
+// Unlike other libraries, crypto/tls never requests a key update, so the test builds the request.
 func TestKeyUpdateIsAnsweredAndBothDirectionsGoOn(t *testing.T) {
 	const updateRequested, handshake, data = "\x18\x00\x00\x01\x01", "\x16", "\x17"
 	p := newPipe(t, tls.VersionTLS13)

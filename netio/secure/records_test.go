@@ -53,7 +53,7 @@ func newPipe(t *testing.T, version uint16) *pipe {
 	return p
 }
 
-// This also holds crypto/tls to letting a read be repeated, in each new release of Go.
+// This also verifies that each new Go release still lets a crypto/tls read be retried.
 func TestRecordsMayBeCutAnywhere(t *testing.T) {
 	text := make([]byte, 300_000)
 	rand.Read(text)
@@ -95,7 +95,8 @@ func TestChangedRecordIsNotPassedOn(t *testing.T) {
 
 func TestRecordAllocatesLittle(t *testing.T) {
 	p, text := newPipe(t, 0), make([]byte, 300)
-	// crypto/tls makes a small object for each read of the wire: header, body, and nothing more.
+	// crypto/tls allocates a small object for each read: the header, the body, and the final empty
+	// read.
 	if n := testing.AllocsPerRun(1000, func() {
 		p.sealed, p.got = p.sealed[:0], p.got[:0]
 		_ = p.from.Encrypt(text)

@@ -19,8 +19,8 @@ import (
 // run only after Wait returns.
 const waitMax = 5 * time.Millisecond
 
-// Waker is one end of a socket pair whose other end is a connection of the loop: gnet's own ways of
-// waking a loop (Execute, Wake, AsyncWrite) allocate each time.
+// Waker wakes a gnet event loop by writing to a socket pair, one end of which is registered with
+// the loop. gnet's own ways of waking a loop (Execute, Wake, AsyncWrite) allocate each time.
 type Waker struct {
 	pending atomic.Bool
 	// file's Write is safe against a concurrent Close. It is in blocking mode, because Go's poller

@@ -25,8 +25,8 @@ const (
 	backdating = time.Hour
 )
 
-// CA is a certificate authority (CA) for users who do not have one. It is stored in a
-// directory as ca.pem and ca.key.
+// CA is a certificate authority for users who do not have one. It is stored in a directory as
+// ca.pem and ca.key.
 type CA struct {
 	Files
 	Pair tls.Certificate

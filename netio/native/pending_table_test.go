@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The table against a Go map, with ids that meet in their homes.
+// Compare the table with a Go map, using IDs that collide.
 func TestPendingsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table pendingTable
@@ -59,7 +59,7 @@ func TestPendingsAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A session that has become quiet keeps nothing of a burst.
+// An idle session frees the memory that a burst needed.
 func TestQuietSessionRests(t *testing.T) {
 	b := newBench(t, benchOptions{})
 	s, _ := b.connect()

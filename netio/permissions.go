@@ -9,8 +9,8 @@ import (
 )
 
 // Sessions check permissions here before forwarding a request; shards check nothing. The Allow
-// methods authorize a client's action: they count, audit, and record that the connection reads. May
-// is for filtering lists.
+// methods authorize a client's action: they count denials, write the audit log, and record that the
+// connection has used a read permission. May has no side effects, and is for filtering lists.
 
 // usedMax limits a principal's cache of used permissions. The cache is cleared when full.
 const usedMax = 10_000
@@ -146,7 +146,8 @@ func (c *Conn) deny(resource proto.Resource, name string, right proto.Right) *pr
 	if resource == proto.ResourceCluster {
 		on = "the cluster"
 	}
-	// Clients look a topic up before they use it, so see is denied first, whatever they came to do.
+	// Clients look a topic up before they use it, so the see permission is denied first, whether
+	// they meant to produce or consume.
 	if resource == proto.ResourceTopic && right == proto.RightSee {
 		on += "; sending messages needs produce and reading them needs consume, and both include see"
 	}

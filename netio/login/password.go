@@ -33,7 +33,7 @@ func (x *Exchange) lookUp(p *access.Policy, name, mechanism string) *verifiers {
 	if e := p.Entry(access.User + name); e != nil {
 		x.Claimed, x.missingMechanism, secrets = e.Name, mechanism, e.Secrets
 	}
-	if len(secrets) > 0 { // a user without this mechanism must not stand out by a second salt
+	if len(secrets) > 0 { // keep the user's salt even if the mechanism is missing, to reveal nothing
 		factors = factorsOf(&secrets[0].AllVerifiers()[0])
 	}
 	random := make([]byte, proto.ScramHash(mechanism)().Size())

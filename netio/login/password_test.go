@@ -24,7 +24,8 @@ func testAuthenticator(oidc core.OIDCConfig) *Authenticator {
 		slog.New(slog.DiscardHandler))
 }
 
-// testPolicy has users with one secret, with two of which the older lasts an hour, and disabled.
+// testPolicy has a user with one password, a user with two (the older expires in an hour), and a
+// disabled user.
 func testPolicy() *access.Policy {
 	var secrets []proto.AccessSecret
 	for _, secret := range []string{newer, older} {
@@ -37,7 +38,7 @@ func testPolicy() *access.Policy {
 	return p
 }
 
-// converse returns the messages of both sides in their order.
+// converse returns both sides' messages in order.
 func converse(x *Exchange, user, secret string) (said []string, err error) {
 	login := sasl.Secret(user, func(context.Context) (string, error) { return secret, nil })
 	p := testPolicy()

@@ -8,36 +8,38 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// The broker learns whose connection it is only after accepting it. So a broker that is at
-// network.max-connections and requires authentication accepts a few more connections into a lobby.
-// After it has authenticated, such a connection either replaces one of the principal that has the
-// most connections, or is refused.
+// The broker learns a connection's principal only after accepting it. So a broker that is at
+// network.max-connections and requires authentication accepts a few more, called overflow
+// connections. Once an overflow connection has authenticated, it either evicts a connection of the
+// principal that has the most, or is refused.
 
-// administratorConnections is how many connections an administrator gets on a full broker, even if
-// no other principal has more.
+// administratorConnections is how many connections an administrator can open on a full broker by
+// evicting others, even from principals that have fewer.
 const administratorConnections = 8
 
-// overflowPerReactor is how many connections of the lobby may wait in each reactor, and how many
-// more may be in the TLS handshake. The oldest is closed first, so silent sockets cannot block the
-// lobby.
+// overflowPerReactor returns how many overflow connections may wait in each reactor. The same
+// number may be in the TLS handshake. The oldest is closed first, so idle sockets cannot block new
+// ones.
 func overflowPerReactor(c *core.Config) int {
 	return min(max(c.Network.MaxConnections/16/(c.Broker.Reactors+1), 4), 32)
 }
 
-// newOverflowLimits returns the limit of the whole lobby, with room for connections that are being
-// closed.
+// newOverflowLimits returns the limit on all overflow connections, with a margin for those that are
+// being closed.
 func newOverflowLimits(c *core.Config) *connectionLimits {
 	size := 2 * overflowPerReactor(c) * (c.Broker.Reactors + 1)
 	return newConnectionLimits(size, size)
 }
 
-// acquireOverflow counts a new connection toward the lobby, if it belongs there and there is room.
+// acquireOverflow counts a new connection as an overflow connection. It returns false if the broker
+// is not full, does not require authentication, or has too many overflow connections.
 func (s *Server) acquireOverflow(key limitKey) bool {
 	return s.security != nil && s.limits.fullFor(key) &&
 		s.security.Logins.Required(access.Of(s.views.Load())) && s.overflow.acquire(key) == nil
 }
 
-// addOverflow adds a connection to its reactor's part of the lobby.
+// addOverflow registers an overflow connection with its reactor, and closes the oldest if there are
+// too many.
 func (c *Conn) addOverflow() {
 	r := c.reactor
 	if r.auth.overflow.Push(c.ref); r.auth.overflow.Len() > r.settings.OverflowMax {
@@ -47,7 +49,7 @@ func (c *Conn) addOverflow() {
 	}
 }
 
-// addOverflow does the same for a TLS handshake.
+// addOverflow is Conn.addOverflow for a connection that is in the TLS handshake.
 func (h *handshakes) addOverflow(one *handshake, limit int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -56,7 +58,8 @@ func (h *handshakes) addOverflow(one *handshake, limit int) {
 	}
 }
 
-// promoteOverflow moves a connection that has authenticated as p out of the lobby, if it is there.
+// promoteOverflow turns an overflow connection that has authenticated as p into a regular one, or
+// returns an error if it must be refused. It does nothing for other connections.
 func (c *Conn) promoteOverflow(p *Principal) *proto.Error {
 	s := c.rawSocket
 	if s == nil || s.regularLimits == nil {
@@ -73,8 +76,9 @@ func (c *Conn) promoteOverflow(p *Principal) *proto.Error {
 	return nil
 }
 
-// requestEviction has the principal with the most connections close one, if that is fair to the
-// principal of a new connection. The meter of that principal already counts the new connection.
+// requestEviction asks the principal with the most connections to close one, and reports whether it
+// did. It does so only if the newcomer has fewer connections, or is an administrator within
+// administratorConnections. The newcomer's meter already counts its new connection.
 func (l *meters) requestEviction(newcomer *meter, administrator bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +102,7 @@ func (l *meters) requestEviction(newcomer *meter, administrator bool) bool {
 var errEvicted = &proto.Error{Code: proto.CodeTooManyConnections,
 	Text: "the broker has reached network.max-connections, and closed this connection to make room for a principal with fewer connections"}
 
-// evictIfRequested closes the connection if its principal has to make room for others.
+// evictIfRequested closes the connection if its principal has a pending eviction.
 func (c *Conn) evictIfRequested() {
 	m := c.Principal.meter
 	if m == nil || !c.Open() {
@@ -107,8 +111,8 @@ func (c *Conn) evictIfRequested() {
 	if n := m.pendingEvictions.Load(); n > 0 && m.pendingEvictions.CompareAndSwap(n, n-1) {
 		c.Audit(core.AuditLogin, core.AuditEnded, "", errEvicted.Text)
 		c.endWithError(errEvicted)
-		c.endedAt -= lingerTime // the next tick frees its place
+		c.endedAt -= lingerTime // the next tick closes it
 		c.reactor.auth.release(c.Principal, c.reactor.now)
-		c.Principal = unauthenticated // so that the next newcomer does not count this connection
+		c.Principal = unauthenticated // so that the next eviction does not count this connection
 	}
 }
