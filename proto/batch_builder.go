@@ -91,7 +91,7 @@ func (b *BatchBuilder) Append(r *Record) error {
 // Reset or Append. Building an empty batch is an error.
 func (b *BatchBuilder) Build() (Batch, error) {
 	if b.count == 0 {
-		return nil, fmt.Errorf("a batch without records cannot be built")
+		return nil, fmt.Errorf("a batch must have at least one record")
 	}
 	out, codec := b.plain, CodecNone
 	if b.codec != CodecNone {

@@ -20,7 +20,7 @@ func ValidateHeader(b []byte, batchBytes int) error {
 			"a batch with message attributes must be uncompressed, and its producer ID must be one that a broker issued")
 	case h.LastOffsetDelta() != h.Count()-1:
 		return batchErrorf(CodeCorruptBatch, batchLastOffsetDeltaAt,
-			"the last offset delta is %d with %d records; it must be the count minus 1, and the batch must not be empty",
+			"the last offset delta is %d and the record count is %d; the count must be at least 1, and the delta must be the count minus 1",
 			h.LastOffsetDelta(), h.Count())
 	}
 	return nil

@@ -103,6 +103,6 @@ func decompressTooLarge(c Codec, bytesMax int) error {
 }
 
 func decompressCorrupt(c Codec, err error) error {
-	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not valid %s: %v", c,
+	return batchErrorf(CodeCorruptBatch, BatchHeaderBytes, "the records are not valid %s data: %v", c,
 		err)
 }

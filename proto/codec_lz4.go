@@ -36,8 +36,8 @@ const (
 var (
 	errLZ4Frame      = errors.New("invalid frame header")
 	errLZ4Block      = errors.New("invalid block")
-	errLZ4Checksum   = errors.New("a checksum does not match")
-	errLZ4Dictionary = errors.New("the frame needs a dictionary")
+	errLZ4Checksum   = errors.New("checksum mismatch")
+	errLZ4Dictionary = errors.New("LZ4 dictionaries are not supported")
 	errLZ4Content    = errors.New("the content length does not match the frame header")
 )
 

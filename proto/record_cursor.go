@@ -62,7 +62,7 @@ var recordProblemTexts = [...]string{
 	problemVarint:        "a varint overflows or has redundant bytes",
 	problemLength:        "the record's length does not match its content",
 	problemAttributes:    "the record's attributes must be 0",
-	problemNegative:      "a length is below -1",
+	problemNegative:      "a length field is less than -1",
 	problemHeaders:       "the number of headers is negative or larger than the record",
 	problemHeaderKey:     "a header's key is null",
 	problemOffsetDelta:   "offset deltas must count up from 0 without gaps",

@@ -49,7 +49,7 @@ func Call[R any, P message[R]](ctx context.Context, c *Conn, request proto.Messa
 			return nil, fmt.Errorf("pulsemq: %v was not sent to %s: %w", request.Command(),
 				c.Address, ctx.Err())
 		}
-		return nil, fmt.Errorf("pulsemq: %s has not responded to %v, which may still take effect: %w",
+		return nil, fmt.Errorf("pulsemq: %s has not responded to the %v request, which may still take effect: %w",
 			c.Address, request.Command(), ctx.Err())
 	}
 }
