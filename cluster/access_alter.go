@@ -11,7 +11,7 @@ import (
 // AccessAlter changes users, roles, grants and quotas. It records who made the change and when, so
 // the history of permissions is replicated too.
 //
-//	by | at u64 | key 32 bytes | the payload of a request of ALTER_ACCESS, as a text
+//	by | at u64 | key 32 bytes | the payload of an ALTER_ACCESS request, as a string
 type AccessAlter struct{ access.Alteration }
 
 func (*AccessAlter) kind() uint8 { return kindAccessAlter }

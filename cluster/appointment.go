@@ -14,7 +14,7 @@ type Appointment struct {
 	Epoch  core.LeaderEpoch
 	Leader core.NodeID
 	Voters []core.NodeID // ascending
-	// Base lists the voters of the last active epoch. They have every committed entry.
+	// Base lists the voters of the last active epoch. A majority of them has every committed entry.
 	Base []core.NodeID
 	// Active means that a majority of Voters has the epoch's first entry. Voters then becomes the
 	// next epoch's Base.
@@ -48,7 +48,7 @@ type PartitionsActive struct {
 	Items []Active
 }
 
-// Active names an epoch of a partition.
+// Active identifies an epoch of a partition.
 type Active struct {
 	Partition core.PartitionID
 	Epoch     core.LeaderEpoch
@@ -59,7 +59,7 @@ type PartitionsPlan struct {
 	Items []Plan
 }
 
-// Plan is the plan of one partition.
+// Plan lists the planned voters of one partition.
 type Plan struct {
 	Partition core.PartitionID
 	Target    []core.NodeID // ascending; empty cancels the plan

@@ -91,8 +91,8 @@ func (p *planner) bestMove(has, counts []int) (source, dest int, best gain) {
 	return source, dest, best
 }
 
-// Transfers lists the leaderships to transfer: those on draining nodes and, if even is set, those
-// that balance the leaders. Only nodes that pass fit receive any.
+// Transfers lists the leaderships to transfer: those on draining nodes and, if balance is set,
+// those that balance the leaders. Only nodes that pass fit receive any.
 func (m *Metadata) Transfers(fit func(core.NodeID) bool, balance bool) []Move {
 	p := m.planner(fit)
 	p.topics(func(t *core.Topic) { p.spreadLeaders(t, balance, false) })

@@ -12,7 +12,7 @@ import (
 // commandVersion is the version of every command's layout that this build writes.
 const commandVersion = 1
 
-// Kinds of commands on disk; numbers are never reused.
+// The kinds of commands. The numbers are stored on disk and never reused.
 const (
 	kindTopicCreate     = 1
 	kindTopicDelete     = 2
@@ -103,7 +103,7 @@ type ProducerReserve struct {
 	Count uint32
 }
 
-// NodeRegister binds a node ID to the incarnation of its data directory.
+// NodeRegister binds a node ID to the ID of its data directory.
 type NodeRegister struct {
 	Node        core.NodeID
 	DirectoryID [16]byte

@@ -16,7 +16,7 @@
 // A command of an unknown version or kind stops the replay with ErrCommandUnknown. Skipping it
 // would make this node diverge from the others.
 //
-// # Partition ids and deletions
+// # Partition IDs and deletions
 //
 // Partition IDs are assigned consecutively from core.PartitionIDFirst and never reused. An ID below
 // the next one that belongs to no topic is therefore a deleted partition, whose frames and
@@ -32,36 +32,37 @@
 //   - topic defaults are cluster-wide (DefaultsSet);
 //   - the node that plans a command places new partitions, and stores the placement in the command
 //     (placement.go);
-//   - partitions have appointments (appointment.go). An epoch begins with PartitionsAppoint and is
-//     active when its leader has reported that a majority of the voters holds its first entry;
+//   - each partition has an appointment, which names its leader epoch, leader and voting replicas
+//     (appointment.go). An epoch begins with PartitionsAppoint, and becomes active when its leader
+//     reports that a majority of the voters has its first entry;
 //   - operators declare the desired state (operation.go), and the necessary moves are derived from
 //     it (moves.go, balance.go).
 //
 // # Snapshot
 //
 //	version u16 | epoch u64 | next partition u64 | next producer i64 | feature level u16
-//	| nodes: count, (id u32, incarnation 16)...
+//	| nodes: count, (id u32, directory ID 16)...
 //	| topics: count, in the order of names:
 //	    id 16, name, replicas u16, runs of partition ids: count, (first u64, count u32, leader u32)...,
 //	    overrides: count, (key, value)...
 //
-// From core.LevelCluster on the version is 2, and there follow
+// From core.LevelCluster on the version is 2, and these fields follow:
 //
-//	| of each node, in the same order: its NodeStart, draining u8, decommissioning u8, replacement 16
-//	| balancing u8 | retired data directories: count, (incarnation 16)...
+//	| for each node, in the same order: its NodeStart, draining u8, decommissioning u8, replacement 16
+//	| balancing u8 | retired data directories: count, (directory ID 16)...
 //	| has defaults u8 (, settings)
 //	| replicas: count, (partition u64, epoch u32, voters, base, target)...
-//	| users and grants: a text, as access.Policy.Append writes it
+//	| users and grants: a string with the output of access.Policy.Append
 //
-// From core.LevelQueues on the version is 3, and there follow
+// From core.LevelQueues on the version is 3, and these fields follow:
 //
 //	| queue groups: count, in the order of names: (name, settings)...
 //
-// From core.LevelSafeguards on, the version is 4, and there follow
+// From core.LevelSafeguards on, the version is 4, and these fields follow:
 //
-//	| of each node, in the same order: its core.StartToken
+//	| for each node, in the same order: its core.StartToken
 //	| has guards u8 (, 256 epochs u64: see guard.go)
 //
-// where voters, base and target are lists of nodes: count u8, (id u32)...
-// Counts are otherwise u32; texts are a u32 length and bytes; all integers big-endian.
+// voters, base and target are lists of nodes: count u8, (id u32)...
+// Counts are otherwise u32; strings are a u32 length and the bytes. All integers are big-endian.
 package cluster

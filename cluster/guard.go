@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// An admin command that got no response may still be on its way. It carries the metadata epoch that
+// An admin command that got no response may still be in flight. It carries the metadata epoch that
 // its client had seen, and is rejected if another admin command has changed the same subject (a
 // node, topic, partition, queue group or principal) since then. See ADR 60.
 
@@ -27,7 +27,7 @@ type Guard struct {
 
 // Guarded is an admin command with its condition. It needs core.LevelSafeguards.
 //
-//	seen u64 | slots, as a text | the command, as a text
+//	seen u64 | slots, as a string | the command, as a string
 type Guarded struct {
 	Guard
 	Command Command // never a Guarded

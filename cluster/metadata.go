@@ -28,7 +28,7 @@ type Options struct {
 type Metadata struct {
 	options Options
 
-	epoch         uint64 // rises by one with every command, refused ones included
+	epoch         uint64 // rises by one with every command, including rejected ones
 	byName        tree[string, *core.Topic]
 	byID          tree[core.TopicID, *core.Topic]
 	ranges        tree[core.PartitionID, partitionRange] // by first id

@@ -18,7 +18,7 @@ type Move struct {
 	Transferee core.NodeID
 }
 
-// Partition is the id of the partition.
+// Partition returns the ID of the partition.
 func (m *Move) Partition() core.PartitionID { return m.Topic.Partitions[m.Number].ID }
 
 // planner derives moves from the state alone, so a dry run shows what the controller will do, and a
@@ -58,7 +58,7 @@ func (m *Metadata) Moves(fit func(core.NodeID) bool) []Move {
 	return p.moves
 }
 
-// planned are the voters that a partition will have.
+// planned returns the voters that a partition will have.
 func (a *Appointment) planned() []core.NodeID {
 	if a.Target != nil {
 		return a.Target

@@ -15,7 +15,7 @@ type Node struct {
 	DirectoryID [16]byte // random ID of its data directory
 	// Start counts the directory's startups. A directory with a lower count is an old copy.
 	Start uint64
-	// Token is the newest one that the node has registered, from core.LevelSafeguards on.
+	// Token is the newest startup token that the node has registered, from core.LevelSafeguards on.
 	Token core.StartToken
 	// Level is the newest feature level that the node supports, or 0 if it never reported one.
 	Level     core.Level
@@ -49,8 +49,8 @@ type NodeStart struct {
 	Rack        string
 	Listeners   []core.Listener
 	Shards      uint16
-	// History is that of the data directory; nil below core.LevelSafeguards. With a history, the
-	// command is written again whenever the running node renews its token.
+	// History lists the data directory's recent startups. It is nil below core.LevelSafeguards.
+	// With a history, the command is written again whenever the running node renews its token.
 	History *core.History
 }
 
@@ -60,7 +60,7 @@ type NodeDrain struct {
 	Drain bool
 }
 
-// NodeRemove forgets a node that holds nothing any more.
+// NodeRemove removes a node that has no replicas left.
 type NodeRemove struct {
 	Node core.NodeID
 }

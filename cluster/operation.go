@@ -168,7 +168,7 @@ func (m *Metadata) planMove(r *proto.AlterClusterRequest, rules Rules) (Command,
 		}
 	}
 	// Where commands are guarded, this one is written even if it changes nothing: it may cancel a
-	// move that is still on its way.
+	// move that is still in flight.
 	if slices.Sort(target); move.Target == nil && slices.Equal(target, move.Voters) &&
 		m.GuardOf(r) == nil {
 		return nil, nil

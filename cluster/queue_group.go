@@ -12,7 +12,7 @@ import (
 // QueueAlter changes the settings of a queue group, which need not exist.
 type QueueAlter struct {
 	Group string
-	Set   []Setting // in ascending order of keys; a key that is unset has its default here
+	Set   []Setting // in ascending order of keys; an unset key is listed with its default value
 }
 
 func (*QueueAlter) kind() uint8 { return kindQueueAlter }
@@ -29,7 +29,7 @@ func (c *QueueAlter) level() core.Level {
 	for _, s := range c.Set {
 		given[s.Key] = s.Value
 	}
-	g, _ := core.ParseQueueGroup(c.Group, given) // applying the command reports the faults
+	g, _ := core.ParseQueueGroup(c.Group, given) // applying the command reports the errors
 	return g.Config.Level()
 }
 
@@ -85,7 +85,7 @@ func (m *Metadata) queueAlter(c *QueueAlter) *proto.Error {
 	return nil
 }
 
-// appendQueueGroups appends their part of a snapshot.
+// appendQueueGroups appends the queue group settings to a snapshot.
 func (m *Metadata) appendQueueGroups(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(m.queueGroups.size))
 	m.queueGroups.all(func(name string, g *core.QueueGroup) bool {

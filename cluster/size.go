@@ -12,8 +12,8 @@ import (
 const (
 	// partitionsBytesMax is the size up to which topics, partitions and replicas can be added.
 	partitionsBytesMax = 12 << 20
-	// settingsBytesMax is higher, so that existing topics can still get their internal topics then,
-	// and an operator can still change settings and grants.
+	// settingsBytesMax is higher, so that internal topics can still be created at that size, and an
+	// operator can still change settings and grants.
 	settingsBytesMax = 13 << 20
 	// snapshotBytesMax replaces settingsBytesMax for metadata that is already larger, because
 	// release 0.2 had no limit. It applies to the snapshot's real size, and only when planning.
@@ -26,7 +26,7 @@ type footprint struct {
 	replicas int // stored only by a cluster
 }
 
-// add counts a topic (sign 1) or takes it off (sign -1). It assumes that every partition is in the
+// add adds a topic (sign 1) or subtracts it (sign -1). It assumes that every partition is in the
 // middle of a failover, which stores its replicas twice.
 func (f *footprint) add(topic *core.Topic, sign int) {
 	const topicBytes, runBytes, appointmentBytes, nodeBytes = 30, 16, 15, 4

@@ -114,7 +114,7 @@ func appendTopic(b []byte, topic *core.Topic) []byte {
 	return appendSettings(b, settings)
 }
 
-// Restore replaces the state by that of a snapshot; after an error it is unchanged.
+// Restore replaces the state with a snapshot. On error the state is unchanged.
 func (m *Metadata) Restore(snapshot []byte) error {
 	r := reader{rest: snapshot}
 	version := r.u16()

@@ -121,7 +121,7 @@ func (t tree[K, V]) remove(b *branch[K, V], key K) *branch[K, V] {
 		return b.right
 	case b.right == nil:
 		return b.left
-	default: // the next larger entry takes the place
+	default: // replace it with its successor
 		next := b.right
 		for next.left != nil {
 			next = next.left

@@ -265,10 +265,10 @@ func parseTopicSettings(set []proto.TopicConfig, unset []string) (map[string]str
 // settingsMax limits the settings in one request. It is more than a topic or group has.
 const settingsMax = 512
 
-// parseSettings turns settings into a map. A key given twice is a fault.
+// parseSettings turns settings into a map. A key given twice is an error.
 func parseSettings(noun string, known []string, set []proto.TopicConfig,
 	unset []string) (map[string]string, core.ConfigErrors) {
-	// Each fault costs far more memory and time than the few bytes that cause it.
+	// Each error costs far more memory and time than the few bytes that cause it.
 	if n := len(set) + len(unset); n > settingsMax {
 		return nil, core.ConfigErrors{{Key: "settings", Problem: fmt.Sprintf(
 			"the request has %d settings, but the limit is %d", n, settingsMax)}}

@@ -255,7 +255,7 @@ type Machine struct {
 
 // resolve replaces "auto" settings with their values for this machine.
 func (c *Config) resolve(m Machine) {
-	Assert(m.CPUs > 0 && m.MemoryBytes > 0, "a machine has processors and memory")
+	Assert(m.CPUs > 0 && m.MemoryBytes > 0, "a machine must have CPUs and memory")
 	limit := c.Memory.Limit
 	if limit == 0 {
 		// Round down to whole mebibytes, which are easier to read in logs.

@@ -8,14 +8,14 @@ type Setting struct {
 }
 
 // ParseConfig builds a configuration from settings in order of increasing precedence: a later
-// setting overrides an earlier one with the same key. It reports all faults, including those in
+// setting overrides an earlier one with the same key. It reports all errors, including those in
 // overridden settings. If there are any, the config must not be used.
 func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	var c Config
 	var errs ConfigErrors
 	for _, key := range keys {
 		v, err := key.parse(key.Default)
-		Assert(err == nil, "a declared default lies in its key's domain")
+		Assert(err == nil, "the default of a setting must be a valid value")
 		store(key.field(&c), v)
 	}
 	last := make(map[string]Setting)
@@ -40,7 +40,7 @@ func ParseConfig(settings []Setting, machine Machine) (Config, ConfigErrors) {
 	}
 	c.Kafka.Optional = last["kafka.port"].Key == ""
 	c.resolve(machine)
-	// Skip relations that involve an invalid value. They would only repeat its fault.
+	// Skip relations that involve an invalid value. They would only repeat its error.
 	understood := func(name string) bool { return !invalid[name] }
 	for _, configErr := range c.relationErrors(understood) {
 		configErr.Source = last[configErr.Key].Source
@@ -56,7 +56,7 @@ func DefaultConfig(machine Machine) Config {
 	return c
 }
 
-// Validate reports every fault of a configuration that was built in code.
+// Validate reports every error in a configuration that was built in code.
 func (c *Config) Validate() ConfigErrors {
 	var errs ConfigErrors
 	for _, key := range keys {

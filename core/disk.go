@@ -121,8 +121,8 @@ type DiskDriver interface {
 	Pending() int
 	// Park waits until an operation completes, the driver's Waker is kicked, or the timeout
 	// expires. The timeout is in nanoseconds, and unlimited if negative. Park flushes first and may
-	// return early. The caller must call Announce on the Waker and recheck its queues before Park,
-	// and call Retract afterward.
+	// return early. The caller must call PrepareToPark on the Waker and recheck its queues before
+	// Park, and call Unpark afterward.
 	Park(timeout int64) error
 	// Close releases the driver; nothing may be pending.
 	Close() error

@@ -43,7 +43,7 @@ func (h *History) Newest() StartToken {
 	return h.Tokens[len(h.Tokens)-1]
 }
 
-// Includes reports whether the directory has been through the registered token. A token from
+// Includes reports whether the history has the registered token. A token from
 // before Since comes from outdated metadata and proves nothing, so it counts as included.
 func (h *History) Includes(registered StartToken) bool {
 	if registered.Value == 0 {

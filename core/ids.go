@@ -25,7 +25,7 @@ func ParseTopicID(s string) (TopicID, error) {
 	return id, nil
 }
 
-// PartitionID names a partition in frames and journals. Ids come from the
+// PartitionID names a partition in frames and journals. IDs come from the
 // metadata log and are never reused. Zero is no partition.
 type PartitionID uint64
 
@@ -67,8 +67,8 @@ const LeaderEpochGap = 1 << 10
 func (e LeaderEpoch) Era() int64 { return int64(max(e, 0)) / (LeaderEpochGap / 2) }
 
 // Generation orders rewrites of one index on one replica's disk. It is local
-// to a data folder and rises after a truncation, a failed write or sync, and
-// every unclean start.
+// to a data directory and rises after a truncation, a failed write or sync, and
+// every unclean shutdown.
 type Generation uint32
 
 // SegmentNumber names a segment file of a partition; it is never reused.

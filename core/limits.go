@@ -45,7 +45,7 @@ const (
 	// of the records is not passed on.
 	CombineBytesMin = 4 << 10
 
-	// JournalGroupBytesMax bounds one journal group with its header.
+	// JournalGroupBytesMax bounds one journal write with its header.
 	JournalGroupBytesMax = 1 << 20
 
 	// GatherFrameBytesMax bounds the frame that gathers the small batches of one
@@ -70,7 +70,7 @@ const (
 	DeadLetterProducerMin ProducerID = 1 << 62
 
 	// ProducerBatchesRemembered is how many batches per producer and partition can be
-	// recognised as duplicates; HELLO announces it as the producer's in-flight limit.
+	// recognized as duplicates; HELLO announces it as the producer's in-flight limit.
 	ProducerBatchesRemembered = 5
 
 	// PartitionsPerTopicMax limits the partitions of a topic.

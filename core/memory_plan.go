@@ -14,7 +14,7 @@ package core
 type MemoryPlan struct {
 	// Arenas. Ingest is per pair of a shard and a reactor, and the others are per shard.
 	Ingest int64 // incoming batches
-	Local  int64 // the tail cache, journal groups and reads
+	Local  int64 // the tail cache, journal writes and reads
 	Reads  int64 // reads only, in case log tails fill Local
 	Links  int64 // batches from other nodes; 0 on a standalone broker
 
@@ -72,7 +72,7 @@ const (
 
 	// ingestMin holds two slabs of the largest class, so that one can be filled while one is read.
 	ingestMin = 2 * SlabClassBytesMax
-	// localMin holds the in-flight journal groups, a maximum-size tail slab and a few reads.
+	// localMin holds the in-flight journal writes, a maximum-size tail slab and a few reads.
 	localMin = 8 * SlabClassBytesMax
 	// readsMin holds two maximum-size responses: one being read and one being sent.
 	readsMin = 2 * SlabClassBytesMax
@@ -87,9 +87,11 @@ const (
 // Total returns the most memory that the broker uses if every budget is full.
 func (p *MemoryPlan) Total() int {
 	return programBytes + p.arenas() + p.garbage + p.state + p.Connections*p.connectionBytes +
-		p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) +
+		p.reactors*(p.Requests.Guaranteed+p.SmallRequests.Guaranteed+
+			p.KafkaInput.Guaranteed+p.Unsent.Guaranteed) +
 		p.shards*(p.IDs.Guaranteed+2*p.Scheduled) +
-		p.Inspection.Guaranteed + p.AdminConnections.Guaranteed + p.API.Guaranteed + p.APIBatches.Guaranteed + p.Pool
+		p.Inspection.Guaranteed + p.AdminConnections.Guaranteed + p.API.Guaranteed +
+		p.APIBatches.Guaranteed + p.Pool
 }
 
 func (p *MemoryPlan) arenas() int {
@@ -139,7 +141,7 @@ func PlanMemory(c *Config) *MemoryPlan {
 }
 
 // planArenas uses a quarter of the limit for incoming batches, the configured tail cache, an eighth
-// for reads and journal groups, and a sixteenth for a cluster's links.
+// for reads and journal writes, and a sixteenth for a cluster's links.
 //
 // A quarter of that eighth is for reads only. A busy producer's tails take any memory that becomes
 // free, while a read needs a whole block, so reads of old records would otherwise be rejected for

@@ -20,7 +20,7 @@ func NewMemoryPool(bytes int) *MemoryPool {
 	return p
 }
 
-// Loan returns an empty loan for a budget that is guaranteed own bytes.
+// Loan returns an empty loan for a budget that is guaranteed the given number of bytes.
 func (p *MemoryPool) Loan(guaranteed int) Loan {
 	return p.CappedLoan(MemoryBudget{Guaranteed: guaranteed, Max: math.MaxInt})
 }
@@ -78,7 +78,8 @@ func (l *Loan) Fit(bytes int) bool {
 }
 
 // DecompressBudget gives workers memory for decompressing a batch, whose size is unknown until it has been
-// decompressed. It is safe for concurrent use. A nil Expander always allows DecompressedBytesMax.
+// decompressed. It is safe for concurrent use. A nil DecompressBudget always allows
+// DecompressedBytesMax.
 type DecompressBudget struct {
 	max int
 
@@ -90,7 +91,7 @@ type DecompressBudget struct {
 // decompressBytesFirst is the limit for the first attempt, which is enough for most batches.
 const decompressBytesFirst = 1 << 20
 
-// NewDecompressBudget returns an Expander that stays within a budget.
+// NewDecompressBudget returns a DecompressBudget that stays within b.
 func NewDecompressBudget(b MemoryBudget, pool *MemoryPool) *DecompressBudget {
 	return &DecompressBudget{max: min(b.Max, DecompressedBytesMax), loan: pool.Loan(b.Guaranteed)}
 }

@@ -1,10 +1,10 @@
 package core
 
-// queueKeepMax is the largest capacity that an empty queue keeps after Rest.
+// queueKeepMax is the largest capacity that an empty queue keeps after Shrink.
 const queueKeepMax = 64
 
-// Queue is a FIFO ring buffer that grows as needed and keeps its capacity until Rest is called. The
-// owner must limit its length. The zero value is an empty queue.
+// Queue is a FIFO ring buffer that grows as needed and keeps its capacity until Shrink is called.
+// The owner must limit its length. The zero value is an empty queue.
 //
 // Invariant: len(items) is 0 or a power of two; count <= len(items).
 type Queue[T any] struct {

@@ -3,7 +3,7 @@ package core
 import "unsafe"
 
 // Slab is a 4 KiB aligned block of payload memory, which the broker allocates outside the Go heap.
-// It passes from a reactor to a shard and then back to its allocator, its home. Only the thread
+// It passes from a reactor to a shard and then back to its allocator. Only the thread
 // that currently owns the slab changes the reference count (the reactor before the handoff, the
 // shard after it), so the count needs no atomics.
 type Slab struct {
@@ -33,7 +33,7 @@ func NewSlab(bytes []byte, allocator SlabAllocator) *Slab {
 // NewSlabs splits a block into slabs of the given size, and creates their headers in one
 // allocation.
 func NewSlabs(block []byte, size int, allocator SlabAllocator) []Slab {
-	Assert(size > 0 && len(block)%size == 0, "a block is carved without a rest")
+	Assert(size > 0 && len(block)%size == 0, "a block's size must be a multiple of the slab size")
 	slabs := make([]Slab, len(block)/size)
 	for i := range slabs {
 		slabs[i] = Slab{Bytes: block[i*size : (i+1)*size : (i+1)*size], allocator: allocator}
@@ -43,7 +43,7 @@ func NewSlabs(block []byte, size int, allocator SlabAllocator) []Slab {
 
 // Issue gives a free slab its first reference.
 func (s *Slab) Issue() *Slab {
-	Assert(s.refs == 0, "a slab is issued from its home only")
+	Assert(s.refs == 0, "only a free slab can be issued")
 	s.refs = 1
 	return s
 }
@@ -73,7 +73,7 @@ func (s *Slab) Scarce() bool {
 // Recall drops the only reference without returning the slab to its allocator. A source uses it to
 // free a slab that never left the source's own thread.
 func (s *Slab) Recall() {
-	Assert(s.refs == 1, "a recalled slab has no other user")
+	Assert(s.refs == 1, "a recalled slab must have exactly one reference")
 	s.refs = 0
 }
 

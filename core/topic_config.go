@@ -191,7 +191,7 @@ func compactionTimeDomain(least time.Duration) Domain {
 // TopicKeys returns the declarations in the order in which they are listed.
 func TopicKeys() []TopicKey { return slices.Clone(topicKeys) }
 
-// ParseTopicConfig applies the given settings to the defaults. Faults are sorted by key. If there
+// ParseTopicConfig applies the given settings to the defaults. Errors are sorted by key. If there
 // are any, the returned config must not be used.
 func ParseTopicConfig(given map[string]string, defaults TopicConfig) (TopicConfig, ConfigErrors) {
 	config, errs := defaults, ConfigErrors(nil)
@@ -231,7 +231,7 @@ type SettingSource string
 
 const (
 	SourceDefault SettingSource = "default" // the broker's configuration
-	SourceTopic   SettingSource = "topic"   // the topic's own
+	SourceTopic   SettingSource = "topic"   // the topic's override
 )
 
 // TopicSetting is one line of a topic's description.
@@ -242,7 +242,7 @@ type TopicSetting struct {
 }
 
 // List describes the effective configuration, one entry per key in the order of
-// the declarations. given holds what the topic itself set.
+// the declarations. given holds the topic's overrides.
 func (c TopicConfig) List(given map[string]string) []TopicSetting {
 	list := make([]TopicSetting, len(topicKeys))
 	for i, key := range topicKeys {

@@ -39,7 +39,7 @@ type Broker struct {
 	// DirectoryID identifies the data directory, and Start counts that directory's startups.
 	DirectoryID [16]byte
 	Start       uint64
-	Token       StartToken // the newest one that it has registered
+	Token       StartToken // the newest startup token that it has registered
 	// Vacant is true if the data directory was abandoned, and the next one will replace it.
 	Vacant bool
 }

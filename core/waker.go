@@ -6,21 +6,21 @@ package core
 // The sleeping thread must follow this order, so that no wakeup is lost between its last check for
 // work and its sleep:
 //
-//	w.Announce()
-//	if there is no work in any queue {  // check again after announcing
+//	w.PrepareToPark()
+//	if there is no work in any queue {  // check again after PrepareToPark
 //		driver.Park(timeout)
 //	}
-//	w.Retract()
+//	w.Unpark()
 //
 // A producer publishes its work first and calls Kick after that.
 type Waker interface {
-	// Kick wakes the thread if it has called Announce. Otherwise it costs one atomic load. Any
+	// Kick wakes the thread if it has called PrepareToPark. Otherwise it costs one atomic load. Any
 	// thread may call it.
 	Kick()
 	// PrepareToPark marks the thread as about to sleep.
 	PrepareToPark()
 	// Unpark marks the thread as awake and clears pending kicks.
 	Unpark()
-	// FD is readable when a kick has arrived since the last Retract.
+	// FD is readable when a kick has arrived since the last Unpark.
 	FD() int
 }

@@ -3,7 +3,7 @@
 //
 //	producer                                  consumer
 //	   Push, Push, Push ──> [ | | |x|x|x| ] ──> Pop until empty
-//	   Kick once per batch ──> eventfd ───────> Announce, look again, park, Retract
+//	   Kick once per batch ──> eventfd ───────> PrepareToPark, recheck, park, Unpark
 //
 // Pinned threads do not use Go channels. A handoff through a channel involves the scheduler on both
 // sides and takes tens of microseconds, while a ring costs two cache lines.

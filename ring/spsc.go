@@ -87,7 +87,7 @@ func (r *SPSC[T]) Stage(value T) bool {
 }
 
 // NextSlot returns the next slot, zeroed, so that it can be filled in place, or nil if the ring is
-// full. Fill then stages it. Producer only.
+// full. StageSlot then stages it. Producer only.
 //
 // Building a large value elsewhere and copying it here defeats store forwarding: the copy uses
 // wider loads than the stores that just wrote the value, so the CPU stalls until those stores
@@ -102,7 +102,8 @@ func (r *SPSC[T]) NextSlot() *T {
 	return &r.slots[r.tailNext&r.mask]
 }
 
-// StageSlot stages the slot that Room returned, after the producer has filled it. Producer only.
+// StageSlot stages the slot that NextSlot returned, after the producer has filled it. Producer
+// only.
 func (r *SPSC[T]) StageSlot() {
 	core.Assert(r.tailNext-r.cachedHead < uint64(len(r.slots)), "a full ring must not be written to")
 	r.tailNext++
@@ -133,7 +134,7 @@ func (r *SPSC[T]) Pop() (T, bool) {
 }
 
 // Peek returns a pointer to the oldest value, or nil if the ring is empty. The pointer is valid
-// until Drop. Consumer only.
+// until Advance. Consumer only.
 func (r *SPSC[T]) Peek() *T {
 	if r.headNext == r.cachedTail {
 		r.cachedTail = r.tail.Load()

@@ -36,7 +36,7 @@ const (
 	// idleCacheBytes.
 	idleCacheScanMax = 8
 
-	// evictBatchBytes is how much one Relieve call evicts. It spans several blocks of memory,
+	// evictBatchBytes is how much one EvictCache call evicts. It spans several blocks of memory,
 	// because a block can be reused for another size class only after all of its slabs are
 	// returned.
 	evictBatchBytes = 16 << 20

@@ -10,7 +10,7 @@ import (
 // A replicated log gets frames either by leading an epoch or by following another replica.
 
 // OpenEpoch appends the first entry of an epoch that this replica leads, even on a full disk. The
-// log then accepts appends until the next Promise, Resign or rollback.
+// log then accepts appends until the next Promise, StepDown or rollback.
 func (s *Store) OpenEpoch(l *Log, term core.Term, payload []byte) (core.Index, error) {
 	core.Assert(term > l.term && term <= core.TermMax, "a new epoch must be higher than all earlier epochs")
 	if err := s.checkWritable(l); err != nil {

@@ -209,8 +209,9 @@ func (s *Store) HoldFailedLogs(known func(core.PartitionID) bool) error {
 	return nil
 }
 
-// MarkUnopenedFailed has Hold set aside the journal data of every partition that is not open. It is
-// for a startup without usable metadata, so the files name their partition only by its ID.
+// MarkUnopenedFailed makes HoldFailedLogs set aside the journal data of every partition that is not
+// open. It is for a startup without usable metadata, so the files name their partition only by its
+// ID.
 func (s *Store) MarkUnopenedFailed() {
 	for _, id := range slices.Sorted(maps.Keys(s.replay.Partitions)) {
 		if p := s.replay.Partitions[id]; id != format.CheckpointJournal && !p.Opened && !p.OpenFailed {

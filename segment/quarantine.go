@@ -10,9 +10,9 @@ import (
 )
 
 // Quarantine saves the journal frames of unknown partitions to separate files before recycling can
-// drop them, and logs an error for each. Partitions with a recorded deletion count as known. Hold
-// handles known partitions that could not be opened. Quarantine blocks and is called after the last
-// OpenLog.
+// drop them, and logs an error for each. Partitions with a recorded deletion count as known.
+// HoldFailedLogs handles known partitions that could not be opened. Quarantine blocks and is called
+// after the last OpenLog.
 func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 	core.Assert(!s.started, "data must be quarantined before the store starts")
 	var ids []core.PartitionID

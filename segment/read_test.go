@@ -33,8 +33,8 @@ func TestReadOfSmallAndLargeBatchesFromDisk(t *testing.T) {
 	}
 }
 
-// A read says when its first batch was appended, from memory and from the disk, and Cost says which
-// it will be. One that is the broker's own look counts as no consumer's.
+// A read says when its first batch was appended, from memory and from the disk, and ReadCost says
+// which it will be. One that is the broker's own look counts as no consumer's.
 func TestReadSaysWhenItWasStored(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.store.IdleNanos = 1e9 })
 	o := r.serve(1)[0]

@@ -132,7 +132,7 @@ func Page(entries []*Entry, after string) (page []Entry, more bool) {
 // Append appends the stored form of the policy, which is no bytes for Empty. Entries use the wire
 // layout, which is just as stable.
 //
-//	key 32 bytes | had a user u8 | the payload of an answer to DESCRIBE_ACCESS, with verifiers
+//	key 32 bytes | had a user u8 | the payload of a DESCRIBE_ACCESS response, with verifiers
 func (p *Policy) Append(b []byte) []byte {
 	if p == Empty {
 		return b

@@ -1,11 +1,11 @@
 // Package consensus implements a node's member of the Raft group that replicates the cluster
-// metadata. The group's entries are the frames of partition 1. Nodes that are not voters are
+// metadata. The group's log is stored as partition 1. Nodes that are not voters are
 // learners, so every node has every command in its own log.
 //
 // A Group is a state machine without goroutines, sockets or a clock. Its owner, the shard of the
 // metadata partition, calls it and provides three interfaces:
 //
-//	                Tick, Step, Propose, Confirm
+//	                Tick, Step, Propose, ReadIndex
 //	                           │
 //	Storage  <── Write ──   Group   ── Send ──>  Links
 //	         ── Written ──>    │

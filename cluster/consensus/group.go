@@ -117,7 +117,7 @@ func New(o Options, stored Stored) *Group {
 	return g
 }
 
-// recoverHardState returns the stored promise, made consistent with the log for raft. A crash may
+// recoverHardState returns the stored HardState, made consistent with the log for raft. A crash may
 // leave it ahead of the log, and a data directory without a group has none.
 func recoverHardState(stored Stored) HardState {
 	last := position{stored.Snapshot.Index, stored.Snapshot.Term}
@@ -183,8 +183,8 @@ func (g *Group) deliver(m *message) {
 	g.send(m)
 }
 
-// Flush writes and sends pending proposals and confirmations. Call it at the end of each turn. It
-// costs nothing if there are none, and all other calls flush their own work.
+// Flush writes and sends pending proposals and ReadIndex requests. Call it at the end of each turn.
+// It costs nothing if there are none, and all other calls flush their own work.
 func (g *Group) Flush() {
 	if g.unflushed {
 		g.flush()
@@ -343,9 +343,10 @@ func (g *Group) transferIfLagging() {
 		return
 	}
 	// Prefer a new target: the last one may have lost its vote in a change not yet applied here.
-	transferee := g.pickTransferee(slices.DeleteFunc(slices.Clone(g.members.Voters), func(voter core.NodeID) bool {
-		return voter == g.lag.transferee
-	}))
+	transferee := g.pickTransferee(slices.DeleteFunc(slices.Clone(g.members.Voters),
+		func(voter core.NodeID) bool {
+			return voter == g.lag.transferee
+		}))
 	if transferee == 0 {
 		transferee = g.pickTransferee(g.members.Voters)
 	}

@@ -92,7 +92,7 @@ func (g *Group) stepRaft(from core.NodeID, b []byte) error {
 	if err := proto.Unmarshal(b, m); err != nil {
 		return fmt.Errorf("%w: %w", ErrMessage, err)
 	}
-	// A confirmation request may be forwarded by a former leader.
+	// A ReadIndex request may be forwarded by a former leader.
 	if m.GetFrom() != uint64(from) && m.GetType() != raftpb.MsgReadIndex ||
 		m.GetTo() != uint64(g.node) {
 		return fmt.Errorf("%w: it is addressed from node %d to node %d, but node %d received it from node %d",
@@ -128,7 +128,7 @@ func (g *Group) LeaderMessages() uint64 { return g.leaderMessages }
 // that it would never send itself.
 func (g *Group) check(m *message) error {
 	malformed := fmt.Errorf("%w: %v from node %d", ErrMessage, m.GetType(), m.GetFrom())
-	// A request for confirmation is the only one without a term.
+	// ReadIndex is the only message without a term.
 	if m.GetTerm() > uint64(core.TermMax) ||
 		m.GetTerm() == 0 != (m.GetType() == raftpb.MsgReadIndex) || len(m.Responses) > 0 {
 		return malformed

@@ -24,21 +24,21 @@ type Machine interface {
 	Restore(state []byte)
 	// Snapshot returns the state as of the last applied command.
 	Snapshot() []byte
-	// Done reports the outcome of a proposal or confirmation made on this node. It must not call
-	// the Group.
+	// Done reports the outcome of a proposal or ReadIndex request made on this node. It must not
+	// call the Group.
 	Done(token Token, o Outcome)
 }
 
 // Token identifies a request to a Group. It is never 0, and this node never reuses it.
 type Token uint64
 
-// Verdict is the result of a proposal or confirmation.
+// Verdict is the result of a proposal or ReadIndex request.
 type Verdict uint8
 
 const (
 	// Unknown means that no result arrived in time. The request may still take effect.
 	Unknown Verdict = iota
-	// Committed means that the command, or the confirmed index, has been applied here.
+	// Committed means that the command, or the read index, has been applied here.
 	Committed
 	// Rejected means that the request did not take effect and never will. It is safe to retry.
 	Rejected
@@ -47,7 +47,7 @@ const (
 // Outcome is a verdict with its details.
 type Outcome struct {
 	Verdict Verdict
-	// Index is the command's log index, or the index that a confirmed read must wait for.
+	// Index is the command's log index, or the index that a linearizable read must wait for.
 	Index core.Index
 	// Result is what Machine.Apply returned.
 	Result any
@@ -57,7 +57,7 @@ type Outcome struct {
 type EntryKind uint8
 
 const (
-	// EntryNoop is empty: a leader begins its term with it.
+	// EntryNoop is the empty entry with which a leader begins its term.
 	EntryNoop EntryKind = iota
 	// EntryCommand holds a proposed command.
 	EntryCommand
@@ -65,7 +65,7 @@ const (
 	EntryMembers
 )
 
-// Entry is one frame of the metadata log.
+// Entry is one entry of the metadata log.
 type Entry struct {
 	Index   core.Index
 	Term    core.Term
@@ -73,7 +73,7 @@ type Entry struct {
 	Payload []byte // read-only
 }
 
-// HardState is the state that a member persists in addition to its log (Raft's HardState).
+// HardState is the state that a member persists in addition to its log.
 type HardState struct {
 	Term core.Term
 	Vote core.NodeID // the node it voted for in Term, or 0

@@ -28,7 +28,8 @@ type recovery struct {
 // to all nodes, with the same random token, until ParseRecovery accepts a response.
 func RecoveryRequest(token Token) []byte { return appendToken(messageRecover, token) }
 
-// ParseRecovery returns what a member may continue with, if message answers its request.
+// ParseRecovery returns the state to restart the member from, if message is the response to its
+// request.
 func ParseRecovery(message []byte, token Token) (stored Stored, ok bool) {
 	if len(message) < 9 || message[0] != messageState ||
 		Token(binary.BigEndian.Uint64(message[1:])) != token {
@@ -42,7 +43,7 @@ func ParseRecovery(message []byte, token Token) (stored Stored, ok bool) {
 		HardState: HardState{Term: w.HardState.Term + recoveryTermGap, Commit: w.Snapshot.Index}}, true
 }
 
-// handleRecoveryRequest appends an entry for a new request, and answers a repetition once that
+// handleRecoveryRequest appends an entry for a new request, and responds to a retry once that
 // entry is applied.
 func (g *Group) handleRecoveryRequest(from core.NodeID, token Token) {
 	s, r := g.current(), g.recoveries[from]

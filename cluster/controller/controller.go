@@ -44,7 +44,7 @@ type Position struct {
 	LeadsOrOpens bool
 }
 
-// Transfer is a leadership handoff to another voter, either requested or reported as ready.
+// Transfer is a leadership transfer to another voter, either requested or reported as ready.
 type Transfer struct {
 	Epoch
 	To core.NodeID
@@ -56,14 +56,15 @@ type PositionRequest struct {
 	Partitions []core.PartitionID
 }
 
-// Actions are the actions that a Step decided on.
+// Actions is the result of a Step.
 type Actions struct {
 	// Commands must be proposed in order.
 	Commands []cluster.Command
 	// PositionRequests are sent to nodes, which respond with Positions.
 	PositionRequests []PositionRequest
 	// Transfers are sent to leaders. Each stops accepting writes, waits for the other voter to catch
-	// up, and reports Yielded. A leader that is shutting down does the same unasked.
+	// up, and reports NoteTransferReady. A leader that is shutting down does the same without a
+	// request.
 	Transfers []Transfer
 	// Lost are the nodes that have just been down for RebuildAfter.
 	Lost []core.NodeID
@@ -117,7 +118,7 @@ func (c *Controller) Active(epochs []Epoch) { c.active = append(c.active, epochs
 // CaughtUp records a leader's report that its partitions' planned voters have nearly caught up.
 func (c *Controller) CaughtUp(epochs []Epoch) { c.caughtUp = append(c.caughtUp, epochs...) }
 
-// TransfersReady records a leader's report that it is ready to hand off leadership.
+// TransfersReady records a leader's report that it is ready to transfer leadership.
 func (c *Controller) TransfersReady(list []Transfer) {
 	c.transfersReady = append(c.transfersReady, list...)
 }

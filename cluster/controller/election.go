@@ -59,7 +59,7 @@ func (c *Controller) elect(now int64, m *cluster.Metadata, appoint *appointments
 	e := &election{startedAt: now, partitions: partitions, overdue: overdue,
 		awaiting:   map[core.NodeID]map[core.PartitionID]bool{},
 		candidates: map[core.PartitionID][]candidate{}}
-	requests := map[core.NodeID]int{} // indexes into o.Questions
+	requests := map[core.NodeID]int{} // indexes into o.PositionRequests
 	for _, id := range partitions {
 		a, _ := m.Appointment(id)
 		for _, node := range a.Voters {
@@ -139,7 +139,8 @@ func (c *Controller) lacksLeader(now int64, id core.PartitionID, a *cluster.Appo
 // canLead reports whether a voter could lead. It must reach a majority of the base for their
 // promises, and a majority of the new voters to store its entries.
 func (c *Controller) canLead(node core.NodeID, a *cluster.Appointment, now int64) bool {
-	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) && c.reachesMajority(node, a.Base, now)
+	return c.alive(node, now) && c.reachesMajority(node, a.Voters, now) &&
+		c.reachesMajority(node, a.Base, now)
 }
 
 // finishElection appoints the best of the voters that responded.

@@ -73,7 +73,8 @@ func (c *Controller) dead(id core.NodeID, now int64) bool {
 
 // healthy reports whether a node has been up and fit long enough to take over others' work.
 func (c *Controller) healthy(id core.NodeID, now int64) bool {
-	return c.alive(id, now) && !c.avoidsLeadership(id, now) && now-c.nodes[id].fitSince >= int64(healthyAfter)
+	return c.alive(id, now) && !c.avoidsLeadership(id, now) &&
+		now-c.nodes[id].fitSince >= int64(healthyAfter)
 }
 
 // reachesMajority reports whether a node has two-way contact with a majority of others.

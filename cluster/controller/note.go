@@ -35,14 +35,14 @@ const (
 const (
 	// NotePositionRequest asks where a replica's log ends.
 	NotePositionRequest NoteKind = 64 + iota
-	// NoteTransfer asks the leader of Epoch to let Node lead.
+	// NoteTransfer asks the leader of Epoch to transfer leadership to Node.
 	NoteTransfer
 )
 
 // Note is an item about one partition, sent between the controller and a shard. A message is a list
 // of notes. Integers are big-endian.
 //
-//	kind u8 | flags u8 (1 suspect, 2 in office) | partition u64 | epoch u32 | node u32
+//	kind u8 | flags u8 (1 suspect, 2 leads or opens) | partition u64 | epoch u32 | node u32
 //	| term u32 | index u64
 type Note struct {
 	Kind      NoteKind
@@ -82,7 +82,7 @@ func (n Note) Append(b []byte) []byte {
 // ParseNotes reads a message.
 func ParseNotes(b []byte) ([]Note, error) {
 	if len(b)%noteBytes != 0 {
-		return nil, fmt.Errorf("a list of partition notes is %d bytes long, which is not a multiple of %d", len(b), noteBytes)
+		return nil, fmt.Errorf("a message between a shard and the controller is %d bytes long, which is not a multiple of %d", len(b), noteBytes)
 	}
 	notes := make([]Note, 0, len(b)/noteBytes)
 	for ; len(b) > 0; b = b[noteBytes:] {

@@ -7,7 +7,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// findLost notes the nodes that have been down for RebuildAfter. When one of them returns, the
+// findLost records the nodes that have been down for RebuildAfter. When one of them returns, the
 // cluster is balanced, so that it gets its share of replicas again.
 func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 	var lost []core.NodeID
@@ -25,7 +25,7 @@ func (c *Controller) findLost(now int64, m *cluster.Metadata, o *Actions) {
 	c.lost = lost
 }
 
-// moves lists the moves that the metadata call for, and those that rebuild the replicas of lost
+// moves lists the moves that the metadata calls for, and those that rebuild the replicas of lost
 // nodes. A partition without a majority cannot be rebuilt, so it waits for its nodes or an operator.
 func (c *Controller) moves(now int64, m *cluster.Metadata) []cluster.Move {
 	lost := func(id core.NodeID) bool { return slices.Contains(c.lost, id) }

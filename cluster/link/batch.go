@@ -86,7 +86,7 @@ func AppendBatch(b []byte, sequence uint64, to core.ShardID, entries []Entry,
 	return finish(b, start, KindBatch, frameBytes)
 }
 
-// batchTo is the shard that a BATCH goes to.
+// batchTo returns the destination shard of a BATCH.
 func batchTo(head []byte) core.ShardID { return core.ShardID(binary.BigEndian.Uint16(head[8:])) }
 
 // decodeBatch decodes a BATCH whose head and frames are contiguous in payload.

@@ -24,13 +24,14 @@
 // have a body. The storage frames in a BATCH have their own checksums. The head of a MESSAGE
 // contains the checksum of its body.
 //
-//	1 HELLO    magic "PMQN" | cluster 16 | node u32 | incarnation 16 | start u64
+//	1 HELLO    magic "PMQN" | cluster 16 | node u32 | directory ID 16 | start u64
 //	           | oldest level u16 | newest level u16 | shards u16 | link u16 | credit u32
 //	           | metadata epoch u64, left out when 0 and last | optional fields, see hello.go
 //	2 REFUSE   reason u8 | text
 //	3 PING     metadata epoch u64 | free disk u64 | load u16 | nodes heard, u32 each
 //	4 BATCH    sequence u64 | to shard u16 | entries, 40 bytes each: partition u64, epoch u32,
-//	           previous term u32, previous index u64, commit u64, bytes u32, flags u32 | body: the entries' frames
+//	           previous term u32, previous index u64, commit u64, bytes u32, flags u32
+//	           | body: the entries' frames
 //	5 ACK      bytes released u64 | sequences, u64 each
 //	6 MESSAGE  from shard u16 | to shard u16 | kind u16 | checksum of the body u32 | body
 //	7 RELEASE  to shard u16 | bytes released u64
@@ -52,8 +53,8 @@
 //
 // # Liveness
 //
-// The control link of the node with the lower ID is the pair's pulse. Both nodes ping on it every
-// 200 ms, and close it after 1.5 s of silence. A node considers another alive when they hear each
-// other on the pulse. All other connections have a timeout ten times as long, and are closed when
-// the pulse times out.
+// The control link of the node with the lower ID is the pair's heartbeat connection. Both nodes
+// ping on it every 200 ms, and close it after 1.5 s of silence. A node considers another alive when
+// they hear each other on that connection. All other connections have a timeout ten times as long,
+// and are closed when the heartbeat connection times out.
 package link

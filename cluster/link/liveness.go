@@ -8,9 +8,10 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// Liveness tracks which nodes this node hears directly. A node is heard while the pair's pulse is
-// open (Session.IsHeartbeat), which times out after HeartbeatTimeout. After a broken connection, it
-// counts as heard for another HeartbeatTimeout, unless its address refuses connections.
+// Liveness tracks which nodes this node hears directly. A node is heard while the pair's heartbeat
+// connection is open (Session.IsHeartbeat), which times out after HeartbeatTimeout. After a broken
+// connection, it counts as heard for another HeartbeatTimeout, unless its address refuses
+// connections.
 type Liveness struct {
 	own   core.NodeID
 	nodes []neighbor
@@ -18,8 +19,8 @@ type Liveness struct {
 
 type neighbor struct {
 	node      core.NodeID
-	heartbeat *Session // the pulse, nil without one
-	until     int64    // monotonic; without a pulse, the node counts as heard until then
+	heartbeat *Session // nil while that connection is down
+	until     int64    // monotonic; while heartbeat is nil, the node counts as heard until then
 	hearsUs   bool     // according to its last ping
 }
 
@@ -33,7 +34,7 @@ func (l *Liveness) find(node core.NodeID) (int, bool) {
 	})
 }
 
-// byHeartbeat returns the neighbor whose pulse is s, or nil.
+// byHeartbeat returns the neighbor whose heartbeat connection is s, or nil.
 func (l *Liveness) byHeartbeat(s *Session) *neighbor {
 	if i, ok := l.find(s.peer.Node); ok && l.nodes[i].heartbeat == s {
 		return &l.nodes[i]
@@ -41,8 +42,8 @@ func (l *Liveness) byHeartbeat(s *Session) *neighbor {
 	return nil
 }
 
-// Opened records a newly opened session. Like Pinged and Closed, it ignores sessions that are not a
-// pulse.
+// Opened records a newly opened session. Like Pinged and Closed, it ignores sessions that are not
+// heartbeat connections.
 func (l *Liveness) Opened(s *Session, now int64) {
 	if !s.IsHeartbeat() {
 		return
@@ -68,7 +69,7 @@ func (l *Liveness) Pinged(s *Session, p *Ping) {
 	}
 }
 
-// Closed notes the end of a session.
+// Closed records the end of a session.
 func (l *Liveness) Closed(s *Session, err error, now int64) {
 	n := l.byHeartbeat(s)
 	if n == nil {
@@ -83,8 +84,8 @@ func (l *Liveness) Closed(s *Session, err error, now int64) {
 	}
 }
 
-// Refused records that a node's address refused a connection. If its pulse is gone too, its process
-// has exited. Refused reports whether the node counted as heard until now.
+// Refused records that a node's address refused a connection. If its heartbeat connection is gone
+// too, its process has exited. Refused reports whether the node counted as heard until now.
 func (l *Liveness) Refused(node core.NodeID, now int64) bool {
 	i, ok := l.find(node)
 	if !ok || l.nodes[i].heartbeat != nil || l.nodes[i].until <= now {

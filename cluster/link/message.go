@@ -40,7 +40,7 @@ func AppendMessage(b []byte, m *Message) []byte {
 	return finish(b, start, KindMessage, len(m.Body))
 }
 
-// messageShards are the shards that a MESSAGE comes from and goes to.
+// messageShards returns the source and destination shards of a MESSAGE.
 func messageShards(head []byte) (from, to core.ShardID) {
 	return core.ShardID(binary.BigEndian.Uint16(head)),
 		core.ShardID(binary.BigEndian.Uint16(head[2:]))

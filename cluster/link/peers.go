@@ -49,8 +49,8 @@ func (p *Peers) Remove(l *Link) {
 	}
 }
 
-// Dialed begins the session of a link that Tick wanted dialed, or returns nil when the link was
-// removed meanwhile.
+// Dialed begins the session of a link that was dialed. It returns nil if the link has been removed
+// since.
 func (p *Peers) Dialed(l *Link, conn core.Conn) *Session {
 	if !slices.Contains(p.links, l) {
 		return nil
@@ -144,8 +144,9 @@ func (p *Peers) Pinged(s *Session, ping *Ping) {
 	p.Owner.Pinged(s, ping)
 }
 
-// Closed handles the end of a session. If a pulse timed out, all connections to that node are
-// closed, because TCP's retransmission backoff would make them recover later than new ones.
+// Closed handles the end of a session. If a heartbeat connection timed out, all connections to that
+// node are closed, because TCP's retransmission backoff would make them recover later than new
+// ones.
 func (p *Peers) Closed(s *Session, err error) {
 	if errors.Is(err, ErrLost) && s.peer.Node != 0 {
 		p.RequestRedial(s.peer.Node)

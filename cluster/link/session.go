@@ -15,7 +15,7 @@ const (
 	// HeartbeatTimeout is how long a node may be silent before it counts as not heard.
 	HeartbeatTimeout = 1500 * time.Millisecond
 
-	// heartbeatPingTicks is the number of ticks between pings on a pulse.
+	// heartbeatPingTicks is the number of ticks between pings on a heartbeat connection.
 	heartbeatPingTicks = 2
 
 	// idlePingTicks is the number of ticks between pings on other connections. Their timeout is

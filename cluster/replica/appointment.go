@@ -28,8 +28,8 @@ func (a *Appointment) Includes(node core.NodeID) bool {
 }
 
 // IsOnlyReplica reports whether a node has the only replica: no other votes, must promise or is
-// planned. The node's own durable metadata is recent enough to decide this, because the node fills
-// no other replica before that metadata plans it.
+// planned. The node's own durable metadata is recent enough to decide this, because the node sends
+// its log only to replicas that this metadata lists.
 func (a *Appointment) IsOnlyReplica(node core.NodeID) bool {
 	only := Voters{node}
 	return a.Voters == only && a.Target.Count() == 0 && (a.Active || a.Base == only)
@@ -56,7 +56,7 @@ func (s *State) Appoint(a Appointment, log LogView) bool {
 	return true
 }
 
-// addMembers adds the nodes of a set to peers, after those of earlier sets.
+// addMembers adds the nodes of a set to members, after those of earlier sets.
 func (s *State) addMembers(set *Voters, is memberFlags) {
 	for _, node := range set {
 		if node == 0 {
@@ -92,7 +92,7 @@ func (s *State) Leave(a Appointment) bool {
 		s.role != roleFollower || a.Target.Has(s.Node) {
 		return false
 	}
-	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more
+	s.promise(a.Epoch, 0) // promised to no node, so that this epoch's leader is rejected too
 	s.commit, s.matched = 0, 0
 	return true
 }

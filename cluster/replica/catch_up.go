@@ -66,7 +66,8 @@ func (r *Replicator) startCatchUpReads() {
 			id := *n.catchUpQueue.at(0)
 			n.catchUpQueue.drop(1)
 			p := &r.partitions[id.slot]
-			if int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream {
+			if int(id.followerIndex) >= len(p.followers) ||
+				p.followers[id.followerIndex].stream != id.stream {
 				continue
 			}
 			r.readForFollower(id, n, 0)
@@ -107,7 +108,8 @@ func (r *Replicator) ReadDone(id ReadID, frames []byte, slab *core.Slab) {
 	case id.session != id.node.session:
 	case int(id.followerIndex) >= len(p.followers) || p.followers[id.followerIndex].stream != id.stream:
 		id.node.catchUpBytes -= readBytesMax
-	case p.followers[id.followerIndex].next != id.from: // an earlier send has since failed for lack of credit
+	case p.followers[id.followerIndex].next != id.from:
+		// An earlier send has since failed for lack of credit.
 		id.node.catchUpBytes -= readBytesMax
 		r.queueCatchUp(id.slot, int(id.followerIndex), &p.followers[id.followerIndex])
 	case len(frames) == 0, id.from > 1 && p.log.TermAt(id.from-1) == 0: // the entries are gone
@@ -145,13 +147,14 @@ func (r *Replicator) catchUp(id ReadID, p *partition, frames []byte, slab *core.
 	before, at := Position{p.log.TermAt(id.from - 1), id.from - 1}, 0
 	for len(k.entries) < link.EntriesMax && at < len(frames) && before.Index < p.closed.Index {
 		h, err := format.ParseFrameHeader(frames[at:])
-		core.Assert(err == nil, "a log read must return whole frames")
+		core.Assert(err == nil, "a log read must return whole log entries")
 		bytes := format.FrameHeaderBytes + int(h.Bytes)
 		if !together {
 			k.entries = append(k.entries, p.entryHeader(f, before, bytes))
 			k.sentEntries = append(k.sentEntries, sentEntry{id.slot, id.followerIndex, id.stream, h.Index,
 				format.NextOffsetOf(frames[at:])})
-		} else if !r.addToBatch(id.slot, p, int(id.followerIndex), before, h.Index, frames[at:at+bytes], slab) {
+		} else if !r.addToBatch(id.slot, p, int(id.followerIndex), before, h.Index,
+			frames[at:at+bytes], slab) {
 			if at > 0 || id.node.paused {
 				break
 			}

@@ -24,7 +24,7 @@ func (s *State) StartConfirmation() bool {
 // may report the latest state. The request is repeated on each new connection.
 func (s *State) MayConfirm(epoch core.Term) bool { return s.Promise.Epoch <= epoch }
 
-// Confirmed counts a confirmation that another replica gave after Ask.
+// Confirmed counts a confirmation that another replica gave after StartConfirmation.
 func (s *State) Confirmed(from core.NodeID, epoch core.Term) {
 	if p := s.member(from); s.role == roleLeader && epoch == s.Promise.Epoch && p != nil {
 		p.flags |= hasConfirmed
@@ -32,7 +32,7 @@ func (s *State) Confirmed(from core.NodeID, epoch core.Term) {
 }
 
 // LeadershipConfirmed reports whether a quorum has confirmed. If so, this leader knew of every
-// committed entry when Ask was called.
+// committed entry when StartConfirmation was called.
 func (s *State) LeadershipConfirmed() bool {
 	return s.role == roleLeader && s.majority(isVoter, hasConfirmed) &&
 		(s.active || s.majority(isBase, hasConfirmed))

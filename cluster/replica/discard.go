@@ -99,7 +99,9 @@ func (p *partition) neverAcked(node core.NodeID, index core.Index, now int64) bo
 
 // unreadable reports whether this leader has failed to read an entry for a follower.
 func (p *partition) unreadable(index core.Index) bool {
-	return slices.ContainsFunc(p.followers, func(f follower) bool { return f.state == stateNeedsCopy && f.next == index })
+	return slices.ContainsFunc(p.followers, func(f follower) bool {
+		return f.state == stateNeedsCopy && f.next == index
+	})
 }
 
 // discardBlocked runs in each periodic check of a leader.

@@ -5,7 +5,7 @@
 //	committed  guaranteed to stay, at the requested durability: the client may get its response
 //	visible    committed and at least written to the file: consumers may read it
 //
-// The shard appends to and queries a Replica. On a single broker, an entry is committed once the
+// The broker appends to and queries a Replica. On a single broker, an entry is committed once the
 // local log has stored it. The rest of this package replicates partitions across a cluster, and
 // Replicated connects that protocol to a log of the storage engine.
 //
@@ -44,7 +44,7 @@
 //     identify the same entry. A restart or the loss of its log's tail ends its leadership.
 //  6. A replica that may have lost acknowledged entries is suspect. It promises and stores entries,
 //     but does not count toward the majority in rule 2 until it has caught up to where the
-//     leader's log ended at their first contact.
+//     leader's log ended when the replica first heard from it.
 //  7. A leader confirms its leadership with a quorum before it reports the latest state, because
 //     it may have been replaced.
 //  8. A leader discards an entry that it cannot read, or that its followers have no room for, only
@@ -58,27 +58,33 @@
 // commit.go, confirm.go, suspect.go, install.go, discard.go. explorer_test.go visits every state
 // that small clusters can reach, and tools/mutants removes the rules one by one.
 //
-// Replicator drives all States of a shard through its Ports, once per turn (one iteration of the
-// shard's loop). About once a second it also runs a periodic check, which the code calls a look.
+// A shard is a broker thread that owns some of the partitions. Its Replicator drives their States
+// and does all I/O through Ports, once per turn (one iteration of the shard's event loop). About
+// once a second it also runs a periodic check, which retries requests and detects stalls.
 //
-//	replicator.go  the order of work in a turn, and the callbacks to the shard
-//	ship.go        batches a leader's entries per remote shard, and handles the acks
-//	intake.go      appends batches to a follower's logs, and acks them
-//	fence.go       promises, finding where logs diverge, fetching a new leader's missing tail
-//	restart.go     elections in which a replica may have started from a disk snapshot
-//	catch_up.go    reads for lagging followers, within a quarter of a link's flow-control credit
-//	fill.go        a follower copies the whole log if entries are gone or its own log is corrupt;
-//	               fill_source.go is the leader's side, repair.go decides whether a copy would help
-//	full.go        followers whose disks are full
-//	throttle.go    the copy rate limit for learners (new replicas that do not vote yet)
-//	unclean.go     unclean elections, and replicas that return after one
-//	followers.go   a leader's followers and learners, and their lag
-//	newest.go      leadership confirmations
-//	tick.go        commit indexes of idle partitions, loss of quorum, retries
-//	idle.go        skips idle partitions in the periodic check
-//	message.go     the wire format of all messages other than entries
+//	replicator.go       the order of work in a turn, and the callbacks to the shard
+//	send.go             batches a leader's entries per remote shard, and handles the acks
+//	receive_entries.go  appends batches to a follower's logs, and acks them
+//	fence.go            promises, finding where logs diverge, fetching a new leader's missing tail
+//	restart.go          elections in which a replica may have started from a disk snapshot
+//	catch_up.go         log reads for lagging followers
+//	log_copy.go         a follower copies the whole log, like Raft's InstallSnapshot, if the leader
+//	                    no longer has the entries that it needs or if its own log is corrupt
+//	log_copy_source.go  the leader's side of that copy
+//	repair.go           decides whether a copy would repair a corrupt log
+//	full.go             followers whose disks are full
+//	throttle.go         the copy rate limit for learners (new replicas that do not vote yet)
+//	unclean.go          unclean elections, and replicas that return after one
+//	followers.go        a leader's followers and learners, and their lag
+//	confirm_round.go    leadership confirmations, like Raft's ReadIndex
+//	tick.go             commit indexes of idle partitions, loss of quorum, retries
+//	idle.go             skips idle partitions in the periodic check
+//	message.go          the wire format of all messages other than entries
 //
-// When a link to another node breaks, the leader assumes that nothing in flight has arrived. After
+// The storage engine calls the encoded form of an entry a frame. A link is a shard's connection to
+// another node, and its credit is the number of bytes that flow control still lets it send.
+//
+// When a link breaks, the leader assumes that nothing in flight has arrived. After
 // reconnecting it asks for the follower's position again and resends from where the logs diverge.
 // Followers ignore duplicates.
 package replica

@@ -13,7 +13,7 @@ func (r *Replicator) requestPromise(p *partition, f *follower) {
 	r.becomeProbe(f)
 	f.answered = false
 	if p.savedPromise != p.Promise || p.role == roleFollower {
-		return // Kept asks once the leader's own promise is durable
+		return // PromiseSaved asks once the leader's own promise is durable
 	}
 	n := r.node(f.node)
 	if f.peer = nil; n.shards == 0 {

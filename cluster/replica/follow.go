@@ -28,7 +28,7 @@ const (
 )
 
 // AcceptEntry decides what a follower does with an entry. Any promise that the entry implies must
-// be durable before the entry is acknowledged. Call Took once the entry is in the log.
+// be durable before the entry is acknowledged. Call MarkMatched once the entry is in the log.
 func (s *State) AcceptEntry(e *Entry, log LogView) Verdict {
 	if !s.acceptsLeader(e.Epoch, e.Leader) {
 		return VerdictFenced

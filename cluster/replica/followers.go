@@ -38,7 +38,7 @@ func (f *progress) updateGoal(end core.Index, now int64) {
 }
 
 // setFollowers makes a leader replicate to the nodes of its appointment. Requests in flight refer
-// to a follower by its index in p.others, so a follower whose index changes starts a new stream.
+// to a follower by its index in p.followers, so a follower whose index changes starts a new stream.
 func (r *Replicator) setFollowers(p *partition, a *Appointment) {
 	gone := func(f follower) bool { return !a.Includes(f.node) }
 	changed := slices.IndexFunc(p.followers, gone)
@@ -69,8 +69,8 @@ func (r *Replicator) lag(p *partition, f *follower) int64 {
 }
 
 func (r *Replicator) inSync(p *partition, f *follower) bool {
-	return p.leading() && f.peer != nil && !f.peer.node.unreachable && f.acked >= max(p.epochStart, f.joined) &&
-		r.lag(p, f) <= lagMax
+	return p.leading() && f.peer != nil && !f.peer.node.unreachable &&
+		f.acked >= max(p.epochStart, f.joined) && r.lag(p, f) <= lagMax
 }
 
 // InSync reports whether a node is in sync with this leader.

@@ -101,10 +101,10 @@ func (r *Replicator) handleLogStart(c *peer, start logStart) {
 	}
 }
 
-// yieldIfFull runs in each periodic check of a leader. A leader with a full disk cannot copy the
+// resignIfFull runs in each periodic check of a leader. A leader with a full disk cannot copy the
 // records that it needs to open its epoch. It resigns, and the controller then appoints the replica
 // that has them.
-func (r *Replicator) yieldIfFull(s Slot, p *partition) {
+func (r *Replicator) resignIfFull(s Slot, p *partition) {
 	newer := func(f follower) bool { return f.answered && p.log.Last().olderThan(f.answer.Last) }
 	if p.IsOpening() && r.diskFull() && slices.ContainsFunc(p.followers, newer) {
 		r.resign(s, p)

@@ -9,7 +9,8 @@ func (p *partition) isIdle() bool {
 		return false
 	}
 	for i := range p.followers {
-		if f := &p.followers[i]; f.state != stateReplicate || f.peer.node.unreachable || f.acked < p.closed.Index {
+		if f := &p.followers[i]; f.state != stateReplicate || f.peer.node.unreachable ||
+			f.acked < p.closed.Index {
 			return false
 		}
 	}

@@ -211,7 +211,8 @@ type pieceRequest struct {
 }
 
 func appendPieceRequest(b []byte, w pieceRequest) []byte {
-	b = binary.BigEndian.AppendUint64(appendPromiseRequest(b, promiseRequest{w.partition, w.epoch}), uint64(w.from))
+	b = binary.BigEndian.AppendUint64(appendPromiseRequest(b, promiseRequest{w.partition, w.epoch}),
+		uint64(w.from))
 	return binary.BigEndian.AppendUint64(b, uint64(w.acked))
 }
 
@@ -283,7 +284,7 @@ func parseEntry(h *format.FrameHeader, b []byte, partition core.PartitionID, bef
 	}
 	if h.Partition != partition || h.Index != before.Index+1 || h.Term < before.Term ||
 		h.Term > epoch {
-		return nil, nil, fmt.Errorf("%w: a frame (partition %d, index %d, term %d) cannot follow the previous frame (partition %d, index %d, term %d) in epoch %d",
+		return nil, nil, fmt.Errorf("%w: a log entry (partition %d, index %d, term %d) cannot follow the previous entry (partition %d, index %d, term %d) in epoch %d",
 			errMessage, h.Partition, h.Index, h.Term, partition, before.Index, before.Term, epoch)
 	}
 	return payload, b[format.FrameHeaderBytes+len(payload):], nil

@@ -2,9 +2,9 @@ package replica
 
 import "github.com/pulsemq/pulsemq/core"
 
-// RecordPromise handles another replica's response. If behind is true, that replica has a newer
-// log: the caller must copy its tail and call Heard again. A log with entries of a later epoch ends
-// this epoch before it opens, even if a crash lost the promise that came with them.
+// RecordPromise handles another replica's response. If newer is true, that replica has a newer
+// log: the caller must copy its tail and call RecordPromise again. A log with entries of a later
+// epoch ends this epoch before it opens, even if a crash lost the promise that came with them.
 func (s *State) RecordPromise(from core.NodeID, a Answer, log LogView) (newer bool) {
 	p := s.member(from)
 	if s.role != roleOpening || a.Epoch != s.Promise.Epoch || p == nil {

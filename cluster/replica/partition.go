@@ -97,7 +97,7 @@ type follower struct {
 	// log end.
 	needsCommitNotice bool
 	// Its last response, and where its log diverged from this one at that time. The flags apply
-	// while an epoch is opening. parted is false if this log has changed since.
+	// while an epoch is opening. commonKnown is false if this log has changed since.
 	answered, commonKnown bool
 	restarted             bool
 	answer                Answer
@@ -126,7 +126,7 @@ const (
 	stateNeedsCopy                      // needs entries that are gone
 )
 
-// followerIndex returns a node's index in others, or -1.
+// followerIndex returns a node's index in followers, or -1.
 func (p *partition) followerIndex(node core.NodeID) int {
 	for i := range p.followers {
 		if p.followers[i].node == node {

@@ -61,7 +61,7 @@ func HandlesKind(kind link.MessageKind) bool {
 	return kind >= messagePromiseRequest && kind <= messageLogStart
 }
 
-// each calls take for every item of a list.
+// each calls handle for every item of a list.
 func each[T any](body []byte, parse func([]byte) (T, []byte, error), handle func(T)) error {
 	for len(body) > 0 {
 		item, rest, err := parse(body)

@@ -141,7 +141,7 @@ func (l *Replicated) Last() Position {
 	return Position{epoch.Term, l.log.LastIndex()}
 }
 
-// TermAt is the term of an entry.
+// TermAt returns the term of an entry.
 func (l *Replicated) TermAt(index core.Index) core.Term {
 	starts := l.TermStarts()
 	i := len(starts)
@@ -165,9 +165,9 @@ func (l *Replicated) DurableIndex() core.Index {
 	return l.log.WrittenIndex()
 }
 
-// OpenEpoch appends the first entry of an epoch. After a gap in the epochs it is a restored frame.
-// No other entry can close the gap, so the frame is written again if a crash or a new leader
-// removes it.
+// OpenEpoch appends the first entry of an epoch. After a large gap in the epochs, the entry is
+// marked as restored, which means that the log may have lost committed entries. No other entry can
+// close the gap, so the mark is written again if a crash or a new leader removes it.
 func (l *Replicated) OpenEpoch(epoch core.Term, voters *Voters) (core.Index, bool) {
 	// Half the gap, because lost nodes may have led epochs that the surviving metadata lacks.
 	restored := l.replicator.Safeguards && epoch-l.Last().Term >= core.LeaderEpochGap/2

@@ -93,7 +93,8 @@ func (r *Replicator) Add(id core.PartitionID, log Log, o Options) Slot {
 	p := &r.partitions[s]
 	*p = partition{State: NewState(r.id, o.SavedPromise, o.Suspect), id: id, log: log, synced: o.Synced,
 		restarted:    o.SavedPromise.Epoch != 0,
-		savedPromise: o.SavedPromise, followers: p.followers[:0], dirty: p.dirty, commitNotice: p.commitNotice, confirmState: p.confirmState}
+		savedPromise: o.SavedPromise, followers: p.followers[:0], dirty: p.dirty,
+		commitNotice: p.commitNotice, confirmState: p.confirmState}
 	return s
 }
 
@@ -103,7 +104,8 @@ func (r *Replicator) Remove(s Slot) {
 	r.resetEpoch(s, p)
 	delete(r.slots, p.id)
 	// The slot may still be on work lists, so keep the flags that track that.
-	*p = partition{followers: p.followers[:0], dirty: p.dirty, commitNotice: p.commitNotice, confirmState: p.confirmState}
+	*p = partition{followers: p.followers[:0], dirty: p.dirty,
+		commitNotice: p.commitNotice, confirmState: p.confirmState}
 	r.free = append(r.free, s)
 }
 
@@ -175,8 +177,8 @@ func (r *Replicator) resetEpoch(s Slot, p *partition) {
 		r.ports.Owner.LeadershipChanged(s, false)
 	}
 	p.followers, p.suspectChecks, p.restartChecks = p.followers[:0], 0, 0
-	p.opened, p.activeReported, p.fetchingTail, p.rejected, p.confirmAgain, p.leader.answerDue = false, false, false, false,
-		false, false
+	p.opened, p.activeReported, p.fetchingTail = false, false, false
+	p.rejected, p.confirmAgain, p.leader.answerDue = false, false, false
 	if p.confirmState == confirmSent {
 		p.confirmState = confirmNone
 	}

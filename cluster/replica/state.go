@@ -45,7 +45,7 @@ type quorumMember struct {
 	acked core.Index // acknowledged as durable
 }
 
-// memberFlags is a set of flags about a peer.
+// memberFlags is a set of flags about a quorumMember.
 type memberFlags uint8
 
 const (
@@ -86,7 +86,7 @@ func (s *State) member(node core.NodeID) *quorumMember {
 	return nil
 }
 
-// majority reports whether more than half of the peers in set have the flag done.
+// majority reports whether more than half of the members in set have the flag done.
 func (s *State) majority(set, done memberFlags) bool {
 	all, have := 0, 0
 	for i := range s.members {
@@ -100,7 +100,7 @@ func (s *State) majority(set, done memberFlags) bool {
 	return 2*have > all
 }
 
-// all reports whether set is not empty and all its peers have the flag done.
+// all reports whether set is not empty and all its members have the flag done.
 func (s *State) all(set, done memberFlags) bool {
 	some := false
 	for i := range s.members {

@@ -10,8 +10,8 @@ func (s *State) SetCatchUpTarget(epoch core.Term, end core.Index) {
 	}
 }
 
-// ClearSuspect clears Suspect once the replica has caught up to the index recorded by Meet, and
-// reports whether it did.
+// ClearSuspect clears Suspect once the replica has caught up to the index recorded by
+// SetCatchUpTarget, and reports whether it did.
 func (s *State) ClearSuspect() bool {
 	if !s.Suspect || s.catchUpTarget == 0 || s.matched+1 < s.catchUpTarget {
 		return false

@@ -114,7 +114,7 @@ func (r *Replicator) checkLeader(s Slot, p *partition) {
 	}
 	r.awaitSuspects(s, p)
 	r.awaitWholeBase(s, p)
-	r.yieldIfFull(s, p)
+	r.resignIfFull(s, p)
 	r.discardBlocked(s, p)
 	if !p.active || !p.opened {
 		r.markDirty(s, p)

@@ -205,7 +205,7 @@ func (s *space) teardown(dispose func(mapping []byte) error) error {
 	return err
 }
 
-// poisonByte is the byte that released slabs are filled with after Spoil.
+// poisonByte is the byte that released slabs are filled with after Poison.
 const poisonByte = 0xdb
 
 // scarce reports whether less than a quarter of the budget is left. Any thread may call it.

@@ -120,7 +120,7 @@ const (
 	MessageExpelled
 )
 
-// Message is a request (a "question"), response or notification between shards. Requests are
+// Message is a request, response or notification between shards. Requests are
 // retried until they get a response, so they may be duplicated, delayed or reordered. A Message is
 // copied into the ring by value. Fields that its kind does not use are zero.
 type Message struct {

@@ -18,26 +18,26 @@ var ErrMessage = errors.New("malformed message between shards")
 // AppendBody appends the encoding of a message, except for its kind and addresses, which the
 // connection between the nodes carries. All integers are big-endian.
 //
-//	ANSWER               question u64 | code u16 | records u32 | owner i64 | time i64 | body
-//	FIND_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
-//	DELETE_OFFSETS       question u64 | owner i64 | group [| 0 u8 | epoch u64]
-//	FIND_GROUP           question u64 | partition u64 | group
-//	SET_OFFSET           question u64 | partition u64 | owner i64 | length u16 | body | group
+//	ANSWER               request u64 | code u16 | records u32 | owner i64 | time i64 | body
+//	FIND_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
+//	DELETE_OFFSETS       request u64 | owner i64 | group [| 0 u8 | epoch u64]
+//	FIND_GROUP           request u64 | partition u64 | group
+//	SET_OFFSET           request u64 | partition u64 | owner i64 | length u16 | body | group
 //	SHARE_GROUP          as SET_OFFSET
 //	QUEUE_REPORT         as SET_OFFSET
 //	QUEUE_PERMITS        as SET_OFFSET
-//	GET_OFFSET           question u64 | partition u64 | group
-//	LIST_OFFSETS         question u64 | group [| 0 u8 | epoch u64]
-//	LIST_LAGGING         question u64
-//	SCRUB_REPLICA        question u64 | body
-//	COUNT_GROUPS         question u64 | partition u64 | body
-//	APPEND_DEAD_LETTERS  question u64 | partition u64 | batch
-//	AWAIT_METADATA       question u64 | epoch u64
-//	CONSENSUS            question u64 (0) | body
-//	NODE_START           question u64 (0) | body
-//	REPLICA_REPORT       question u64 (0) | body
-//	REPLICA_ORDER        question u64 (0) | body
-//	TOKEN                question u64 (0) | body
+//	GET_OFFSET           request u64 | partition u64 | group
+//	LIST_OFFSETS         request u64 | group [| 0 u8 | epoch u64]
+//	LIST_LAGGING         request u64
+//	SCRUB_REPLICA        request u64 | body
+//	COUNT_GROUPS         request u64 | partition u64 | body
+//	APPEND_DEAD_LETTERS  request u64 | partition u64 | batch
+//	AWAIT_METADATA       request u64 | epoch u64
+//	CONSENSUS            request u64 (0) | body
+//	NODE_START           request u64 (0) | body
+//	REPLICA_REPORT       request u64 (0) | body
+//	REPLICA_ORDER        request u64 (0) | body
+//	TOKEN                request u64 (0) | body
 //
 // Group and batch extend to the end of the body.
 func (m *Message) AppendBody(b []byte) []byte {

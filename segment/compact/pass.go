@@ -85,7 +85,7 @@ type Pass struct {
 	// that later ones replaced. While there are any, no tombstone is dropped, because an older
 	// record may remain in them indefinitely.
 	Skipped []core.SegmentNumber
-	// AppendLast is the append time of the last frame of each input that is not irregular.
+	// AppendLast is the append time of the last frame of each input that is not skipped.
 	AppendLast map[core.SegmentNumber]int64
 	Stats      Stats
 	Err        error

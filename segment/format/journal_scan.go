@@ -73,7 +73,7 @@ type JournalScanner struct {
 	done    bool
 }
 
-// Open starts a scan after the file header. If want is not nil, the file's incarnation, layout,
+// Open starts a scan after the file header. If want is not nil, the file's directory ID, layout,
 // shard and file number must match it.
 func (s *JournalScanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	w := s.window

@@ -56,7 +56,7 @@ func (l *Layout) Body() []byte {
 	return b
 }
 
-// ReadIdentity reads the data directory's incarnation and cluster ID.
+// ReadIdentity reads the directory ID and the cluster ID.
 func ReadIdentity(files core.FS) (directoryID [16]byte, clusterID string, err error) {
 	h, body, err := LoadMetaFile(files, IdentityPath)
 	if err == nil && len(body) != 16 {

@@ -107,7 +107,7 @@ type Scanner struct {
 	Done     bool
 }
 
-// Open starts a scan after the file header. If want is not nil, the file's incarnation, topic,
+// Open starts a scan after the file header. If want is not nil, the file's directory ID, topic,
 // partition, number and segment must match it.
 func (s *Scanner) Open(r io.ReaderAt, size int64, want *FileHeader) error {
 	s.reset(r, size)

@@ -84,7 +84,7 @@ type verifier struct {
 	sum              VerifySummary
 	directoryID      [16]byte
 	layoutNumber     uint32 // of the journals
-	directoryIDKnown bool   // whether the incarnation is known
+	directoryIDKnown bool   // whether directoryID was read
 	journal          map[core.PartitionID]*journalState
 	floors           map[core.ShardID]uint64 // groups below these are no longer needed
 	corruptJournal   map[core.ShardID]bool   // the journal is missing synced groups
@@ -238,7 +238,7 @@ func (v *verifier) checkJournalOnly() {
 	}
 }
 
-// checkMeta checks the files in meta/ and reads the data directory's incarnation.
+// checkMeta checks the files in meta/ and reads the directory ID.
 func (v *verifier) checkMeta() error {
 	entries, err := v.files.List(format.MetaDir)
 	if err != nil {
@@ -311,7 +311,7 @@ func (v *verifier) checkListedJournals() {
 	}
 }
 
-// checkIncarnation compares a file's incarnation with the data directory's.
+// checkIncarnation compares a file's directory ID with the data directory's.
 func (v *verifier) checkIncarnation(name string, h *format.FileHeader) bool {
 	if !v.directoryIDKnown {
 		v.directoryID, v.directoryIDKnown = h.DirectoryID, true

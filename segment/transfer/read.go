@@ -8,7 +8,7 @@ import (
 )
 
 // Read reads the frames of a piece from a segment: the first intact frame with an index in [From,
-// Past), and the contiguous frames after it that fit in BytesMax.
+// IndexLimit), and the contiguous frames after it that fit in BytesMax.
 type Read struct {
 	Files            core.FS
 	Path             string

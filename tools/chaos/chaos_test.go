@@ -37,7 +37,7 @@ var buildForgetful = sync.OnceValues(func() (string, error) {
 	return program, nil
 })
 
-// testEnv is a stage for the short form. Its seed is fixed; make chaos draws new ones.
+// testEnv returns an env for the short form. Its seed is fixed; make chaos draws new ones.
 func testEnv(t *testing.T) *env {
 	t.Helper()
 	s := &env{program: processtest.Broker(t), folder: t.TempDir(), seed: 1,

@@ -37,7 +37,7 @@ func runPause(ctx context.Context, s *env) error {
 		return err
 	}
 	defer hasty.close()
-	hasty.churn = nil // the other cast's has the names
+	hasty.churn = nil // the other workload already uses these topic names
 	if err := hasty.create(ctx); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ type plan struct {
 	prober    *pulsemq.Client // has a connection of its own
 	shards    int             // of the broker that runs
 	driver    string          // its disk's
-	roundsRun map[string]int  // how often each fault was played
+	roundsRun map[string]int  // how often each fault was injected
 	began     int             // how many rounds were begun
 }
 

@@ -145,7 +145,7 @@ var replication = []mutant{
 	{
 		Name:  "leave-keeps-promise",
 		Rule:  "A removed replica goes on refusing the epoch that removed it, and all below.",
-		Find:  "	s.promise(a.Epoch, 0) // nobody's: its leader has nothing to say here any more\n",
+		Find:  "	s.promise(a.Epoch, 0) // promised to no node, so that this epoch's leader is rejected too\n",
 		Put:   "	s.Promise = Promise{}\n",
 		Tests: []string{"TestEveryState"},
 	},

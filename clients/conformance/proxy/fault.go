@@ -11,7 +11,7 @@ import (
 type fault struct {
 	order        line.Fields
 	command      proto.Command
-	every, times int // it hits every n-th frame, so many times; 0 times is until Mend
+	every, times int // it hits every n-th frame, so many times; 0 times is until Heal
 	frames, hits int
 }
 

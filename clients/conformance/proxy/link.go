@@ -27,7 +27,7 @@ type link struct {
 	*Proxy
 	node           uint32
 	client, server net.Conn
-	held           []byte // answers that wait for Mend
+	held           []byte // answers that wait for Heal
 	ended          bool
 	closed         chan struct{} // closed when ended is set
 	stalled        [2]bool       // by Direction

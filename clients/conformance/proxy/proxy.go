@@ -65,7 +65,7 @@ func (p *Proxy) accept(node uint32) {
 	}
 }
 
-// Enter changes what happens to all connections until Mend: "down" ends them and takes no new ones,
+// Enter changes what happens to all connections until Heal: "down" ends them and takes no new ones,
 // "silent" lets nothing through, "http" answers as a web server.
 func (p *Proxy) Enter(state string) {
 	p.mu.Lock()

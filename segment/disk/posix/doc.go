@@ -8,7 +8,7 @@
 //	Reap <────────── done <────────── each completed operation, then Waker.Kick
 //	Park = poll(Waker.FD)
 //
-// A Folder is opened once per process and shared by its FS and by the drivers of all shards. It
+// A Dir is opened once per process and shared by its FS and by the drivers of all shards. It
 // holds the lock that keeps a second broker out, and confines every path to the directory: neither
 // ".." nor a symbolic link can escape it. On Linux the kernel enforces this with openat2; elsewhere
 // os.Root does.

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// File is an open file in a Folder. As a core.File, it is used by one thread at a time, or by
+// File is an open file in a Dir. As a core.File, it is used by one thread at a time, or by
 // several that only read.
 //
 // It is not an os.File, which costs four heap allocations per open. A broker under load opens a

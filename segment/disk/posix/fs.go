@@ -14,7 +14,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/disk/contract"
 )
 
-// FS is the blocking view of a Folder. It is safe for concurrent use.
+// FS is the blocking view of a Dir. It is safe for concurrent use.
 type FS struct{ folder *Dir }
 
 var _ core.FS = FS{}

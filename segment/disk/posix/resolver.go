@@ -39,4 +39,4 @@ func (r rootResolver) syncDir(path string) error {
 	return errors.Join(folder.Sync(), folder.Close())
 }
 
-func (r rootResolver) close() error { return nil } // the root is the Folder's
+func (r rootResolver) close() error { return nil } // the root is owned by the Dir

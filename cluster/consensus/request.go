@@ -37,7 +37,7 @@ var (
 type requests struct {
 	next          Token
 	pending       []pending  // in request order
-	heldReads     []*message // confirmations held until a new leader is ready
+	heldReads     []*message // ReadIndex requests held until a new leader is ready
 	results       [resultsKept]result
 	seenProposals map[core.NodeID]*seenTokens
 }
@@ -48,7 +48,7 @@ type pending struct {
 	deadline uint64
 	term     core.Term // the term in which it was made
 	at       position  // its entry's position; index 0 until known
-	read     bool      // a confirmation, satisfied by any entry at the index
+	read     bool      // a ReadIndex request, satisfied by any entry at the index
 }
 
 // seenTokens remembers another member's latest proposals, as many as it may have in flight.
@@ -162,8 +162,9 @@ func (g *Group) handleRejected(token Token) {
 	}
 }
 
-// ReadIndex asks a majority whether the leader still leads (Raft's ReadIndex). Once Machine.Done
-// reports Committed, the machine has applied every command that was committed before this call.
+// ReadIndex asks a majority whether the leader still leads, for a linearizable read. Once
+// Machine.Done reports Committed, the machine has applied every command that was committed before
+// this call.
 func (g *Group) ReadIndex() (Token, error) {
 	switch {
 	case g.current().Leader == 0:
@@ -179,7 +180,7 @@ func (g *Group) ReadIndex() (Token, error) {
 	return token, nil
 }
 
-// queueReadIndex passes a confirmation to raft once a new leader knows what earlier leaders
+// queueReadIndex passes a ReadIndex request to raft once a new leader knows what earlier leaders
 // committed. raft waits for that by itself, except when the leader is the only voter.
 func (g *Group) queueReadIndex(m *message) {
 	if len(g.heldReads) < pendingMax {

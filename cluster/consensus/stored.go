@@ -12,7 +12,7 @@ import (
 // the earlier ones.
 var ErrStoredMalformed = errors.New("this node's stored metadata log is malformed")
 
-// Write and Kept share one encoding. Integers are big-endian.
+// Write and Stored share one encoding. Integers are big-endian.
 //
 //	term u32 | vote u32 | commit u64
 //	| has snapshot u8 (, index u64, term u32, members, state)

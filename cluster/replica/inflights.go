@@ -7,11 +7,12 @@ type inflights struct {
 	entries ring[sentEntry]
 	batches ring[sentBatch] // the oldest has sequence number first
 	first   uint64
-	dropped uint64 // number of notes in earlier batches
+	dropped uint64 // number of entries in earlier batches
 }
 
 const (
-	// inflightEntriesMax and inflightBatchesMax limit the data in flight to one node, in addition to the credit.
+	// inflightEntriesMax and inflightBatchesMax limit the data in flight to one node, in addition
+	// to the link's credit.
 	inflightEntriesMax = 1 << 17
 	inflightBatchesMax = 1 << 14
 )
@@ -27,7 +28,7 @@ type sentEntry struct {
 
 // sentBatch is a batch in flight.
 type sentBatch struct {
-	begin        uint64 // position of its first note, counted from the start of the connection
+	begin        uint64 // position of its first entry, counted from the start of the connection
 	entries      int
 	catchUpBytes int // catch-up bytes in the batch
 	acked        bool
@@ -63,7 +64,7 @@ func (f *inflights) ack(sequence uint64) *sentBatch {
 	return b
 }
 
-// entry is the i-th note of a batch.
+// entry returns the i-th entry of a batch.
 func (f *inflights) entry(b *sentBatch, i int) *sentEntry {
 	return f.entries.at(int(b.begin-f.dropped) + i)
 }

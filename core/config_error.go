@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ConfigError is one error in the settings from an operator or a client. Faults are collected and
+// ConfigError is one error in the settings from an operator or a client. Errors are collected and
 // reported together, so that they can all be fixed at once.
 type ConfigError struct {
 	Key     string // the key, as given
@@ -30,10 +30,10 @@ func (f ConfigError) Error() string {
 	return b.String()
 }
 
-// ConfigErrors is an error of one line per fault.
+// ConfigErrors is a list of ConfigError values, printed one per line.
 type ConfigErrors []ConfigError
 
-// Error joins the faults with line breaks.
+// Error joins the errors with line breaks.
 func (fs ConfigErrors) Error() string {
 	lines := make([]string, len(fs))
 	for i, f := range fs {
@@ -110,7 +110,7 @@ func sameWords(given string, names []string) []string {
 }
 
 // editDistance counts the insertions, deletions, replacements and swaps of
-// neighbours that turn a into b (optimal string alignment).
+// adjacent bytes that turn a into b (optimal string alignment).
 func editDistance(a, b string) int {
 	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {

@@ -100,7 +100,7 @@ func (r *Replicator) endCopy(f *logCopy) {
 	}
 	if f.copy != nil {
 		f.copy.Cancel()
-		r.copies = slices.DeleteFunc(r.copies, func(followerIndex *logCopy) bool { return followerIndex == f })
+		r.copies = slices.DeleteFunc(r.copies, func(other *logCopy) bool { return other == f })
 	}
 }
 

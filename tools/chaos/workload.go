@@ -15,7 +15,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// role is a topic of the cast and how it is written.
+// role is a topic of the workload and how it is written.
 type role struct {
 	name       string
 	partitions uint32
@@ -68,7 +68,7 @@ type workload struct {
 	mu       sync.Mutex     // of refused
 }
 
-// newWorkload connects a cast to a broker. Close it when it is through.
+// newWorkload connects a workload to a broker. Close it when it is through.
 func newWorkload(ctx context.Context, address string, roles []role,
 	options ...pulsemq.ClientOption) (*workload, error) {
 	client, err := pulsemq.Connect(ctx, "mq://"+address,

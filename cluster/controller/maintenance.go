@@ -16,11 +16,11 @@ const (
 	// transfersMax limits how many leaders are moved at a time for balancing or draining.
 	transfersMax = 256
 
-	// transferTimeout is the timeout after which a request to hand off leadership is repeated.
+	// transferTimeout is the timeout after which a request to transfer leadership is repeated.
 	transferTimeout = int64(2e9)
 )
 
-// appointTransferees appoints the successors that leaders have handed off to.
+// appointTransferees appoints the targets of leadership transfers that are ready.
 func (c *Controller) appointTransferees(now int64, m *cluster.Metadata, appoint *appointments) {
 	for _, y := range c.transfersReady {
 		delete(c.transferring, y.Partition)
@@ -71,7 +71,8 @@ func (c *Controller) pickTransferee(now int64, m *cluster.Metadata,
 	least := 0
 	for _, id := range a.Voters {
 		n := m.Node(id)
-		if n == nil || id == a.Leader || n.Draining || !c.canLead(id, a, now) || c.avoidsLeadership(id, now) {
+		if n == nil || id == a.Leader || n.Draining || !c.canLead(id, a, now) ||
+			c.avoidsLeadership(id, now) {
 			continue
 		}
 		if transferee == 0 || n.Leaders < least {

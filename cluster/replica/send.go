@@ -150,7 +150,8 @@ func (r *Replicator) Acked(node core.NodeID, sequences link.Sequences) {
 		for i := range b.entries {
 			entry := n.inflight.entry(b, i)
 			p := &r.partitions[entry.slot]
-			if int(entry.followerIndex) >= len(p.followers) || p.followers[entry.followerIndex].stream != entry.stream {
+			if int(entry.followerIndex) >= len(p.followers) ||
+				p.followers[entry.followerIndex].stream != entry.stream {
 				continue
 			}
 			p.Acked(node, p.Promise.Epoch, entry.index)

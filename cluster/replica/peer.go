@@ -75,7 +75,7 @@ func (r *Replicator) peer(a link.Address) *peer {
 	return n.peers[a.Shard]
 }
 
-// queueFlush schedules a contact for the next Flush.
+// queueFlush schedules a peer for the next Flush.
 func (r *Replicator) queueFlush(c *peer) {
 	if !c.flushQueued {
 		c.flushQueued = true
@@ -83,7 +83,7 @@ func (r *Replicator) queueFlush(c *peer) {
 	}
 }
 
-// flushPeer sends a contact's buffered output and reports whether all of it was sent.
+// flushPeer sends a peer's buffered output and reports whether all of it was sent.
 func (r *Replicator) flushPeer(c *peer) bool {
 	for i := range c.batches {
 		r.flushBatch(c, &c.batches[i])
@@ -155,5 +155,6 @@ func (r *Replicator) MarkAlive(node core.NodeID) { r.node(node).lastHeard = r.no
 // becomeProbe stops sending to a follower until it reports where its log ends.
 func (r *Replicator) becomeProbe(f *follower) {
 	r.lastStream++
-	f.state, f.stream, f.needsCommitNotice, f.throttledRequest = stateProbe, r.lastStream, false, pieceRequest{}
+	f.state, f.stream, f.needsCommitNotice, f.throttledRequest =
+		stateProbe, r.lastStream, false, pieceRequest{}
 }
