@@ -13,7 +13,7 @@ func TestAbandon(t *testing.T) {
 	type nodes = []core.NodeID
 	for name, c := range map[string]struct {
 		base, voters, lost, absent nodes
-		want                       string // the next base, or words of the refusal
+		want                       string // the next base, or part of the error text
 	}{
 		"a majority is left": {base: nodes{1, 2, 3}, lost: nodes{3}, want: "[1 2 3]"},
 		"one is left":        {base: nodes{1, 2, 3}, lost: nodes{2, 3}, want: "[1]"},
@@ -30,7 +30,7 @@ func TestAbandon(t *testing.T) {
 		"an unknown node": {base: nodes{1}, lost: nodes{8}, want: "no node with ID 8"},
 		"no node":         {base: nodes{1}, want: "no nodes given"},
 	} {
-		for interrupted := range 4 { // after so many commands it is asked for again
+		for interrupted := range 4 { // commands applied before the request is retried
 			m, id := newTestCluster(t, 7), core.PartitionIDFirst
 			createPlaced(t, m, "t", 1, 1, 1)
 			applyAll(t, m, &PartitionsAppoint{[]Appoint{{id, 5, c.base[0], c.base}}},

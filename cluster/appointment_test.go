@@ -32,7 +32,7 @@ func TestAppointments(t *testing.T) {
 			Appointment{2, 2, all, all, false, next}},
 		{&PartitionsAppoint{[]Appoint{{p, 5, 4, next}}}, true,
 			Appointment{5, 4, next, all, false, nil}},
-		// The last active epoch stays the base, however many were begun since.
+		// The last active epoch remains the base, however many epochs have started since.
 		{&PartitionsAppoint{[]Appoint{{p, 6, 1, []core.NodeID{1}}}}, true,
 			Appointment{6, 1, []core.NodeID{1}, all, false, nil}},
 		{&PartitionsActive{[]Active{{p, 5}}}, false,
@@ -63,7 +63,7 @@ func TestAppointments(t *testing.T) {
 	}
 }
 
-// A single node's partitions are led by it, in an epoch that only its log knows.
+// A single broker leads its own partitions, in an epoch that is recorded only in their logs.
 func TestFirstAppointmentOfAnOldPartition(t *testing.T) {
 	m := newTestMetadata(t)
 	p := create(t, m, "t", topicID(1), 1).Topic.Partitions[0].ID

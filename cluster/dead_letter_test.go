@@ -78,7 +78,7 @@ func TestDeadLetterTopicMustBeThere(t *testing.T) {
 	}
 	refused(t, "made compact", alter(m, "orders.dead", nil, compacted), proto.CodeInvalidConfig,
 		`"cleanup.policy"`, `"orders"`)
-	if err := alter(m, "orders", nil, deadLetter("")); err != nil { // empty is none
+	if err := alter(m, "orders", nil, deadLetter("")); err != nil { // an empty name means none
 		t.Fatal(err)
 	}
 	if err := alter(m, "orders.dead", nil, compacted); err != nil {
@@ -108,7 +108,7 @@ func TestDeadLettersDoNotGoInCircles(t *testing.T) {
 	refused(t, "long path", err, proto.CodeInvalidConfig, "more than 8")
 }
 
-// Records may be on their way to it: it stays while a topic names it.
+// A dead-letter topic cannot be deleted while a topic refers to it: records may be in flight to it.
 func TestDeadLetterTopicIsNotDeletedWhileItIsNamed(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "dead", topicID(1), 1)
@@ -137,7 +137,7 @@ func TestDeadLetterTopicIsNotDeletedWhileItIsNamed(t *testing.T) {
 	}
 }
 
-// Two changes that are planned from one state and together break a rule: the second is refused.
+// Two changes planned from the same state break a rule together, so Apply rejects the second.
 func TestDeadLetterRulesHoldWhenApplied(t *testing.T) {
 	m := newTestMetadata(t)
 	create(t, m, "dead", topicID(1), 1)

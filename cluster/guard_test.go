@@ -14,7 +14,7 @@ func newSafeguardedCluster(t *testing.T, nodes int) *Metadata {
 	return m
 }
 
-// restored returns the state that a snapshot of m gives.
+// restored returns new metadata restored from a snapshot of m.
 func restored(t *testing.T, m *Metadata) *Metadata {
 	fresh := NewMetadata(m.options)
 	if err := fresh.Restore(m.AppendSnapshot(nil)); err != nil {
@@ -35,7 +35,7 @@ func TestLateDrainIsRejected(t *testing.T) {
 		return rejection
 	}
 	seen := m.Epoch()
-	applyAll(t, m, &ProducerReserve{Node: 1, Count: 1}) // other commands overtake nothing
+	applyAll(t, m, &ProducerReserve{Node: 1, Count: 1}) // unrelated commands don't make seen stale
 	if err := send(2, false, seen); err != nil {
 		t.Fatal(err)
 	}

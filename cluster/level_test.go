@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// What the first release has written and reads: a node may go back to it until LevelCluster is
-// finalized. The bytes were made by that release.
+// The encoding must match the first release's, because a node may be rolled back to that release
+// until LevelCluster is finalized. That release generated the expected bytes.
 func TestLevelFirstKeepsItsEncoding(t *testing.T) {
 	m := newTestMetadata(t)
 	for _, v := range []struct {
@@ -91,7 +91,7 @@ func TestOnlyNewTopicsKeepUnfinishedJobs(t *testing.T) {
 		}
 	}
 	check("before the upgrade", m, "old", false)
-	for _, name := range []string{"new", "newer"} { // a repeated finalize pins nothing
+	for _, name := range []string{"new", "newer"} { // finalizing again must not affect topics
 		if _, err := m.Apply(&FeatureFinalize{core.LevelSafeguards}); err != nil {
 			t.Fatal(err)
 		}

@@ -71,7 +71,7 @@ func TestTopicLife(t *testing.T) {
 		len(change.Topic.Partitions) != 5 {
 		t.Fatalf("altered %+v, %v", change, err)
 	}
-	// "other" took the id in between: the new partitions come after it.
+	// Topic "other" took the next ID in the meantime, so the new partitions get later IDs.
 	if id := change.Topic.Partitions[3].ID; id != core.PartitionIDFirst+4 {
 		t.Errorf("partition 3 has id %d", id)
 	}
@@ -82,7 +82,7 @@ func TestTopicLife(t *testing.T) {
 		number != 4 || topic != change.Topic {
 		t.Errorf("Partition = %v, %d, %v", topic, number, state)
 	}
-	// The view from before stays what it was.
+	// The earlier view is unchanged.
 	if topic := before.TopicByName("orders"); len(topic.Partitions) != 3 || before.Topics() != 1 ||
 		before.TopicByName("other") != nil {
 		t.Errorf("the old view changed: %+v", topic)
@@ -108,14 +108,14 @@ func TestTopicLife(t *testing.T) {
 			t.Errorf("partition %d: state %d, want %d", id, state, want)
 		}
 	}
-	// A namesake is another topic, and its ids are new.
+	// A topic recreated under the same name gets new partition IDs.
 	if change = create(t, m, "orders", topicID(3),
 		1); change.Topic.Partitions[0].ID != core.PartitionIDFirst+6 {
 		t.Errorf("a partition id was used again: %d", change.Topic.Partitions[0].ID)
 	}
 }
 
-// Two commands planned from one state: the second is refused when it is applied.
+// Two conflicting commands are planned from the same state. Apply rejects the second.
 func TestApplyRefusesWhatNoLongerHolds(t *testing.T) {
 	m := newTestMetadata(t)
 	first, _ := m.PlanCreate(&proto.CreateTopicRequest{Name: "t"}, topicID(1), testRules)
@@ -141,8 +141,8 @@ func TestApplyRefusesWhatNoLongerHolds(t *testing.T) {
 	}
 }
 
-// The operator's default may be for a cluster that has yet to grow; who asks for a number wants it
-// at once.
+// The default replication factor may exceed the node count, since the cluster may still grow. An
+// explicitly requested factor may not.
 func TestDefaultReplicasAreAWish(t *testing.T) {
 	m := newTestMetadata(t)
 	rules := testRules
@@ -243,7 +243,7 @@ func TestPartitionsPerNodeAreBounded(t *testing.T) {
 		!strings.Contains(err.Text, "only 0 more fit") {
 		t.Fatalf("err %v", err)
 	}
-	// Two that were planned while there was room for one of them.
+	// Two topics are planned while there is room for only one of them.
 	m = newTestMetadata(t)
 	for i := range core.PartitionsPerNodeMax/core.PartitionsPerTopicMax - 1 {
 		create(t, m, fmt.Sprint("t", i), topicID(byte(i+1)), core.PartitionsPerTopicMax)
@@ -306,7 +306,7 @@ func TestProducerBlocksNeverOverlap(t *testing.T) {
 	}
 }
 
-// A setting that the broker's defaults no longer allow must not take the others with it.
+// A stored setting that new broker defaults make invalid must not discard the other settings.
 func TestStoredSettingsSurviveChangedDefaults(t *testing.T) {
 	m := newTestMetadata(t)
 	if _, err := m.Apply(&TopicCreate{Topic: topicID(1), Name: "t", Partitions: 1, Replicas: 1,
@@ -346,7 +346,7 @@ func TestViewPages(t *testing.T) {
 	}
 }
 
-// A change must copy little, however many topics there are.
+// A change must copy only a small part of the metadata, however many topics there are.
 func TestChangeCopiesLittle(t *testing.T) {
 	m := newTestMetadata(t)
 	for i := range 5_000 {
@@ -370,7 +370,7 @@ func TestChangeCopiesLittle(t *testing.T) {
 	}
 }
 
-// drawCommand makes commands that hit, and commands that miss.
+// drawCommand generates a random command, which may or may not be valid for the current state.
 func drawCommand(t *rapid.T) Command {
 	id := rapid.Custom(func(t *rapid.T) core.TopicID {
 		return topicID(rapid.ByteRange(1, 6).Draw(t, "id"))
@@ -453,8 +453,8 @@ func drawCommand(t *rapid.T) Command {
 	return &FeatureFinalize{core.Level(rapid.Uint16Range(0, 5).Draw(t, "level"))}
 }
 
-// State after a snapshot and the commands behind it is the state after all
-// commands; the commands go through their encoding.
+// Restoring a snapshot and replaying the later commands gives the same state as replaying all
+// commands. The commands are encoded and decoded along the way.
 func TestSnapshotAndReplayEqualReplay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		straight, restored := newTestMetadata(t), newTestMetadata(t)

@@ -27,7 +27,7 @@ func nodeStart(id int, rack string) *NodeStart {
 		Rack: rack}
 }
 
-// carryOut does what a controller and leaders would, until nothing is left to move.
+// carryOut acts as the controller and the leaders until all replica moves are complete.
 func carryOut(t fataler, m *Metadata, rules Rules) {
 	for range 50 {
 		moves := m.Moves(rules.Up)
@@ -64,8 +64,8 @@ func loads(m *Metadata) (text string) {
 	return strings.TrimSpace(text)
 }
 
-// Whatever topics and racks there are, balancing ends, costs no replica, uses the racks, and
-// without racks leaves each topic even.
+// For any topics and racks, balancing terminates, keeps the replica count and spreads replicas
+// across racks. Without racks, it spreads each topic evenly across the nodes.
 func TestJoiningNodesGetTheirShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newTestCluster(t, 3)
@@ -121,10 +121,10 @@ func TestOperationsOfACluster(t *testing.T) {
 		join int
 		ask  request
 		down core.NodeID
-		want string // leaders/replicas of each node, or words of the refusal
+		want string // leaders/replicas of each node, or part of the error text
 	}{
 		{ask: request{Action: proto.ClusterActionDecommission, NodeID: 1}, want: "the last node"},
-		{join: 2, want: "6/6 6/6"}, // auto is 1
+		{join: 2, want: "6/6 6/6"}, // the automatic replication factor is 1
 		{ask: request{Action: proto.ClusterActionReplace, NodeID: 2}, down: 2, want: "no majority"},
 		{join: 3, want: "4/12 4/12 4/12"},
 		{ask: request{Action: proto.ClusterActionDrain, NodeID: 3}, want: "6/12 6/12 0/12"},
@@ -140,7 +140,7 @@ func TestOperationsOfACluster(t *testing.T) {
 		{ask: request{Action: proto.ClusterActionFinalizeLevel, Level: 1}, want: "must be from 2"},
 		{ask: factor(1), want: "4/4 4/4 4/4"},
 		{join: 4, want: "3/3 3/3 3/3 3/3"},
-		{ask: factor(3), down: 4, want: "/3"}, // who is down gets nothing
+		{ask: factor(3), down: 4, want: "/3"}, // a node that is down gets no replicas
 		{ask: request{Action: proto.ClusterActionDecommission, NodeID: 4}, down: 4,
 			want: "/12 0/0"},
 	} {

@@ -9,7 +9,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// newTestCluster has nodes from 1 on, each in a rack of its own.
+// newTestCluster returns a cluster whose nodes are numbered from 1, each in its own rack.
 func newTestCluster(t interface{ Fatal(...any) }, nodes int) *Metadata {
 	m := newTestMetadata(t)
 	if _, err := m.Apply(&FeatureFinalize{core.LevelCluster}); err != nil {
@@ -25,7 +25,7 @@ func newTestCluster(t interface{ Fatal(...any) }, nodes int) *Metadata {
 	return m
 }
 
-// createPlaced makes a topic with as many replicas as are asked for.
+// createPlaced creates a topic with the given number of replicas.
 func createPlaced(t interface{ Fatal(...any) }, m *Metadata, name string, id byte,
 	partitions uint32,
 	replicas uint16) *core.Topic {
@@ -117,7 +117,7 @@ func TestRemoveWantsAnEmptyNode(t *testing.T) {
 	}
 }
 
-// The new folder of a wiped node is bound only when nothing counts on what the old one had.
+// A wiped node's new data directory is registered only once no quorum depends on the old one.
 func TestReplaceWaitsForTheVoters(t *testing.T) {
 	m := newTestCluster(t, 3)
 	p := createPlaced(t, m, "t", 1, 1, 3).Partitions[0].ID
@@ -160,7 +160,7 @@ func TestReplaceWaitsForTheVoters(t *testing.T) {
 	}
 }
 
-// Defaults of a node are its own until the cluster has some.
+// Each node uses its own topic defaults until cluster-wide defaults are set.
 func TestDefaultsAreTheClusters(t *testing.T) {
 	ours, theirs := builtInDefaults(), builtInDefaults()
 	ours.Durability, theirs.Durability = core.DurabilityBatch, core.DurabilityNone
@@ -194,7 +194,7 @@ func TestDefaultsAreTheClusters(t *testing.T) {
 	}
 	want := ours
 	want.FlushTime = 5_000_000
-	want.RetentionUnfinished = core.UnfinishedDelete // below LevelSafeguards
+	want.RetentionUnfinished = core.UnfinishedDelete // the default below LevelSafeguards
 	for i, c := range configs() {
 		if c != want {
 			t.Errorf("node %d: %+v, want %+v", i, c, want)

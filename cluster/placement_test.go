@@ -12,7 +12,7 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Whatever the nodes have already, a placement keeps to the rules for every partition.
+// Every new partition is placed according to the rules, whatever the nodes' existing load.
 func TestPlacement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newTestCluster(t, rapid.IntRange(1, 8).Draw(t, "nodes"))
@@ -45,7 +45,7 @@ func TestPlacement(t *testing.T) {
 				return
 			}
 			if err != nil {
-				if err.Limit > uint64(i) { // more could be placed before it ended
+				if err.Limit > uint64(i) { // Place ran out of room only at a later partition
 					placed, _ = m.Place(int(err.Limit), replicas, Rules{}.Up)
 				} else {
 					t.Fatalf("room for partition %d, and the answer is %v", i, err)
@@ -66,7 +66,8 @@ func rackOf(n *Node) string {
 	return n.Rack
 }
 
-// checkPartition compares one partition with what its nodes had before it, and counts it.
+// checkPartition checks one partition's placement against the nodes' load, then adds it to the
+// load.
 func checkPartition(t *rapid.T, load []Node, free []*Node, racks map[string]bool, r Replicas,
 	replicas int) {
 	if len(r.Voters) != min(replicas, len(free)) {
@@ -104,7 +105,7 @@ func checkPartition(t *rapid.T, load []Node, free []*Node, racks map[string]bool
 		}
 		n.Replicas++
 	}
-	leader.Leaders += 1 << 16 // the new partitions weigh more than all others
+	leader.Leaders += 1 << 16 // new leaderships outweigh all existing ones
 }
 
 func TestPlacementSpreads(t *testing.T) {
@@ -117,7 +118,7 @@ func TestPlacementSpreads(t *testing.T) {
 	}
 }
 
-// Limits are those of the nodes, and hold when the command is applied, too.
+// Per-node replica limits are checked again on Apply, as the state may have changed since planning.
 func TestPlacementMeetsAnotherState(t *testing.T) {
 	m := newTestCluster(t, 2)
 	for i := range m.nodes {

@@ -89,7 +89,7 @@ func testKeepsWorking(t *testing.T, m *Metadata) {
 }
 
 func testCannotOutgrowSnapshot(t *testing.T, m *Metadata) {
-	// A long value stands for the settings of many topics.
+	// One long value stands in for the settings of many topics.
 	filler := strings.Repeat("x", snapshotBytesMax-len(m.AppendSnapshot(nil))-len("filler")-8)
 	applyAll(t, m, &TopicAlter{Topic: topicID(1), Set: []Setting{{"filler", filler}}})
 	for _, c := range []Command{

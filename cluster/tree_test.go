@@ -27,7 +27,7 @@ func (b *branch[K, V]) check(t *rapid.T, compare func(a, b K) int) (height, size
 	return b.height, leftSize + rightSize + 1
 }
 
-// The tree against a map; every older tree must stay what it was.
+// Compares the tree with a map, and checks that updates leave all earlier versions unchanged.
 func TestTreeModel(t *testing.T) {
 	type version struct {
 		tree  tree[int, int]

@@ -58,7 +58,8 @@ func TestKeepsReading(t *testing.T) {
 	}
 }
 
-// Every short pattern that is allowed matches only names that are, as a coordinator matches it.
+// No allowed pattern matches a topic outside the grant. The test tries all short patterns, anchored
+// as the group coordinator anchors them.
 func TestPatternsStayWithinTheirGrant(t *testing.T) {
 	p, allowed := permissions("consume on topic:a*"), 0
 	var extend func(pattern string, more int)

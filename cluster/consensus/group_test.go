@@ -15,7 +15,7 @@ var (
 	mostRuns  = flag.Uint64("consensus.runs", 60, "how many histories")
 )
 
-// history is a run with every kind of fault, and then without.
+// history runs a simulation with every kind of fault, followed by a period without faults.
 func history(t *testing.T, seed uint64) *world {
 	w := newWorld(t, seed, 5, 1+2*int(seed%2))
 	w.faults = true
@@ -56,7 +56,7 @@ func history(t *testing.T, seed uint64) *world {
 	w.faults = false
 	clear(w.cut)
 	w.members(1, 2, 3)
-	// One direction stays cut for good, and commands have to get through.
+	// Commands must still commit while one direction of a connection is permanently cut.
 	w.cut[[2]core.NodeID{1, 2}] = true
 	committed := len(w.truth)
 	w.until(1000, "progress with one direction cut", func() bool {
@@ -72,7 +72,7 @@ func history(t *testing.T, seed uint64) *world {
 
 func (w *world) anybody() core.NodeID { return core.NodeID(1 + w.IntN(len(w.nodes))) }
 
-// keepState does what a node does with its state now and then: the log begins behind it.
+// keepState takes a snapshot and compacts the log up to it, as a node does periodically.
 func (n *node) keepState() {
 	index, term := n.Position()
 	if index <= n.kept.Snapshot.Index {
@@ -105,7 +105,7 @@ func TestSeedGivesItsHistoryAgain(t *testing.T) {
 	}
 }
 
-// lead lets time pass until a node leads, which is a voter.
+// lead runs the simulation until the given voter is the leader.
 func (w *world) lead(id core.NodeID) *node {
 	w.t.Helper()
 	w.until(2000, fmt.Sprint("node ", id, " leads"), func() bool {
@@ -125,7 +125,7 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 		return w.nodes[1].Status().Leader == 1 && w.nodes[2].Status().Leader == 1
 	})
 	w.nodes[0].crash(1000)
-	w.wire = nil // what it had sent came before its sockets closed
+	w.wire = nil // drop its in-flight messages, which cannot arrive after its sockets close
 	for _, n := range w.nodes[1:] {
 		n.propose()
 		n.LeaderDied(1)
@@ -138,7 +138,8 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 	})
 }
 
-// The first try meets a voter that still believes in the leader, and that does not stand itself.
+// A candidate retries before the election timeout if its first attempt fails, as it does when the
+// other voter still follows the dead leader and does not campaign itself.
 func TestCampaignIsRepeated(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
@@ -158,8 +159,8 @@ func TestCampaignIsRepeated(t *testing.T) {
 	})
 }
 
-// The only voter that is left forgets in a crash that it is, while the former one knows it, has a
-// longer log, and may not lead.
+// The only remaining voter crashes and forgets the membership change. The removed voter knows of
+// the change and has a longer log, but may not lead. A leader must still be elected.
 func TestFormerVoterTellsOfTheChange(t *testing.T) {
 	w := newWorld(t, 1, 2, 2)
 	l := w.lead(2)
@@ -189,12 +190,12 @@ func TestOnlyVoterConfirmsWhatItHadCommitted(t *testing.T) {
 	w.until(2, "a start", func() bool { return n.Group != nil })
 	w.until(100, "a leader", func() bool { return n.Status().Leader == 1 })
 	n.verdict = Unknown
-	n.confirm() // Done compares what is applied with what was acknowledged
+	n.confirm() // Done checks that all acknowledged commands are applied
 	n.Flush()
 	w.until(100, "a confirmation", func() bool { return n.verdict == Committed })
 }
 
-// What one node had written alone is the group's beginning, and others join it.
+// A single node's log becomes the group's initial state, and other nodes can then join.
 func TestSingleNodeBecomesAGroup(t *testing.T) {
 	w := newWorld(t, 1, 3, 0)
 	n := w.nodes[0]
@@ -209,7 +210,7 @@ func TestSingleNodeBecomesAGroup(t *testing.T) {
 	w.until(1000, "the same state everywhere", w.same)
 }
 
-// Who is further behind than the log in memory gets a snapshot, also when the first one is lost.
+// A follower that needs compacted entries gets a snapshot, even if the first one sent is lost.
 func TestFarBehindGetsASnapshot(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
@@ -238,7 +239,7 @@ func TestFarBehindGetsASnapshot(t *testing.T) {
 	w.until(2000, "the same state everywhere", w.same)
 }
 
-// The shard that owns the group has other things to do in most turns.
+// The group is idle in most iterations of its shard's event loop, so those must cost nothing.
 func TestTurnWithoutNewsIsFree(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
@@ -273,7 +274,7 @@ func TestWithoutAMajority(t *testing.T) {
 	}
 }
 
-// A node whose disk has lost what it had acknowledged says so, where raft would end the process.
+// A node whose disk lost acknowledged entries returns an error, where the raft library would panic.
 func TestLostTail(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
@@ -304,7 +305,7 @@ func TestLostTail(t *testing.T) {
 	t.Error("nobody noticed that acknowledged entries are gone")
 }
 
-// A node whose data folder was replaced counts its starts anew, and must be heard all the same.
+// Replacing a node's data directory resets its start counter. Its messages must still be accepted.
 func TestReplacedFolderIsHeard(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1)
@@ -319,7 +320,7 @@ func TestReplacedFolderIsHeard(t *testing.T) {
 	}
 }
 
-// A wiped node is forgotten by the group before it comes back, and is given everything anew.
+// A wiped node is removed from the group before it rejoins, and then receives the whole state.
 func TestWipedNodeLearnsAnew(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	w.lead(1).propose()
@@ -339,22 +340,23 @@ func TestWipedNodeLearnsAnew(t *testing.T) {
 	w.until(1000, "the same state everywhere", w.same)
 }
 
-// The owner may ask for a change until it sees it; the log must not grow by that.
+// The caller may repeat a membership change until it takes effect. Repeats must not grow the log.
 func TestChangeOfMembersIsProposedOnce(t *testing.T) {
 	w := newWorld(t, 1, 3, 3)
 	l := w.lead(1)
 	before := l.last
 	w.members(1)
-	if l.last > before+3 { // into the state with both sets of voters, out of it, one to spare
+	if l.last > before+3 { // enter the joint configuration, leave it, and one spare
 		t.Errorf("a change of members took %d entries", l.last-before)
 	}
 }
 
-// A leader applies only what is durable on its own disk, and the others commit without it.
+// A leader applies only entries that are durable on its own disk. If that disk is stuck, the others
+// commit without it and it must give up leadership.
 func TestLeaderWithAStuckDiskGivesWay(t *testing.T) {
 	for name, ask := range map[string]func(l *node){
 		"command": func(l *node) { l.propose() },
-		// The others know that node 2 has no vote any more, and the leader does not.
+		// The followers know that node 2 is no longer a voter, but the leader does not.
 		"change of members": func(l *node) {
 			if err := l.ChangeMembers([]core.NodeID{1, 3, 4, 5}, []core.NodeID{2}); err != nil {
 				t.Fatal(err)

@@ -28,7 +28,7 @@ func TestMembersEncoding(t *testing.T) {
 	}
 }
 
-// What no member sends is refused, and changes nothing.
+// A message that no member would send is rejected and changes nothing.
 func FuzzStep(f *testing.F) {
 	w := newWorld(&testing.T{}, 1, 3, 3)
 	for range 500 {

@@ -16,7 +16,7 @@ func entriesFrom(first core.Index, term core.Term, count int) (list []Entry) {
 	return list
 }
 
-// terms says which term each kept index has.
+// terms returns the term of each stored entry.
 func terms(k *Stored) (list []core.Term) {
 	for _, e := range k.Entries {
 		list = append(list, e.Term)
@@ -24,8 +24,8 @@ func terms(k *Stored) (list []core.Term) {
 	return list
 }
 
-// A log that is only appended to says the same as one that is cut: a later write takes the place of
-// what stood at its indexes and behind them.
+// Replaying an append-only log has the effect of truncation: a later write replaces the entries at
+// its indexes and all entries after them.
 func TestLaterWritesReplaceEarlierOnes(t *testing.T) {
 	var k Stored
 	take := func(w Write) {
@@ -45,7 +45,7 @@ func TestLaterWritesReplaceEarlierOnes(t *testing.T) {
 	if got, want := terms(&k), []core.Term{2, 2, 3}; !reflect.DeepEqual(got, want) {
 		t.Errorf("the entries behind 3 have the terms %v, want %v", got, want)
 	}
-	// A promise is the newest one, but what was committed stays so.
+	// The latest term and vote win, but the commit index never decreases.
 	if want := (HardState{Term: 3, Vote: 1, Commit: 4}); k.HardState != want {
 		t.Errorf("promised is %+v, want %+v", k.HardState, want)
 	}

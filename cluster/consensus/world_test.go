@@ -15,8 +15,9 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A world of members in one goroutine, with disks that forget what was not synced and a network
-// that loses, delays, doubles and reorders messages. A step is 10 ms. One seed is one history.
+// The world simulates a Raft group in one goroutine. Its disks lose unsynced writes in a crash, and
+// its network drops, delays, duplicates and reorders messages. One step is 10 ms. The seed
+// determines the whole run.
 
 const (
 	tickSteps   = 10
@@ -25,7 +26,7 @@ const (
 	commandsMax = 20 // steps between two proposals
 )
 
-// chance lets raft draw its patience from the seed, too.
+// chance replaces crypto/rand's reader, so that raft's election timeouts also depend on the seed.
 type chance struct{ *rand.Rand }
 
 func (c chance) Read(b []byte) (int, error) {
@@ -42,13 +43,13 @@ type world struct {
 	nodes  []*node
 	wire   []parcel
 	cut    map[[2]core.NodeID]bool
-	faults bool // whether the network loses and doubles
+	faults bool // whether the network drops and duplicates messages
 
-	truth    map[core.Index]string // every committed command, by its place
-	trees    map[core.Index]string // the metadata after it
+	truth    map[core.Index]string // every committed command, by log index
+	trees    map[core.Index]string // the metadata snapshot after each index
 	places   map[string]core.Index
-	acked    core.Index      // the newest that somebody was told of
-	refused  map[string]bool // commands that were said not to be stored
+	acked    core.Index      // the highest index acknowledged to a proposer
+	refused  map[string]bool // commands reported as not stored
 	leaders  map[core.Term]core.NodeID
 	commands int
 	done     map[Verdict]int
@@ -59,7 +60,7 @@ type world struct {
 type parcel struct {
 	at       int
 	from, to core.NodeID
-	starts   [2]uint64 // of both ends: messages do not outlive a connection
+	starts   [2]uint64 // start counters of both nodes: a restart drops the message
 	bytes    []byte
 }
 
@@ -73,12 +74,12 @@ type node struct {
 	kept    Stored
 	writes  []*Write
 	written int // when the next write is durable
-	stuck   int // until when the disk does nothing
+	stuck   int // the step until which the disk is stalled
 
 	state   []command
 	tree    *cluster.Metadata
 	asked   map[Token]asking
-	verdict Verdict // the last one
+	verdict Verdict // the result of the latest request
 }
 
 type command struct {
@@ -86,18 +87,19 @@ type command struct {
 	Text string
 }
 
-// stored is the state as a snapshot has it.
+// stored is the state machine's snapshot format.
 type stored struct {
 	Commands []command
 	Tree     []byte
 }
 
 type asking struct {
-	command string // "" of a confirmation
+	command string // empty for a ReadIndex request
 	acked   core.Index
 }
 
-// newWorld has n nodes, of which the first voters found the group.
+// newWorld creates n nodes. The first of them, up to the given number of voters, bootstrap the
+// group.
 func newWorld(t *testing.T, seed uint64, n, voters int) *world {
 	before := crand.Reader
 	t.Cleanup(func() { crand.Reader = before })
@@ -134,7 +136,7 @@ func (n *node) begin() {
 		Machine: n}, stored)
 }
 
-// crash keeps what was synced, and any part of what was being written.
+// crash stops the node. Synced data survives, as does a random prefix of the pending writes.
 func (n *node) crash(steps int) {
 	parts := n.world.IntN(8)
 	for _, w := range n.writes {
@@ -145,7 +147,7 @@ func (n *node) crash(steps int) {
 	n.down, n.Group = steps, nil
 }
 
-// store takes at most so many parts of a write and returns how many are left.
+// store persists up to the given number of parts of w, and returns how much of that number is left.
 func (k *Stored) store(w *Write, parts int) int {
 	take := func() bool { parts--; return parts >= 0 }
 	if !take() {
@@ -241,7 +243,7 @@ func (n *node) Snapshot() []byte {
 	return b.Bytes()
 }
 
-// compare holds the metadata after an entry against those of other nodes after it.
+// compare checks that all nodes have the same metadata after applying the entry at the given index.
 func (n *node) compare(at core.Index) {
 	tree := string(n.tree.AppendSnapshot(nil))
 	if known, ok := n.world.trees[at]; ok && known != tree {
@@ -250,7 +252,7 @@ func (n *node) compare(at core.Index) {
 	n.world.trees[at] = tree
 }
 
-// command draws the next command. No two are alike.
+// command generates a random, unique command.
 func (w *world) command() []byte {
 	w.commands++
 	n := w.commands
@@ -332,7 +334,7 @@ func (n *node) confirm() {
 	}
 }
 
-// step lets 10 ms pass.
+// step advances the simulation by 10 ms.
 func (w *world) step() {
 	w.now++
 	wire := w.wire
@@ -377,7 +379,7 @@ func (w *world) step() {
 	}
 }
 
-// until lets steps pass until something holds.
+// until runs steps until holds returns true.
 func (w *world) until(steps int, what string, holds func() bool) {
 	w.t.Helper()
 	for range steps {
@@ -394,7 +396,7 @@ func (w *world) until(steps int, what string, holds func() bool) {
 	w.t.Fatalf("not within %d steps: %s", steps, what)
 }
 
-// leader is the member that leads and has applied all before it; nil: none.
+// leader returns the leader once it has applied all entries of earlier terms, or nil.
 func (w *world) leader() *node {
 	for _, n := range w.nodes {
 		if n.Group != nil && n.Status().Ready {
@@ -404,7 +406,7 @@ func (w *world) leader() *node {
 	return nil
 }
 
-// same says whether all nodes have all commands.
+// same reports whether every node has applied all commands.
 func (w *world) same() bool {
 	for _, n := range w.nodes {
 		if n.Group == nil || len(n.state) != len(w.truth) {
@@ -414,7 +416,7 @@ func (w *world) same() bool {
 	return true
 }
 
-// members changes the group until it has those voters; all other nodes are learners.
+// members reconfigures the group to have the given voters. All other nodes become learners.
 func (w *world) members(voters ...core.NodeID) {
 	w.t.Helper()
 	w.until(2000, fmt.Sprint("voters ", voters), func() bool {

@@ -8,9 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// BenchmarkDeadNode is what the controller and the metadata take for the 3,333 leaders of a node
-// that ended, in a cluster of 10,000 partitions: of the half second in which all are to be led
-// again.
+// BenchmarkDeadNode measures how long the controller and the metadata take to replace a dead node's
+// 3,333 leaders in a cluster of 10,000 partitions. The whole failover should take half a second.
 func BenchmarkDeadNode(b *testing.B) {
 	w := newWorld(b, 1, 3)
 	for i := range 100 {

@@ -15,8 +15,8 @@ var (
 	mostRuns  = flag.Uint64("controller.runs", 60, "how many histories")
 )
 
-// After whatever has happened to nodes and wires, every partition is led, has the replicas that it
-// was to have, and the work is spread.
+// After any sequence of node and network faults, every partition has a leader and its target
+// replicas, and the load is balanced.
 func TestControllerHistories(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*mostRuns; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -115,7 +115,7 @@ func TestLeadersOfAnEndedNodeMoveAtOnce(t *testing.T) {
 	}
 }
 
-// A replica resigns without opening when the entries that it lacks are trimmed.
+// A new leader resigns without opening its epoch if the entries that it lacks have been trimmed.
 func TestNewestLogLeadsWhenAnOlderOneCannotOpen(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	id := w.topic("orders", 1, 3).Partitions[0].ID
@@ -149,7 +149,7 @@ func TestSilentNodeIsWaitedFor(t *testing.T) {
 	w.until(10, "every partition is led", w.served)
 }
 
-// A new controller knows of nobody, and must not take that for their end.
+// A new controller has not received any heartbeats yet, and must not treat the nodes as dead.
 func TestNewControllerWaits(t *testing.T) {
 	w := steady(t, 3)
 	c := New(2, w.now)
@@ -172,13 +172,13 @@ func TestNewControllerWaits(t *testing.T) {
 	}
 }
 
-// It hears the leader, which hears none of its followers: the leader says so.
+// The controller can reach the leader, but the leader reports that it has lost its followers.
 func TestLeaderWithoutFollowersIsReplaced(t *testing.T) {
 	w := steady(t, 4)
 	w.leadBy(3)
 	w.cut[[2]core.NodeID{2, 3}], w.cut[[2]core.NodeID{4, 3}] = true, true
 	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, _ *cluster.Appointment) bool {
-		w.nodes[3].last[id] = 1000 // nobody has more
+		w.nodes[3].last[id] = 1000 // node 3 has the longest log
 		return true
 	})
 	w.step()
@@ -212,7 +212,8 @@ func TestLeadersComeBackSlowly(t *testing.T) {
 	}
 }
 
-// Whoever has come back later waits for longer, also while another one is given leaders.
+// A node that restarted recently gets no leaderships yet, even while one that restarted earlier
+// does.
 func TestLeadersComeToThoseWhoLive(t *testing.T) {
 	w := steady(t, 4)
 	restart := func(id core.NodeID) {
@@ -236,7 +237,7 @@ func TestLeadersComeToThoseWhoLive(t *testing.T) {
 	}
 }
 
-// leadBy gives a node everything that it can lead.
+// leadBy makes a node the leader of every partition that it can lead.
 func (w *world) leadBy(node core.NodeID) {
 	c := &cluster.PartitionsAppoint{}
 	w.m.Appointments(func(_ *core.Topic, id core.PartitionID, a *cluster.Appointment) bool {
@@ -250,7 +251,7 @@ func (w *world) leadBy(node core.NodeID) {
 	w.until(10, "every partition is led", w.served)
 }
 
-// What a leader said of an epoch that has passed is about another set of replicas.
+// A leader's report from another epoch is ignored, because it may refer to other replicas.
 func TestLateWordsAreNotTaken(t *testing.T) {
 	w := steady(t, 4)
 	var id core.PartitionID
@@ -298,7 +299,7 @@ func TestDecommissionedVoterIsRemoved(t *testing.T) {
 	}
 }
 
-// The groups' topic was made by a node alone; where others have joined, one of them may be lost.
+// A groups topic created on a single node gains replicas as nodes join, to survive a node failure.
 func TestGroupsGetReplicasAsNodesJoin(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	c, err := w.m.PlanGroups(core.TopicID{1}, cluster.Rules{Node: 1, ReplicasDefault: 1})
@@ -395,7 +396,7 @@ func TestVotersSpreadOverRacks(t *testing.T) {
 	}
 }
 
-// A voter without a successor goes all the same when its disk is gone, and comes back as a learner.
+// A voter whose disk is replaced is removed even if no node can take over. It rejoins as a learner.
 func TestReplacedVoterLearnsFirst(t *testing.T) {
 	w := steady(t, 3)
 	w.nodes[3].end()

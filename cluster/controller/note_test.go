@@ -28,7 +28,7 @@ func FuzzNotes(f *testing.F) {
 	})
 }
 
-// A node that stops, or whose disk is full, gives up all of its partitions together.
+// A node that is shutting down or has a full disk gives up all of its leaderships at once.
 func TestUnfitNodeIsEvacuated(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.topic("orders", 300, 3)
@@ -58,8 +58,8 @@ func TestNodeWithAWrongClockKeepsReplicasButDoesNotLead(t *testing.T) {
 	}
 }
 
-// An epoch that does not become active goes to another node, unless its leader says that it waits
-// for the others.
+// If an epoch does not become active in time, another leader is appointed, unless the current one
+// reports that it is waiting for the other replicas.
 func TestOverdueEpoch(t *testing.T) {
 	for _, inOffice := range []bool{false, true} {
 		w := newWorld(t, 1, 3)

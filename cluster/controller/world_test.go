@@ -11,8 +11,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// A world of nodes that do what leaders and replicas do, as far as a controller hears of it. A step
-// is 100 ms. Commands go through the true metadata.
+// The world simulates leaders and replicas, as far as a controller can observe them. One step is
+// 100 ms. Commands are applied to a real cluster.Metadata.
 
 const stepTime = int64(100e6)
 
@@ -22,26 +22,26 @@ type world struct {
 	now   int64
 	m     *cluster.Metadata
 	c     *Controller
-	nodes []*member // by id, from 1 on
+	nodes []*member // indexed by node ID, starting at 1
 	cut   map[[2]core.NodeID]bool
 
-	late      []func() // what the controller hears in the next step
+	late      []func() // delivered to the controller in the next step
 	commands  []cluster.Command
-	needless  int // appointments of others where a leader was well
+	needless  int // appointments that replaced a healthy leader
 	copiesTop int
-	replaces  int // commands that bind a new folder
+	replaces  int // commands that register a new data directory
 	voters    []core.NodeID
 	learners  []core.NodeID // of the metadata group
-	stuck     bool          // it cannot change its members
+	stuck     bool          // the metadata group cannot change its members
 }
 
 type member struct {
 	id    core.NodeID
 	up    bool
 	unfit bool
-	leads map[core.PartitionID]core.LeaderEpoch // that it has opened
-	last  map[core.PartitionID]core.Index       // of its copies
-	asked map[core.PartitionID]bool             // to let another one lead
+	leads map[core.PartitionID]core.LeaderEpoch // the epochs that the node has opened
+	last  map[core.PartitionID]core.Index       // the last index of each of its replicas
+	asked map[core.PartitionID]bool             // a leadership transfer was requested
 }
 
 func newWorld(t testing.TB, seed uint64, nodes int) *world {
@@ -102,7 +102,7 @@ func (w *world) majority(id core.NodeID, others []core.NodeID) bool {
 	return 2*n > len(others)
 }
 
-// serves says whether a partition has a leader that has opened its epoch.
+// serves reports whether a partition's leader has opened its epoch.
 func (w *world) serves(id core.PartitionID, a *cluster.Appointment) bool {
 	n := w.nodes[a.Leader]
 	return n.up && n.leads[id] == a.Epoch
@@ -154,7 +154,7 @@ func (w *world) step() {
 	w.obey(w.c.Step(w.now, w.m))
 }
 
-// live is what the replicas of a partition do in a step.
+// live simulates one step of a partition's replicas.
 func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 	n := w.nodes[a.Leader]
 	heard := n.up && w.hears(w.c.self, n.id)
@@ -163,7 +163,7 @@ func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 	switch leads := n.leads[id]; {
 	case !n.up:
 	case leads == a.Epoch && !reaches:
-		n.leads[id] = -a.Epoch // it has given the epoch up
+		n.leads[id] = -a.Epoch // a negative epoch means that the leader resigned
 	case leads == -a.Epoch:
 		if heard {
 			w.late = append(w.late, func() { w.c.Resigned([]Epoch{epoch}) })
@@ -192,7 +192,7 @@ func (w *world) live(id core.PartitionID, a cluster.Appointment) {
 	}
 }
 
-// judge counts appointments that take a partition from a leader that does well.
+// judge counts the appointments that replace a healthy leader.
 func (w *world) judge(c *cluster.PartitionsAppoint) {
 	for _, i := range c.Items {
 		a, _ := w.m.Appointment(i.Partition)
@@ -235,7 +235,7 @@ func (n *member) end() {
 	}
 }
 
-// until lets steps pass until something holds for every partition.
+// until runs steps until holds returns true for every partition.
 func (w *world) until(steps int, what string,
 	holds func(*core.Topic, core.PartitionID, *cluster.Appointment) bool) {
 	w.t.Helper()

@@ -8,8 +8,8 @@ import (
 	"github.com/pulsemq/pulsemq/proto"
 )
 
-// Whatever a connection brings, in whatever pieces, the session takes it or ends: it never panics,
-// makes no more room than the credit allows, and hands nothing over before HELLO.
+// For any input, split in any way, a session either accepts it or closes. It never panics, buffers
+// no more than the credit allows, and delivers nothing before HELLO.
 func FuzzReceive(f *testing.F) {
 	hello := AppendHello(nil, &testSelf(1).Hello)
 	for _, frame := range readVectors(f) {
@@ -37,7 +37,7 @@ func FuzzReceive(f *testing.F) {
 	})
 }
 
-// The same with one frame whose checksums are right, so that what is behind them is reached.
+// FuzzFrame is like FuzzReceive, but sends one frame with valid checksums to reach the parsers.
 func FuzzFrame(f *testing.F) {
 	hello := AppendHello(nil, &testSelf(1).Hello)
 	for _, frame := range readVectors(f) {

@@ -11,11 +11,11 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// The model: nodes whose shards ship numbered items to each other node, over wires that cut their
-// bytes anywhere, are late, carry nothing one way or both, and break, while nodes stop and start.
-// Whatever happens, what is acked has arrived, nothing is out of order on a connection, no
-// connection holds more than its credit, and nodes that cannot hear each other both ways are not
-// alive for each other. Once all is healed everything arrives.
+// The model simulates nodes whose shards send numbered items to every other node. Connections split
+// the bytes anywhere, delay them, stall in one or both directions, and break, while nodes stop and
+// restart. The test checks that acked items have arrived, that each connection preserves order and
+// stays within its credit, and that two nodes consider each other alive only if traffic flows both
+// ways. Once all faults are healed, every item must arrive.
 
 const (
 	modelShards  = 2
@@ -48,7 +48,7 @@ type world struct {
 	events events
 	number int64
 	nodes  []*modelNode
-	cut    map[[2]core.NodeID]int64 // no bytes from, to; since when
+	cut    map[[2]core.NodeID]int64 // blocked {from, to} pairs, and since when
 	healed bool
 }
 
@@ -76,7 +76,7 @@ type wire struct {
 	session *Session
 	out     []byte
 	moving  bool
-	again   int64 // after which what did not arrive is sent again
+	again   int64 // retransmission timeout
 	closed  bool
 }
 
@@ -123,7 +123,7 @@ func (c *wire) arrive() {
 	switch {
 	case w.cut[[2]core.NodeID{c.node.id, to.id}] != 0 || c.other.gone() && !to.up && to.silent:
 		c.moving = true
-		c.again = max(200e6, 2*c.again) // sent again and again, less and less often, as TCP does
+		c.again = max(200e6, 2*c.again) // retransmit with exponential backoff, like TCP
 		w.after(c.again, c.arrive)
 		return
 	case c.other.gone() || c.other.closed:
@@ -142,26 +142,26 @@ func (c *wire) arrive() {
 	c.move()
 }
 
-// modelNode is the owner of its sessions.
+// modelNode is a simulated node. It implements Owner for its sessions.
 type modelNode struct {
 	world  *world
 	id     core.NodeID
 	life   int
 	up     bool
-	silent bool // it went without a word
+	silent bool // it stopped without closing its connections
 	slow   bool // it acks nothing
 	wires  []*wire
 	peers  *Peers
 
-	streams  map[Address]*stream         // by own shard and other node
-	received map[Address]map[uint64]bool // items by the shard that shipped them; outlives the node
-	order    map[*Session]*order         // what came on a connection
-	unacked  []func()                    // give credit back
+	streams  map[Address]*stream         // by local shard and remote node
+	received map[Address]map[uint64]bool // items by sending shard; survives restarts
+	order    map[*Session]*order         // arrival order on each connection
+	unacked  []func()                    // callbacks that return credit
 }
 
 type order struct{ batches, messages, sent uint64 }
 
-// stream is what a shard ships to a node: items numbered from 1.
+// stream is the sequence of items that a shard sends to a node, numbered from 1.
 type stream struct {
 	link       *Link
 	made       uint64
@@ -208,7 +208,7 @@ func (n *modelNode) stop(silent bool) {
 	}
 }
 
-// turn ticks the node and lets its streams ship what they can.
+// turn ticks the node and sends as many items as each stream can.
 func (n *modelNode) turn(life int) {
 	w := n.world
 	if life != n.life {
@@ -339,7 +339,7 @@ func (n *modelNode) Closed(s *Session, err error) {
 	}
 }
 
-// hurt does one bad thing for a while.
+// hurt injects one random, temporary fault.
 func (w *world) hurt() {
 	n, other := w.nodes[w.random.IntN(len(w.nodes))], w.nodes[w.random.IntN(len(w.nodes))]
 	way := [2]core.NodeID{n.id, other.id}
@@ -367,8 +367,8 @@ func (w *world) hurt() {
 	}
 }
 
-// deafMax is after how long a cut way is noticed at both ends: a silence, a connection that this
-// broke, and what wires and ticks add.
+// deafMax is the longest that both ends may take to detect a one-way partition: a heartbeat timeout
+// at one end, another on the connection that this closes, and network and tick delays.
 const deafMax = 2*int64(HeartbeatTimeout) + 500e6
 
 func (w *world) checkLives() {
@@ -403,7 +403,7 @@ func TestLinkModel(t *testing.T) {
 			w.hurt()
 			w.checkLives()
 		}
-		w.run(w.now + 6e9) // all that was hurt is well again
+		w.run(w.now + 6e9) // all injected faults have expired
 		w.healed = true
 		w.run(w.now + healMax)
 		w.checkLinks(seed)
@@ -420,8 +420,8 @@ func TestLinkModel(t *testing.T) {
 	}
 }
 
-// healMax is after how long all links stand again once nothing keeps them apart: an attempt to
-// connect that was under way, the wait after it, the next one, and pings of both.
+// healMax is the longest that links may take to reconnect after the network heals: a dial that was
+// in progress, the backoff after it, the next dial, and a ping in each direction.
 const healMax = 3e9
 
 func (w *world) checkLinks(seed uint64) {

@@ -14,7 +14,7 @@ var errTest = errors.New("no way there")
 
 func TestRedialsSlowDownAndRecover(t *testing.T) {
 	self, l, now := testSelf(1), &Link{Node: 2}, int64(1e9)
-	wait := func() time.Duration { // until it wants to dial
+	wait := func() time.Duration { // returns the delay before the next dial
 		for began := now; ; now += 1e6 {
 			if l.Tick(now) {
 				return time.Duration(now - began)
@@ -37,7 +37,7 @@ func TestRedialsSlowDownAndRecover(t *testing.T) {
 	if l.Err() != errTest {
 		t.Errorf("it says %v", l.Err())
 	}
-	// A connection that never opens is no success, one that does is.
+	// Only a connection that completes its handshake resets the backoff.
 	wait()
 	l.Dialed(self, &testConn{}, &testOwner{}).Lost()
 	if got := wait(); got != time.Second {
@@ -63,7 +63,7 @@ func TestRedialsSlowDownAndRecover(t *testing.T) {
 	}
 }
 
-// call connects another node's link to the peers and returns the conn and session on their side.
+// call simulates an incoming connection from a shard of another node, and returns p's end of it.
 func call(p *Peers, node core.NodeID, shard core.ShardID) (*testConn, *Session) {
 	conn, hello := &testConn{}, testSelf(node).Hello
 	hello.Link = shard
@@ -72,7 +72,7 @@ func call(p *Peers, node core.NodeID, shard core.ShardID) (*testConn, *Session) 
 	return conn, s
 }
 
-// The node that dials anew has given its older connection up; its other shards' stay.
+// A new connection from a shard replaces its old one. Those from the node's other shards stay open.
 func TestNewerConnectionReplacesTheOlder(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	older, _ := call(p, 1, Control)
@@ -84,8 +84,9 @@ func TestNewerConnectionReplacesTheOlder(t *testing.T) {
 	}
 }
 
-// With the pulse all connections of a silent node end, which would take as long as TCP waits to
-// come back to life; those of others stay, and those of a node that has only broken one.
+// A heartbeat timeout closes all connections to that node, since they would otherwise wait for
+// TCP's retransmission backoff. Connections to other nodes stay open. If the heartbeat connection
+// breaks without timing out, no other connection is closed.
 func TestSilentPulseEndsAllConnections(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		p := NewPeers(*testSelf(2), &testOwner{})
@@ -137,7 +138,7 @@ func TestAcceptedAreBounded(t *testing.T) {
 	if p.Accept(&testConn{}) != nil {
 		t.Error("one too many is accepted")
 	}
-	for i := range 200 { // none of them ever says HELLO
+	for i := range 200 { // none of them ever sends HELLO
 		p.Tick(int64(1e9)+int64(i)*int64(PingInterval), nil)
 	}
 	if p.Accept(&testConn{}) == nil {
@@ -207,7 +208,7 @@ func TestAliveNeedsBothDirections(t *testing.T) {
 	alive("after a silence", false, false)
 }
 
-// Nodes that make up numbers do not push those out that live.
+// A flood of made-up node IDs does not evict live nodes from the liveness table.
 func TestHeardNodesAreBounded(t *testing.T) {
 	p := NewPeers(*testSelf(5000), &testOwner{})
 	p.Tick(1e9, nil)
@@ -219,11 +220,11 @@ func TestHeardNodesAreBounded(t *testing.T) {
 	if len(heard) != NodesMax || !slices.Contains(heard, 4000) {
 		t.Errorf("%d nodes are heard", len(heard))
 	}
-	p.Tick(1e9+int64(PingInterval), nil) // a ping of all of them keeps to its bounds
+	p.Tick(1e9+int64(PingInterval), nil) // a ping that lists them all stays within its size limit
 }
 
-// A broken connection is dialed again at once, and a refusal then tells, once, that the process has
-// ended. When the node connects again, so does this one, without waiting for its back-off.
+// A broken connection is redialed immediately. If that is refused, the node's exit is reported
+// once. When the node connects again, this one dials back without waiting for its backoff.
 func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 	p := NewPeers(*testSelf(2), &testOwner{})
 	ends, dials := 0, 0
@@ -251,8 +252,8 @@ func TestEndAndReturnOfANodeAreNoticedBetweenTicks(t *testing.T) {
 	want("when it connects again and again", 4+redialsPerTick, 1)
 }
 
-// A node that was away knows a replaced one by its former data folder, and has to hear it all the
-// same. The former folder stays refused by those who know better.
+// A node with stale metadata still has a replaced node's old directory ID, and must accept the new
+// one from a peer with newer metadata. A mismatch is refused if the peer's metadata is not newer.
 func TestLaterMetadataDecideAboutAReplacedNode(t *testing.T) {
 	self := testSelf(2)
 	self.Registered = func(core.NodeID) (Registration, bool) {

@@ -11,12 +11,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// testConn keeps what is written to it.
+// testConn records the bytes written to it.
 type testConn struct {
 	written  []byte
 	buffered int
 	closed   bool
-	broken   *Session // hears of it from inside the next write
+	broken   *Session // if set, the next write reports the connection lost to this session
 }
 
 func (c *testConn) Write(p []byte) error {
@@ -43,7 +43,7 @@ func (c *testConn) Buffered() int  { return c.buffered }
 func (c *testConn) Remote() string { return "test" }
 func (c *testConn) Close()         { c.closed = true; c.breaks() }
 
-// testOwner notes what it is told.
+// testOwner records the callbacks that it receives.
 type testOwner struct {
 	opened, pings int
 	memory        []byte // reused when large enough
@@ -89,9 +89,9 @@ func testSelf(node core.NodeID) *Self {
 		Credit: 64 << 10}, Registered: stranger}
 }
 
-// pair are both ends of one connection; move takes everything to the other end.
+// pair holds both ends of a connection. Its move method delivers pending bytes to the other end.
 type pair struct {
-	proved  core.NodeID // what end 1 has seen in a certificate
+	proved  core.NodeID // the node ID in the certificate that end 1 saw
 	self    [2]*Self
 	conn    [2]*testConn
 	owner   [2]*testOwner
@@ -160,7 +160,7 @@ func TestRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(p *pair)
-		reason Reason // 0: they talk
+		reason Reason // 0 if the handshake succeeds
 		words  string
 	}{
 		{"same cluster", nil, 0, ""},
@@ -244,7 +244,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// A batch comes as it was sent, however the bytes are cut, and its ack goes back.
+// A batch arrives intact and is acked, however its bytes are split across reads.
 func TestBatchInPieces(t *testing.T) {
 	for piece := 1; piece < 120; piece += 7 {
 		p := newPair(nil)
@@ -277,7 +277,8 @@ func TestBatchInPieces(t *testing.T) {
 	}
 }
 
-// What is said against an entry of a batch arrives before its ack, which would be believed.
+// A message that rejects an entry must arrive before the batch's ack, or the sender would count the
+// entry as stored.
 func TestMessageArrivesBeforeTheAckBehindIt(t *testing.T) {
 	p := newPair(nil)
 	sequence, _ := p.session[0].SendBatch(0, testEntries[1:], nil)
@@ -298,8 +299,8 @@ func TestMessageArrivesBeforeTheAckBehindIt(t *testing.T) {
 	}
 }
 
-// A node that gives nothing back is sent as much as it has granted; messages get through for
-// longer.
+// A node that returns no credit is sent only as many bytes as it granted. Messages still get
+// through for a while after batches are blocked.
 func TestCreditBoundsWhatIsSent(t *testing.T) {
 	p := newPair(nil)
 	granted := int(p.self[1].Hello.Credit)
@@ -328,7 +329,7 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 	if len(p.owner[1].closed) > 0 {
 		t.Fatal(p.owner[1].closed)
 	}
-	// Credit comes back in whatever order the batches are done, and without an ack too.
+	// Credit is returned in whatever order the batches finish, even for those that are not acked.
 	cost := HeaderBytes + batchHeadBytes + EntryBytes + 1000
 	for sequence := batches; sequence > 0; sequence-- {
 		p.session[1].Ack(uint64(sequence), cost)
@@ -342,7 +343,7 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 		t.Errorf("%d of %d acked, %d bytes under way", len(p.owner[0].acked), batches,
 			p.session[0].credit[0].InFlight())
 	}
-	// A frame larger than the credit goes beside small ones, and alone.
+	// A frame larger than the credit may follow small ones, but blocks any further sends.
 	p.session[0].SendMessage(0, 0, 1, frame)
 	large := make([]byte, 2*granted)
 	if !p.session[0].SendMessage(0, 0, 1, large) || p.session[0].SendMessage(0, 0, 1, nil) {
@@ -353,8 +354,8 @@ func TestCreditBoundsWhatIsSent(t *testing.T) {
 	}
 }
 
-// On the link of another node's shard each shard of this one answers with a part of the credit, and
-// gets its own back.
+// Shards that respond on a connection dialed by another node each get a part of its credit, and
+// credit is returned to the shard that used it.
 func TestShardsAnswerWithCreditsOfTheirOwn(t *testing.T) {
 	p := newPair(func(p *pair) { p.self[1].Hello.Shards = 4 })
 	answer := make([]byte, 1000)
@@ -378,7 +379,7 @@ func TestShardsAnswerWithCreditsOfTheirOwn(t *testing.T) {
 		t.Errorf("the credit of one shard went to another; closed are %v %v", p.owner[0].closed,
 			p.owner[1].closed)
 	}
-	// Batches come on the link of the shard that ships them, not back on it.
+	// Only the dialing side may send batches.
 	p.session[0].Receive(AppendBatch(nil, 1, 0, testEntries[1:], 0))
 	if len(p.owner[0].closed) != 1 {
 		t.Error("a batch is taken from the wrong side")
@@ -395,7 +396,7 @@ func TestCreditComesBackAsASum(t *testing.T) {
 	}
 }
 
-// A peer that does not keep to its credit, or talks nonsense, is told so and cut off.
+// A peer that exceeds its credit or sends invalid frames gets a REFUSE and is disconnected.
 func TestBadPeers(t *testing.T) {
 	batch := func(sequence uint64, n int) []byte {
 		return append(AppendBatch(nil, sequence, 0, []Entry{{Bytes: uint32(n)}}, n),
@@ -471,7 +472,7 @@ func TestBadAcks(t *testing.T) {
 	}
 }
 
-// Before HELLO a stranger gets no memory but for a HELLO.
+// Before the handshake, a peer cannot make the session buffer more than a HELLO frame.
 func TestStrangers(t *testing.T) {
 	for _, b := range [][]byte{
 		AppendPing(nil, &Ping{}), AppendBatch(nil, 1, 0, testEntries, 5)[:HeaderBytes],
@@ -485,7 +486,7 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// A connection may be found broken by a write, or say so while it is closed.
+// The owner is notified exactly once if the connection is lost during a write or a close.
 func TestLostInTheMiddle(t *testing.T) {
 	for name, do := range map[string]func(p *pair) (told error){
 		"batch": func(p *pair) error {
@@ -534,8 +535,8 @@ func TestNoMemoryEndsTheConnection(t *testing.T) {
 	}
 }
 
-// The pulse is pinged at every second tick and given up after HeartbeatTimeout; other links are
-// slower.
+// The heartbeat connection is pinged every second tick and closed after HeartbeatTimeout of
+// silence. Other connections use longer intervals.
 func TestPingsAndSilence(t *testing.T) {
 	for _, c := range []struct {
 		name      string
@@ -553,7 +554,7 @@ func TestPingsAndSilence(t *testing.T) {
 			now := int64(1e9)
 			p.tick(now)
 			for i := range 100 {
-				now += int64(PingInterval) + int64(i%3-1)*5e6 // a little early and late
+				now += int64(PingInterval) + int64(i%3-1)*5e6 // add jitter
 				p.tick(now)
 				p.move()
 			}
@@ -562,8 +563,8 @@ func TestPingsAndSilence(t *testing.T) {
 					t.Errorf("end %d: %d pings in ten seconds, closed %v", i, o.pings, o.closed)
 				}
 			}
-			// This process stood still for a minute: what the other side has said meanwhile is read
-			// first.
+			// After this process was suspended for a minute, it must read the peer's pending data
+			// before it times out the connection.
 			p.session[0].Tick(now)
 			now += 60e9
 			p.session[0].Tick(now)
@@ -586,7 +587,7 @@ func TestPingsAndSilence(t *testing.T) {
 	}
 }
 
-// Pings do not gather behind a peer that reads nothing, and go on when it reads again.
+// Pings do not pile up while the peer is not reading, and resume when it reads again.
 func TestOnePingWaits(t *testing.T) {
 	p := newPair(control)
 	now := int64(1e9)

@@ -11,8 +11,8 @@ type countedClocks struct{ reports int }
 func (*countedClocks) Time() Time              { return Time{Wall: 1} }
 func (c *countedClocks) Reported(*Hello, Time) { c.reports++ }
 
-// Release 0.2 closes a connection that carries a TIME frame. Each connection decides by the peer's
-// HELLO, so a node that is rolled back stops getting them.
+// Release 0.2 closes a connection that carries a TIME frame. Each connection checks the feature
+// level in the peer's HELLO, so a node that is rolled back stops getting them.
 func TestTimeIsSentOnlyToPeersThatKnowIt(t *testing.T) {
 	for _, level := range []core.Level{core.LevelSafeguards, core.LevelSafeguards - 1} {
 		var peer countedClocks

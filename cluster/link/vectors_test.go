@@ -10,8 +10,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// frames are one of each kind, as testdata/vectors.txt holds them. Nodes of several releases talk
-// to each other during an upgrade: a released vector never changes, and new frames get new ones.
+// frames has one frame of each kind, matching testdata/vectors.txt. Different releases communicate
+// during an upgrade, so a released vector never changes and new frames get new vectors.
 var frames = []struct {
 	name   string
 	append func(b []byte) []byte
@@ -87,7 +87,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// What the vectors hold comes out again.
+// The golden vectors decode to the values that they were encoded from.
 func TestVectorsAreRead(t *testing.T) {
 	vectors := readVectors(t)
 	head := func(name string) []byte {
@@ -139,7 +139,7 @@ func TestVectorsAreRead(t *testing.T) {
 	}
 }
 
-// A later release may say more in its HELLO.
+// A HELLO from a later release may have extra fields.
 func TestHelloOfALaterRelease(t *testing.T) {
 	want := testHello
 	want.Epoch = 7
@@ -150,8 +150,8 @@ func TestHelloOfALaterRelease(t *testing.T) {
 	}
 }
 
-// One flipped bit anywhere is noticed: in a head by its checksum, in a message's body too. The
-// frames of a batch have checksums of their own.
+// Checksums detect any flipped bit in a frame's head or a message's body. The storage frames in a
+// batch have their own checksums.
 func TestFlippedBits(t *testing.T) {
 	for name, whole := range readVectors(t) {
 		h, _ := DecodeHeader(whole)

@@ -11,7 +11,8 @@ type noSlabs struct{}
 
 func (noSlabs) Get(int) *core.Slab { return nil }
 
-// The tail cache may hold every block of a shard's arena, for as long as nothing is appended.
+// Replication must work without a free slab, because the tail cache can hold all of a shard's arena
+// for as long as nothing is appended.
 func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]
@@ -30,7 +31,8 @@ func TestEntriesAreSentWithoutASlabToGatherIn(t *testing.T) {
 	}
 }
 
-// A learner that is removed and planned again within an epoch is not asked by its leader anew.
+// If a learner is removed and added back within an epoch, the leader does not repeat its promise
+// request. The learner must find out the leader's address from the copy offer.
 func TestOfferTellsANewReplicaWhereItsLeaderIs(t *testing.T) {
 	r := newDirect(2, 1).replicators[1]
 	r.Appointed(0, Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Target: voters(1, 2),

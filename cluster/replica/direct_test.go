@@ -11,17 +11,17 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// direct are replicators whose links have no delay and whose disks are at once: what is left is
-// what they do themselves.
+// direct is a test cluster of replicators with no network or disk latency, so that tests and
+// benchmarks exercise only the replicators' own work.
 type direct struct {
 	replicators []*Replicator
 	links       []*directLinks
 	logs        [][]*flatLog // by node and partition
-	told        []string     // by owners, unless they are silent
+	told        []string     // owner callbacks, recorded unless silent is set
 	silent      bool
 }
 
-// flatLog knows where it ends, and nothing else.
+// flatLog is a fake log that tracks positions but stores no entries.
 type flatLog struct {
 	last   Position
 	starts []format.EpochStart
@@ -29,7 +29,7 @@ type flatLog struct {
 	opened core.Index
 	lost   core.Index // entries at the end that are not durable
 	reads  []ReadID
-	group  []byte // where followers copy entries to, as into a journal's group
+	group  []byte // followers copy entries here, as into a group commit buffer
 	at     int
 }
 
@@ -82,7 +82,7 @@ func (l *flatLog) Truncate(next core.Index) bool {
 	return true
 }
 
-// directLinks keep what is sent until deliver.
+// directLinks queues outgoing batches and messages until deliver is called.
 type directLinks struct {
 	*direct
 	self     core.NodeID
@@ -92,7 +92,7 @@ type directLinks struct {
 	messages []link.Message // the next turn delivers them
 	to       []link.Address
 	acks     [8][]byte
-	noCredit bool // for answers
+	noCredit bool // simulates having no credit for responses
 }
 
 type directBatch struct {
@@ -162,7 +162,8 @@ func (o directOwner) Outdated(Slot)                            { o.tell("outdate
 func (o directOwner) Discarded(Slot)                           { o.tell("discarded") }
 func (o directOwner) Left(Slot)                                { o.tell("left") }
 
-// newDirect makes nodes with a replica each of some partitions, which nobody leads.
+// newDirect creates nodes that each have a replica of every partition. No partition has a leader
+// yet.
 func newDirect(nodes, partitions int) *direct {
 	d := &direct{}
 	for n := range nodes {
@@ -189,7 +190,7 @@ func newDirect(nodes, partitions int) *direct {
 
 func newPair(testing.TB) *direct { return newDirect(2, 1) }
 
-// deliver ends the turn of a node, and the others hear what it has said.
+// deliver ends a node's turn and delivers its output to the other nodes.
 func (d *direct) deliver(node core.NodeID) {
 	l := d.links[node-1]
 	d.replicators[node-1].Flush()
@@ -215,7 +216,7 @@ func (d *direct) deliver(node core.NodeID) {
 	}
 }
 
-// settle lets the nodes talk until all is said. Promises are durable at once.
+// settle delivers messages until none are left. Promises become durable immediately.
 func (d *direct) settle() {
 	for quiet := 0; quiet < 3; quiet++ {
 		for n, r := range d.replicators {
@@ -235,7 +236,7 @@ func (d *direct) settle() {
 	}
 }
 
-// write hands over the frame of a leader's last entry.
+// write passes the frame of a leader's last entry to its replicator.
 func (d *direct) write(node core.NodeID, partition int, frame []byte) {
 	r := d.replicators[node-1]
 	slab := r.ports.Slabs.Get(len(frame))
@@ -244,7 +245,7 @@ func (d *direct) write(node core.NodeID, partition int, frame []byte) {
 	slab.Release()
 }
 
-// lead has node 1 lead all partitions with all nodes as voters.
+// lead makes node 1 the leader of all partitions, with all nodes as voters.
 func (d *direct) lead() {
 	var all Voters
 	for i := range d.replicators {
@@ -261,7 +262,7 @@ func (d *direct) lead() {
 	}
 }
 
-// turn writes 256 bytes to each partition and ends when all replicas have committed them.
+// turn writes 256 bytes to each partition and returns once all replicas have committed them.
 func (d *direct) turn(frames [][]byte, slab *core.Slab) {
 	leader := d.replicators[0]
 	for i, log := range d.logs[0] {
@@ -283,7 +284,7 @@ const testPayloadBytes = 256
 
 var testPayloadCRC = format.FrameHeaderCRC(make([]byte, 64)) // set by turnFrames
 
-// turnFrames is a frame for each partition, side by side.
+// turnFrames returns one frame per partition, contiguous in one slab.
 func turnFrames(partitions int) ([][]byte, *core.Slab) {
 	const size = format.FrameHeaderBytes + testPayloadBytes
 	slab := core.NewSlab(make([]byte, partitions*size), &testSlabs{}).Issue()
@@ -304,7 +305,7 @@ func TestTurnAllocatesNothing(t *testing.T) {
 	d.lead()
 	d.silent = true
 	frames, slab := turnFrames(partitions)
-	for range 50 { // lists grow to what they need
+	for range 50 { // warm up, so that slices reach their final capacity
 		d.turn(frames, slab)
 	}
 	before := d.replicators[0].Replica(0).CommittedIndex()
@@ -320,9 +321,9 @@ func TestTurnAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkTurn is the cost of one partition in one turn, on all three replicas together: a frame
-// of 256 bytes is copied for two followers, checked and copied there, acked and committed. No disk,
-// no socket.
+// BenchmarkTurn measures the cost per partition and turn, summed over three replicas. A 256-byte
+// frame is copied for two followers, verified and copied by each, acked and committed. There is no
+// disk or network I/O.
 func BenchmarkTurn(b *testing.B) {
 	for _, partitions := range []int{128, 1_000, 10_000} {
 		b.Run(fmt.Sprint(partitions), func(b *testing.B) {
@@ -347,7 +348,7 @@ func BenchmarkTurn(b *testing.B) {
 	}
 }
 
-// processorTime is what this process has used, which a busy machine falsifies less than time does.
+// processorTime returns this process's CPU time, which is less noisy than wall time on a busy host.
 func processorTime() int64 {
 	var used syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) != nil {

@@ -2,7 +2,7 @@ package replica
 
 import "testing"
 
-// Node 1 has records that node 2 lacks, and one of them is damaged.
+// Node 1 has records that node 2 lacks, and one of them is corrupt.
 func TestUnreadableTailIsDiscardedUnlessItMayBeCommitted(t *testing.T) {
 	for _, suspect := range []bool{false, true} {
 		both := Voters{1, 2}

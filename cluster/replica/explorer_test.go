@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// explorer visits every world within bounds once.
+// explorer is a model checker that visits each reachable state within the bounds once.
 type explorer struct {
 	*bounds
 	seed   maphash.Seed
@@ -51,15 +51,15 @@ func (x *explorer) visit(w *world) error {
 }
 
 func (x *explorer) isNew(w *world) bool {
-	// Its bytes, which is five times as fast as its fields. Bytes between fields could only make
-	// two of one world.
+	// Hashing the raw bytes is five times as fast as hashing the fields. At worst, struct padding
+	// causes a state to be visited twice.
 	hash := maphash.Bytes(x.seed, unsafe.Slice((*byte)(unsafe.Pointer(w)), unsafe.Sizeof(*w)))
 	_, seen := x.seen[hash]
 	x.seen[hash] = struct{}{}
 	return !seen
 }
 
-// each is steps, with a broken invariant of the code as an error.
+// each calls steps, and turns a panic from a violated invariant into an error.
 func (x *explorer) each(w *world, visit func(step, *world)) (err error) {
 	defer func() {
 		if broken := recover(); broken != nil {
@@ -70,7 +70,7 @@ func (x *explorer) each(w *world, visit func(step, *world)) (err error) {
 	return nil
 }
 
-// begin is the world in which the steps of bounds.after have happened.
+// begin returns the initial state, after running the steps in bounds.after.
 func (x *explorer) begin() (*world, error) {
 	w := x.start()
 	for _, wanted := range x.after {
@@ -105,7 +105,7 @@ var (
 	oneThree   = [][]core.NodeID{{1}, {1, 2, 3}}
 )
 
-// opened is how a leader begins an epoch with the promise of another replica.
+// opened returns the steps in which a leader opens an epoch with one other replica's promise.
 func opened(epoch core.Term, leader, with core.NodeID) []step {
 	return []step{
 		{kind: "appoint", node: leader, epoch: epoch},
@@ -122,7 +122,7 @@ var ownTail = append(opened(1, 1, 2),
 	step{kind: "sync", node: 1},
 	step{kind: "resign", node: 1, n: 2})
 
-// Every state of small worlds keeps the promises of replication.
+// The replication invariants hold in every state that a small cluster can reach.
 func TestEveryState(t *testing.T) {
 	for _, b := range []struct {
 		name string
@@ -138,8 +138,8 @@ func TestEveryState(t *testing.T) {
 			leaders: []core.NodeID{1, 2}}},
 		{"set change", bounds{nodes: 4, epochs: 2, length: 2, sets: twoSets,
 			leaders: []core.NodeID{3, 4}, leaves: true}},
-		// Two leaders have written where no majority has it. What the first one wrote may reach a
-		// majority in its next epoch, and still be replaced by the second one's.
+		// Two leaders each wrote entries that no majority has. The first leader's entries may reach
+		// a majority in its next epoch and still be overwritten by the second's.
 		{"two tails", bounds{nodes: 3, epochs: 4, length: 3, sets: three,
 			leaders: []core.NodeID{1, 3}, after: slices.Concat(opened(1, 1, 2), opened(2, 3, 2))}},
 		{"to one", bounds{nodes: 4, epochs: 2, length: 2, sets: threeToOne,
@@ -150,8 +150,8 @@ func TestEveryState(t *testing.T) {
 				step{kind: "take", node: 3, epoch: 1, n: 1},
 				step{kind: "appoint", node: 1, epoch: 2, set: 1},
 				step{kind: "begin", node: 1, epoch: 2})}},
-		// An entry survives a crash and the promise that came with it does not: whoever opens the
-		// epoch before must not take that entry for one of the past.
+		// An entry survives a crash, but the promise made with it is lost. A leader that opens the
+		// preceding epoch must not mistake that entry for an older one.
 		{"lost promise", bounds{nodes: 4, epochs: 3, length: 2, crashes: 1, sets: twoSets,
 			leaders: []core.NodeID{3, 4}, after: slices.Concat([]step{
 				{kind: "appoint", node: 4, epoch: 1, set: 1}, {kind: "begin", node: 4, epoch: 1},

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// withLearner has node 1 lead nodes 1 and 2, and fill node 3.
+// withLearner returns a cluster in which node 1 leads, nodes 1 and 2 vote, and node 3 is a learner.
 func withLearner() (*direct, Appointment) {
 	d := newDirect(3, 1)
 	a := Appointment{Epoch: 5, Leader: 1, Voters: voters(1, 2), Base: voters(1, 2),
@@ -58,8 +58,8 @@ func TestLearnerLeavesWithItsPlan(t *testing.T) {
 	}
 }
 
-// The metadata depose a leader that its successor cannot reach, and it is told before its turn
-// ends.
+// A leader steps down as soon as the metadata appoints another, even if its successor cannot reach
+// it. Its shard is notified before the turn ends.
 func TestLaterAppointmentDeposesAtOnce(t *testing.T) {
 	d, a := withLearner()
 	a.Epoch, a.Leader, a.Active = 6, 2, false
@@ -67,7 +67,8 @@ func TestLaterAppointmentDeposesAtOnce(t *testing.T) {
 	d.want(t, "an appointment of another node", "1: leads false")
 }
 
-// An empty folder must not write a second history of an epoch that the lost one has led.
+// A node with a wiped data directory must not reopen an epoch that it led before the wipe, or the
+// epoch would have two different histories.
 func TestActiveEpochIsNotOpenedAgain(t *testing.T) {
 	d := newDirect(1, 1)
 	d.appoint(Appointment{Epoch: 5, Leader: 1, Voters: voters(1), Base: voters(1), Active: true})
@@ -102,7 +103,8 @@ func TestIdleLeaderHearsOfItsSuccessorFromAFollower(t *testing.T) {
 	}
 }
 
-// The base is sent nothing once the epoch is active, so no ack would have the leader count again.
+// Once the epoch is active, nothing more is sent to the base, so no later ack would make the leader
+// recompute its commit index. Activation itself must do that.
 func TestFirstEntryIsCommittedWhenTheEpochBecomesActive(t *testing.T) {
 	d, _ := withLearner()
 	d.logs[1][0].lost = 1

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment"
 )
 
-// fill leaves a node's disk a little room, and waits until its store has noticed.
+// fill nearly fills a node's disk, and waits until its store detects that.
 func (s *stored) fill(n *storedNode) {
 	total, free, err := n.fs.Space()
 	s.must(err)
@@ -45,7 +45,7 @@ func TestFullFollowerStopsRecordsButNotControlEntries(t *testing.T) {
 }
 
 // The follower may have acknowledged the batch in the skipped epoch before it lost power, so the
-// leader's is the last copy.
+// leader may have the only remaining copy.
 func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	both := Voters{1, 2}
 	s := newStored(t, both)
@@ -58,7 +58,7 @@ func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	s.fill(follower)
 	s.append()
 	follower.State().Suspect = true
-	for range 10 { // a turn fails the test if a log is cut
+	for range 10 { // turn fails the test if a log is truncated
 		s.pass(1e9)
 		s.reappoint(both, 2)
 	}
@@ -69,7 +69,7 @@ func TestBatchThatAFullSuspectMayHaveLostIsKept(t *testing.T) {
 	}
 }
 
-// The follower is no voter, so the leader continues without it.
+// The follower is not a voter, so the leader continues without it.
 func TestStuckFollowerFreesWhatItsLeaderTrimmed(t *testing.T) {
 	s := newStored(t, Voters{1})
 	leader, follower := s.nodes[0], s.nodes[1]
@@ -130,7 +130,7 @@ func TestFullLeaderThatLacksRecordsResigns(t *testing.T) {
 	}
 }
 
-// reappoint gives node 1 the epoch that is step epochs ahead, if it has resigned.
+// reappoint appoints node 1 again if it has resigned, advancing the epoch by step.
 func (s *stored) reappoint(voters Voters, step core.Term) {
 	if leader := s.nodes[0]; !leader.LeadsOrOpens() {
 		leader.Resign()

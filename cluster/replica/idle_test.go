@@ -2,7 +2,7 @@ package replica
 
 import "testing"
 
-// An idle partition is passed over, and that time is no lag of its followers.
+// The periodic check skips an idle partition, and the idle time does not count as follower lag.
 func TestIdlePartitionIsNotLookedAt(t *testing.T) {
 	d, _ := withLearner()
 	leader, log := d.replicators[0], d.logs[0][0]

@@ -15,19 +15,20 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// stored are two replicas with the storage engine on disks in memory. Node 1 leads.
+// stored is a cluster of two replicas that run the real storage engine on in-memory disks. Node 1
+// leads.
 type stored struct {
 	direct
 	t     *testing.T
 	now   int64
 	nodes []*storedNode
-	cuts  bool // a log may end earlier than it did
+	cuts  bool // allows logs to be truncated
 }
 
 func (s *stored) Now() int64       { return 1_700_000_000e9 + s.now }
 func (s *stored) Monotonic() int64 { return s.now }
 
-// storedNode is one of them. Its state is a sum over the applied entries.
+// storedNode is a node of a stored cluster. Its state machine is a checksum of the applied entries.
 type storedNode struct {
 	*Replicated
 	fs     *mem.FS
@@ -101,7 +102,7 @@ func (s *stored) must(err error) {
 	}
 }
 
-// turn lets 20 ms pass.
+// turn advances the cluster by 20 ms.
 func (s *stored) turn() {
 	s.now += 20e6
 	var ops [64]*core.DiskOp
@@ -170,7 +171,7 @@ func (s *stored) append() {
 	s.must(err)
 }
 
-// hurt damages a record in the segments of a node, and waits until the node knows.
+// hurt corrupts a record in a node's segment files, and waits until the node detects it.
 func (s *stored) hurt(n *storedNode, offset int) {
 	dir := format.PartitionDir(core.TopicID{}, 0)
 	files, err := n.fs.List(dir)
@@ -188,7 +189,8 @@ func (s *stored) hurt(n *storedNode, offset int) {
 	s.until("finding the damage", func() bool { return len(n.corruptRanges()) > 0 })
 }
 
-// A new replica begins behind the log start. Pieces that a link loses are asked for again.
+// A new replica needs entries that were trimmed, so it copies the whole log. It requests lost
+// chunks again.
 func TestLearnerIsFilledByCopy(t *testing.T) {
 	s := newStored(t, Voters{1})
 	leader, learner := s.nodes[0], s.nodes[1]
@@ -215,7 +217,8 @@ func TestLearnerIsFilledByCopy(t *testing.T) {
 	}
 }
 
-// The follower is needed for every commit, and is always ahead of what its leader has applied.
+// A repair must finish under load without losing acked entries. Every commit needs the follower, so
+// its log is always ahead of the leader's applied index.
 func TestRepairUnderLoadTakesNothingBack(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader, follower := s.nodes[0].Replica(), s.nodes[1]
@@ -241,13 +244,14 @@ func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
 	}
 }
 
-// planLearner has node 2 filled.
+// planLearner adds node 2 as a learner.
 func (s *stored) planLearner() {
 	s.replicators[0].Appointed(0, Appointment{Epoch: 1, Leader: 1, Voters: Voters{1}, Active: true,
 		Target: Voters{1, 2}})
 }
 
-// A learner that is in sync is made a voter, and every write may have to wait for it.
+// A learner must not count as in sync too early: it would become a voter and could stall all
+// writes.
 func TestNewLearnerIsNotInSync(t *testing.T) {
 	s := newStored(t, Voters{1})
 	s.produce(40)
@@ -270,8 +274,8 @@ func TestRaisedDurabilityWaitsForTheFollowerToKnow(t *testing.T) {
 	s.until("the commit", func() bool { return leader.log.CommitOffset() == 1 })
 }
 
-// A follower holds a record of which it does not know that it is committed, as after a start. The
-// leader cannot read that record, nor perhaps the next one.
+// A follower has a record but does not know that it is committed, as after a restart. The leader
+// cannot read that record, and in the second case cannot read the next one either.
 func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
 	for _, damaged := range [][]int{{2}, {2, 3}} {
 		s := newStored(t, Voters{1})
@@ -296,7 +300,7 @@ func TestFollowerKeepsWhatItsLeaderHasLost(t *testing.T) {
 	}
 }
 
-// The ack of a record is lost with a link, and the leader cannot read it to send it again.
+// A record's ack is lost when the link breaks, and the leader cannot read the record to resend it.
 func TestUnreadableEntryThatAFollowerHasIsCommitted(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader, follower := s.nodes[0], s.nodes[1]
@@ -309,7 +313,7 @@ func TestUnreadableEntryThatAFollowerHasIsCommitted(t *testing.T) {
 	s.until("catching up", s.same)
 }
 
-// disconnect ends the leader's link. The nodes still hear each other.
+// disconnect breaks the leader's replication link. Heartbeats between the nodes continue.
 func (s *stored) disconnect() {
 	s.replicators[0].Disconnected(2)
 	s.replicators[0].node(2).inflight.reset()

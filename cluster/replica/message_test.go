@@ -13,9 +13,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// testMessages are one of each kind, as testdata/vectors.txt holds them. Nodes of several releases
-// talk to each other during an upgrade: a released vector never changes, and new messages get new
-// ones.
+// testMessages has one message of each kind, matching testdata/vectors.txt. Different releases
+// communicate during an upgrade, so a released vector never changes and new messages get new
+// vectors.
 var testMessages = []struct {
 	name string
 	kind link.MessageKind
@@ -73,7 +73,7 @@ func TestMessageVectors(t *testing.T) {
 	}
 }
 
-// again reads a message and writes what it has read.
+// again decodes a message and encodes it again.
 func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	switch kind {
 	case messagePromiseRequest:
@@ -98,7 +98,8 @@ func again(kind link.MessageKind, body []byte) (b []byte, err error) {
 	return b, err
 }
 
-// Whatever comes is refused, or is exactly what its parts say; and no message ends a replicator.
+// Any input is either rejected or re-encodes to the same bytes, and no message crashes a
+// replicator.
 func FuzzMessage(f *testing.F) {
 	for _, m := range testMessages {
 		f.Add(uint16(m.kind), m.body)

@@ -10,7 +10,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// heard is what owners were told since the last call.
+// heard returns the owner callbacks recorded since the last call.
 func (d *direct) heard() string {
 	told := strings.Join(d.told, "; ")
 	d.told = nil
@@ -24,7 +24,7 @@ func (d *direct) want(t *testing.T, what, told string) {
 	}
 }
 
-// tick lets a tick's time pass on all nodes, which hear each other unless one is silent.
+// tick advances all nodes by one tick. All nodes but silent exchange heartbeats; 0 excludes none.
 func (d *direct) tick(silent core.NodeID) {
 	for n, r := range d.replicators {
 		for followerIndex := range d.replicators {
@@ -69,7 +69,7 @@ func TestTurnIsOneBatch(t *testing.T) {
 	}
 }
 
-// A large frame is sent from where it lies, and what gathers goes before it.
+// A large frame is sent directly from its slab, after any smaller frames that were buffered.
 func TestLargeFrameIsNotCopied(t *testing.T) {
 	d := newPair(t)
 	d.lead()
@@ -100,7 +100,7 @@ func TestLargeFrameIsNotCopied(t *testing.T) {
 	}
 }
 
-// sent are the kinds of messages that a node has sent and nobody has heard yet.
+// sent returns the kinds of the messages that a node has sent but that are not delivered yet.
 func (d *direct) sent(node core.NodeID) (kinds []link.MessageKind) {
 	d.replicators[node-1].Flush()
 	for _, m := range d.links[node-1].messages {
@@ -109,7 +109,7 @@ func (d *direct) sent(node core.NodeID) (kinds []link.MessageKind) {
 	return kinds
 }
 
-// A promise is durable before anybody is told of it, and before anybody else is asked for his.
+// A node makes its promise durable before it reports it or requests promises from other nodes.
 func TestPromiseIsDurableFirst(t *testing.T) {
 	d := newPair(t)
 	both := Voters{1, 2}
@@ -129,7 +129,7 @@ func TestPromiseIsDurableFirst(t *testing.T) {
 	}
 }
 
-// entry has node 1 write an entry that is not durable anywhere yet, and the others take it.
+// entry has node 1 write and replicate an entry that is not yet durable on any node.
 func (d *direct) entry() {
 	for _, logs := range d.logs {
 		logs[0].lost = 1
@@ -140,7 +140,7 @@ func (d *direct) entry() {
 	d.deliver(1)
 }
 
-// A follower that promises a later epoch refuses what it had not synced, before the batch is acked.
+// A follower that promises a later epoch rejects its unsynced entries before it acks their batch.
 func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
 	d := newDirect(3, 1)
 	d.lead()
@@ -159,8 +159,8 @@ func TestEntriesOfEarlierLeaderAreRefused(t *testing.T) {
 	d.want(t, "the refusal", "3: committed 1; 1: leads false; 1: resigned from 5")
 }
 
-// A replica is removed before an entry is durable. The ack of its batch must not commit that, also
-// when the link has no credit for the refusal at first.
+// A replica is removed before an entry is durable. The batch's ack must not commit that entry, even
+// if the link initially has no credit to send the rejection.
 func TestLostEntryIsRefusedBeforeItsAck(t *testing.T) {
 	d := newPair(t)
 	d.lead()
@@ -176,7 +176,7 @@ func TestLostEntryIsRefusedBeforeItsAck(t *testing.T) {
 	}
 }
 
-// Acks that were lost with a link come again.
+// Acks that were lost when a link broke are sent again.
 func TestAcksThatWereLostComeAgain(t *testing.T) {
 	d := newPair(t)
 	d.lead()
@@ -197,7 +197,7 @@ func TestAcksThatWereLostComeAgain(t *testing.T) {
 	d.want(t, "a new link", "2: committed 1; 1: committed 2")
 }
 
-// read brings a leader what it reads for others.
+// read completes a leader's pending log reads for its followers.
 func (d *direct) read(node core.NodeID) {
 	r, log := d.replicators[node-1], d.logs[node-1][0]
 	for _, id := range log.reads {
@@ -208,7 +208,7 @@ func (d *direct) read(node core.NodeID) {
 	log.reads = nil
 }
 
-// Nodes have as many shards as they like: a partition is looked for in the one that owns it there.
+// Nodes may have different shard counts. Messages go to the partition's shard on the remote node.
 func TestOtherNodesHaveOtherShards(t *testing.T) {
 	d := newDirect(2, 20)
 	d.replicators[0].Connected(2, 4)
@@ -234,7 +234,7 @@ func TestOtherNodesHaveOtherShards(t *testing.T) {
 	}
 }
 
-// Who was asked for his promise and is no voter gets nothing once the epoch is active.
+// A replica that is in the base but not a voter is sent no entries once the epoch is active.
 func TestRemovedReplicasAreSentNothing(t *testing.T) {
 	d := newDirect(3, 1)
 	a := Appointment{Epoch: 5, Leader: 1, Voters: Voters{2, 1}, Base: Voters{3, 1, 2}}
@@ -253,7 +253,7 @@ func TestRemovedReplicasAreSentNothing(t *testing.T) {
 	}
 }
 
-// A confirmation that comes late says nothing about a later question.
+// A late response to one leadership confirmation round does not count toward a later round.
 func TestLateConfirmationDoesNotCount(t *testing.T) {
 	d := newDirect(3, 1)
 	d.lead()
@@ -278,8 +278,8 @@ func TestLateConfirmationDoesNotCount(t *testing.T) {
 	d.want(t, "the other one, after a new question", "")
 }
 
-// All partitions of a turn share a question for confirmations, and who asks during a round waits
-// for the next one.
+// All partitions in a turn share one leadership confirmation request. A caller that arrives during
+// a round waits for the next round.
 func TestNewestIsAskedOnceForAll(t *testing.T) {
 	d := newDirect(3, 50)
 	d.lead()
@@ -302,8 +302,8 @@ func TestNewestIsAskedOnceForAll(t *testing.T) {
 		strings.Count(told, "newest 2") != 1 {
 		t.Errorf("the owner hears %s", told)
 	}
-	// Another leader was promised something: one of three is not enough, and the old one confirms
-	// nothing.
+	// The other two nodes have promised later epochs, so the old leader has no quorum and cannot
+	// confirm its leadership.
 	all := Voters{1, 2, 3}
 	d.replicators[2].Appointed(0, Appointment{Epoch: 6, Leader: 3, Voters: all, Base: all})
 	d.replicators[1].Appointed(0, Appointment{Epoch: 7, Leader: 2, Voters: all, Base: all})
@@ -324,11 +324,11 @@ func TestLeaderWithoutMajorityResigns(t *testing.T) {
 		d.tick(0)
 	}
 	d.heard()
-	// this process stood still: the others are asked first
+	// After its process was suspended, the leader checks on its followers before it resigns.
 	d.replicators[0].Tick(d.replicators[0].now + 60e9)
 	d.settle()
 	for range 20 {
-		d.tick(2) // one of three is not missed
+		d.tick(2) // the leader still has a majority without node 2
 	}
 	d.want(t, "a majority", "")
 	for range 8 {
@@ -341,7 +341,7 @@ func TestLeaderWithoutMajorityResigns(t *testing.T) {
 	d.want(t, "a silence of 1 s", "1: leads false; 1: resigned from 5")
 }
 
-// Who needs entries that the log has no more is reported, and not asked for ever.
+// A follower that needs trimmed entries is reported, instead of being retried forever.
 func TestMissingEntriesAreReported(t *testing.T) {
 	d := newPair(t)
 	for range 10 {
@@ -357,7 +357,7 @@ func TestMissingEntriesAreReported(t *testing.T) {
 	if f.peer.node.catchUpBytes != 0 || f.state != stateNeedsCopy {
 		t.Errorf("%d bytes are still reserved, mode %d", f.peer.node.catchUpBytes, f.state)
 	}
-	// the log begins there, and knows nothing before
+	// The log now starts at index 5, and the term of the preceding entry is unknown.
 	d.logs[0][0].starts = []format.EpochStart{{Term: 3, Index: 5}}
 	f.next = 5
 	slab := leader.ports.Slabs.Get(100)
@@ -400,7 +400,7 @@ func TestPart(t *testing.T) {
 	}
 }
 
-// Of very many terms an answer tells the newest.
+// If a log has too many terms to list, the promise response includes the newest ones.
 func TestAnswerTellsNewestTerms(t *testing.T) {
 	l := &flatLog{}
 	for term := core.Term(1); term <= 3*startsMax; term++ {
@@ -420,7 +420,7 @@ func TestEntryBehindTheEndIsRefused(t *testing.T) {
 	d := newPair(t)
 	d.lead()
 	follower, log := d.replicators[1].Replica(0), d.logs[1][0]
-	beyond := Position{0, 7} // of a log that has forgotten the term of what lies before its start
+	beyond := Position{0, 7} // from a log that no longer knows the term before its start
 	e := Entry{Epoch: 5, Leader: 1, Prev: beyond, At: Position{5, 8}}
 	if verdict := follower.AcceptEntry(&e, log); verdict != VerdictMismatch {
 		t.Errorf("an entry far behind the log's end gets the verdict %d", verdict)
@@ -431,7 +431,7 @@ func TestEntryBehindTheEndIsRefused(t *testing.T) {
 	}
 }
 
-// What is wrong with an entry is told to its leader, and it is not taken.
+// A follower rejects a corrupt entry and reports the reason to the leader.
 func TestDamagedEntriesAreRefused(t *testing.T) {
 	good := testFrame(17, Position{5, 2}, "data")
 	flipped := slices.Clone(good)

@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// restart starts a node's replica again on its log.
+// restart restarts a node's replica from its existing log.
 func (d *direct) restart(node core.NodeID) {
 	r := d.replicators[node-1]
 	saved := r.Replica(0).Promise

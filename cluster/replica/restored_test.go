@@ -32,7 +32,8 @@ func TestEpochAfterAGapBeginsWithARestoredFrame(t *testing.T) {
 	}
 }
 
-// The lost nodes may be back with empty directories at once, so they never fall silent.
+// The lost nodes may come back immediately with empty directories, so their heartbeats never time
+// out.
 func TestLeaderResignsFromAnEpochThatAbandonActivated(t *testing.T) {
 	s := newStored(t, Voters{1, 2})
 	leader := s.nodes[0]

@@ -9,11 +9,11 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// simLog is a partition's log in memory. What was not synced is lost in a crash.
+// simLog is an in-memory partition log that can lose unsynced entries in a crash.
 type simLog struct {
 	r         *rand.Rand
 	partition core.PartitionID
-	synced    bool // its topic asks for syncs
+	synced    bool // the topic requires fsync
 
 	frames  [][]byte
 	starts  []format.EpochStart
@@ -24,7 +24,7 @@ type simLog struct {
 	kept     Promise
 	promises []Promise // not durable yet
 	reads    []simRead
-	full     bool // has no room at the moment
+	full     bool // the disk is currently full
 }
 
 type simRead struct {
@@ -105,7 +105,7 @@ func (l *simLog) Read(from core.Index, bytesMax int, id ReadID) {
 	l.reads = append(l.reads, simRead{from, bytesMax, id})
 }
 
-// work is what the disk does in a while.
+// work simulates the disk making progress on pending I/O.
 func (l *simLog) work(r *Replicator, s Slot, slabs *testSlabs) {
 	l.written = core.Index(len(l.frames))
 	if l.r.IntN(3) > 0 {
@@ -143,8 +143,8 @@ func (l *simLog) find(r *Replicator, read simRead, slabs *testSlabs) {
 	r.ReadDone(read.id, slab.Bytes[:copy(slab.Bytes, found)], slab)
 }
 
-// crash keeps what was durable, and of the rest as much as the disk pleases. power: the kernel's
-// memory is lost too.
+// crash keeps the durable entries and a random prefix of the rest. If power is set, it simulates a
+// power failure, which also loses the page cache.
 func (l *simLog) crash(power bool) (lost bool) {
 	safe := l.DurableIndex()
 	end := l.durable
@@ -158,7 +158,7 @@ func (l *simLog) crash(power bool) (lost bool) {
 	return end < safe
 }
 
-// testSlabs gives slabs and counts those that are not back.
+// testSlabs allocates slabs and counts those that have not been released.
 type testSlabs struct {
 	free map[int][]*core.Slab
 	out  int
@@ -177,7 +177,7 @@ func (s *testSlabs) Get(n int) *core.Slab {
 func (s *testSlabs) Put(slab *core.Slab) {
 	s.out--
 	for i := range slab.Bytes[:256] {
-		slab.Bytes[i] = 0xdb // whoever reads it still finds out
+		slab.Bytes[i] = 0xdb // poison the slab to expose any use after release
 	}
 	if s.free == nil {
 		s.free = map[int][]*core.Slab{}

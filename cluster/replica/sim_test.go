@@ -13,47 +13,47 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// sim is a cluster of replicators that fails in all ways that are survived. Everything in it
-// follows from its seed.
+// sim simulates a cluster of replicators under every fault that the protocol tolerates. A run is
+// fully determined by its seed.
 type sim struct {
 	r           *rand.Rand
 	now         int64 // milliseconds
 	nodes       []*simNode
 	wires       []wire
 	connections uint64
-	delay       int // of a parcel at most
+	delay       int // the maximum network delay
 	credit      int
 	partitions  []*simPartition
 	healed      bool
 	trace       []string
 }
 
-// simNode is a node: its disks outlive a crash, its replicator does not.
+// simNode is a simulated node. Its disks survive a crash, but its replicator does not.
 type simNode struct {
 	*Replicator
 	sim     *sim
 	id      core.NodeID
 	up      bool
-	asleep  int64 // until
+	asleep  int64 // the node is paused until this time
 	starts  int
 	since   int64
 	slabs   *testSlabs
 	logs    []*simLog // by partition, nil: no replica
 	slot    []Slot
-	left    []Promise // of replicas that are gone
+	left    []Promise // the last promises of removed replicas
 	commits []core.Index
-	asked   []map[uint32]core.Index // what was committed when a round was asked for
+	asked   []map[uint32]core.Index // the commit index when each confirmation round was requested
 }
 
-// simPartition is what the metadata know of a partition, and the ledger.
+// simPartition holds a partition's metadata and a ledger of its committed entries.
 type simPartition struct {
 	id       core.PartitionID
 	word     Appointment
-	holds    bool // its newest epoch is reported
+	holds    bool // the leader has reported the latest epoch as active
 	resigned bool // its leader has resigned
 	since    int64
-	ledger   [][]byte    // what is committed, by index
-	epochs   []core.Term // in which it was
+	ledger   [][]byte    // the committed entries, by index
+	epochs   []core.Term // the epoch in which each entry was committed
 }
 
 func newSim(seed uint64, nodes, partitions int) *sim {
@@ -95,7 +95,7 @@ func (s *sim) voters(count int) (v Voters) {
 	return v
 }
 
-// start begins with what the disks hold.
+// start boots the node from the contents of its disks.
 func (n *simNode) start() {
 	n.up, n.since = true, n.sim.now
 	n.starts++
@@ -115,7 +115,7 @@ func (n *simNode) add(i int, l *simLog, suspect bool) {
 	n.slot[i] = n.Add(l.partition, l, Options{SavedPromise: l.kept, Suspect: suspect, Synced: l.synced})
 }
 
-// hear tells a node the newest word of the metadata.
+// hear delivers a partition's latest appointment to the node.
 func (n *simNode) hear(i int) {
 	p := n.sim.partitions[i]
 	if n.logs[i] == nil {
@@ -142,8 +142,8 @@ func (n *simNode) crash() {
 		if l == nil {
 			continue
 		}
-		// What is not synced survives the loss of one replica's memory, where there is another
-		// replica.
+		// Without fsync, entries survive a power failure on only one replica at a time, and only if
+		// there is another replica.
 		word := &s.partitions[i].word
 		others := word.Voters.Count() == 1 || word.Base.Count() == 1
 		for _, o := range s.nodes {
@@ -161,7 +161,7 @@ func (n *simNode) crash() {
 	}
 }
 
-// loseTail has a disk that goes on lose what was not durable.
+// loseTail drops a log's non-durable entries while the node keeps running.
 func (n *simNode) loseTail(i int) {
 	l := n.logs[i]
 	if end := l.DurableIndex(); end < l.Last().Index {
@@ -172,7 +172,7 @@ func (n *simNode) loseTail(i int) {
 	}
 }
 
-// turn is one turn of a node's shard.
+// turn runs one iteration of the event loop of the node's shard.
 func (n *simNode) turn() {
 	s := n.sim
 	for i, l := range n.logs {
@@ -186,7 +186,7 @@ func (n *simNode) turn() {
 			l.work(n.Replicator, n.slot[i], n.slabs)
 		}
 		if n.IsLeader(n.slot[i]) && s.r.IntN(10) == 0 && (s.healed || len(l.frames) < 1000) &&
-			len(l.frames) < int(n.commits[i])+50 { // its clients hear that it is overloaded
+			len(l.frames) < int(n.commits[i])+50 { // beyond this, clients would get OVERLOADED
 			size := s.r.IntN(40)
 			if s.r.IntN(50) == 0 {
 				size = core.DirectWriteBytesMin + s.r.IntN(100)
@@ -211,7 +211,7 @@ func (n *simNode) turn() {
 	n.Flush()
 }
 
-// simOwner checks what a replicator tells.
+// simOwner checks a replicator's callbacks against the ledger.
 type simOwner struct{ *simNode }
 
 func (o simOwner) find(s Slot) int { return int(o.partitions[s].id - core.PartitionIDFirst) }
@@ -233,7 +233,7 @@ func (o simOwner) LeadershipChanged(s Slot, leads bool) {
 	}
 }
 
-// Resigned has the metadata appoint again soon.
+// Resigned schedules a new appointment.
 func (o simOwner) Resigned(s Slot, epoch core.Term) {
 	if p := o.sim.partitions[o.find(s)]; epoch == p.word.Epoch && !p.resigned {
 		p.resigned, p.since = true, min(p.since, o.sim.now-2900)
@@ -296,7 +296,7 @@ func (o simOwner) Left(s Slot) {
 	o.Remove(s)
 }
 
-// appoint has a node lead, among the voters that there are or others.
+// appoint starts a new epoch with a random leader, and sometimes changes the voters.
 func (s *sim) appoint(i int) {
 	p := s.partitions[i]
 	a := Appointment{Epoch: p.word.Epoch + 1, Voters: p.word.Voters, Base: p.word.Base}
@@ -311,7 +311,7 @@ func (s *sim) appoint(i int) {
 	p.word, p.holds, p.resigned, p.since = a, false, false, s.now
 }
 
-// step lets a millisecond pass.
+// step advances the simulation by one millisecond.
 func (s *sim) step() {
 	s.now++
 	for i := range s.wires {
@@ -375,7 +375,7 @@ func (s *sim) step() {
 	}
 }
 
-// led says whether the leader of the newest epoch leads.
+// led reports whether the node appointed for the latest epoch is acting as leader.
 func (s *sim) led(i int) bool {
 	n := s.nodes[s.partitions[i].word.Leader-1]
 	return n.logs[i] != nil && n.IsLeader(n.slot[i])
@@ -396,7 +396,8 @@ func (p *partition) String() string {
 	return text
 }
 
-// served says whether a partition's voters have all committed more than there was at a time.
+// served reports whether a partition has an active leader and all voters have committed past
+// before.
 func (s *sim) served(i int, before int) bool {
 	p := s.partitions[i]
 	for _, node := range p.word.Voters {
@@ -409,7 +410,7 @@ func (s *sim) served(i int, before int) bool {
 	return p.word.Active && s.led(i)
 }
 
-// run plays a history with faults, heals everything, and wants all partitions served.
+// run injects faults, heals them all, and checks that every partition makes progress again.
 func (s *sim) run(faults int) (err error) {
 	defer func() {
 		if broken := recover(); broken != nil {
@@ -450,8 +451,8 @@ func (s *sim) run(faults int) (err error) {
 	return err
 }
 
-// Clusters that fail in many ways lose nothing that was committed, and go on afterwards.
-// REPLICA_SEED runs one history alone and prints it, REPLICA_SEEDS many.
+// Under random faults, a cluster loses no committed entries and recovers afterward. Set
+// REPLICA_SEED to run and print one history, or REPLICA_SEEDS to choose how many to run.
 func TestHistories(t *testing.T) {
 	first, count := uint64(1), uint64(60)
 	if testing.Short() {

@@ -5,12 +5,12 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// wire is the link that one node has dialed to another: a session at each end.
+// wire is a simulated connection from one node to another, with a session at each end.
 type wire struct {
 	from, to   core.NodeID
-	connection uint64 // 0: it is down
+	connection uint64 // 0 while disconnected
 	ends       [2]*wireEnd
-	stuck      [2]bool // cut one way: there, back
+	stuck      [2]bool // whether each direction is blocked: outbound, inbound
 	since      int64
 }
 

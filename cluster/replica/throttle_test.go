@@ -6,7 +6,8 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// 30 records are 6 MB. Behind a trim they travel as pieces of a copy, else as entries.
+// The 30 records total 6 MB. They are sent as a log copy if the log was trimmed, and otherwise as
+// entries.
 func TestLearnerIsFilledAtTheCopyRate(t *testing.T) {
 	for _, trimmed := range []int{0, 12} {
 		s := newStored(t, Voters{1})

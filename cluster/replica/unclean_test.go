@@ -33,7 +33,7 @@ func TestSuspectsCountAfterTheirTimeout(t *testing.T) {
 	}
 }
 
-// diverge has node 2 begin an epoch without the records that node 1 has committed.
+// diverge makes node 2 start an epoch without the records that node 1 has committed.
 func diverge(t *testing.T, level core.Durability) (s *stored, returned, leader *storedNode) {
 	s = newStored(t, Voters{1})
 	s.produce(3)

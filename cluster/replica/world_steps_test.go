@@ -13,14 +13,13 @@ type step struct {
 	followerIndex core.NodeID
 	epoch         core.Term
 	n             uint8
-	set           uint8 // of bounds.sets
+	set           uint8 // index into bounds.sets
 }
 
-// steps calls try for each event that a world allows. try is given a copy to change, and returns
-// what became of it through visit.
+// steps applies each possible event to a copy of w, and calls visit with each resulting state.
 func (b *bounds) steps(w *world, visit func(step, *world)) {
 	next := new(world)
-	// try runs one event on a copy; false from do says that it cannot happen.
+	// try runs one event on a copy. do returns false if the event is not possible.
 	try := func(s step, do func(*world) bool) {
 		*next = *w
 		if do(next) {
@@ -62,7 +61,7 @@ func (b *bounds) steps(w *world, visit func(step, *world)) {
 
 type tryStep = func(step, func(*world) bool)
 
-// appoint: the metadata group may follow any set by any other, at any time.
+// appoint tries every appointment. The metadata group may switch to any voter set at any time.
 func (b *bounds) appoint(w *world, try tryStep) {
 	newest := w.epoch
 	if newest >= b.epochs {
@@ -84,7 +83,7 @@ func (b *bounds) appoint(w *world, try tryStep) {
 	}
 }
 
-// listen is what a node may hear of an epoch: from the metadata, and from its leader.
+// listen tries every message about an epoch that a node may get from the metadata or the leader.
 func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 	m, id := &w.meta[epoch], w.nodes[i].Node
 	if m.Leader == id {
@@ -155,7 +154,8 @@ func (b *bounds) listen(w *world, i int, epoch core.Term, try tryStep) {
 	}
 }
 
-// take puts an entry into a log. A crash may keep the entry and lose the promise that came with it.
+// take delivers an entry to a follower. A crash may keep the entry but lose the promise made with
+// it.
 func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bool {
 	n, sent := &w.nodes[i], &w.sent[epoch]
 	saved := n.Promise
@@ -183,7 +183,7 @@ func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bo
 	return true
 }
 
-// install puts a copy of what a leader had in place.
+// install replaces a node's log with a copy of a prefix of the leader's log.
 func (w *world) install(i int, epoch core.Term, end uint8) bool {
 	n, catchUpBytes := &w.nodes[i], w.sent[epoch]
 	catchUpBytes.cut(end)
@@ -198,7 +198,7 @@ func (w *world) install(i int, epoch core.Term, end uint8) bool {
 	return true
 }
 
-// lead is what a leader does, or who is to become one.
+// lead tries every action of a leader, or of a node that is opening its epoch.
 func (b *bounds) lead(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	if n.IsOpening() {
@@ -214,7 +214,7 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	if !n.IsLeader() {
 		return
 	}
-	records := uint8(0) // that its producers have numbered: the tables are fed from the whole log
+	records := uint8(0) // producer sequence numbers are rebuilt from the whole log
 	for _, e := range n.log.entries[:n.log.end] {
 		if e.record() != 0 {
 			records++
@@ -241,7 +241,8 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	}
 }
 
-// discard has a leader give up an entry, by the word of those that have promised its epoch.
+// discard has a leader drop an entry if the replicas that promised its epoch show that this is
+// safe.
 func (w *world) discard(i int, at uint8) bool {
 	n := &w.nodes[i]
 	if !n.MayDiscard(core.Index(at)+1, func(node core.NodeID) bool {
@@ -255,8 +256,8 @@ func (w *world) discard(i int, at uint8) bool {
 	return true
 }
 
-// discardOwn has a leader resign over an uncommitted entry of its epoch, and discard such an entry in
-// a later epoch. Any of the other replicas may have the entry.
+// discardOwn has a leader resign over an uncommitted entry of its epoch, and discard such an entry
+// in a later epoch. Any of the other replicas may have the entry.
 func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	for index := n.commit + 1; index <= core.Index(n.log.end); index++ {
@@ -287,9 +288,9 @@ func (b *bounds) hear(w *world, i, j int) bool {
 		return b.open(w, n)
 	}
 	if followerIndex.log.Last() != answer.Last {
-		return false // it has cut its log since, and is asked again
+		return false // its log has changed since it responded, so it will be asked again
 	}
-	// the next entry of the newer log: one at a time, and much may happen between two
+	// Copy one entry of the newer log per step, so that other events can interleave.
 	at := uint8(0)
 	for at < n.log.end && n.log.entries[at] == followerIndex.log.entries[at] {
 		at++
@@ -309,7 +310,7 @@ func (b *bounds) hear(w *world, i, j int) bool {
 	return true
 }
 
-// fail is what goes wrong on a node, and what it does on its own.
+// fail tries a node's faults and local events, such as fsync and recovery from being suspect.
 func (b *bounds) fail(w *world, i int, try tryStep) {
 	n := &w.nodes[i]
 	if n.log.durable < n.log.end {
@@ -330,7 +331,7 @@ func (b *bounds) fail(w *world, i int, try tryStep) {
 		}
 	}
 	if w.crashes < b.crashes {
-		others := false // that are suspect: losses of several disks at once are not survived
+		others := false // whether another node is suspect: only one disk may lose data at a time
 		for j := range b.nodes {
 			others = others || j != i && w.nodes[j].Suspect
 		}
@@ -373,7 +374,7 @@ func (b *bounds) crash(w *world, i int, keeps uint8) bool {
 	return true
 }
 
-// rejoin: a wiped node comes back as another replica, once an active set does without it.
+// rejoin brings a wiped node back as a new replica, once an active voter set excludes it.
 func (w *world) rejoin(i int) bool {
 	n := &w.nodes[i]
 	if now := &w.meta[w.epoch]; w.epoch == 0 || !now.Active || w.base.Has(n.Node) {

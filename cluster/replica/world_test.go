@@ -7,21 +7,21 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// A small world of replicas of one partition, in which every order of events is tried.
+// A world models the replicas of one partition, so that the explorer can try every order of events.
 //
-// Messages are not kept. What the leader of an epoch has written may reach anybody at any later
-// time, often or never, so its log is remembered, also when it has died. Metadata is a list of
-// commands, and a node may act on any that it has not passed yet, however old. What could be
-// committed counts as committed and answered at once, which is the strictest reading.
+// Messages are not modeled. Any entry that an epoch's leader wrote may reach any node at any later
+// time, repeatedly or never, so the leader's log is kept even after it crashes. The metadata is a
+// list of commands, and a node may act on any that it has not moved past, however stale. An entry
+// counts as committed and acknowledged as soon as it could be, which is the strictest assumption.
 
 const (
 	nodesMax  = 4
 	logMax    = 5
-	epochsMax = 6 // with 0
+	epochsMax = 6 // including epoch 0
 )
 
-// entry is its epoch, a mark that differs when an epoch writes an index again, and a record: 0 is
-// the entry that opens an epoch.
+// entry packs an epoch, a bit that flips when the epoch rewrites an index, and a record number.
+// Record 0 is the entry that opens an epoch.
 type entry uint8
 
 func makeEntry(epoch core.Term, mark, record uint8) entry {
@@ -62,31 +62,31 @@ func (l *smallLog) add(e entry) {
 type worldNode struct {
 	State
 	log     smallLog
-	answers [nodesMax]Answer // under way to this node while it opens an epoch
-	gone    bool             // its disk was wiped, and nobody has replaced it yet
+	answers [nodesMax]Answer // promise responses in flight to this node
+	gone    bool             // its disk was wiped, and it has not rejoined yet
 	// uncommitted is the first entry that it resigned to discard. It is kept in memory only.
 	uncommitted Position
 }
 
 type worldEpoch struct {
 	Appointment
-	asked    bool // its leader has begun: others may be asked
+	asked    bool // the leader has started requesting promises
 	reported bool
 }
 
 type world struct {
 	nodes [nodesMax]worldNode
-	epoch core.Term // the newest that was appointed
+	epoch core.Term // the latest appointed epoch
 	meta  [epochsMax]worldEpoch
 	base  Voters
-	sent  [epochsMax]smallLog // what the leader of an epoch had in its log
+	sent  [epochsMax]smallLog // the log of each epoch's leader
 
 	committed      smallLog
 	committedEpoch core.Term
 	committers     [epochsMax]core.NodeID
 	crashes, wipes uint8
 
-	// A leader that asks whether it still knows the newest end.
+	// The leadership confirmation in progress, if any.
 	reader        core.NodeID
 	readEpoch     core.Term
 	readCommitted uint8
@@ -113,7 +113,7 @@ var faultNames = [...]string{
 	"a confirmed end is not the newest",
 }
 
-// bounds say which worlds are visited.
+// bounds limits the states that the explorer visits.
 type bounds struct {
 	nodes   int
 	epochs  core.Term
@@ -121,19 +121,19 @@ type bounds struct {
 	length  uint8
 	crashes uint8
 	wipes   uint8
-	sets    [][]core.NodeID // of voters that may be appointed
-	leaders []core.NodeID   // who may be appointed; nil: every voter
+	sets    [][]core.NodeID // the voter sets that may be appointed
+	leaders []core.NodeID   // the nodes that may lead; nil means any voter
 	solo    bool            // begins with a sole voter
 	slow    bool            // followers write first and sync later
-	lossy   bool            // a crash may take what was acknowledged, of one replica at a time
-	leaves  bool            // removed replicas drop their folders
-	copies  bool            // whole logs are copied, and put in place late
+	lossy   bool            // a crash may lose acked entries, on one replica at a time
+	leaves  bool            // removed replicas delete their logs
+	copies  bool            // whole logs are copied, and may be installed late
 	damage  bool            // a leader may be unable to read any entry
 	full    bool            // a leader may resign to discard any uncommitted entry of its own
 	unaware bool            // followers never learn the commit index
 	reads   bool
-	news    bool   // of what leaders have, without entries
-	after   []step // that have happened when it begins
+	news    bool   // leaders announce their log positions without sending entries
+	after   []step // steps to run before the exploration starts
 }
 
 func voters(nodes ...core.NodeID) (v Voters) {
@@ -153,7 +153,7 @@ func (b *bounds) start() *world {
 	return w
 }
 
-// append writes as the leader of the promised epoch.
+// append writes an entry as the leader of the node's promised epoch.
 func (b *bounds) append(w *world, n *worldNode, record uint8) bool {
 	if n.log.end >= b.length {
 		return false
@@ -167,7 +167,7 @@ func (b *bounds) append(w *world, n *worldNode, record uint8) bool {
 	return true
 }
 
-// open leads as soon as enough have promised.
+// open makes the node leader once it has enough promises.
 func (b *bounds) open(w *world, n *worldNode) bool {
 	if !n.MayOpen() {
 		return true
@@ -194,7 +194,7 @@ func equal(a, b *smallLog, n uint8) bool {
 	return true
 }
 
-// settle has everybody hear at once what could be committed by now.
+// settle advances the commit indexes as far as possible and checks the invariants.
 func (b *bounds) settle(w *world) {
 	if w.reader != 0 {
 		if n := &w.nodes[w.reader-1]; !n.IsLeader() || n.Promise.Epoch != w.readEpoch {
@@ -244,8 +244,8 @@ func (b *bounds) settle(w *world) {
 	}
 }
 
-// forgetPast drops what nobody can act on any more, so that worlds which differ in it alone are
-// one.
+// forgetPast clears the epochs that no node can act on anymore, so that states which differ only in
+// those epochs compare equal.
 func (b *bounds) forgetPast(w *world) {
 	lowest := b.epochs
 	for i := range b.nodes {
@@ -263,7 +263,7 @@ func (w *world) forgetRead() {
 	w.reader, w.readEpoch, w.readCommitted = 0, 0, 0
 }
 
-// acknowledge brings the leader of an epoch the word of a follower.
+// acknowledge delivers a follower's ack to the leader of its epoch.
 func (w *world) acknowledge(f *worldNode) {
 	epoch, index := f.Ack(&f.log)
 	if leader := w.meta[epoch].Leader; leader != 0 && index > 0 && leader != f.Node {
