@@ -156,7 +156,7 @@ func (f *fleet) step(t *rapid.T, p *modelled, faults bool) {
 		total, free, _ := f.fs.Space()
 		f.fs.SetCapacity(total - free + int64(rapid.IntRange(0, 64).Draw(t, "pages"))<<12)
 		storageModelStats.fullDisks++
-	case action == "mend" && faults:
+	case action == "heal" && faults:
 		f.recoverFromFaults(t)
 	case action == "restart":
 		kind := rapid.SampledFrom([]crashKind{endPower, endKill, endStop}).Draw(t, "end")
@@ -180,7 +180,7 @@ var storageModelDeck = []string{
 	"small", "fault", "fill", "small", "restart", "direct", "turn", "tick", "full", "small",
 	"turns", "direct", "tick",
 	"trim", "turns", "small", "read", "direct", "durability", "turn", "create", "small", "tick",
-	"mend", "restart", "delete",
+	"heal", "restart", "delete",
 }
 
 func (f *fleet) append(t *rapid.T, p *modelled, size int) error {

@@ -29,7 +29,7 @@ func (r *run) do(name, verb string, f line.Fields) (line.Fields, error) {
 		return r.connect(o, f)
 	case "producer", "consumer", "group", "queue":
 		f["client"] = r.object(cmp.Or(f["client"], r.client)).name
-	case "fault", "cut", "down", "silent", "http", "mend", "move", "ping", "seen":
+	case "fault", "cut", "down", "silent", "http", "heal", "move", "ping", "seen":
 		return r.doProxy(o, verb, f)
 	case "submit":
 		f = submission(f)
@@ -138,7 +138,7 @@ func (r *run) doProxy(o *object, verb string, f line.Fields) (line.Fields, error
 	switch verb {
 	case "fault":
 		return nil, o.proxy.Fault(f)
-	case "mend":
+	case "heal":
 		return nil, o.proxy.Heal()
 	case "seen":
 		return o.proxy.Seen(f["command"])

@@ -111,7 +111,7 @@ func opened(epoch core.Term, leader, with core.NodeID) []step {
 		{kind: "appoint", node: leader, epoch: epoch},
 		{kind: "begin", node: leader, epoch: epoch},
 		{kind: "fence", node: with, epoch: epoch},
-		{kind: "hear", node: leader, followerIndex: with},
+		{kind: "hear", node: leader, other: with},
 	}
 }
 

@@ -239,8 +239,8 @@ func TestDamageThatAllHaveIsNotCopied(t *testing.T) {
 		s.hurt(n, 2)
 	}
 	s.pass(5e9)
-	if catchUpBytes := s.nodes[1].store.Stats().CopiedBytes; catchUpBytes > 0 || !s.nodes[0].CorruptOn(2) {
-		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", catchUpBytes)
+	if copied := s.nodes[1].store.Stats().CopiedBytes; copied > 0 || !s.nodes[0].CorruptOn(2) {
+		t.Fatalf("%d bytes were copied, or the leader does not know of the damage", copied)
 	}
 }
 

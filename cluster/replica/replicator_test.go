@@ -27,8 +27,8 @@ func (d *direct) want(t *testing.T, what, told string) {
 // tick advances all nodes by one tick. All nodes but silent exchange heartbeats; 0 excludes none.
 func (d *direct) tick(silent core.NodeID) {
 	for n, r := range d.replicators {
-		for followerIndex := range d.replicators {
-			if id := core.NodeID(followerIndex + 1); followerIndex != n && id != silent &&
+		for other := range d.replicators {
+			if id := core.NodeID(other + 1); other != n && id != silent &&
 				core.NodeID(n+1) != silent {
 				r.MarkAlive(id)
 			}

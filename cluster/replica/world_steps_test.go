@@ -8,12 +8,12 @@ import (
 
 // step is one event in a world.
 type step struct {
-	kind          string
-	node          core.NodeID
-	followerIndex core.NodeID
-	epoch         core.Term
-	n             uint8
-	set           uint8 // index into bounds.sets
+	kind  string
+	node  core.NodeID
+	other core.NodeID
+	epoch core.Term
+	n     uint8
+	set   uint8 // index into bounds.sets
 }
 
 // steps applies each possible event to a copy of w, and calls visit with each resulting state.
@@ -185,15 +185,15 @@ func (b *bounds) take(w *world, i int, epoch core.Term, at uint8, crash bool) bo
 
 // install replaces a node's log with a copy of a prefix of the leader's log.
 func (w *world) install(i int, epoch core.Term, end uint8) bool {
-	n, catchUpBytes := &w.nodes[i], w.sent[epoch]
-	catchUpBytes.cut(end)
-	catchUpBytes.durable = end
+	n, copied := &w.nodes[i], w.sent[epoch]
+	copied.cut(end)
+	copied.durable = end
 	leader := w.meta[epoch].Leader
-	if !n.MayInstall(epoch, leader, catchUpBytes.Last(), &n.log) {
+	if !n.MayInstall(epoch, leader, copied.Last(), &n.log) {
 		return false
 	}
 	n.Installed(epoch, leader, core.Index(end))
-	n.log = catchUpBytes
+	n.log = copied
 	w.acknowledge(n)
 	return true
 }
@@ -204,7 +204,7 @@ func (b *bounds) lead(w *world, i int, try tryStep) {
 	if n.IsOpening() {
 		for j := range b.nodes {
 			if n.answers[j].Epoch != 0 {
-				try(step{kind: "hear", node: n.Node, followerIndex: core.NodeID(j + 1)},
+				try(step{kind: "hear", node: n.Node, other: core.NodeID(j + 1)},
 					func(w *world) bool {
 						return b.hear(w, i, j)
 					})
@@ -281,29 +281,29 @@ func (b *bounds) discardOwn(w *world, i int, try tryStep) {
 }
 
 func (b *bounds) hear(w *world, i, j int) bool {
-	n, followerIndex := &w.nodes[i], &w.nodes[j]
+	n, other := &w.nodes[i], &w.nodes[j]
 	answer := n.answers[j]
-	if !n.RecordPromise(followerIndex.Node, answer, &n.log) {
+	if !n.RecordPromise(other.Node, answer, &n.log) {
 		n.answers[j] = Answer{}
 		return b.open(w, n)
 	}
-	if followerIndex.log.Last() != answer.Last {
+	if other.log.Last() != answer.Last {
 		return false // its log has changed since it responded, so it will be asked again
 	}
 	// Copy one entry of the newer log per step, so that other events can interleave.
 	at := uint8(0)
-	for at < n.log.end && n.log.entries[at] == followerIndex.log.entries[at] {
+	for at < n.log.end && n.log.entries[at] == other.log.entries[at] {
 		at++
 	}
-	e := Entry{Epoch: answer.Epoch, Leader: n.Node, Prev: followerIndex.log.position(core.Index(at)),
-		At: followerIndex.log.position(core.Index(at) + 1)}
+	e := Entry{Epoch: answer.Epoch, Leader: n.Node, Prev: other.log.position(core.Index(at)),
+		At: other.log.position(core.Index(at) + 1)}
 	switch n.AcceptTailEntry(&e, &n.log) {
 	case VerdictFenced, VerdictMismatch, VerdictDuplicate:
 		panic("an entry that is to be copied does not fit")
 	case VerdictReplace:
 		n.log.cut(at)
 	}
-	n.log.add(followerIndex.log.entries[at])
+	n.log.add(other.log.entries[at])
 	if !b.slow {
 		n.log.durable = n.log.end
 	}

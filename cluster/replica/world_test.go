@@ -228,7 +228,7 @@ func (b *bounds) settle(w *world) {
 				}
 			}
 		}
-		if followerIndex := w.committers[epoch]; followerIndex != 0 && followerIndex != n.Node {
+		if other := w.committers[epoch]; other != 0 && other != n.Node {
 			w.fault = faultTwoCommitters
 		}
 		w.committers[epoch] = n.Node
