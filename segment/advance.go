@@ -21,7 +21,7 @@ func (s *logLists) advance(l *Log) {
 		}
 		if l.opening != 0 && r.first >= l.opening && l.replica == nil {
 			l.opening = 0
-			s.kick(l) // the frames that queued up after it may be due
+			s.kick(l) // frames held back by the term's first frame can now be written
 		}
 		r.pop()
 		moved = true

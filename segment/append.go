@@ -38,7 +38,7 @@ func (s *Store) Append(l *Log, e *Entry) error {
 	return nil
 }
 
-// AppendControl appends a frame without records, such as a log start, a cursor or a no-op. If
+// AppendControl appends a frame without records, such as a log start, a state frame or a no-op. If
 // reserve is set, the frame may use the journal's reserve and is accepted on a full disk.
 func (s *Store) AppendControl(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	reserve bool) error {
@@ -155,8 +155,9 @@ func (s *Store) accountAppend(l *Log, level core.Durability, bytes int64) {
 	}
 }
 
-// SetTerm sets the term of the log's future frames. The next append is preceded by a no-op, the
-// term's first entry. Nothing in the term is acked or visible until that no-op is durable.
+// SetTerm sets the term of future frames in a log that is not replicated. The next append is
+// preceded by a no-op, the term's first entry. Nothing in the term is acked or visible until that
+// no-op is durable.
 func (s *Store) SetTerm(l *Log, term core.Term) {
 	core.Assert(term >= max(l.term, 1) && term <= core.TermMax,
 		"a term must never decrease and must fit in a leader epoch")
@@ -182,7 +183,7 @@ func (s *Store) openTerm(l *Log) error {
 	return nil
 }
 
-// appendFrame adds a separate frame to the tail.
+// appendFrame adds one complete frame without records to the tail.
 func (s *Store) appendFrame(l *Log, kind format.FrameKind, payload []byte, level core.Durability,
 	flags uint8) error {
 	if c := l.chunks.last(); c != nil && c.frameOpen {

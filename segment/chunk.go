@@ -39,7 +39,7 @@ type chunk struct {
 	start    int // position of the write mark in the slab
 	used     int // end of the last whole frame in the slab
 	placedAt int // where copying to the journal last stopped, if recorded
-	pointAt  int // position from which the next point is due; saves appends from reading points
+	pointAt  int // the first frame at or after this position gets the next entry in points
 	limit    int // how far the chunk may grow
 	state    chunkState
 
@@ -55,7 +55,7 @@ type chunk struct {
 	direct                bool  // the slab arrived with its batch
 	burst                 burstState
 	level                 core.Durability
-	bypass                bool // at least one frame bypasses the journal
+	bypass                bool // at least one frame goes to the segment without the journal
 
 	segment  *segment
 	position int64 // file position of the write mark; -1 until issued

@@ -59,7 +59,7 @@ func (c *chunk) truncate(next core.Index) {
 	c.truncatePoints(at)
 }
 
-// relocate moves the chunk to its own slab. This is rare and must not fail, so it uses the heap.
+// relocate copies the chunk to a new slab. This is rare and must not fail, so it uses the heap.
 func (c *chunk) relocate() {
 	slab := core.HeapSlabs{}.Get(c.used)
 	copy(slab.Bytes[c.start:], c.slab.Bytes[c.start:c.used])

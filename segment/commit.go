@@ -183,7 +183,8 @@ func (r *logApplier) truncate(next core.Index) {
 	}
 }
 
-// frameClosed records the last frame in a chunk of a log that has an applier.
+// frameClosed queues the frame just completed in a chunk for the log's applier. On a leader, it
+// also queues the frame for ReplicaOwner.FrameClosed.
 func (s *logLists) frameClosed(c *chunk, at int) {
 	l, frame := c.log, c.slab.Bytes[at:c.used]
 	u := &l.applier.unapplied

@@ -38,7 +38,7 @@ type compactor struct {
 	swaps   []*compact.Output // outputs of the finished pass that remain to be swapped in
 }
 
-// tick starts a pass if none is running and a log needs one.
+// tick starts a pass if none is running and a log needs one. It examines at most visits logs.
 func (c *compactor) tick(visits int) {
 	c.stop.Store(c.stopping)
 	if c.waiting {
@@ -107,7 +107,8 @@ func (l *Log) compactable() []compact.Segment {
 	return segments
 }
 
-// maybeCompact begins a pass over a log when it is worth it.
+// maybeCompact starts a pass if enough of the log is uncompacted, tombstones have expired or the
+// compaction deadline is near. It reports whether it did.
 func (c *compactor) maybeCompact(l *Log) bool {
 	segments := c.withoutRecent(l, l.compactable())
 	keepState := c.ports.Level != nil && c.ports.Level() < core.LevelSafeguards
@@ -142,8 +143,8 @@ func (c *compactor) withoutRecent(l *Log, segments []compact.Segment) []compact.
 	return segments
 }
 
-// overdue reports whether the segments hold records above clean that are close to the compaction
-// deadline. Records of unknown age are assumed to be.
+// overdue reports whether the segments hold uncompacted records, those at or after offset clean,
+// that are close to the compaction deadline. Records of unknown age count as overdue.
 func (c *compactor) overdue(l *Log, segments []*segment, clean core.Offset) bool {
 	o := &l.options
 	return o.hasCompactionDeadline() && slices.ContainsFunc(segments, func(g *segment) bool {

@@ -13,11 +13,11 @@ import (
 
 // A finished copy replaces its log in four steps:
 //
-// 1. The log quiesces and releases its memory and files.
-// 2. A checkpoint records that the copy supersedes the log, and repeats the promise. Startup
-// removes the copy if it finds no such checkpoint, and otherwise performs step 3.
-// 3. The log's directory is removed, and the copy's directory is renamed to it.
-// 4. The log takes on the copy's contents, and an ordinary checkpoint records that.
+// 1. The log quiesces and releases its memory and files. 2. A checkpoint records that the copy
+// supersedes the log, and restates the replica's Promise. Startup removes the copy if it finds no
+// such checkpoint, and otherwise performs step 3. 3. The log's directory is removed, and the copy's
+// directory is renamed to it. 4. The log takes on the copy's contents, and an ordinary checkpoint
+// records that.
 
 var errCopyGap = errors.New("the source replica had also lost these records")
 

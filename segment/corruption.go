@@ -70,8 +70,8 @@ func (s *environment) recordCorruption(l *Log, d CorruptRange, message string) (
 	return first < 0
 }
 
-// recordHoles records the holes that a segment scan found. It returns how many were new, and how
-// many of those lost records.
+// recordHoles records the holes that a segment scan found. It returns the number of new holes, and
+// how many of them contained records.
 func (s *environment) recordHoles(l *Log, file string, holes []format.Hole, message string) (added,
 	records int) {
 	for i := range holes {

@@ -139,9 +139,9 @@ func (s *Store) startChunkForCheckpoint(l *Log) {
 }
 
 // AdvanceFollowerStart moves a follower's log start to one that its leader has committed, without
-// waiting for the frame that says so. A follower with a full disk cannot reach that frame. The
-// start does not move past the applied entries, and it moves only once the journal has it.
-// AdvanceFollowerStart reports whether there is anything to move.
+// waiting for the control frame that moves it. A follower with a full disk cannot reach that frame.
+// The start does not move past the applied entries, and it moves only once a journal checkpoint has
+// made it durable. AdvanceFollowerStart reports whether there is anything to move.
 func (s *Store) AdvanceFollowerStart(l *Log, start core.Offset) bool {
 	r := l.replica
 	if start = min(start, r.appliedOffset); start <= l.start || s.checkWritable(l) != nil {

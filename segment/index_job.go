@@ -73,7 +73,7 @@ func (s *indexLoader) newJob(g *segment, w indexWaiter) *indexJob {
 	return j
 }
 
-// Run does the work on a worker.
+// Run loads the index from its file, or rebuilds it from the segment.
 func (j *indexJob) Run() {
 	var sc format.Scanner
 	if !j.active {
@@ -82,7 +82,7 @@ func (j *indexJob) Run() {
 			&sc)
 		j.holes = sc.Holes
 		if j.index != nil {
-			j.saveErr, j.err = j.err, nil // only costs a rebuild at the next startup
+			j.saveErr, j.err = j.err, nil // only costs another rebuild at the next load
 		}
 		return
 	}

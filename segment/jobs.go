@@ -15,8 +15,8 @@ type jobQueue struct {
 }
 
 // submit passes a job to the workers, or queues it for a later Tick. Jobs are never dropped,
-// because something waits for each. The callers bound the queue: one state and one deletion per
-// log, one save and one removal per segment, and one lookup per request.
+// because something waits for each. The callers bound the queue: one state file and one deletion
+// per log, one save and one removal per segment, and one lookup per request.
 func (s *jobQueue) submit(j core.Job) {
 	if len(s.waiting) == 0 && s.ports.Workers.Submit(j) {
 		return

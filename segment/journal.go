@@ -133,7 +133,7 @@ func (j *journal) frameBytesMax() int {
 }
 
 // reserveBytes returns how much of the last free space ordinary frames may not use, so that
-// checkpoints, log starts, cursors and votes always fit.
+// checkpoints (which hold promises), log starts and state frames always fit.
 func (j *journal) reserveBytes() int64 { return j.current.bytes / 4 &^ (core.DiskAlignment - 1) }
 
 // flush advances recycling and writes this turn's frames.
@@ -142,7 +142,8 @@ func (j *journal) flush() {
 	j.issueDue()
 }
 
-// issueDue issues as many groups as the rules allow.
+// issueDue issues groups until there is nothing to write or no more may be in flight. It then
+// starts a standalone fsync if one is still needed.
 func (j *journal) issueDue() {
 	if j.opening > 0 {
 		return
@@ -200,8 +201,8 @@ func (j *journal) needsSync() bool {
 	return false
 }
 
-// buildGroup fills a group with recycled data and the logs' unplaced frames. It returns nil if
-// there is nothing to write or no room for it.
+// buildGroup fills a group with recycled data, queued checkpoints and the logs' frames after
+// Log.placed. It returns nil if there is nothing to write or no room for it.
 func (j *journal) buildGroup() *journalGroup {
 	if len(j.logs.placing) == 0 && !j.recycler.ready && j.fillFinal == nil &&
 		len(j.logs.checkpoints) == 0 {
@@ -310,7 +311,7 @@ func (j *journal) addLogs(g *journalGroup, ordinary, reserve int) int {
 	return len(kept)
 }
 
-// addLog copies a log's unplaced frames into the group and reports whether all of them fit.
+// addLog copies a log's frames after Log.placed into the group and reports whether all of them fit.
 func (j *journal) addLog(g *journalGroup, l *Log) bool {
 	if l.placed >= l.index {
 		return true
@@ -385,7 +386,7 @@ func (j *journal) recordUsage(l *Log, last core.Index, bytes int64) {
 	t.bytes += bytes
 }
 
-// addRecord adds a frame that is local to the replica.
+// addRecord adds a frame that is never replicated: a generation record or a checkpoint.
 func (j *journal) addRecord(g *journalGroup, l *Log, kind format.FrameKind, index core.Index,
 	payload []byte) {
 	h := format.FrameHeader{

@@ -257,7 +257,7 @@ func (p *filePreparer) add(f *journalFile) {
 	p.step()
 }
 
-// step begins the next piece of work.
+// step zero-fills the next part of the first queued file, or else writes and fsyncs its header.
 func (p *filePreparer) step() {
 	j := p.journal
 	if p.busy || len(p.queue) == 0 || p.retryAt > j.mono || j.err != nil {

@@ -14,16 +14,16 @@ const (
 	checkpointEntriesMax = 512
 )
 
-// recycler empties the oldest journal file. Large remainders are flushed to their segments, small
-// ones are copied to the journal's head, and each partition gets a new checkpoint. Once that is
-// durable, the file is free.
+// recycler empties the oldest journal file. Frames that are not yet durable in a segment are
+// flushed there or, if a partition has only a few, copied to the journal's head. Each partition
+// also gets a new checkpoint. Once that is durable, the file is free.
 type recycler struct {
 	journal   *journal
 	file      *journalFile // the file being emptied, or nil
 	next      int          // next entry of file.usages to examine
 	copied    int64        // bytes that will be copied
 	waiting   []logUsage
-	ready     bool // the remainder can now be added to groups
+	ready     bool // flushes are done; copies and checkpoints can be added to groups
 	submitted bool // everything is in groups, and the last one is in flight
 	emitted   int  // usages whose copies and entries are in groups
 	scratch   []byte
@@ -92,7 +92,7 @@ func (l *Log) unsealedBytes(last core.Index) (bytes int64, whole bool) {
 	return bytes, true
 }
 
-// addRecycled puts copies and checkpoint entries into a group.
+// addRecycled adds to a group the copied frames and checkpoints that replace the recycled file.
 func (j *journal) addRecycled(g *journalGroup) {
 	k := &j.recycler
 	if !k.ready {

@@ -99,11 +99,11 @@ type Log struct {
 
 	pending pendingRing // frames appended and not yet durable
 
-	// chunks are the frames in memory, oldest first: sealed ones kept for readers,
-	// then those written, then those that the segment does not have yet.
+	// chunks are the frames in memory, oldest first: sealed ones kept for readers, then those
+	// written but not fsynced, then those that the segment does not have yet.
 	chunks    chunkDeque
 	issued    int        // how many of chunks have been handed to the writer
-	placed    core.Index // frames up to here went to the journal or wait for the writer
+	placed    core.Index // frames up to here are in a journal group or will bypass the journal
 	placeSync bool       // a frame after placed needs an fsync
 	// reserveIndex is the last frame that may use the journal's reserve. Earlier frames may use it
 	// too, because a log's frames are written in order.

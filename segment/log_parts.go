@@ -29,8 +29,8 @@ type logWriting struct {
 
 // logStates tracks when a log's next state file is due. It belongs to snapshots.
 type logStates struct {
-	index     core.Index // index of the newest .state file, written or in progress
-	bytes     int64      // size of the frames appended since
+	index     core.Index // index of the newest .state file
+	bytes     int64      // bytes appended since the last snapshot
 	busy      bool
 	stopTaken bool // a snapshot was taken for shutdown
 	retryAt   int64
@@ -57,12 +57,12 @@ type expiryPoint struct {
 	position int64              // file position of the write that contains it
 	fresh    bool               // not acted on yet
 
-	ignoresHold bool // it was found by age alone, so it may be past the owner's hold
+	ignoresHold bool // found by age alone, so it may be past the owner's RetentionHold
 }
 
 // logScrub tracks scrubbing of a log. It belongs to the scrubber.
 type logScrub struct {
-	at        int64 // wall clock; data sealed by then has been scrubbed since; 0 if unknown
+	at        int64 // wall clock at the start of its last complete scrub; 0 if unknown
 	requested bool  // Verify requested a scrub ahead of the other logs
 }
 

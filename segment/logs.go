@@ -29,9 +29,9 @@ type logLists struct {
 }
 
 // requestSyncAll requests that all of the log's frames become durable, including those not yet
-// written or placed. Covered frames that went through the journal cost a second fsync when they
-// reach the segment, so use it only for the rare frame that must be durable after others that need
-// not be.
+// written or placed. Frames that went through the journal then cost a second fsync when they reach
+// the segment. Use it only in rare cases, such as a frame with durability sync after frames with a
+// lower level.
 func (s *logLists) requestSyncAll(l *Log) {
 	s.requestSync(l)
 	l.writing.syncIndex = l.index
@@ -69,8 +69,7 @@ func (s *logLists) activate(l *Log) {
 	}
 }
 
-// kick notes that a log's writer may have something to do. The work itself is
-// done once per turn.
+// kick schedules a log's writer to check for work during Flush.
 func (s *logLists) kick(l *Log) {
 	s.usedAt = s.mono
 	if !l.listed.kicked {

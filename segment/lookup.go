@@ -51,7 +51,7 @@ func (s *lookups) enqueue(l *Log, q lookup.Query, owner LookupOwner) {
 	s.waiting = append(s.waiting, u) // Flush starts it, so the owner is never called synchronously
 }
 
-// step runs this turn's lookups.
+// step continues all waiting lookups.
 func (s *lookups) step() {
 	waiting := s.waiting
 	s.waiting = nil

@@ -10,13 +10,13 @@ import (
 type Ports struct {
 	Disk    core.Disk       // all I/O of the serving store
 	FS      core.FS         // OpenStore and OpenLog, and jobs on workers
-	Clock   core.Clock      // read at OpenStore and OpenLog; Flush and Tick are told the time
+	Clock   core.Clock      // Flush and Tick get the monotonic time as an argument instead
 	Workers core.Workers    // index rebuilds, timestamp lookups, compaction, free space
 	Slabs   core.SlabSource // tail chunks, journal groups, read buffers: the shard's own
 	// ReadSlabs is an optional reserve for reads, used when Slabs is exhausted.
 	ReadSlabs core.SlabSource
 	Log       *slog.Logger // nil discards
-	Replicas  Replicas     // makes decisions for the logs
+	Replicas  Replicas     // sets the terms and log starts
 	// Level returns the finalized feature level; nil stands for the newest.
 	Level func() core.Level
 }
@@ -145,7 +145,8 @@ type LogOptions struct {
 	TTLNanos int64
 
 	Durability core.Durability
-	// FlushNanos and FlushBytes limit the unsynced data of a topic with durability batch or none.
+	// FlushNanos limits the age of unsynced data with durability batch. FlushBytes limits its size
+	// with durability batch or none.
 	FlushNanos int64
 	FlushBytes int64
 	// RetentionNanos and RetentionBytes bound the log; -1 keeps everything.

@@ -55,7 +55,8 @@ func (s *logLists) persistTrust(l *Log) {
 // IsSetAside returns what SetAside last stored, in this process or an earlier one.
 func (l *Log) IsSetAside() bool { return l.replica.setAside }
 
-// SetAside stores whether a replicated log must be protected from being overwritten.
+// SetAside durably marks or unmarks a replicated log as one that must not be overwritten, because a
+// leader contradicted entries that it had committed.
 func (s *Store) SetAside(l *Log, aside bool) {
 	if r := l.replica; r.setAside != aside && l.state != logDropped {
 		r.setAside = aside

@@ -52,7 +52,7 @@ func (s *Store) Read(r *Read) bool {
 	return s.reads.begin(r, limit)
 }
 
-// cached returns the chunk in memory that holds an offset.
+// cached returns the position in l.chunks of the chunk that holds an offset, if it is in memory.
 func (l *Log) cached(offset core.Offset) (chunk int, ok bool) {
 	chunk = l.chunks.findOffset(offset)
 	return chunk, chunk < l.chunks.len() && l.chunks.at(chunk).base <= offset

@@ -11,7 +11,7 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// catchUpNanos is for how long after its last read from the disk a replica counts as catching up.
+// catchUpNanos is how long compaction is postponed after a disk read for another replica.
 const catchUpNanos = 5e9
 
 // frameRead is a read of whole entries, for another replica.
@@ -253,7 +253,7 @@ func (r *frameRead) finish(err error) {
 			slices.ContainsFunc(r.log.corruptRanges, func(d CorruptRange) bool {
 				return d.File == g.path
 			}) {
-			// The segment is known to be corrupt. A replica copy can skip the bad range.
+			// The segment is known to be corrupt. A log copy (see Copy) can skip the bad range.
 			err = errors.Join(ErrFramesUnavailable, err)
 		}
 		g.readers--

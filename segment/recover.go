@@ -84,7 +84,8 @@ type recovery struct {
 // once. Frames beyond the limit are read a second time.
 const excerptBytesMax = 1 << 20
 
-// listSegments finds the log's files and refuses those that do not belong.
+// listSegments finds and sorts the log's segments, and removes unfinished files. It fails if a
+// segment belongs to another log or overlaps the next one.
 func (r *recovery) listSegments() error {
 	s, l := r.store, r.log
 	dir := l.id.dir()
@@ -276,7 +277,7 @@ func zerosAfterHeader(f core.File, size int64) bool {
 	return w.Unreadable == 0
 }
 
-// findState chooses the newest valid state that the log still reaches.
+// findState loads the newest valid state file whose position still exists in the log's segments.
 func (r *recovery) findState() error {
 	s, l := r.store, r.log
 	l.start = r.journal.Checkpoint.LogStart
@@ -318,7 +319,7 @@ func (r *recovery) findState() error {
 	return nil
 }
 
-// restore hands the state to the owner.
+// restore passes the loaded state, or nil, to the owner's Restore.
 func (r *recovery) restore() error {
 	r.store.stats.Corruptions += uint64(r.headersWritten)
 	if r.state == nil {

@@ -16,7 +16,7 @@ type segmentEnds struct {
 	position map[*segment]int64
 	newest   map[*segment]core.Index
 	last     core.Index // the highest index in any segment
-	hole     int        // see findHole
+	hole     int        // position in recovery.accepted, or -1; see findHole
 }
 
 // endSegments sets the end of each segment. Nothing that a later recovery could mistake for a frame

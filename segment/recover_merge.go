@@ -9,8 +9,8 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// This file decides which of the frames found belong to the log, and tells corruption from a torn
-// tail.
+// This file decides which of the frames found belong to the log, and distinguishes corruption from
+// a torn tail.
 
 // merge selects the log's frames in order, starting at the state's point. It accepts contiguous
 // frames, reports missing durable ones as corrupt, and discards the rest.
@@ -72,7 +72,7 @@ func (r *recovery) acceptFrames() (expected core.Index, next core.Offset, err er
 		f := &r.frames[i]
 		if f.Index == last {
 			if f.segment != nil && f.Generation < r.frames[i-1].Generation && l.replica != nil {
-				r.hasTornTail[f.segment] = true // the journal no longer has the generation that cut it
+				r.hasTornTail[f.segment] = true // truncated, but the journal no longer records that
 			}
 			continue // a duplicate or older generation of an index that is already decided
 		}

@@ -23,9 +23,9 @@ func (r *recovery) finishDirChange() error {
 	return nil
 }
 
-// keepsLostEnd reports whether a lost end stays a corrupt range, so that its offsets are not
-// reused. That applies if no other replica can restore it and an intact entry precedes it to supply
-// the term.
+// keepsLostEnd reports whether durable entries missing from the log's end are kept as a corrupt
+// range, so that their offsets are not reused. That applies if no other replica can restore them
+// and an intact entry precedes them to supply the term.
 func (r *recovery) keepsLostEnd() bool {
 	return r.log.options.OnlyReplica && (r.log.index > 0 || len(r.accepted) > 0)
 }

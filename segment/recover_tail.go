@@ -63,8 +63,8 @@ func (r *recovery) loadTail() error {
 	return nil
 }
 
-// finish sets the log's written and durable points, and starts a new generation unless the last
-// shutdown was clean.
+// finish sets the log's written and durable points, and starts a new generation if the log is
+// replicated or the last shutdown was unclean.
 func (r *recovery) finish() error {
 	s, l := r.store, r.log
 	l.placed = l.index

@@ -36,7 +36,7 @@ type logReplica struct {
 
 	promise Promise // the latest one requested or recovered
 	suspect bool
-	trustAt core.Index // stays suspect on disk until this index is durable; 0 if none
+	trustAt core.Index // the suspect flag stays on disk until this index is durable; 0 if none
 
 	setAside     bool
 	pendingStart core.Offset // the log start that AdvanceFollowerStart is making durable; 0 if none

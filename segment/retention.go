@@ -21,15 +21,15 @@ type retention struct {
 // removed only if the log can be recovered from a later state file.
 //
 // Retention by age moves the log start to the first unexpired frame, even within a segment, but
-// never past the owner's hold. Retention by size moves it by whole segments, or into a segment that
-// exceeds the limit on its own.
+// never past the owner's RetentionHold. Retention by size moves it by whole segments, or into a
+// segment that exceeds the limit on its own.
 
 // targetStart returns the offset at which the log should start. The size limit counts only records,
 // so that groups that commit often do not push out their own data. Once the log reaches twice the
-// limit, cursors count too, to keep disk usage bounded.
+// limit, state frames count too, to keep disk usage bounded.
 func (s *retention) targetStart(l *Log) core.Offset {
 	start, limit, hold := l.start, l.options.RetentionBytes, l.retentionHold()
-	size := int64(0) // total size of the segments from g on; cursors is their cursor frames' part
+	size := int64(0) // size of the segments from g on; cursors is the part in state frames
 	for _, g := range l.segments {
 		size += g.bytes()
 	}
@@ -67,7 +67,7 @@ func (s *retention) targetStart(l *Log) core.Offset {
 	return min(s.startWithinSegment(l, start, first, 0), hold)
 }
 
-// cursorBytes sums the size of the cursor frames in segments. If an index is missing, it starts
+// cursorBytes sums the size of the state frames in segments. If an index is missing, it starts
 // loading it and returns known = false.
 func (s *retention) cursorBytes(segments []*segment) (bytes int64, known bool) {
 	known = true

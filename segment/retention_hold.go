@@ -6,7 +6,7 @@ import (
 	"github.com/pulsemq/pulsemq/core"
 )
 
-// NoHold is the hold of a log whose records may all be removed for their age.
+// NoHold is the result of RetentionHold if retention by age may remove any record.
 const NoHold core.Offset = math.MaxInt64
 
 // RetentionHolder is a LogOwner that still needs some records, however old they are.

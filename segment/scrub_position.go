@@ -12,7 +12,7 @@ import (
 // than a broker's uptime, so starting over each time would never reach the last partitions. The
 // file is only a hint: if it is missing, corrupt or from another layout, a new pass starts.
 //
-//	meta/scrub-NN   0 ended began i64 | 8 pass began i64 | 16 partition id u64 | 24 index u64
+//	meta/scrub-NN   0 lastPassStart i64 | 8 passStart i64 | 16 partition id u64 | 24 index u64
 const scrubPositionBytes = 32
 
 // scrubSaveNanos is the minimum time between two saves within a pass.

@@ -92,7 +92,7 @@ func (c *scrubber) bytesLeft() int64 {
 	return max(c.passBytesLeft, 0)
 }
 
-// tick begins the next range when there is one and the budget has room for it.
+// tick starts scrubbing the next range, if there is one and the rate limit allows it.
 func (c *scrubber) tick() {
 	if c.running || c.stopping {
 		return
@@ -244,7 +244,7 @@ func (c *scrubber) detach(g *segment) {
 	}
 }
 
-// release lets go of the current segment.
+// release stops reading the current segment, so that it can be removed.
 func (c *scrubber) release() {
 	g := c.current
 	c.current, c.detaching = nil, false

@@ -62,7 +62,7 @@ func (g *segment) maxTime() int64 {
 // bytes returns the segment's size without its header.
 func (g *segment) bytes() int64 { return g.position - format.FileHeaderBytes }
 
-// cursorSize returns the size of the segment's cursor frames, if known.
+// cursorSize returns the size of the segment's state frames, if known.
 func (g *segment) cursorSize() int64 {
 	if g.indexComplete() {
 		return g.index.CursorBytes

@@ -47,7 +47,8 @@ func (s *snapshots) writeIfSealed(l *Log) {
 	}
 }
 
-// write has a worker make a snapshot durable.
+// write submits the job that writes a chunk's snapshot to a .state file. If the snapshot still
+// waits for its index to be applied, stateJobs.applied submits the job instead.
 func (s *snapshots) write(l *Log, c *chunk) {
 	j, g := c.snapshot, c.segment
 	c.snapshot = nil

@@ -23,7 +23,8 @@ type clockMonitor struct {
 	saveAt               int64 // monotonic time of the next write
 }
 
-// start initializes the store's steady time, and logs a warning if it excludes a gap.
+// start initializes the store's steady time, and logs a warning if the wall clock moved during the
+// downtime by an amount that ages will not count.
 func (s *clockMonitor) start() {
 	var gap, counted int64
 	s.steady, gap, counted = s.folder.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)

@@ -81,8 +81,8 @@ var errStopNoRoom = fmt.Errorf("the journal is full and the broker is shutting d
 func (s *Store) fillFinalGroup(g *journalGroup) {
 	g.final, g.sync = true, true
 	if len(s.failedToOpen) == 0 && !s.stopUnclean {
-		// A log that could not be opened still needs recovery under a new term, so it prevents
-		// this.
+		// A log that could not be opened still needs recovery under a new term, so there is no
+		// clean mark in that case.
 		g.flags = format.GroupClean
 	}
 	var entries []byte

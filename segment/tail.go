@@ -152,7 +152,7 @@ func (s *tails) truncate(l *Log, next core.Index) {
 		if c.lastIndex >= next {
 			used := c.used
 			if c.truncate(next); l.replica != nil && used-c.used >= core.DirectWriteBytesMin {
-				c.relocate() // a link may still be sending the bytes that become padding
+				c.relocate() // a replication link may still be sending the truncated bytes
 			}
 		}
 		s.states.drop(c)

@@ -258,8 +258,8 @@ func (w *writer) fileReady(_ *segment, err error) {
 	s.writeChunks(w)
 }
 
-// writeChunks builds the chain: one aligned write for each chunk, its write mark
-// filled in, and the sync if any frame needs one.
+// writeChunks builds the chain: one aligned write for each chunk, its write mark filled in, and an
+// fsync if one is due.
 func (s *writers) writeChunks(w *writer) {
 	l, g := w.log, w.segment
 	w.step, w.n = writerWriting, 0
@@ -453,7 +453,8 @@ func (s *writers) preallocationFailed(l *Log, failed *core.DiskOp, needed int64)
 	}
 }
 
-// chainFailed ends the segment at its durable point.
+// chainFailed cleans up after a failed chain and starts rolling the log back. If a segment could
+// not be created for lack of file descriptors, it only schedules a retry.
 func (s *writers) chainFailed(w *writer) {
 	l, g, failed := w.log, w.segment, w.failed
 	err := fmt.Errorf("%s %s: %w", failed.Kind, g.path, failed.Err)

@@ -61,7 +61,7 @@ const (
 type outputWriter struct {
 	file    core.File
 	header  *format.FileHeader
-	durable core.Index // the partition's; all inputs are durable
+	durable core.Index // for write marks: the last index of the inputs, all durable
 	at      int64      // file position of buf
 	buf     []byte
 	marked  int // position of the last mark in buf
@@ -107,7 +107,7 @@ func (c *Pass) rewrite(group []Segment, position core.SegmentNumber,
 	return c.verify(f, o, w.at, last.End)
 }
 
-// mixSalt spreads one random number over several files; the constants are splitmix64's.
+// mixSalt derives a file's salt from a random seed and the file's number, using splitmix64.
 func mixSalt(seed, n uint64) uint64 {
 	x := seed + n*0x9e3779b97f4a7c15
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
@@ -146,7 +146,7 @@ func (c *Pass) copyFrame(w *outputWriter, h *format.FrameHeader, payload []byte)
 	return w.writeFrame(&head, filtered)
 }
 
-// mergeEmpty merges a frame without records into the frame that also represents its neighbors.
+// mergeEmpty merges a frame without records into the pending empty frame, or starts a new one.
 func (w *outputWriter) mergeEmpty(h *format.FrameHeader) error {
 	if e := &w.empty; w.hasEmpty && e.Term == h.Term && e.Generation == h.Generation &&
 		e.Next() == h.BaseOffset &&
@@ -162,7 +162,7 @@ func (w *outputWriter) mergeEmpty(h *format.FrameHeader) error {
 	return nil
 }
 
-// flushEmpty writes the gathered frame.
+// flushEmpty writes the merged empty frame, if there is one.
 func (w *outputWriter) flushEmpty() error {
 	if !w.hasEmpty {
 		return nil

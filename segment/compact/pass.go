@@ -13,11 +13,11 @@ import (
 )
 
 // Pass is a compaction pass, which keeps the newest record of each key. It is the only writer that
-// re-encodes batches. It touches only sealed segments whose frames are below the raft first index
-// and below the points of the two newest .state files, so recovery never replays changed data.
+// re-encodes batches. It touches only sealed segments whose frames are below the points of the two
+// newest .state files, so recovery never replays changed data.
 //
-// A pass preserves every frame's base offset, span, term and order, and every surviving record's
-// bytes, offset, timestamp and leader epoch.
+// A pass preserves the offset range, term and order of the frames that it keeps, and every
+// surviving record's bytes, offset, timestamp and leader epoch.
 //
 // A batch may lose records, which lowers its count. An empty batch is dropped unless it is its
 // producer's last batch here. In that case its header stays with a count of 0, as in Kafka, so that
@@ -26,8 +26,8 @@ import (
 // frames of the same term and generation merge into one frame with the last index and the combined
 // span. Readers skip such frames.
 //
-// Frames that only change the partition's state, such as offset commits, are dropped: the .state
-// files already contain their effect.
+// Frames that only change the partition's state, such as offset commits, are dropped unless
+// KeepState or TrimOnly is set: the .state files already contain their effect.
 //
 // Records without a key are kept. A tombstone (a null value) is kept until all older records of its
 // key are gone and TombstoneRetention has passed since.
@@ -158,7 +158,7 @@ func DirtyBytes(segments []Segment, keepState bool) (dirty, all int64) {
 	return dirty, all
 }
 
-// Run does the pass.
+// Run runs the pass. After an error, it removes the outputs.
 func (c *Pass) Run() {
 	if c.Err = c.run(); c.Err != nil {
 		for _, o := range c.Outputs {
@@ -169,7 +169,7 @@ func (c *Pass) Run() {
 	c.keys, c.producers, c.payload = nil, nil, nil
 }
 
-// Done hands the outcome to the owner.
+// Done calls OnDone.
 func (c *Pass) Done() { c.OnDone(c) }
 
 func (c *Pass) run() error {
@@ -258,7 +258,8 @@ func (s *Segment) path(dir string) string {
 		s.Header.Segment)+format.LogExtension)
 }
 
-// inspect finds data that must not be rewritten, and each producer's last batch.
+// inspect adds a segment to Skipped if it must not be rewritten, and records each producer's last
+// batch.
 func (c *Pass) inspect(s *Segment) error {
 	index, next := s.Header.BaseIndex-1, s.Header.BaseOffset
 	regular, appended := true, int64(0)

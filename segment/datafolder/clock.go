@@ -61,7 +61,7 @@ type clockStart struct {
 	known bool
 	past  core.ClockState
 	first core.ClockReading
-	ahead atomic.Int64 // of the last era on disk
+	ahead atomic.Int64 // ClockEra.Ahead of the last era in meta/clock
 }
 
 // SteadyClock starts a shard's steady clock.

@@ -11,8 +11,8 @@ import (
 )
 
 // The journal overwrites blocks that it already owns, so it keeps working on a full disk:
-// checkpoints, log starts and cursors always fit. A copy-on-write file system needs free space to
-// overwrite a block, either always or when a copy shares the block. A write that finds no space
+// checkpoints, log starts and state frames always fit. A copy-on-write file system needs free space
+// to overwrite a block, either always or when a copy shares the block. A write that finds no space
 // terminates the process.
 
 // blockOwner is a file system that can give a file blocks of its own.

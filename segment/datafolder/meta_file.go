@@ -31,7 +31,7 @@ func (d *Dir) RaiseLevel(level core.Level) error {
 	return d.saveMeta(format.LevelPath, 0, format.LevelBody(level))
 }
 
-// PutFile replaces a file atomically: it writes a temporary file, syncs it and renames it.
+// PutFile replaces a file in meta/ atomically: it writes a temporary file, syncs it and renames it.
 func (d *Dir) PutFile(name string, b []byte) error {
 	if err := format.WriteFile(d.fs, name+format.TempSuffix, b, true); err != nil {
 		return err

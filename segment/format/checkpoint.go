@@ -60,7 +60,7 @@ const checkpointCommitMask = 1<<56 - 1
 type Checkpoint struct {
 	Partition       core.PartitionID
 	Term            core.Term
-	Vote            uint32 // node to which Term is promised; 0 none
+	Vote            uint32 // the leader that the replica promised to follow in Term, or 0
 	Flags           CheckpointFlags
 	Commit          core.Index
 	Generation      core.Generation

@@ -27,7 +27,7 @@
 //	segment.log   [header 4096][mark|frame|frame|...|zeros to 4 KiB][mark|frame|...]...[zeros: reserved]
 //	segment.index [header 4096][entries, end, next offset, last index, max timestamp][entry 36]...[crc]
 //	segment.state [header 4096][index, term, generation, position, offsets][epoch table][owner's part][crc]
-//	journal.jnl   [header 4096][group header 64|frames|zeros to 4 KiB][group]...[older life's groups, or zeros]
+//	journal.jnl   [header 4096][group header 64|frames|zeros to 4 KiB]...[stale groups or zeros]
 //
 // The header of a segment written by compaction records the range of indexes that it covers.
 // compact.Pass describes how it replaces the older segments.

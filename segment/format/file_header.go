@@ -20,7 +20,7 @@ const (
 	FileSegment FileKind = 2
 	// FileIndex is the sparse index of a segment.
 	FileIndex FileKind = 3
-	// FileState is a partition's derived state at a segment's start.
+	// FileState is a partition's derived state at one point in a segment.
 	FileState FileKind = 4
 	// FileMeta is a file of meta/.
 	FileMeta FileKind = 5
@@ -40,11 +40,11 @@ const (
 // ErrFileHeader reports a file that does not start with a valid header.
 var ErrFileHeader = errors.New("file header: bad magic or checksum")
 
-// FileHeader is the first 4 KiB of every file: what it is and to whom it
-// belongs. Fields that a kind does not use are zero.
+// FileHeader is the first 4 KiB of every file: its kind and the IDs of its owner. Fields that a
+// kind does not use are zero.
 //
 //	0 magic u32 | 4 version u16 | 6 kind u8 | 7 zero | 8 directory ID 16 | 24 topic 16 |
-//	40 partition u64 | 48 number u32 (partition's place in its topic) | 52 segment u32 |
+//	40 partition u64 | 48 number u32 (of the partition in its topic) | 52 segment u32 |
 //	56 base offset u64 | 64 base index u64 | 72 layout u32 | 76 shard u16 | 78 zero u16 |
 //	80 file number u32 | 84 file generation u32 | 88 salt u64 | 96 replaces next u64 |
 //	104 clean points, 8 of next offset i64 and time i64 | 4092 crc u32

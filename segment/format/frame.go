@@ -22,7 +22,7 @@ const (
 	// FrameState changes a partition's derived state. The kind of partition determines the payload:
 	// offsets and leases, groups, or scheduled messages.
 	FrameState FrameKind = 4
-	// FrameControl holds a change of the partition itself: its log start, its configuration.
+	// FrameControl changes the log itself. The only such change is ControlLogStart.
 	FrameControl FrameKind = 5
 	// FrameGeneration records the index at which a generation begins. It is local to the replica.
 	FrameGeneration FrameKind = 6

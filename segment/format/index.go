@@ -46,13 +46,13 @@ type Index struct {
 	// AppendTimeLast is the newest frame's wall clock time, for retention by age. 0 means unknown.
 	AppendTimeLast int64
 
-	// CursorBytes is the space used by cursor frames, including the padding between each and the
+	// CursorBytes is the space used by state frames, including the padding between each and the
 	// previous frame: a separate write is padded to the disk block size. Retention by size counts
 	// records, not consumer progress.
 	CursorBytes int64
 
 	LastEntry int64 // position of the last entry
-	Framed    int64 // the end of the last frame that is not local to the file; 0 none yet
+	Framed    int64 // end of the last frame that has a log index; 0 if there is none
 }
 
 const (

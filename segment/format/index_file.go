@@ -22,8 +22,8 @@ import (
 //
 //	0 offset i64 | 8 index u64 | 16 position i64 | 24 max timestamp i64 | 32 term u32
 //
-// The cursor byte count saturates at the maximum u32. Builds that did not count cursor bytes wrote
-// zero, and retention treats those bytes as record data.
+// Cursor bytes (the size of the state frames) saturate at the maximum u32. Builds that did not
+// count cursor bytes wrote zero, and retention treats those bytes as record data.
 //
 // The salt ties the index to one segment file, so an index left over from another file with the
 // same name does not match.
@@ -157,7 +157,7 @@ func LoadIndex(files core.FS, path string, segment *FileHeader, sealed SealedPoi
 
 // OpenIndex loads the index of a sealed segment, or rebuilds and saves it and sets rebuilt. If the
 // segment was scanned, its corrupt ranges are in scanner.Holes. If saving fails, OpenIndex returns
-// the error along with a valid index, and the next startup rebuilds it again.
+// the error along with a valid index, and the next call rebuilds it again.
 func OpenIndex(files core.FS, stem string, segment *FileHeader, sealed SealedPoint,
 	scanner *Scanner) (x *Index, rebuilt bool, err error) {
 	if x, err := LoadIndex(files, stem+IndexExtension, segment, sealed); err == nil {
@@ -194,7 +194,7 @@ func SaveIndex(files core.FS, path string, segment *FileHeader, x *Index) error 
 	return WriteIndexFile(files, path+TempSuffix, AppendIndexFile(nil, segment, x))
 }
 
-// WriteIndexFile writes an index file, first under its temporary name, fresh.
+// WriteIndexFile writes and fsyncs an index file under the temporary name fresh, then renames it.
 func WriteIndexFile(files core.FS, fresh string, b []byte) error {
 	if err := WriteFile(files, fresh, b, true); err != nil {
 		return err

@@ -388,7 +388,8 @@ func (s *Scanner) anchor(from int64) int64 {
 // resyncBytes is how much of a file is searched for a mark at a time.
 const resyncBytes = 64 << 10
 
-// sealedMark finds this file's first write mark in bytes read from the given position.
+// sealedMark returns the position in b of the first write mark that belongs to this file, or -1. b
+// was read from the given file position.
 func (s *Scanner) sealedMark(b []byte, position int64) int {
 	for from := 0; from+FrameHeaderBytes <= len(b); {
 		i := bytes.Index(b[from:], FrameMagicBytes)
@@ -454,7 +455,8 @@ func AllZero(b []byte) bool {
 	return bytes.Equal(b, ZeroBlock[:len(b)])
 }
 
-// Salvage opens a segment whose header is lost.
+// Salvage opens a segment whose header is lost, taking the partition ID and salt from its first
+// write mark. It returns false if that mark is lost too.
 func (s *Scanner) Salvage(f core.File, size int64) bool {
 	s.reset(f, size)
 	h, err := ParseFrameHeader(s.Window.View(FileHeaderBytes, FrameHeaderBytes))

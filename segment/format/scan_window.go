@@ -145,8 +145,8 @@ type extentFile interface {
 	Extent(position int64) (start, end int64, err error)
 }
 
-// extent is a range returned by Extent. Space that was preallocated but never written is known to
-// be zeros without being read.
+// extent returns the first range at or after a position that may contain nonzero data. Space that
+// was preallocated but never written is known to be zeros without being read.
 func (w *ScanWindow) extent(at int64) (start, end int64) {
 	f, ok := w.r.(extentFile)
 	if !ok || at >= w.Size {

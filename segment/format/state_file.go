@@ -50,7 +50,7 @@ type State struct {
 	NextOffset core.Offset
 	LogStart   core.Offset
 	Epochs     EpochTable
-	Owner      []byte // what LogOwner.Snapshot wrote: producers, and later cursors and queues
+	Owner      []byte // the result of LogOwner.Snapshot: producers, cursors, queues and so on
 }
 
 // Sealed returns the state's point as a position to scan from.

@@ -22,7 +22,8 @@ type WriteMark struct {
 	Partition core.PartitionID
 	// Durable is the highest index of the partition known durable when the write was issued.
 	Durable core.Index
-	// Next is the next offset at the start of the write.
+	// Next is the offset after the frame at Durable. In a segment written by compaction or a log
+	// copy, it is the base offset of the frame after the mark.
 	Next core.Offset
 	// Term and Generation are those in force when the write was issued.
 	Term       core.Term

@@ -10,9 +10,9 @@ import (
 	"github.com/pulsemq/pulsemq/segment/format"
 )
 
-// Dump reports the full contents of one file in a data directory: a segment, index, state, journal
-// or meta/ file. It is read-only, needs only that file, and continues past corruption. It returns
-// read errors; corruption goes in the report.
+// Dump reports the full contents of one file in a data directory: a segment, index, state, journal,
+// held/ or meta/ file. It is read-only, needs only that file, and continues past corruption. It
+// returns read errors; corruption goes in the report.
 func Dump(files core.FS, name string, r *Report) error {
 	f, err := files.OpenRead(name)
 	if err != nil {

@@ -57,7 +57,7 @@ func (r *Report) add(line reportLine) {
 	}
 }
 
-// damage reports bytes that differ from those stored.
+// damage reports a corrupt range or a torn write.
 func (r *Report) damage(l DamageLine) {
 	l.Line = "damage"
 	if l.Torn {

@@ -543,7 +543,7 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 	}
 }
 
-// trackLogStart tracks the log start.
+// trackLogStart advances the log start if the frame is a control frame that moves it.
 func (j *journalState) trackLogStart(h *format.FrameHeader, payload []byte) {
 	if h.Kind == format.FrameControl {
 		if start, err := format.ParseLogStart(payload); err == nil {

@@ -22,7 +22,8 @@ type Query struct {
 	// record with the greatest timestamp instead. As in Kafka, the lowest offset wins a tie.
 	Timestamp int64
 	Max       bool
-	// Only records in [First, Limit) are searched: from the log start to the last readable offset.
+	// Only records in [First, Limit) are searched: from the log start to the end of the readable
+	// records.
 	First, Limit core.Offset
 }
 
@@ -74,7 +75,7 @@ func (l *Job) Run() {
 	l.Found, l.Hit = l.finder.found, l.finder.hit
 }
 
-// Done hands the outcome to the owner.
+// Done calls OnDone.
 func (l *Job) Done() { l.OnDone(l) }
 
 func (l *Job) file(s *format.Scanner, source *Source) error {

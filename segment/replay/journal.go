@@ -88,7 +88,7 @@ type File struct {
 	Listed format.JournalFile
 	Path   string
 	Header format.FileHeader
-	Bad    error // of the header
+	Bad    error // why the file header is invalid, or nil
 	Size   int64
 	First  uint64 // first accepted group; 0 if none is needed
 	Groups []Group
@@ -268,7 +268,8 @@ func (r *Journal) checkReadable() error {
 	return nil
 }
 
-// findFloor finds the newest record of which groups recycling has freed.
+// findFloor sets floor to the highest value in any checkpoint. Recycling has freed the groups below
+// it.
 func (r *Journal) findFloor(all []Group) error {
 	for i := range all {
 		g := &all[i]
@@ -299,7 +300,7 @@ func floorOf(body []byte) (floor uint64, err error) {
 	return floor, err
 }
 
-// eachGroup reads the bodies of groups, file by file as they come.
+// eachGroup calls each with the body of every group, in the given order.
 func (r *Journal) eachGroup(d *Location, groups []Group,
 	each func(g *Group, body []byte) error) error {
 	var w format.ScanWindow

@@ -100,8 +100,8 @@ func (x *Source) Frame(f *Frame, segment string) (format.FrameHeader, []byte, er
 	return h, b, nil
 }
 
-// Raw returns the frame's bytes as stored in the file, valid or not. It returns nil if the file
-// could not be opened.
+// Raw returns the frame's bytes as stored in the file, valid or not. It returns an error if the
+// file can't be read, or if a frame that replay found intact is now corrupt.
 func (x *Source) Raw(f *Frame) ([]byte, error) {
 	_, b, err := x.Frame(f, "")
 	if err == nil || !f.Bad || x.window == nil {

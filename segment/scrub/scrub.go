@@ -36,8 +36,8 @@ type Job struct {
 	Finished bool
 	// BytesRead is the number of bytes to charge to the budget.
 	BytesRead int64
-	// Err is set if the file can't be read as a segment at all: it is missing, its header is
-	// invalid, or it belongs elsewhere.
+	// Err is set if the file can't be read as a segment at all: it is missing, belongs elsewhere,
+	// or has a format that this build does not know.
 	Err error
 	// HeaderErr is the error in the segment's header. HeaderRepaired is set if it was rewritten.
 	HeaderErr      error
@@ -211,7 +211,7 @@ func (j *Job) walk(f core.File, s *format.Scanner) bool {
 	return j.Err == nil
 }
 
-// Done hands the outcome to the owner.
+// Done calls OnDone.
 func (j *Job) Done() { j.OnDone(j) }
 
 // appendBadBatches verifies the producers' batch checksums inside an intact frame. Only they can

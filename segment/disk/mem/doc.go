@@ -7,7 +7,7 @@
 //	file    pages      what a read returns
 //	        durable    what the last sync made safe
 //	        unsynced   the versions of each page since then, oldest first
-//	folder  entries    what a lookup finds
+//	dir     entries    what a lookup finds
 //	        durable    what SyncDir made safe
 //	        changes    creates, renames and unlinks since then, in their order
 //

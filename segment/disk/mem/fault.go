@@ -132,7 +132,7 @@ func (s *FS) fail(kind core.DiskOpKind, path string) error {
 	return s.match(kind, path).failure()
 }
 
-// failure is the error of a rule that keeps the operation from being done.
+// failure returns the error of a FaultFail rule, and nil for any other rule or none.
 func (f *Fault) failure() error {
 	if f == nil || f.Action != FaultFail {
 		return nil

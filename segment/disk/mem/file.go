@@ -18,10 +18,9 @@ type page []byte
 
 // fileData is a file's content, now and after a power cut.
 //
-// Invariants: durable and pages hold the same page for every number that is not in
-// unsynced; the last version in unsynced is the one in pages; dropped is part of
-// unsynced. A key in pages, also
-// of a nil page, is space taken.
+// Invariants: durable and pages hold the same page for every number that is not in unsynced; the
+// last version in unsynced is the one in pages; dropped is a subset of unsynced. Every key in pages
+// uses disk space, even if its page is nil.
 type fileData struct {
 	size  int64
 	pages map[int64]page

@@ -147,7 +147,8 @@ func (r *reclaimer) next() *File {
 	return r.queue.Pop()
 }
 
-// close frees everything immediately, because no more writes can be delayed by it.
+// close makes the reclaimer free the remaining files at once, since there are no more writes to
+// stall.
 func (r *reclaimer) close() {
 	r.lock.Lock()
 	r.closed = true

@@ -127,7 +127,7 @@ func (d *Driver) complete(at int32, result int32) {
 	}
 	switch {
 	case s.split || errno == syscall.ECANCELED:
-		s.state = slotRetry // or canceled, when one before it failed
+		s.state = slotRetry // advance cancels it if an earlier operation failed
 	case (errno == syscall.EAGAIN || errno == syscall.EINTR) && s.tries < triesMax:
 		s.state = slotRetry
 	case errno != 0:

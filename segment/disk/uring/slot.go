@@ -18,7 +18,7 @@ const (
 	slotRunning                    // with the kernel or a worker
 	slotSucceeded                  // succeeded; an earlier one in its run is still pending
 	slotFailed                     // failed
-	// not done, through no fault of its own; to be restarted
+	// interrupted, or canceled by a broken link; must be restarted
 	slotRetry
 )
 
