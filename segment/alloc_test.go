@@ -86,7 +86,7 @@ func newBench(t rigT, partitions, records, size int) *bench {
 	b := &bench{slabs: &poolSlabs{}}
 	b.r = newRig(t, func(o *rigOptions) {
 		o.slabs = b.slabs
-		o.folder.JournalFileBytes, o.folder.JournalBytes = 16<<20, 64<<20
+		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 16<<20, 64<<20
 		o.store.CacheBytes = 64 << 20
 		o.store.StateBytes = 1 << 60
 	})

@@ -69,7 +69,7 @@ func TestStopWritesBurstToSlowDisk(t *testing.T) {
 }
 
 func TestShardsShareRoomForBursts(t *testing.T) {
-	r := newRig(t, func(o *rigOptions) { o.folder = smallFolder(4) })
+	r := newRig(t, func(o *rigOptions) { o.dataDir = smallFolder(4) })
 	r.serve()
 	r.tick(1)
 	if room, free := r.store.segmentBytesLimit, r.store.space.free; room == 0 || room > free/4 {

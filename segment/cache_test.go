@@ -110,7 +110,7 @@ func TestCacheBoundsOpenTails(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) {
 		o.store.CacheBytes = budget
 		o.slabs = slabs
-		o.folder.JournalFileBytes, o.folder.JournalBytes = 8<<20, 32<<20
+		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 8<<20, 32<<20
 	})
 	r.store.Start()
 	refused := 0

@@ -17,9 +17,9 @@ type Copy struct {
 	// Diverged means that the log's history differs from the source's, so none of it is reused.
 	Diverged bool
 
-	store  *Store
-	log    *Log
-	folder transfer.Writer
+	store   *Store
+	log     *Log
+	dataDir transfer.Writer
 
 	// The Write in progress. done is nil if there is none.
 	piece *transfer.Piece
@@ -42,7 +42,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 	case s.full:
 		return nil, core.ErrDiskFull
 	}
-	r.copy = &Copy{store: s, log: l, folder: transfer.Writer{Files: s.ports.FS,
+	r.copy = &Copy{store: s, log: l, dataDir: transfer.Writer{Files: s.ports.FS,
 		Dir: format.CopyDir(l.id.Partition), SegmentBytes: l.options.SegmentBytes,
 		Header: s.newSegment(l, l.nextSegment, 0, 0, s.nextSalt()).header}}
 	return r.copy, nil
@@ -52,7 +52,7 @@ func (s *Store) BeginCopy(l *Log) (*Copy, error) {
 func (s *Store) HasRoomForCopy(l *Log) bool { return s.space.free > 2*l.SizeBytes() }
 
 // Next returns the index to request from ReadPiece. It is valid while no Write is in progress.
-func (c *Copy) Next() core.Index { return c.folder.Next.Index }
+func (c *Copy) Next() core.Index { return c.dataDir.Next.Index }
 
 // Write takes ownership of the next piece and calls done later. A piece that carries a state
 // snapshot is the last one, and installs the copy: the log accepts no frames until it has been
@@ -61,7 +61,7 @@ func (c *Copy) Next() core.Index { return c.folder.Next.Index }
 func (c *Copy) Write(p *transfer.Piece, done func(installed bool, err error)) {
 	core.Assert(c.done == nil && !c.cancelled, "a copy must receive one piece at a time")
 	c.piece, c.done = p, done
-	at := c.folder.Next
+	at := c.dataDir.Next
 	if p.First.Index != 0 {
 		at = p.First
 	}
@@ -100,10 +100,10 @@ func (c *Copy) writePiece() error {
 	if c.err != nil {
 		return c.err
 	}
-	if err := c.folder.Write(c.piece); err != nil || c.piece.State == nil {
+	if err := c.dataDir.Write(c.piece); err != nil || c.piece.State == nil {
 		return err
 	}
-	return c.folder.Finish(c.piece.State)
+	return c.dataDir.Finish(c.piece.State)
 }
 
 func (c *Copy) written(err error) {
@@ -149,10 +149,10 @@ func (c *Copy) Cancel() {
 func (c *Copy) discard() {
 	c.cancelled = true
 	c.store.jobs.submit(&copyJob{
-		run: func() error { return removeDir(c.folder.Files, c.folder.Dir) },
+		run: func() error { return removeDir(c.dataDir.Files, c.dataDir.Dir) },
 		done: func(err error) {
 			if c.log.replica.copy = nil; err != nil {
-				c.store.log.Warn("cannot remove an unfinished replica copy", "folder", c.folder.Dir,
+				c.store.log.Warn("cannot remove an unfinished replica copy", "folder", c.dataDir.Dir,
 					"error", err)
 			}
 		}})

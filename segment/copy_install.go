@@ -73,7 +73,7 @@ func (c *Copy) swap() {
 	s.journal.truncate(l, 0)
 	c.swapping, l.segments, l.issued, l.dirtyBytes = true, nil, 0, 0
 	dir := l.id.dir()
-	job := &copyJob{run: func() error { return swapDirs(s.ports.FS, c.folder.Dir, dir) }}
+	job := &copyJob{run: func() error { return swapDirs(s.ports.FS, c.dataDir.Dir, dir) }}
 	job.done = func(err error) {
 		switch {
 		case l.state == logDropped:
@@ -120,10 +120,10 @@ func (c *Copy) install() {
 		durable: state.NextOffset, index: state.Index, writtenIndex: state.Index,
 		durableIndex: state.Index, placed: state.Index, epochs: state.Epochs,
 		generation: l.generation + 1, generationStart: state.Index + 1,
-		nextSegment: max(l.nextSegment, c.folder.Header.Segment),
+		nextSegment: max(l.nextSegment, c.dataDir.Header.Segment),
 		states:      logStates{index: state.Index},
 	}
-	for _, copied := range c.folder.Segments {
+	for _, copied := range c.dataDir.Segments {
 		h := copied.Header
 		if before := l.active(); before != nil {
 			before.lastIndex, before.next = h.BaseIndex-1, h.BaseOffset
@@ -135,7 +135,7 @@ func (c *Copy) install() {
 	g := l.active()
 	g.lastIndex, g.next, g.statePoint, g.stateVerified = l.index, l.end, l.index, true
 	l.sealed, l.term = g.end(), l.lastTerm()
-	for _, gap := range c.folder.Gaps {
+	for _, gap := range c.dataDir.Gaps {
 		if gap.Next.Offset > max(gap.Start.Offset, l.start) {
 			s.recordCorruption(l, CorruptRange{Start: gap.Start.Offset, Next: gap.Next.Offset,
 				IndexFirst: gap.Start.Index, IndexNext: gap.Next.Index,
@@ -162,7 +162,7 @@ func (s *Store) removeCopies() {
 		n, err := strconv.ParseUint(e.Name, 10, 64)
 		id := core.PartitionID(n)
 		if p := s.replay.Partitions[id]; err != nil || p != nil && p.OpenFailed ||
-			core.ShardOf(id, s.folder.Shards()) != s.shard {
+			core.ShardOf(id, s.dataDir.Shards()) != s.shard {
 			continue
 		}
 		if err := removeDir(s.ports.FS, format.CopyDir(id)); err != nil {

@@ -16,7 +16,7 @@ import (
 // dataFolder is a healthy data directory: meta/, one shard whose journal fills two files, and one
 // partition with two segments, indexes, state files and a tail that exists only in the journal.
 type dataFolder struct {
-	files    *formattest.Folder
+	files    *formattest.Dir
 	dir      string // the partition's
 	logs     []*formattest.SegmentWriter
 	journals []*formattest.JournalWriter
@@ -28,7 +28,7 @@ func (d *dataFolder) stem(i int) string {
 }
 
 func newDataFolder(t testing.TB) *dataFolder {
-	d := &dataFolder{files: formattest.NewFolder()}
+	d := &dataFolder{files: formattest.NewDir()}
 	h := formattest.SegmentHeader(4, 0, 1)
 	d.dir = format.PartitionDir(h.Topic, h.Number)
 	first := formattest.NewSegmentWriter(t, h)

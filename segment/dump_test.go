@@ -12,7 +12,7 @@ import (
 )
 
 // dumpText dumps a file as text.
-func dumpText(t testing.TB, files *formattest.Folder, name string) (string, *inspect.Report) {
+func dumpText(t testing.TB, files *formattest.Dir, name string) (string, *inspect.Report) {
 	t.Helper()
 	var out bytes.Buffer
 	r := inspect.NewReport(&out, false)
@@ -41,7 +41,7 @@ func TestDumpEachKindOfFile(t *testing.T) {
 		"batch      offsets [0, 2) epoch 1, 2 records, none", "create time 10 to 12", "noop",
 		"2 records, lz4", "producer 900 epoch 2 sequence 40",
 		"appended 2001-09-09T01:46:41Z", "durable up to index 2")
-	if r.Damages+r.Torn+r.Warnings != 0 {
+	if r.Corruptions+r.Torn+r.Warnings != 0 {
 		t.Fatal(text)
 	}
 	text, _ = dumpText(t, d.files, d.stem(0)+format.IndexExtension)
@@ -57,7 +57,7 @@ func TestDumpEachKindOfFile(t *testing.T) {
 	contains(t, text, "checkpoint", "1 entries")
 	text, r = dumpText(t, d.files, "meta/identity")
 	contains(t, text, "meta/identity: meta")
-	if r.Damages != 0 {
+	if r.Corruptions != 0 {
 		t.Fatal(text)
 	}
 }
@@ -72,7 +72,7 @@ func TestDumpReportsDamageInPlace(t *testing.T) {
 	contains(t, text,
 		"DAMAGE "+name+" positions [4160, 8192): log entry: payload checksum mismatch; partition id 17; indexes [4, 5); offsets [4, 5)",
 		"offsets [5, 6)")
-	if r.Damages != 1 || strings.Count(text, "\n") != strings.Count(good, "\n")-1 {
+	if r.Corruptions != 1 || strings.Count(text, "\n") != strings.Count(good, "\n")-1 {
 		t.Fatal(text)
 	}
 }
@@ -86,11 +86,11 @@ func TestDumpWithoutHeader(t *testing.T) {
 	contains(t, text, "file header: bad magic",
 		"using partition id 17 from the segment's first write", "offsets [0, 2)",
 		"offsets [2, 4)")
-	if r.Damages != 1 || r.Warnings != 1 {
+	if r.Corruptions != 1 || r.Warnings != 1 {
 		t.Fatal(text)
 	}
 	clear(d.files.Get(t, name)[:2*format.FileHeaderBytes])
-	if text, r = dumpText(t, d.files, name); r.Damages != 2 {
+	if text, r = dumpText(t, d.files, name); r.Corruptions != 2 {
 		t.Fatal(text)
 	}
 }
@@ -102,14 +102,14 @@ func TestDumpTornTail(t *testing.T) {
 	d.files.Get(t, name)[d.logs[1].Places[3].Position+9] ^= 1
 	text, r := dumpText(t, d.files, name)
 	contains(t, text, "TORN TAIL "+name)
-	if r.Torn != 1 || r.Damages != 0 {
+	if r.Torn != 1 || r.Corruptions != 0 {
 		t.Fatal(text)
 	}
 	name = format.JournalPath(1, 0, 2)
 	d.files.Get(t, name)[d.journals[1].Places[1].Position+70] ^= 1
 	text, r = dumpText(t, d.files, name)
 	contains(t, text, "TORN TAIL "+name, "journal write 11 is incomplete")
-	if r.Torn != 1 || r.Damages != 0 {
+	if r.Torn != 1 || r.Corruptions != 0 {
 		t.Fatal(text)
 	}
 }

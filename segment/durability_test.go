@@ -206,7 +206,7 @@ func TestSmallFramesAskForASync(t *testing.T) {
 		r := newRig(t, func(o *rigOptions) {
 			o.log = LogOptions{Durability: level, FlushNanos: 1e18, FlushBytes: 1 << 40}
 			// Avoid a journal rotation, which would sync the frames.
-			o.folder.JournalFileBytes, o.folder.JournalBytes = 64<<20, 256<<20
+			o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 64<<20, 256<<20
 		})
 		o := r.serve(16)[0]
 		for range 3 * pendingFramesMax {

@@ -13,7 +13,7 @@ const writerRetryNanos = 1e9
 // environment is the state shared by all components of a store. Each component is a struct with its
 // own state and methods, and has pointers only to the lower components that it calls.
 type environment struct {
-	folder  *datafolder.Dir
+	dataDir *datafolder.Dir
 	shard   core.ShardID
 	ports   Ports
 	options Options
@@ -38,7 +38,7 @@ func (s *environment) age(wall int64) int64 { return s.steady.Age(wall, s.mono) 
 
 // stamp returns the timestamp for data stored at the given clock readings.
 func (s *environment) stamp(wall, mono int64) int64 {
-	return s.steady.Stamp(wall, mono, s.folder.ClockAhead())
+	return s.steady.Stamp(wall, mono, s.dataDir.ClockAhead())
 }
 
 // nextSalt returns the next number in a stream of salts that clients do not know.

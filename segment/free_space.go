@@ -33,7 +33,7 @@ func (j *spaceJob) Done() {
 		s.log.Warn("cannot determine the free disk space", "error", j.err)
 		return
 	}
-	s.free, s.segmentBytesLimit = j.free, j.free/int64(s.folder.Shards())+int64(s.stats.SegmentBytes)
+	s.free, s.segmentBytesLimit = j.free, j.free/int64(s.dataDir.Shards())+int64(s.stats.SegmentBytes)
 	// On a small disk, the watermarks are capped at a fraction of its size.
 	low, high := min(s.options.FreeBytesLow, j.total/20), min(s.options.FreeBytesHigh, j.total/10)
 	switch {

@@ -54,7 +54,7 @@ func (s *Store) listHeld() error {
 	}
 	for _, e := range entries {
 		id, number, ok := format.ParseHeldName(strings.TrimSuffix(e.Name, format.TempSuffix))
-		if !ok || core.ShardOf(id, s.folder.Shards()) != s.shard {
+		if !ok || core.ShardOf(id, s.dataDir.Shards()) != s.shard {
 			continue
 		}
 		name := path.Join(format.HeldDir, e.Name)
@@ -180,7 +180,7 @@ func (s *Store) readHeld(identity *LogIdentity, f *heldFile, into *replay.Partit
 }
 
 func (s *Store) heldHeader(id *LogIdentity) format.FileHeader {
-	return format.FileHeader{Kind: format.FileHeld, DirectoryID: s.folder.DirectoryID,
+	return format.FileHeader{Kind: format.FileHeld, DirectoryID: s.dataDir.DirectoryID,
 		Topic: id.Topic, Partition: id.Partition, Number: id.Number}
 }
 
@@ -295,7 +295,7 @@ func (s *Store) encodeHeld(w *heldWriter, id *LogIdentity, p *replay.Partition) 
 		h.Put(b)
 		w.add(append(b, payload...))
 	}
-	source := replay.Source{Location: s.folder.Journal(s.shard)}
+	source := replay.Source{Location: s.dataDir.Journal(s.shard)}
 	defer source.Close()
 	for i := range p.Frames {
 		raw, err := source.Raw(&p.Frames[i])

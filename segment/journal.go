@@ -433,7 +433,7 @@ func (j *journal) issue(g *journalGroup) {
 	end := int(format.AlignUp(int64(g.used)))
 	clear(g.slab.Bytes[g.used:end])
 	h := format.GroupHeader{
-		Flags: g.flags, Shard: j.shard, Layout: j.folder.Layout(),
+		Flags: g.flags, Shard: j.shard, Layout: j.dataDir.Layout(),
 		FileGeneration: j.current.generation,
 		Sequence:       g.sequence, Synced: j.synced,
 		Bytes:   uint32(g.used - format.GroupHeaderBytes),

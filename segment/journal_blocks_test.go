@@ -53,8 +53,8 @@ func TestJournalGetsItsOwnBlocks(t *testing.T) {
 	r.options.files = func(files core.FS) core.FS { system.FS = files; return system }
 	for range 2 {
 		r.crash(1, dropAll)
-		for _, l := range r.folder.Journal(0).Listed {
-			if name := format.JournalPath(r.folder.Layout(), 0, l.Number); !system.stays[name] {
+		for _, l := range r.dataDir.Journal(0).Listed {
+			if name := format.JournalPath(r.dataDir.Layout(), 0, l.Number); !system.stays[name] {
 				t.Fatalf("%s moves what is written over", name)
 			}
 		}
@@ -72,7 +72,7 @@ func TestMovingFileSystemIsTold(t *testing.T) {
 		o.files = func(files core.FS) core.FS {
 			return &movingFS{FS: files, stays: map[string]bool{}, always: true}
 		}
-		o.folder.Log = slog.New(slog.NewTextHandler(&said, nil))
+		o.dataDir.Log = slog.New(slog.NewTextHandler(&said, nil))
 	})
 	o := r.serve(16)[0]
 	o.append(1, 10)

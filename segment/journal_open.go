@@ -61,9 +61,9 @@ func openJournal(s *Store, r *replay.Journal) (*journal, error) {
 
 // dropSurplus removes free files in excess of the journal's configured size.
 func (j *journal) dropSurplus() error {
-	for len(j.free) > 1 && len(j.live)+len(j.free) > j.folder.JournalFiles {
+	for len(j.free) > 1 && len(j.live)+len(j.free) > j.dataDir.JournalFiles {
 		last := len(j.free) - 1
-		if err := j.folder.DropJournal(j.shard, j.free[last].number); err != nil {
+		if err := j.dataDir.DropJournal(j.shard, j.free[last].number); err != nil {
 			return fmt.Errorf("cannot remove a journal file: %w", err)
 		}
 		j.free = j.free[:last]
@@ -98,7 +98,7 @@ func (j *journal) syncLive(r *replay.Journal, f *replay.File, file *journalFile)
 
 func (j *journal) header(f *journalFile) format.FileHeader {
 	return format.FileHeader{
-		Kind: format.FileJournal, DirectoryID: j.folder.DirectoryID, Layout: j.folder.Layout(),
+		Kind: format.FileJournal, DirectoryID: j.dataDir.DirectoryID, Layout: j.dataDir.Layout(),
 		Shard:      j.shard,
 		FileNumber: f.number, FileGeneration: f.generation, Salt: f.salt,
 	}
@@ -116,12 +116,12 @@ func (j *journal) writeHeader(open core.File, f *journalFile) error {
 // all, it adds a file.
 func (j *journal) startFile() error {
 	if len(j.free) == 0 {
-		listed, err := j.folder.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
+		listed, err := j.dataDir.AddJournal(j.shard, j.live[len(j.live)-1].bytes)
 		if err != nil {
 			return fmt.Errorf("cannot add a journal file: %w", err)
 		}
 		j.free = append(j.free, &journalFile{
-			number: listed.Number, path: format.JournalPath(j.folder.Layout(), j.shard,
+			number: listed.Number, path: format.JournalPath(j.dataDir.Layout(), j.shard,
 				listed.Number), bytes: listed.Bytes, zeroed: listed.Bytes,
 		})
 	}
@@ -167,7 +167,7 @@ func (j *journal) writeRestart(last uint64) error {
 	}
 	b := core.HeapSlabs{}.Get(core.DiskAlignment).Bytes
 	h := format.GroupHeader{
-		Flags: format.GroupRestart, Shard: s.shard, Layout: s.folder.Layout(),
+		Flags: format.GroupRestart, Shard: s.shard, Layout: s.dataDir.Layout(),
 		FileGeneration: f.generation,
 		Sequence:       j.sequence, Synced: last, Salt: f.salt,
 	}

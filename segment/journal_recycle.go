@@ -34,7 +34,7 @@ type recycler struct {
 // data, so the excess would otherwise keep growing.
 func (j *journal) recycleDue() bool {
 	live, free := len(j.live), len(j.free)+len(j.preparer.queue)
-	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.folder.JournalFiles)
+	return live >= 2 && (free <= max(1, (live+len(j.free))/4) || live > j.dataDir.JournalFiles)
 }
 
 // recycleStep advances recycling. It is called once per turn.

@@ -13,7 +13,7 @@ func TestJournalComesBackToItsSize(t *testing.T) {
 	long(t)
 	r := newRig(t, nil)
 	r.serve(16)
-	size := r.store.folder.JournalFiles
+	size := r.store.dataDir.JournalFiles
 	o := r.owners[16]
 	shards, most := 1, 0
 	for range 12 {
@@ -23,7 +23,7 @@ func TestJournalComesBackToItsSize(t *testing.T) {
 		}
 		history := o.history
 		shards = 3 - shards
-		r.options.folder.Shards, r.options.shard = shards, core.ShardOf(16, shards)
+		r.options.dataDir.Shards, r.options.shard = shards, core.ShardOf(16, shards)
 		r.crash(1, mem.CrashOptions{})
 		o = r.open(16)
 		o.history = history

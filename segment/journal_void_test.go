@@ -64,7 +64,7 @@ func TestVoidGroupsAreNoDamage(t *testing.T) {
 // journalGroupsOf are the groups of the store's first journal file, as a replay sees them.
 func journalGroupsOf(t *testing.T, r *rig) []replay.Group {
 	t.Helper()
-	f, err := replay.ReadFile(r.folder.Journal(0), r.folder.Journal(0).Listed[0])
+	f, err := replay.ReadFile(r.dataDir.Journal(0), r.dataDir.Journal(0).Listed[0])
 	if err != nil {
 		t.Fatal(err)
 	}

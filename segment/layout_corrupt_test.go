@@ -29,7 +29,7 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 		r.settle()
 	}
 	end, history := o.log.DurableOffset(), o.history
-	found, err := replay.Read(r.folder.Journal(0), 0, r.store.log)
+	found, err := replay.Read(r.dataDir.Journal(0), 0, r.store.log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,11 +39,11 @@ func moveDamage(t *testing.T, at int64, starts []int) {
 			corrupted = f
 		}
 	}
-	r.patch(format.JournalPath(r.folder.Layout(), 0, corrupted.File), corrupted.Position+at,
+	r.patch(format.JournalPath(r.dataDir.Layout(), 0, corrupted.File), corrupted.Position+at,
 		[]byte{0xA5, 0x5A, 0xC3, 0x3C, 0x99, 0x66, 0xF0, 0x0F})
 	for i, shards := range starts {
 		r.kill(uint64(i))
-		r.options.folder.Shards, r.options.shard = shards, core.ShardOf(16, shards)
+		r.options.dataDir.Shards, r.options.shard = shards, core.ShardOf(16, shards)
 		if err := r.tryStart(); err != nil {
 			t.Fatalf("start %d with %d shards: %v", i, shards, err)
 		}

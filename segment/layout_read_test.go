@@ -27,7 +27,7 @@ func TestShardChangeKeepsWhatItCannotRead(t *testing.T) {
 		r.fs = r.fs.Kill(1)
 		// Fail twice, because a failed read is retried block by block.
 		fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRead, Path: "*.jnl", Skip: skip, Count: 2})
-		r.options.folder.Shards, r.options.shard = 2, core.ShardOf(16, 2)
+		r.options.dataDir.Shards, r.options.shard = 2, core.ShardOf(16, 2)
 		if err := r.tryStart(); err != nil {
 			if !errors.Is(err, format.ErrUnreadable) && fault.Hits() == 0 {
 				t.Fatalf("read %d: %v", skip, err)

@@ -21,7 +21,7 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	before := r.readAll(format.LayoutPath)
 	fault := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
 		Path: format.LayoutPath + format.TempSuffix})
-	if _, err := r.folder.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
+	if _, err := r.dataDir.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
 		fault.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)
 	}
@@ -36,12 +36,12 @@ func TestMetaCopyIsNeverOfAnotherTime(t *testing.T) {
 	}
 	fs := r.fs.Kill(0)
 	(&rig{t: t, fs: fs}).patch(format.LayoutPath, 100, []byte("damage"))
-	folder, err := datafolder.Open(fs.Kill(0), r.options.folder)
+	folder, err := datafolder.Open(fs.Kill(0), r.options.dataDir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, want := len(folder.Journal(0).Listed),
-		int(r.options.folder.JournalBytes/r.options.folder.JournalFileBytes)+1; got != want {
+		int(r.options.dataDir.JournalBytes/r.options.dataDir.JournalFileBytes)+1; got != want {
 		t.Errorf("%d journal files are listed from the copy, want %d", got, want)
 	}
 	corrupted := r.branch(fs)
@@ -92,7 +92,7 @@ func TestMetaCopyNeedsNoRoom(t *testing.T) {
 	}
 	cut := r.fs.Inject(&mem.Fault{Kind: core.DiskRename,
 		Path: format.LayoutPath + format.TempSuffix})
-	if _, err := r.folder.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
+	if _, err := r.dataDir.AddJournal(0, datafolder.JournalFileBytesMin); err == nil ||
 		cut.Hits() != 1 {
 		t.Fatalf("the change was not cut: %v", err)
 	}

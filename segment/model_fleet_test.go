@@ -42,9 +42,9 @@ func (f *fleet) rigOf(id core.PartitionID) *rig { return f.rigs[core.ShardOf(id,
 // start opens the folder with a number of shards, and every partition.
 func (f *fleet) start(shards int) {
 	f.t.Helper()
-	f.options.folder.Shards = shards
+	f.options.dataDir.Shards = shards
 	f.lost = false
-	folder, err := datafolder.Open(f.fs, f.options.folder)
+	folder, err := datafolder.Open(f.fs, f.options.dataDir)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func (f *fleet) start(shards int) {
 	for shard := range shards {
 		o := f.options
 		o.driver.Seed += uint64(shard)
-		r := &rig{t: f.t, fs: f.fs, options: o, clock: f.clock, folder: folder,
+		r := &rig{t: f.t, fs: f.fs, options: o, clock: f.clock, dataDir: folder,
 			driver: f.fs.Driver(o.driver), owners: map[core.PartitionID]*rigOwner{}}
 		r.store, err = OpenStore(folder, core.ShardID(shard),
 			Ports{Replicas: rigReplicas{}, Disk: r.driver, FS: f.fs, Clock: f.clock,

@@ -53,7 +53,7 @@ func drawLogOptions(t *rapid.T) LogOptions {
 func runStorageModel(t *rapid.T) {
 	f := &fleet{t: t, fs: mem.New(), clock: &rigClock{wall: 1_700_000_000e9, mono: 1e9}, nextID: 16,
 		deleted: map[core.PartitionID]bool{}}
-	f.options = rigOptions{folder: smallFolder(1), slabs: core.HeapSlabs{}}
+	f.options = rigOptions{dataDir: smallFolder(1), slabs: core.HeapSlabs{}}
 	f.options.store = Options{
 		CacheBytes: 512 << 10, StateBytes: 100 << 10, IdleNanos: 3e9, OpenFiles: 3, FreeBytesLow: 1,
 		FreeBytesHigh: 2, RetainNanos: 1, CompactNanos: 1,

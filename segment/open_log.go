@@ -50,7 +50,7 @@ func (s *Store) OpenLog(id LogIdentity, o LogOptions, owner LogOwner) (*Log, err
 // the log from the journal alone. The journal knows how far the log was durable, so this startup and
 // all later ones report the missing entries as corrupt.
 func (s *Store) OpenLogWithoutFiles(id LogIdentity, o LogOptions, owner LogOwner) (*Log, error) {
-	to, err := s.folder.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
+	to, err := s.dataDir.QuarantineLog(id.dir(), id.Partition, s.journal.sequence)
 	if err != nil {
 		return nil, fmt.Errorf("%s: cannot quarantine its files: %w", id, err)
 	}

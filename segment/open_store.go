@@ -17,7 +17,7 @@ func OpenStore(folder *datafolder.Dir, shard core.ShardID, ports Ports, options 
 		ports.Log = slog.New(slog.DiscardHandler)
 	}
 	s := newStore(&environment{
-		folder: folder, shard: shard, ports: ports, options: options.withDefaults(),
+		dataDir: folder, shard: shard, ports: ports, options: options.withDefaults(),
 		log: ports.Log.With("shard", int(shard)), wall: ports.Clock.Now(),
 		mono: ports.Clock.Monotonic(),
 	})

@@ -23,7 +23,7 @@ func TestPromiseOfAnEmptyLogLasts(t *testing.T) {
 		"recycling":  func(r *rigReplica) { r.recycle(5) },
 		"clean stop": func(r *rigReplica) { r.restart(); r.recycle(5) },
 		"more shards": func(r *rigReplica) {
-			r.options.folder.Shards, r.options.shard = 3, core.ShardOf(replicaID, 3)
+			r.options.dataDir.Shards, r.options.shard = 3, core.ShardOf(replicaID, 3)
 		},
 	} {
 		r := newReplica(t, nil)

@@ -22,7 +22,7 @@ func (s *Store) Quarantine(known func(core.PartitionID) bool) error {
 		}
 	}
 	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
-	source := replay.Source{Location: s.folder.Journal(s.shard)}
+	source := replay.Source{Location: s.dataDir.Journal(s.shard)}
 	defer source.Close()
 	for _, id := range ids {
 		var b []byte

@@ -26,7 +26,7 @@ func TestQuarantineOfNamesThatReadAlike(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	moved, err := r.folder.QuarantineDirs(backwards, func(core.TopicID, core.PartitionNumber,
+	moved, err := r.dataDir.QuarantineDirs(backwards, func(core.TopicID, core.PartitionNumber,
 		core.PartitionID) bool {
 		return true
 	})

@@ -147,7 +147,7 @@ func (h *dirFixture) survey(t rigT, before *rig) {
 		if found := frames[id]; found != nil {
 			for _, f := range found.Frames {
 				l.places = append(l.places, fixturePlace{
-					file: format.JournalPath(r.folder.Layout(), 0, f.File), from: f.Position,
+					file: format.JournalPath(r.dataDir.Layout(), 0, f.File), from: f.Position,
 					to: f.Position + format.FrameHeaderBytes + int64(f.Bytes), inJournal: true,
 					header: format.FrameHeader{Kind: f.Kind, Index: f.Index,
 						Generation: f.Generation, BaseOffset: f.Base, Span: f.Span, Bytes: f.Bytes},
@@ -313,7 +313,7 @@ func (o *fixtureOwner) Replay(h *format.FrameHeader, payload []byte) {
 // start opens a corrupted directory; nil logs are those that refuse.
 func (h *dirFixture) start(t rigT, fs *mem.FS, shards int) (r *rig, logs map[core.PartitionID]*Log,
 	err error) {
-	o := rigOptions{folder: smallFolder(shards), log: LogOptions{Durability: core.DurabilitySync},
+	o := rigOptions{dataDir: smallFolder(shards), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	fixtureOptions(&o)
 	r = &rig{t: t, fs: fs, options: o, clock: &rigClock{wall: 1_700_000_100e9, mono: 1e9}}

@@ -146,7 +146,7 @@ func TestShardCountChangeKeepsUncleanness(t *testing.T) {
 		}
 		fs := r.fs.Crash(1, dropAll)
 		c := newRigOn(t, fs, func(ro *rigOptions) {
-			ro.folder = smallFolder(2)
+			ro.dataDir = smallFolder(2)
 			ro.shard = core.ShardOf(16, 2)
 		})
 		got := c.open(16)

@@ -24,7 +24,7 @@ type rig struct {
 	driver  *mem.Driver
 	clock   *rigClock
 	workers rigWorkers
-	folder  *datafolder.Dir
+	dataDir *datafolder.Dir
 	store   *Store
 	options rigOptions
 	owners  map[core.PartitionID]*rigOwner
@@ -32,14 +32,14 @@ type rig struct {
 }
 
 type rigOptions struct {
-	folder datafolder.Options
-	store  Options
-	log    LogOptions
-	driver mem.DriverOptions
-	slabs  core.SlabSource
-	shard  core.ShardID
-	said   *slog.Logger
-	files  func(core.FS) core.FS // what the store sees instead of the disk's blocking view
+	dataDir datafolder.Options
+	store   Options
+	log     LogOptions
+	driver  mem.DriverOptions
+	slabs   core.SlabSource
+	shard   core.ShardID
+	said    *slog.Logger
+	files   func(core.FS) core.FS // what the store sees instead of the disk's blocking view
 }
 
 type rigClock struct{ wall, mono int64 }
@@ -87,7 +87,7 @@ type rigT interface {
 }
 
 func newRig(t rigT, change func(*rigOptions)) *rig {
-	o := rigOptions{folder: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
+	o := rigOptions{dataDir: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 	o.store.RetainNanos = 1 // each tick looks for old segments
@@ -114,11 +114,11 @@ func (r *rig) tryStart() error {
 	if r.options.files != nil {
 		files = r.options.files(r.fs)
 	}
-	folder, err := datafolder.Open(files, r.options.folder)
+	folder, err := datafolder.Open(files, r.options.dataDir)
 	if err != nil {
 		return err
 	}
-	r.folder = folder
+	r.dataDir = folder
 	r.driver = r.fs.Driver(r.options.driver)
 	r.store, err = OpenStore(folder, r.options.shard, Ports{
 		Replicas: rigReplicas{}, Disk: r.driver, FS: files, Clock: r.clock, Workers: &r.workers,

@@ -512,7 +512,7 @@ func TestLostMetaIsNoFreshStart(t *testing.T) {
 		if err := fs.Remove(name); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := datafolder.Open(fs, r.options.folder); err == nil {
+		if _, err := datafolder.Open(fs, r.options.dataDir); err == nil {
 			t.Fatalf("started without %s", name)
 		}
 	}
@@ -576,7 +576,7 @@ func TestShardCountChangeCrashes(t *testing.T) {
 		found := 0
 		for shard := range 3 {
 			c := newRigOn(t, fs, func(ro *rigOptions) {
-				ro.folder = o
+				ro.dataDir = o
 				ro.shard = core.ShardID(shard)
 			})
 			for k, id := range ids {
@@ -592,7 +592,7 @@ func TestShardCountChangeCrashes(t *testing.T) {
 				}
 				_ = k
 			}
-			if got := c.folder.Shards(); got != 3 {
+			if got := c.dataDir.Shards(); got != 3 {
 				t.Fatalf("%d shards", got)
 			}
 		}
@@ -622,7 +622,7 @@ func TestShardCountChangeCrashes(t *testing.T) {
 }
 
 func newRigOn(t rigT, fs *mem.FS, change func(*rigOptions)) *rig {
-	o := rigOptions{folder: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
+	o := rigOptions{dataDir: smallFolder(1), log: LogOptions{Durability: core.DurabilitySync},
 		slabs: core.HeapSlabs{}}
 	o.store.FreeBytesLow, o.store.FreeBytesHigh = 1, 2
 	change(&o)
@@ -654,7 +654,7 @@ func TestQuarantine(t *testing.T) {
 	if r.store.stats.Quarantined != 1 {
 		t.Fatal("nobody was told")
 	}
-	moved, err := r.folder.QuarantineDirs(backwards, func(_ core.TopicID, _ core.PartitionNumber,
+	moved, err := r.dataDir.QuarantineDirs(backwards, func(_ core.TopicID, _ core.PartitionNumber,
 		id core.PartitionID) bool {
 		return id == 16
 	})

@@ -23,7 +23,7 @@ func (c *scrubber) resume() {
 	slices.Sort(c.ids)
 	c.savedAt = c.mono
 	h, b, err := format.LoadMetaFile(c.ports.FS, format.ScrubPositionPath(c.shard))
-	if err != nil || h.DirectoryID != c.folder.DirectoryID || h.Layout != c.folder.Layout() ||
+	if err != nil || h.DirectoryID != c.dataDir.DirectoryID || h.Layout != c.dataDir.Layout() ||
 		len(b) != scrubPositionBytes {
 		return
 	}
@@ -70,7 +70,7 @@ type saveScrubPositionJob struct {
 }
 
 func (j *saveScrubPositionJob) Run() {
-	d := j.scrubber.folder // the file is only a hint, so it has no backup copy
+	d := j.scrubber.dataDir // the file is only a hint, so it has no backup copy
 	j.err = d.PutFile(format.ScrubPositionPath(j.scrubber.shard),
 		format.MakeMetaFile(d.DirectoryID, d.Layout(), j.body))
 }

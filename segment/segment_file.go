@@ -101,7 +101,7 @@ func (s *environment) newSegment(l *Log, number core.SegmentNumber, base core.Of
 	index core.Index,
 	salt uint64) *segment {
 	g := &segment{log: l, header: format.FileHeader{
-		Kind: format.FileSegment, DirectoryID: s.folder.DirectoryID, Topic: l.id.Topic,
+		Kind: format.FileSegment, DirectoryID: s.dataDir.DirectoryID, Topic: l.id.Topic,
 		Partition: l.id.Partition,
 		Number:    l.id.Number, Segment: number, BaseOffset: base, BaseIndex: index, Salt: salt,
 	}}

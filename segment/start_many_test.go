@@ -15,7 +15,7 @@ import (
 func TestStartOfManyPartitionsIsKilledAgain(t *testing.T) {
 	const partitions = 2000
 	r := newRig(t, func(o *rigOptions) {
-		o.folder.JournalFileBytes, o.folder.JournalBytes = 4<<20, 16<<20
+		o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 4<<20, 16<<20
 		o.store.FreeBytesLow, o.store.FreeBytesHigh = 1<<20, 2<<20
 	})
 	ids := make([]core.PartitionID, partitions)

@@ -65,7 +65,7 @@ func TestStartReadsNoReservedExtents(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, func(o *rigOptions) {
-				o.folder.JournalFileBytes, o.folder.JournalBytes = 8<<20, 32<<20
+				o.dataDir.JournalFileBytes, o.dataDir.JournalBytes = 8<<20, 32<<20
 			})
 			var ids []core.PartitionID
 			for id := core.PartitionID(16); id < 16+partitions; id++ {

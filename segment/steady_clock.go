@@ -27,7 +27,7 @@ type clockMonitor struct {
 // downtime by an amount that ages will not count.
 func (s *clockMonitor) start() {
 	var gap, counted int64
-	s.steady, gap, counted = s.folder.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
+	s.steady, gap, counted = s.dataDir.SteadyClock(s.ports.Clock, s.options.ClockJumpNanos)
 	if s.shard == clockSaverShard && (gap-counted > s.options.ClockJumpNanos ||
 		gap < -s.options.ClockJumpNanos) {
 		s.log.Warn("the wall clock moved while the broker was down, and nothing vouches for it: ages do not count that time",
@@ -92,7 +92,7 @@ func (s *clockMonitor) saveFinal() bool {
 
 // Run writes the file and its copy.
 func (j *saveClockJob) Run() {
-	j.err = j.clock.folder.SaveClock(&j.past)
+	j.err = j.clock.dataDir.SaveClock(&j.past)
 }
 
 // Done leaves a failed write for the next save. On a full disk the old file is still mostly

@@ -12,7 +12,7 @@ import (
 func TestTailGoesToItsSegmentByItself(t *testing.T) {
 	long(t)
 	r := newRig(t, func(o *rigOptions) {
-		o.folder.JournalBytes, o.folder.JournalFileBytes = 256<<20, 64<<20
+		o.dataDir.JournalBytes, o.dataDir.JournalFileBytes = 256<<20, 64<<20
 		o.store.FlushBytes = 1 << 20
 	})
 	o := r.serve(1)[0]

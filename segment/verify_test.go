@@ -90,10 +90,10 @@ func TestVerifyFindsFlips(t *testing.T) {
 				}
 			case name == d.stem(1)+format.LogExtension && sum.Torn > 0:
 				// The second segment was never synced: the journal holds what it loses.
-			case sum.Damages == 0:
+			case sum.Corruptions == 0:
 				t.Fatalf("%s: flip at %d was not seen\n%s", name, at, text)
 			}
-			if sum.Damages+sum.Torn+sum.Warnings > 0 && !strings.Contains(text, name) {
+			if sum.Corruptions+sum.Torn+sum.Warnings > 0 && !strings.Contains(text, name) {
 				t.Fatalf("%s: flip at %d is reported elsewhere\n%s", name, at, text)
 			}
 		}
@@ -196,7 +196,7 @@ func TestVerifyFindsMistakes(t *testing.T) {
 			d := newDataFolder(t)
 			c.change(d)
 			sum, text := verify(t, d.files)
-			if (sum.Damages > 0) != c.damages || (sum.Warnings > 0) != c.warnings ||
+			if (sum.Corruptions > 0) != c.damages || (sum.Warnings > 0) != c.warnings ||
 				!strings.Contains(text, c.says) {
 				t.Fatalf("%+v\n%s", sum, text)
 			}
@@ -227,11 +227,11 @@ func TestReportJSONLines(t *testing.T) {
 		d.stem(0)+format.LogExtension)[format.FileHeaderBytes+format.FrameHeaderBytes+format.FrameHeaderBytes+10] ^= 1
 	var out bytes.Buffer
 	sum, err := inspect.Verify(d.files, inspect.NewReport(&out, true))
-	if err != nil || sum.Damages != 1 {
+	if err != nil || sum.Corruptions != 1 {
 		t.Fatal(err, out.String())
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	var damage inspect.DamageLine
+	var damage inspect.CorruptionLine
 	if err := json.Unmarshal([]byte(lines[0]), &damage); err != nil || damage.Line != "damage" ||
 		damage.File != d.stem(0)+format.LogExtension ||
 		damage.IndexFirst != 1 || damage.IndexNext != 2 || *damage.OffsetFirst != 0 ||
@@ -250,7 +250,7 @@ func TestVerifyWarnsOfNothingOfItsOwn(t *testing.T) {
 	o := r.serve(16)[0]
 	o.append(3, 100<<10)
 	r.settle()
-	if err := r.folder.RaiseLevel(core.LevelNewest); err != nil {
+	if err := r.dataDir.RaiseLevel(core.LevelNewest); err != nil {
 		t.Fatal(err)
 	}
 	r.stop()

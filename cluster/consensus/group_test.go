@@ -130,7 +130,7 @@ func TestLeaderDiedElectsAtOnce(t *testing.T) {
 		n.propose()
 		n.LeaderDied(1)
 	}
-	w.until(electionTicks*tickSteps/2, "a leader before anybody's patience ends", func() bool {
+	w.until(electionTicks*tickSteps/2, "a leader before any election timeout", func() bool {
 		return w.leader() != nil
 	})
 	w.until(requestTimeoutTicks*tickSteps/2, "nobody waits for the dead leader's answer", func() bool {
@@ -154,7 +154,7 @@ func TestCampaignIsRepeated(t *testing.T) {
 	w.wire = nil
 	_ = w.nodes[2].raft.ForgetLeader()
 	term := n.Status().Term
-	w.until((electionTicks-3)*tickSteps, "an election before anybody's patience ends", func() bool {
+	w.until((electionTicks-3)*tickSteps, "an election before any election timeout", func() bool {
 		return n.Status().Term > term
 	})
 }

@@ -52,8 +52,8 @@ torn.`,
 			if err := errors.Join(err, report.Flush()); err != nil {
 				return err
 			}
-			if report.Damages > 0 {
-				return fmt.Errorf("%s is corrupt in %s", args[0], counted(report.Damages, "place"))
+			if report.Corruptions > 0 {
+				return fmt.Errorf("%s is corrupt in %s", args[0], counted(report.Corruptions, "place"))
 			}
 			return nil
 		},

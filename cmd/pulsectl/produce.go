@@ -326,19 +326,19 @@ func (s *session) send(ctx context.Context, producer *pulsemq.Producer, source s
 	return nil
 }
 
-// failedPatience is how long to wait for remaining results after a message has failed.
-const failedPatience = 3 * time.Second
+// failedTimeout is how long to wait for remaining results after a message has failed.
+const failedTimeout = 3 * time.Second
 
 // settle waits for every message's result, as long as some result arrives within each --timeout.
 // The remaining messages are abandoned.
 func (s *session) settle(producer *pulsemq.Producer, results *receipts) {
 	for {
-		patience := s.timeout
+		timeout := s.timeout
 		if results.failed() {
-			patience = min(patience, failedPatience)
+			timeout = min(timeout, failedTimeout)
 		}
 		_, before := producer.Buffered()
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		err := producer.Flush(ctx)
 		cancel()
 		if _, left := producer.Buffered(); err == nil || left >= before {

@@ -26,7 +26,7 @@ func (c *testClock) Monotonic() int64 { return c.now }
 // keyedLog is a log of keyed records in sealed segments, along with its expected contents.
 type keyedLog struct {
 	t        testing.TB
-	files    *formattest.Folder
+	files    *formattest.Dir
 	clock    *testClock
 	segments []Segment
 	next     core.SegmentNumber
@@ -42,7 +42,7 @@ type keyedLog struct {
 }
 
 func newKeyedLog(t testing.TB) *keyedLog {
-	files := formattest.NewFolder()
+	files := formattest.NewDir()
 	files.Dirs[formattest.PartitionDir] = true
 	return &keyedLog{t: t, files: files, clock: &testClock{now: 1e18}, next: 1, index: 1, term: 1,
 		sequences: map[int64]int32{}, producers: map[int64]int32{}}
@@ -597,7 +597,7 @@ func TestVerifyAfterCompaction(t *testing.T) {
 		}
 		steps = len(c.Outputs) * (2 + 3)
 		l.swap(c, n)
-		files := formattest.NewFolder()
+		files := formattest.NewDir()
 		files.Put(format.IdentityPath, format.MakeMetaFile(owner, 0, make([]byte, 16)))
 		files.Put(format.LayoutPath, format.MakeMetaFile(owner, 1, layout.Body()))
 		h := l.segments[0].Header

@@ -78,7 +78,7 @@ func (d *Dir) changeShards(o *Options) error {
 
 // journalCopy writes one shard's journal of a new layout with blocking calls.
 type journalCopy struct {
-	folder   *Dir
+	dir      *Dir
 	shard    core.ShardID
 	at       int // index of the current file in the list
 	file     core.File
@@ -92,7 +92,7 @@ type journalCopy struct {
 func (d *Dir) fillJournals(old *Dir, sources []*replay.Journal, clean bool) error {
 	copies := make([]*journalCopy, d.shards)
 	for shard := range copies {
-		copies[shard] = &journalCopy{folder: d, shard: core.ShardID(shard), at: -1, clean: clean}
+		copies[shard] = &journalCopy{dir: d, shard: core.ShardID(shard), at: -1, clean: clean}
 	}
 	for shard, r := range sources {
 		if err := copyJournal(old, core.ShardID(shard), r, copies); err != nil {
@@ -160,7 +160,7 @@ func copyJournal(old *Dir, shard core.ShardID, r *replay.Journal, copies []*jour
 
 func (c *journalCopy) groupBytesMax() int {
 	return int(min(core.JournalGroupBytesMax,
-		(c.folder.journals[c.shard][0].Bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1)))
+		(c.dir.journals[c.shard][0].Bytes-format.FileHeaderBytes)/2&^(core.DiskAlignment-1)))
 }
 
 // add appends a frame to the current group.
@@ -177,7 +177,7 @@ func (c *journalCopy) add(frame []byte) error {
 // write writes out the current group.
 func (c *journalCopy) write(flags format.GroupFlags) error {
 	n := format.AlignUp(int64(format.GroupHeaderBytes + len(c.body)))
-	list := c.folder.journals[c.shard]
+	list := c.dir.journals[c.shard]
 	if c.file == nil || c.position+n > list[c.at].Bytes {
 		if err := c.next(); err != nil {
 			return err
@@ -189,7 +189,7 @@ func (c *journalCopy) write(flags format.GroupFlags) error {
 	}
 	c.sequence++
 	h := format.GroupHeader{
-		Flags: flags, Shard: c.shard, Layout: c.folder.layout,
+		Flags: flags, Shard: c.shard, Layout: c.dir.layout,
 		FileGeneration: c.header.FileGeneration,
 		Sequence:       c.sequence, Synced: c.sequence - 1, Bytes: uint32(len(c.body)),
 		BodyCRC: proto.CRC(c.body), Salt: c.header.Salt,
@@ -211,11 +211,11 @@ func (c *journalCopy) next() error {
 		return err
 	}
 	c.at++
-	list := c.folder.journals[c.shard]
+	list := c.dir.journals[c.shard]
 	if c.at == len(list) {
 		return fmt.Errorf("the new journal of shard %d is too small", c.shard)
 	}
-	f, err := c.folder.fs.Open(format.JournalPath(c.folder.layout, c.shard, list[c.at].Number))
+	f, err := c.dir.fs.Open(format.JournalPath(c.dir.layout, c.shard, list[c.at].Number))
 	if err != nil {
 		return err
 	}

@@ -185,11 +185,11 @@ func TestIndexAddAllocatesNothing(t *testing.T) {
 }
 
 // indexedFolder is a partition directory with one sealed segment and its index.
-func indexedFolder(t testing.TB) (files *formattest.Folder, w *formattest.SegmentWriter,
+func indexedFolder(t testing.TB) (files *formattest.Dir, w *formattest.SegmentWriter,
 	stem string,
 	sealed format.SealedPoint) {
 	w = formattest.SmallSegment(t)
-	files = formattest.NewFolder()
+	files = formattest.NewDir()
 	stem = "topics/x/3/" + format.SegmentName(w.Header.BaseOffset, w.Header.Segment)
 	files.Put(stem+format.LogExtension, w.Bytes)
 	sealed = format.SealedPoint{Segment: 4, Position: int64(len(w.Bytes)) - 2*core.DiskAlignment,

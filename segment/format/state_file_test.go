@@ -57,7 +57,7 @@ func TestStateFileEveryFlipAndTruncation(t *testing.T) {
 	}
 }
 
-func writeState(t *testing.T, files *formattest.Folder, h format.FileHeader,
+func writeState(t *testing.T, files *formattest.Dir, h format.FileHeader,
 	s format.State) *format.StateWrite {
 	t.Helper()
 	w := &format.StateWrite{Files: files,
@@ -77,7 +77,7 @@ func TestStateWriteAtEveryCrash(t *testing.T) {
 	older, newer := testState(h, 3), testState(h, 4)
 	newer.Index, newer.NextOffset = older.Index+1, older.NextOffset+1
 	for failAt := 1; ; failAt++ {
-		files := formattest.NewFolder()
+		files := formattest.NewDir()
 		files.Dirs[formattest.PartitionDir] = true
 		if w := writeState(t, files, h, older); w.Err != nil {
 			t.Fatal(w.Err)
@@ -104,7 +104,7 @@ func TestStateWriteAtEveryCrash(t *testing.T) {
 }
 
 func TestLatestValidStateFallsBack(t *testing.T) {
-	files := formattest.NewFolder()
+	files := formattest.NewDir()
 	first, second := formattest.SegmentHeader(4, 100, 50), formattest.SegmentHeader(5, 200, 90)
 	files.Dirs[formattest.PartitionDir] = true
 	if s, bad, err := format.LatestValidState(files, formattest.PartitionDir, &first,
@@ -145,7 +145,7 @@ func TestLatestValidStateFallsBack(t *testing.T) {
 
 func TestStateWriteReadsBack(t *testing.T) {
 	h := formattest.SegmentHeader(4, 100, 50)
-	files := formattest.NewFolder()
+	files := formattest.NewDir()
 	files.Dirs[formattest.PartitionDir] = true
 	older := writeState(t, files, h, testState(h, 3))
 	before := bytes.Clone(files.Get(t, older.Path()))

@@ -30,7 +30,7 @@ func Dump(files core.FS, name string, r *Report) error {
 	h, err := format.ParseFileHeader(head)
 	kind := h.Kind
 	if err != nil {
-		r.damage(DamageLine{File: name, End: min(size, format.FileHeaderBytes), What: err.Error()})
+		r.addCorruption(CorruptionLine{File: name, End: min(size, format.FileHeaderBytes), What: err.Error()})
 		kind = kindOfName(name)
 	} else {
 		r.add(newFileLine(name, size, &h))
@@ -55,7 +55,7 @@ func Dump(files core.FS, name string, r *Report) error {
 		}
 		dumpHeld(b, name, r)
 	default:
-		r.damaged(name, "cannot determine the file type from its header or its name")
+		r.corruptf(name, "cannot determine the file type from its header or its name")
 	}
 	return r.Flush()
 }
@@ -63,7 +63,7 @@ func Dump(files core.FS, name string, r *Report) error {
 func dumpHeld(b []byte, name string, r *Report) {
 	body, err := format.HeldFrames(b)
 	if err != nil {
-		r.damaged(name, "%v", err)
+		r.corruptf(name, "%v", err)
 		return
 	}
 	err = format.EachFrame(body, func(position int, h *format.FrameHeader, payload []byte,
@@ -76,7 +76,7 @@ func dumpHeld(b []byte, name string, r *Report) {
 		return nil
 	})
 	if err != nil {
-		r.damaged(name, "%v", err)
+		r.corruptf(name, "%v", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 	if headless {
 		// A write mark supplies the partition and salt when the header is lost.
 		if !s.Salvage(f, size) {
-			r.damaged(name,
+			r.corruptf(name,
 				"cannot read the segment: its header is lost, and the first write (at position %d) does not identify the partition either",
 				format.FileHeaderBytes)
 			return
@@ -110,33 +110,33 @@ func dumpSegment(f core.File, size int64, name string, headless bool, r *Report)
 			"the header is lost; using partition id %d from the segment's first write",
 			s.Header.Partition)
 	} else if err := s.Open(f, size, nil); err != nil {
-		r.damaged(name, "%v", err)
+		r.corruptf(name, "%v", err)
 		return
 	}
 	shown := 0
 	for s.Next() {
 		for ; shown < len(s.Holes); shown++ {
-			r.damage(holeLine(name, s.Holes[shown], s.Header.Partition, false))
+			r.addCorruption(holeLine(name, s.Holes[shown], s.Header.Partition, false))
 		}
 		r.add(newFrameLine(name, s.Position, &s.Frame, s.Payload))
 	}
 	for ; shown < len(s.Holes); shown++ {
-		r.damage(holeLine(name, s.Holes[shown], s.Header.Partition, false))
+		r.addCorruption(holeLine(name, s.Holes[shown], s.Header.Partition, false))
 	}
 	switch {
 	case s.Err() != nil:
-		r.damaged(name, "%v", s.Err())
+		r.corruptf(name, "%v", s.Err())
 	case s.Torn:
 		// Frames that a mark in this same file records as durable are not a torn tail.
 		torn := s.Durable < s.Tail.IndexFirst && !errors.Is(s.Tail.Cause, format.ErrUnreadable)
-		r.damage(holeLine(name, s.Tail, s.Header.Partition, torn))
+		r.addCorruption(holeLine(name, s.Tail, s.Header.Partition, torn))
 	}
 }
 
 func dumpJournal(f core.File, size int64, name string, r *Report) {
 	var s format.JournalScanner
 	if err := s.Open(f, size, nil); err != nil {
-		r.damaged(name, "%v", err)
+		r.corruptf(name, "%v", err)
 		return
 	}
 	shown := 0
@@ -151,7 +151,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 	holes := func() {
 		for ; shown < len(s.Holes); shown++ {
 			h := s.Holes[shown]
-			r.damage(DamageLine{File: name, Start: h.Start, End: h.End, What: journalHoleText(h)})
+			r.addCorruption(CorruptionLine{File: name, Start: h.Start, End: h.End, What: journalHoleText(h)})
 		}
 	}
 	follows := func(h *format.FrameHeader) {
@@ -161,7 +161,7 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 		if l, ok := last[h.Partition]; ok && l.behind < shown && h.Index > l.index+1 &&
 			h.BaseOffset > l.next {
 			base, next := l.next, h.BaseOffset
-			r.damage(DamageLine{File: name,
+			r.addCorruption(CorruptionLine{File: name,
 				What:       "log entries are missing, or were written directly to a segment",
 				Partition:  h.Partition,
 				IndexFirst: l.index + 1, IndexNext: h.Index, OffsetFirst: &base, OffsetNext: &next})
@@ -183,21 +183,21 @@ func dumpJournal(f core.File, size int64, name string, r *Report) {
 				r.add(line)
 				if errors.Is(err, format.ErrFramePayload) {
 					at := start + int64(position)
-					r.damage(DamageLine{File: name, Start: at,
+					r.addCorruption(CorruptionLine{File: name, Start: at,
 						End: at + format.FrameHeaderBytes + int64(h.Bytes), What: err.Error(),
 						Partition:  h.Partition,
 						IndexFirst: h.Index, IndexNext: h.Index + 1})
 				}
 				return nil
 			}); err != nil {
-			r.damage(DamageLine{File: name, Start: s.Position, End: s.End, What: err.Error()})
+			r.addCorruption(CorruptionLine{File: name, Start: s.Position, End: s.End, What: err.Error()})
 		}
 	}
 	holes()
 	if s.Err() != nil {
-		r.damaged(name, "%v", s.Err())
+		r.corruptf(name, "%v", s.Err())
 	} else if s.Torn {
-		r.damage(journalTail(name, size, &s))
+		r.addCorruption(journalTail(name, size, &s))
 	}
 }
 
@@ -207,12 +207,12 @@ func journalHoleText(h format.JournalHole) string {
 }
 
 // journalTail builds the report line for a journal file's torn end.
-func journalTail(name string, size int64, s *format.JournalScanner) DamageLine {
+func journalTail(name string, size int64, s *format.JournalScanner) CorruptionLine {
 	what := fmt.Sprintf("journal write %d is incomplete: %v", s.Expected, s.TornCause)
 	if s.Beyond > 0 {
 		what += fmt.Sprintf("; %d complete journal writes follow it, none of them fsynced", s.Beyond)
 	}
-	return DamageLine{File: name, Start: s.End, End: size,
+	return CorruptionLine{File: name, Start: s.End, End: size,
 		Torn: !errors.Is(s.TornCause, format.ErrUnreadable), What: what}
 }
 
@@ -222,7 +222,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 	case format.FileIndex:
 		_, x, err := format.ParseIndexFile(b)
 		if err != nil {
-			r.damaged(name, "%v; the next startup rebuilds it from its segment", err)
+			r.corruptf(name, "%v; the next startup rebuilds it from its segment", err)
 			return
 		}
 		for i := range x.Entries {
@@ -236,7 +236,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 	case format.FileState:
 		_, s, err := format.ParseStateFile(b)
 		if err != nil {
-			r.damaged(name, "%v; the broker uses the previous state file and the log instead", err)
+			r.corruptf(name, "%v; the broker uses the previous state file and the log instead", err)
 			return
 		}
 		line := &StateLine{Line: "state", File: name, Index: s.Index, Term: s.Term,
@@ -249,7 +249,7 @@ func dumpWhole(b []byte, kind format.FileKind, name string, r *Report) {
 		r.add(line)
 	case format.FileMeta:
 		if err := format.CheckMetaFile(b); err != nil {
-			r.damaged(name, "%v", err)
+			r.corruptf(name, "%v", err)
 		}
 	}
 }

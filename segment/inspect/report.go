@@ -20,8 +20,8 @@ type Report struct {
 	json bool
 	err  error
 
-	// Damages, Warnings and Torn count the lines of those kinds.
-	Damages, Warnings, Torn int
+	// Corruptions, Warnings and Torn count the lines of those kinds.
+	Corruptions, Warnings, Torn int
 }
 
 // NewReport makes a report that writes text or JSON lines.
@@ -57,20 +57,20 @@ func (r *Report) add(line reportLine) {
 	}
 }
 
-// damage reports a corrupt range or a torn write.
-func (r *Report) damage(l DamageLine) {
+// addCorruption reports a corrupt range or a torn write.
+func (r *Report) addCorruption(l CorruptionLine) {
 	l.Line = "damage"
 	if l.Torn {
 		r.Torn++
 	} else {
-		r.Damages++
+		r.Corruptions++
 	}
 	r.add(&l)
 }
 
-// damaged reports corruption of a whole file.
-func (r *Report) damaged(file string, format string, args ...any) {
-	r.damage(DamageLine{File: file, What: fmt.Sprintf(format, args...)})
+// corruptf reports corruption of a whole file.
+func (r *Report) corruptf(file string, format string, args ...any) {
+	r.addCorruption(CorruptionLine{File: file, What: fmt.Sprintf(format, args...)})
 }
 
 // warn reports an anomaly that loses no data.
@@ -85,7 +85,7 @@ type FileLine struct {
 	File           string           `json:"file"`
 	Kind           string           `json:"kind"`
 	Bytes          int64            `json:"bytes"`
-	Incarnation    string           `json:"incarnation"`
+	DirectoryID    string           `json:"incarnation"`
 	Topic          string           `json:"topic_id,omitempty"`
 	Partition      core.PartitionID `json:"partition_id,omitempty"`
 	Number         uint32           `json:"partition"`
@@ -103,7 +103,7 @@ type FileLine struct {
 func newFileLine(file string, size int64, h *format.FileHeader) *FileLine {
 	return &FileLine{
 		Line: "file", File: file, Kind: h.Kind.String(), Bytes: size,
-		Incarnation: hex.EncodeToString(h.DirectoryID[:]),
+		DirectoryID: hex.EncodeToString(h.DirectoryID[:]),
 		Topic:       h.Topic.String(), Partition: h.Partition, Number: uint32(h.Number),
 		Segment: uint32(h.Segment), BaseOffset: h.BaseOffset,
 		BaseIndex: h.BaseIndex, Layout: h.Layout, Shard: uint16(h.Shard), FileNumber: h.FileNumber,
@@ -114,7 +114,7 @@ func newFileLine(file string, size int64, h *format.FileHeader) *FileLine {
 
 func (l *FileLine) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s, %d bytes, directory ID %s", l.File, l.Kind, l.Bytes, l.Incarnation)
+	fmt.Fprintf(&b, "%s: %s, %d bytes, directory ID %s", l.File, l.Kind, l.Bytes, l.DirectoryID)
 	switch l.Kind {
 	case "journal":
 		fmt.Fprintf(&b, ", layout %d, shard %d, file %d, generation %d", l.Layout, l.Shard,
@@ -310,9 +310,9 @@ func (l *StateLine) text() string {
 	return b.String()
 }
 
-// DamageLine describes a range that does not contain the data stored there. Torn means that the
+// CorruptionLine describes a range that does not contain the data stored there. Torn means that the
 // data was never known to be durable: a crash interrupted the write, and recovery truncates it.
-type DamageLine struct {
+type CorruptionLine struct {
 	Line string `json:"line"` // "damage"
 	File string `json:"file"`
 	// The positions [start, end). Both are 0 for the whole file.
@@ -327,7 +327,7 @@ type DamageLine struct {
 	OffsetNext  *core.Offset     `json:"offset_next,omitempty"`
 }
 
-func (l *DamageLine) text() string {
+func (l *CorruptionLine) text() string {
 	var b strings.Builder
 	word := "DAMAGE"
 	if l.Torn {
@@ -351,8 +351,8 @@ func (l *DamageLine) text() string {
 }
 
 // holeLine makes the line of a hole in a segment.
-func holeLine(file string, h format.Hole, partition core.PartitionID, torn bool) DamageLine {
-	l := DamageLine{File: file, Start: h.Start, End: h.End, Torn: torn, What: h.Cause.Error(),
+func holeLine(file string, h format.Hole, partition core.PartitionID, torn bool) CorruptionLine {
+	l := CorruptionLine{File: file, Start: h.Start, End: h.End, Torn: torn, What: h.Cause.Error(),
 		Partition: partition}
 	if h.IndexNext > h.IndexFirst {
 		l.IndexFirst, l.IndexNext = h.IndexFirst, h.IndexNext

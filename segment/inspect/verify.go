@@ -31,18 +31,18 @@ type VerifySummary struct {
 	Records       int64 `json:"records"`
 	Bytes         int64 `json:"bytes"` // read
 	Discarded     int64 `json:"discarded_frames"`
-	Damages       int   `json:"damages"`
+	Corruptions   int   `json:"damages"`
 	Torn          int   `json:"torn"`
 	Warnings      int   `json:"warnings"`
 }
 
 // Healthy reports whether all durable data is present and unchanged.
-func (s *VerifySummary) Healthy() bool { return s.Damages == 0 }
+func (s *VerifySummary) Healthy() bool { return s.Corruptions == 0 }
 
 func (s *VerifySummary) text() string {
 	verdict := "sound"
 	if !s.Healthy() {
-		verdict = fmt.Sprintf("DAMAGED in %d places", s.Damages)
+		verdict = fmt.Sprintf("DAMAGED in %d places", s.Corruptions)
 	}
 	return fmt.Sprintf("%s: %d partitions, %d of them in the journal only; segments: %d with %d entries, %d batches, %d records, %d index files, %d state files; "+
 		"journal: %d files with %d writes, %d entries with records; %d bytes read, %d superseded entries, %d torn tails, %d warnings",
@@ -68,7 +68,7 @@ func Verify(files core.FS, r *Report) (VerifySummary, error) {
 		corruptJournal: map[core.ShardID]bool{}, floors: map[core.ShardID]uint64{}}
 	v.sum.Line = "summary"
 	err := v.run()
-	v.sum.Damages, v.sum.Torn, v.sum.Warnings = r.Damages, r.Torn, r.Warnings
+	v.sum.Corruptions, v.sum.Torn, v.sum.Warnings = r.Corruptions, r.Torn, r.Warnings
 	if err == nil {
 		r.add(&v.sum)
 	}
@@ -192,7 +192,7 @@ func (v *verifier) checkHeld() error {
 		}
 		b, err := format.ReadFile(v.files, name, format.HeldWholeBytesMax)
 		if err != nil {
-			v.report.damaged(name, "%v", err)
+			v.report.corruptf(name, "%v", err)
 			continue
 		}
 		v.sum.Bytes += int64(len(b))
@@ -200,7 +200,7 @@ func (v *verifier) checkHeld() error {
 		if err == nil {
 			var h format.FileHeader
 			if h, err = format.ParseFileHeader(b); err == nil {
-				v.checkIncarnation(name, &h)
+				v.checkDirectoryID(name, &h)
 				v.report.warn(name,
 					"contains journal data for partition id %d, which the last startup could not open",
 					h.Partition)
@@ -213,7 +213,7 @@ func (v *verifier) checkHeld() error {
 			}
 		}
 		if err != nil {
-			v.report.damaged(name, "%v", err)
+			v.report.corruptf(name, "%v", err)
 		}
 	}
 	return nil
@@ -260,23 +260,23 @@ func (v *verifier) checkMeta() error {
 			err = format.CheckMetaFile(b)
 		}
 		if err != nil {
-			v.report.damaged(name, "%v", err)
+			v.report.corruptf(name, "%v", err)
 			continue
 		}
 		v.sum.Bytes += int64(len(b))
 		h, _ := format.ParseFileHeader(b)
-		v.checkIncarnation(name, &h)
+		v.checkDirectoryID(name, &h)
 	}
 	for _, name := range []string{format.IdentityPath, format.LayoutPath} {
 		if !slices.ContainsFunc(entries, func(e core.DirEntry) bool {
 			return path.Join(format.MetaDir, e.Name) == name
 		}) {
-			v.report.damaged(name, "is missing")
+			v.report.corruptf(name, "is missing")
 		}
 	}
 	v.checkListedJournals()
 	if !v.directoryIDKnown {
-		v.report.damaged(format.MetaDir, "no file contains the data directory's ID")
+		v.report.corruptf(format.MetaDir, "no file contains the data directory's ID")
 	}
 	return nil
 }
@@ -305,19 +305,19 @@ func (v *verifier) checkListedJournals() {
 		for _, l := range list {
 			name := format.JournalPath(layout.Number, core.ShardID(shard), l.Number)
 			if ok, err := format.FileExists(v.files, name); err == nil && !ok {
-				v.report.damaged(name, "is missing, although %s lists it", format.LayoutPath)
+				v.report.corruptf(name, "is missing, although %s lists it", format.LayoutPath)
 			}
 		}
 	}
 }
 
-// checkIncarnation compares a file's directory ID with the data directory's.
-func (v *verifier) checkIncarnation(name string, h *format.FileHeader) bool {
+// checkDirectoryID compares a file's directory ID with the data directory's.
+func (v *verifier) checkDirectoryID(name string, h *format.FileHeader) bool {
 	if !v.directoryIDKnown {
 		v.directoryID, v.directoryIDKnown = h.DirectoryID, true
 	}
 	if h.DirectoryID != v.directoryID {
-		v.report.damaged(name, "foreign file: it has directory ID %x, but this data directory has %x",
+		v.report.corruptf(name, "foreign file: it has directory ID %x, but this data directory has %x",
 			h.DirectoryID,
 			v.directoryID)
 		return false
@@ -360,8 +360,8 @@ type journalEnds struct {
 	size      int64
 	first     format.GroupHeader
 	expected  uint64
-	torn      *DamageLine // reported only if no later file shows it is corruption
-	badHeader *DamageLine // invalid header; torn if the file was just recycled
+	torn      *CorruptionLine // reported only if no later file shows it is corruption
+	badHeader *CorruptionLine // invalid header; torn if the file was just recycled
 	synced    uint64
 }
 
@@ -393,7 +393,7 @@ func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 		freed := e.expected <= v.floors[shard]
 		if e.badHeader != nil {
 			e.badHeader.Torn = freed
-			v.report.damage(*e.badHeader)
+			v.report.addCorruption(*e.badHeader)
 		}
 		return freed
 	})
@@ -415,11 +415,11 @@ func (v *verifier) checkShard(layout uint32, shard core.ShardID) error {
 		switch {
 		case missing && later >= e.expected:
 			v.corruptJournal[shard] = true
-			v.report.damage(DamageLine{File: e.name,
+			v.report.addCorruption(CorruptionLine{File: e.name,
 				What: fmt.Sprintf("journal writes [%d, %d) are missing, but %s shows that they were fsynced",
 					e.expected, ends[i+1].first.Sequence, ends[i+1].name)})
 		case e.torn != nil:
-			v.report.damage(*e.torn)
+			v.report.addCorruption(*e.torn)
 		}
 	}
 	return nil
@@ -457,11 +457,11 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 	s := &v.journals
 	end := journalEnds{name: name, size: size}
 	if err := s.Open(f, size, &want); errors.Is(err, format.ErrFileHeader) {
-		end.badHeader = &DamageLine{File: name, End: min(size, format.FileHeaderBytes),
+		end.badHeader = &CorruptionLine{File: name, End: min(size, format.FileHeaderBytes),
 			What: err.Error()}
 		s.Salvage(f, size, &want)
 	} else if err != nil {
-		v.report.damaged(name, "%v", err)
+		v.report.corruptf(name, "%v", err)
 		return nil
 	}
 	for s.Next() {
@@ -476,23 +476,23 @@ func (v *verifier) checkJournalFile(name string, want format.FileHeader, ends *[
 		})
 		if err != nil {
 			v.corruptJournal[want.Shard] = true
-			v.report.damage(DamageLine{File: name, Start: s.Position, End: s.End,
+			v.report.addCorruption(CorruptionLine{File: name, Start: s.Position, End: s.End,
 				What: err.Error()})
 		}
 	}
 	for _, h := range s.Holes {
 		v.corruptJournal[want.Shard] = true
-		v.report.damage(DamageLine{File: name, Start: h.Start, End: h.End,
+		v.report.addCorruption(CorruptionLine{File: name, Start: h.Start, End: h.End,
 			What: journalHoleText(h)})
 	}
 	if s.Err() != nil {
-		v.report.damaged(name, "%v", s.Err())
+		v.report.corruptf(name, "%v", s.Err())
 	}
 	end.expected, end.synced = s.Expected, s.SyncedMax
 	if s.Torn {
 		line := journalTail(name, size, s)
 		if end.torn = &line; end.first.Sequence == 0 || !line.Torn {
-			v.report.damage(line)
+			v.report.addCorruption(line)
 			end.torn = nil
 		}
 	}
@@ -504,12 +504,12 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 	payload []byte, err error) {
 	switch {
 	case err != nil:
-		line := DamageLine{File: name, What: err.Error(), Partition: h.Partition,
+		line := CorruptionLine{File: name, What: err.Error(), Partition: h.Partition,
 			IndexFirst: h.Index, IndexNext: h.Index + 1}
 		if base, next := h.BaseOffset, h.Next(); next > base {
 			line.OffsetFirst, line.OffsetNext = &base, &next
 		}
-		v.report.damage(line)
+		v.report.addCorruption(line)
 	case h.Kind == format.FrameCheckpoint:
 		if err := format.ParseCheckpoints(payload, func(c *format.Checkpoint) {
 			if c.Partition == format.CheckpointJournal {
@@ -528,7 +528,7 @@ func (v *verifier) checkJournalFrame(shard core.ShardID, name string, h *format.
 			j.logStart = max(j.logStart, c.LogStart)
 			j.recordGeneration(c.Generation, c.GenerationStart)
 		}); err != nil {
-			v.report.damaged(name, "%v", err)
+			v.report.corruptf(name, "%v", err)
 		}
 	case h.Kind == format.FrameGeneration:
 		v.journalState(h.Partition).recordGeneration(h.Generation, h.Index)

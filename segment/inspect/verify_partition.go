@@ -99,7 +99,7 @@ func (p *partitionVerifier) checkHeader(name string, base core.Offset, number co
 	defer f.Close()
 	b := make([]byte, min(size, format.FileHeaderBytes))
 	if n, err := f.ReadAt(b, 0); n < len(b) {
-		p.report.damage(DamageLine{File: name, End: int64(len(b)), What: err.Error()})
+		p.report.addCorruption(CorruptionLine{File: name, End: int64(len(b)), What: err.Error()})
 		return nil
 	}
 	h, err := format.ParseFileHeader(b)
@@ -111,7 +111,7 @@ func (p *partitionVerifier) checkHeader(name string, base core.Offset, number co
 		w.Reset(f, size)
 		neverWritten := format.AllZero(w.View(format.FileHeaderBytes, 2*format.FrameHeaderBytes)) &&
 			w.Unreadable == 0
-		p.report.damage(DamageLine{File: name, End: int64(len(b)), What: err.Error(), Torn: neverWritten})
+		p.report.addCorruption(CorruptionLine{File: name, End: int64(len(b)), What: err.Error(), Torn: neverWritten})
 		if neverWritten || !p.scanner.Salvage(f, size) {
 			return nil
 		}
@@ -119,7 +119,7 @@ func (p *partitionVerifier) checkHeader(name string, base core.Offset, number co
 		s.header = p.scanner.Header
 		s.header.Segment, s.header.BaseOffset = number, base
 	} else {
-		if !p.checkIncarnation(name, &h) {
+		if !p.checkDirectoryID(name, &h) {
 			return nil
 		}
 		want := p.want
@@ -129,7 +129,7 @@ func (p *partitionVerifier) checkHeader(name string, base core.Offset, number co
 		}
 		if err := format.CheckOwner(&h, &want); err != nil || h.Kind != format.FileSegment ||
 			h.BaseOffset != base {
-			p.report.damaged(name,
+			p.report.corruptf(name,
 				"foreign file: its header has %s, topic %s, partition %d (id %d), segment %d, base offset %d: %v",
 				h.Kind, h.Topic, h.Number, h.Partition, h.Segment, h.BaseOffset, err)
 			return nil
@@ -165,7 +165,7 @@ func (p *partitionVerifier) dropSuperseded() {
 		if a, b := &left[i-1].header, &left[i].header; format.SegmentsOverlap(a, b) ||
 			a.ReplacesNext > 0 && b.ReplacesNext > 0 &&
 				b.BaseIndex < a.ReplacesNext {
-			p.report.damaged(left[i].name, "overlaps %s", left[i-1].name)
+			p.report.corruptf(left[i].name, "overlaps %s", left[i-1].name)
 		}
 	}
 	p.segments = left
@@ -189,7 +189,7 @@ func (p *partitionVerifier) loadStates(stems map[string]bool) {
 		want.Segment = number
 		s, err := format.LoadState(p.files, name, &want, base)
 		if err != nil {
-			p.report.damaged(name,
+			p.report.corruptf(name,
 				"%v; the broker uses the previous state file and the log instead", err)
 			continue
 		}
@@ -213,7 +213,7 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 			return nil
 		}
 	} else if err := s.Open(f, v.size, &v.header); err != nil {
-		p.report.damaged(v.name, "%v", err)
+		p.report.corruptf(v.name, "%v", err)
 		return nil
 	}
 	p.index.Reset(v.header.BaseOffset, v.header.BaseIndex)
@@ -251,15 +251,15 @@ func (p *partitionVerifier) checkSegment(v *verifiedSegment) error {
 	if state != nil && state.Position <= s.End {
 		p.checkState(v, state, index, next)
 	} else if state != nil {
-		p.report.damaged(stateName(v.name), "refers to position %d, but its segment ends at %d",
+		p.report.corruptf(stateName(v.name), "refers to position %d, but its segment ends at %d",
 			state.Position, s.End)
 	}
 	if s.Err() != nil {
-		p.report.damaged(v.name, "%v", s.Err())
+		p.report.corruptf(v.name, "%v", s.Err())
 	}
 	v.holes, v.torn, v.tail = slices.Clone(s.Holes), s.Torn, s.Tail
 	if v.header.ReplacesNext > 0 && index+1 != v.header.ReplacesNext {
-		p.report.damaged(v.name, "is compacted up to log entry %d, but ends at entry %d",
+		p.report.corruptf(v.name, "is compacted up to log entry %d, but ends at entry %d",
 			v.header.ReplacesNext-1,
 			index)
 	}
@@ -277,7 +277,7 @@ func stateName(log string) string {
 func (p *partitionVerifier) checkState(v *verifiedSegment, s *format.State, index core.Index,
 	next core.Offset) {
 	if s.Index != index || s.NextOffset != next {
-		p.report.damaged(stateName(v.name),
+		p.report.corruptf(stateName(v.name),
 			"expects index %d and next offset %d at position %d, but the segment has index %d and next offset %d",
 			s.Index, s.NextOffset, s.Position, index, next)
 	}
@@ -289,7 +289,7 @@ func (p *partitionVerifier) checkBatches(name string, s *format.Scanner) {
 	next := h.BaseOffset
 	damage := func(what string) {
 		base, end := h.BaseOffset, h.Next()
-		p.report.damage(DamageLine{File: name, Start: s.Position,
+		p.report.addCorruption(CorruptionLine{File: name, Start: s.Position,
 			End: s.Position + format.FrameHeaderBytes + int64(h.Bytes), What: what,
 			Partition: h.Partition, IndexFirst: h.Index, IndexNext: h.Index + 1, OffsetFirst: &base,
 			OffsetNext: &end})
@@ -365,14 +365,14 @@ func (p *partitionVerifier) checkHoles() {
 			return i+1 < len(p.segments) && h.IndexFirst >= p.segments[i+1].header.BaseIndex
 		}
 		for _, h := range v.holes {
-			p.report.damage(holeLine(v.name, h, v.header.Partition, left(&h) || p.isTorn(&h)))
+			p.report.addCorruption(holeLine(v.name, h, v.header.Partition, left(&h) || p.isTorn(&h)))
 		}
 		if v.torn {
 			h := v.tail
 			if h.IndexNext == h.IndexFirst {
 				h.IndexNext++ // at least one frame was being written
 			}
-			p.report.damage(holeLine(v.name, v.tail, v.header.Partition, left(&h) || p.isTorn(&h)))
+			p.report.addCorruption(holeLine(v.name, v.tail, v.header.Partition, left(&h) || p.isTorn(&h)))
 		}
 	}
 }
@@ -432,7 +432,7 @@ func (p *partitionVerifier) checkRuns() {
 	p.sum.Discarded += discarded
 	if len(live) == 0 {
 		if p.durable > 0 && len(p.segments) > 0 {
-			p.report.damaged(p.dir, "log entries up to index %d were durable, but all are missing",
+			p.report.corruptf(p.dir, "log entries up to index %d were durable, but all are missing",
 				p.durable)
 		}
 		return
@@ -451,7 +451,7 @@ func (p *partitionVerifier) checkRuns() {
 		case r.first > next:
 			p.reportGap(next, r.first, end, r.base, r.file)
 		case r.first == next && end >= 0 && r.base != end:
-			p.report.damaged(r.file, "log entry %d begins at offset %d, but the previous entry ends at offset %d",
+			p.report.corruptf(r.file, "log entry %d begins at offset %d, but the previous entry ends at offset %d",
 				r.first, r.base, end)
 		}
 		if r.next > next {
@@ -487,10 +487,10 @@ func (p *partitionVerifier) reportGap(first, next core.Index, base, end core.Off
 			first, next, p.durable)
 		return
 	}
-	line := DamageLine{File: file, What: "log entries are missing", Partition: p.want.Partition,
+	line := CorruptionLine{File: file, What: "log entries are missing", Partition: p.want.Partition,
 		IndexFirst: first, IndexNext: next}
 	if base >= 0 && end > base {
 		line.OffsetFirst, line.OffsetNext = &base, &end
 	}
-	p.report.damage(line)
+	p.report.addCorruption(line)
 }

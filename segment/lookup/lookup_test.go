@@ -14,7 +14,7 @@ import (
 // batches, frames, two segment files and a tail in memory.
 func TestTimeLookupAgainstList(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		files := formattest.NewFolder()
+		files := formattest.NewDir()
 		var all []int64 // timestamp of each offset
 		var sources []Source
 		next, index := core.Offset(0), core.Index(1)

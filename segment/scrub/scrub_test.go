@@ -16,7 +16,7 @@ func scrubAll(t *testing.T, w *formattest.SegmentWriter, b []byte,
 	stretch int64) (holes []format.Hole, runs int,
 	err error) {
 	t.Helper()
-	files := formattest.NewFolder()
+	files := formattest.NewDir()
 	files.Put("s.log", b)
 	end := format.SealedPoint{Segment: 4, Position: int64(len(w.Bytes)) - 2*core.DiskAlignment,
 		Index: w.Index, NextOffset: w.Next}

@@ -21,7 +21,7 @@ const (
 // empty file, and unshares blocks shared with a reflink copy or a snapshot. core.ErrDiskCopyOnWrite
 // means that this file can't be overwritten in place, although a new file might.
 func (s FS) OwnBlocks(path string) error {
-	file, err := s.folder.open(path, os.O_RDWR, false)
+	file, err := s.dir.open(path, os.O_RDWR, false)
 	if err != nil {
 		return translateError(err)
 	}

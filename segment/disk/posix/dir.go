@@ -107,7 +107,7 @@ func (f *Dir) open(path string, flag int, direct bool) (*File, error) {
 		return nil, err
 	}
 	file := f.pool.get()
-	file.folder, file.path, file.fd, file.owner = f, path, fd, owner
+	file.dir, file.path, file.fd, file.owner = f, path, fd, owner
 	var stat unix.Stat_t
 	err = file.stat(&stat)
 	if err == nil && stat.Mode&unix.S_IFMT != unix.S_IFREG {

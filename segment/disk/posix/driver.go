@@ -28,7 +28,7 @@ var DriverDefaults = DriverOptions{OpsMax: 1024, FilesMax: 16384, Workers: 8}
 // Invariant: every pending operation is in queue, with a worker, or in done. Each channel has room
 // for all of them, so sends never block.
 type Driver struct {
-	folder  *Dir
+	dir     *Dir
 	waker   core.Waker
 	options DriverOptions
 	table   *Table
@@ -58,7 +58,7 @@ func NewDriver(folder *Dir, waker core.Waker, options DriverOptions) *Driver {
 	core.Assert(options.OpsMax > 0 && options.Workers > 0,
 		"a driver must have at least one queue slot and one worker")
 	d := &Driver{
-		folder:  folder,
+		dir:     folder,
 		waker:   waker,
 		options: options,
 		table:   NewTable(options.FilesMax),
@@ -122,7 +122,7 @@ func (d *Driver) work() {
 				if UsesFile(op.Kind) {
 					file = d.table.Get(op.File)
 				}
-				file = d.folder.Execute(op, file)
+				file = d.dir.Execute(op, file)
 				failed = op.Err != nil
 			}
 			d.done <- completion{op, file}

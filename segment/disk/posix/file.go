@@ -17,10 +17,10 @@ import (
 // It is not an os.File, which costs four heap allocations per open. A broker under load opens a
 // file for every state that it writes.
 type File struct {
-	folder *Dir
-	path   string   // relative to the data directory, for errors
-	fd     int      // -1 once it is closed
-	owner  *os.File // owns fd if os.Root opened it; nil if the File owns fd
+	dir   *Dir
+	path  string   // relative to the data directory, for errors
+	fd    int      // -1 once it is closed
+	owner *os.File // owns fd if os.Root opened it; nil if the File owns fd
 }
 
 var _ core.File = (*File)(nil)
@@ -100,7 +100,7 @@ func (f *File) close() error {
 	}
 	err = f.wrapError("close", err)
 	f.fd, f.owner, f.path = -1, nil, ""
-	f.folder.pool.put(f)
+	f.dir.pool.put(f)
 	return err
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // FS is the blocking view of a Dir. It is safe for concurrent use.
-type FS struct{ folder *Dir }
+type FS struct{ dir *Dir }
 
 var _ core.FS = FS{}
 
@@ -27,7 +27,7 @@ func (s FS) Open(path string) (core.File, error) { return s.open(path, os.O_RDWR
 
 // OpenRead opens an existing file for reading.
 func (s FS) OpenRead(path string) (core.File, error) {
-	file, err := s.folder.open(path, os.O_RDONLY, false)
+	file, err := s.dir.open(path, os.O_RDONLY, false)
 	if err != nil {
 		return nil, translateError(err)
 	}
@@ -41,7 +41,7 @@ func (s FS) Create(path string) (core.File, error) {
 }
 
 func (s FS) open(path string, flag int) (core.File, error) {
-	file, err := s.folder.open(path, flag, false)
+	file, err := s.dir.open(path, flag, false)
 	if err != nil {
 		return nil, translateError(err) // a nil *File would be a non-nil interface
 	}
@@ -49,19 +49,19 @@ func (s FS) open(path string, flag int) (core.File, error) {
 }
 
 // MakeDir creates a directory and its missing parents.
-func (s FS) MakeDir(path string) error { return translateError(s.folder.makeDir(path)) }
+func (s FS) MakeDir(path string) error { return translateError(s.dir.makeDir(path)) }
 
 // Remove removes a file or an empty directory.
-func (s FS) Remove(path string) error { return translateError(s.folder.remove(path)) }
+func (s FS) Remove(path string) error { return translateError(s.dir.remove(path)) }
 
 // RemoveAll removes path and everything under it.
-func (s FS) RemoveAll(path string) error { return translateError(s.folder.removeAll(path)) }
+func (s FS) RemoveAll(path string) error { return translateError(s.dir.removeAll(path)) }
 
 // Rename moves path to pathNew, replacing it.
-func (s FS) Rename(path, pathNew string) error { return translateError(s.folder.rename(path, pathNew)) }
+func (s FS) Rename(path, pathNew string) error { return translateError(s.dir.rename(path, pathNew)) }
 
 // SyncDir makes the directory's entries durable.
-func (s FS) SyncDir(path string) error { return translateError(s.folder.syncDir(path)) }
+func (s FS) SyncDir(path string) error { return translateError(s.dir.syncDir(path)) }
 
 // List returns the directory's entries sorted by name. Entries removed meanwhile are omitted.
 func (s FS) List(path string) ([]core.DirEntry, error) {
@@ -69,7 +69,7 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, err := s.folder.root.Open(path)
+	folder, err := s.dir.root.Open(path)
 	if err != nil {
 		return nil, translateError(err)
 	}
@@ -106,10 +106,10 @@ func (s FS) List(path string) ([]core.DirEntry, error) {
 func (s FS) Space() (total, free int64, err error) {
 	var stat unix.Statfs_t
 	if err := retryInterrupted(func() error {
-		return unix.Statfs(s.folder.dir,
+		return unix.Statfs(s.dir.dir,
 			&stat)
 	}); err != nil {
-		return 0, 0, fmt.Errorf("cannot read the free space of %s: %w", s.folder.dir, err)
+		return 0, 0, fmt.Errorf("cannot read the free space of %s: %w", s.dir.dir, err)
 	}
 	unit := blockUnit(&stat)
 	return int64(stat.Blocks) * unit, int64(stat.Bavail) * unit, nil

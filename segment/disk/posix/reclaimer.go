@@ -59,7 +59,7 @@ func (r *reclaimer) enqueue(file *File) bool {
 	if file.stat(&stat) != nil || stat.Nlink > 0 {
 		return false // it has another hard link, such as a backup, so keep its data
 	}
-	_, free, err := file.folder.FS().Space()
+	_, free, err := file.dir.FS().Space()
 	if err != nil {
 		free = math.MaxInt64
 	}

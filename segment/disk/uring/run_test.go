@@ -34,8 +34,8 @@ func aligned(value byte, length int) []byte {
 type bench struct {
 	testing.TB
 	*Driver
-	folder *posix.Dir
-	file   core.FileID
+	dir  *posix.Dir
+	file core.FileID
 }
 
 func newBench(t testing.TB) *bench {
@@ -63,7 +63,7 @@ func newBench(t testing.TB) *bench {
 		_ = folder.Close()
 		_ = waker.Close()
 	})
-	b := &bench{TB: t, Driver: d, folder: folder}
+	b := &bench{TB: t, Driver: d, dir: folder}
 	op := &core.DiskOp{Kind: core.DiskCreate, Path: "a"}
 	b.submit(op)
 	b.reap(1)

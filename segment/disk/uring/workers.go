@@ -13,7 +13,7 @@ import (
 // workerPool runs the operations other than reads, writes and syncs on a few worker threads. Both
 // channels have room for every pending operation, so sends never block.
 type workerPool struct {
-	folder  *posix.Dir
+	dir     *posix.Dir
 	waker   core.Waker
 	queue   chan workerTask
 	done    chan workerResult
@@ -39,10 +39,10 @@ type workerResult struct {
 
 func newWorkerPool(folder *posix.Dir, waker core.Waker, options Options) *workerPool {
 	n := &workerPool{
-		folder: folder,
-		waker:  waker,
-		queue:  make(chan workerTask, options.OpsMax),
-		done:   make(chan workerResult, options.OpsMax),
+		dir:   folder,
+		waker: waker,
+		queue: make(chan workerTask, options.OpsMax),
+		done:  make(chan workerResult, options.OpsMax),
 	}
 	for range options.Workers {
 		n.workers.Go(n.work)
@@ -52,7 +52,7 @@ func newWorkerPool(folder *posix.Dir, waker core.Waker, options Options) *worker
 
 func (n *workerPool) work() {
 	for task := range n.queue {
-		file := n.folder.Execute(task.op, task.file)
+		file := n.dir.Execute(task.op, task.file)
 		n.done <- workerResult{task.slot, file}
 		n.doneCount.Add(1)
 		n.waker.Kick()

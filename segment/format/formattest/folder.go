@@ -18,12 +18,12 @@ import (
 // PartitionDir is the directory of a partition.
 const PartitionDir = "topics/x/3"
 
-// Folder is an in-memory core.FS that models a power failure: only synced file data and synced
+// Dir is an in-memory core.FS that models a power failure: only synced file data and synced
 // directory entries survive.
-type Folder struct {
+type Dir struct {
 	mu      sync.Mutex
-	Live    map[string]*folderFile
-	Durable map[string]*folderFile
+	Live    map[string]*dirFile
+	Durable map[string]*dirFile
 	Dirs    map[string]bool
 	// Steps counts mutating operations. Every operation from step FailAt onward fails.
 	Steps, FailAt int
@@ -31,36 +31,36 @@ type Folder struct {
 	Garble        bool // reads return data with a flipped bit
 }
 
-type folderFile struct {
+type dirFile struct {
 	data, synced []byte
 }
 
 var ErrPowerCut = errors.New("injected: the power is off")
 
-func NewFolder() *Folder {
-	return &Folder{Live: map[string]*folderFile{}, Durable: map[string]*folderFile{},
+func NewDir() *Dir {
+	return &Dir{Live: map[string]*dirFile{}, Durable: map[string]*dirFile{},
 		Dirs: map[string]bool{}}
 }
 
 // Cut returns the state that survives a power failure.
-func (f *Folder) Cut() *Folder {
-	c := NewFolder()
+func (f *Dir) Cut() *Dir {
+	c := NewDir()
 	maps.Copy(c.Dirs, f.Dirs)
 	for name, file := range f.Durable {
-		twin := &folderFile{data: slices.Clone(file.synced), synced: slices.Clone(file.synced)}
+		twin := &dirFile{data: slices.Clone(file.synced), synced: slices.Clone(file.synced)}
 		c.Live[name], c.Durable[name] = twin, twin
 	}
 	return c
 }
 
 // Put creates a file that is immediately durable.
-func (f *Folder) Put(name string, b []byte) {
-	file := &folderFile{data: slices.Clone(b), synced: slices.Clone(b)}
+func (f *Dir) Put(name string, b []byte) {
+	file := &dirFile{data: slices.Clone(b), synced: slices.Clone(b)}
 	f.Live[name], f.Durable[name] = file, file
 	f.Dirs[path.Dir(name)] = true
 }
 
-func (f *Folder) Get(t testing.TB, name string) []byte {
+func (f *Dir) Get(t testing.TB, name string) []byte {
 	t.Helper()
 	file := f.Live[name]
 	if file == nil {
@@ -69,9 +69,9 @@ func (f *Folder) Get(t testing.TB, name string) []byte {
 	return file.data
 }
 
-func (f *Folder) Names() []string { return slices.Sorted(maps.Keys(f.Live)) }
+func (f *Dir) Names() []string { return slices.Sorted(maps.Keys(f.Live)) }
 
-func (f *Folder) step() error {
+func (f *Dir) step() error {
 	f.Steps++
 	if f.FailAt > 0 && f.Steps >= f.FailAt {
 		return ErrPowerCut
@@ -79,18 +79,18 @@ func (f *Folder) step() error {
 	return nil
 }
 
-func (f *Folder) Open(name string) (core.File, error) {
+func (f *Dir) Open(name string) (core.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	file := f.Live[name]
 	if file == nil {
 		return nil, fmt.Errorf("open %s: %w", name, fs.ErrNotExist)
 	}
-	return &folderHandle{f, file}, nil
+	return &dirHandle{f, file}, nil
 }
-func (f *Folder) OpenRead(name string) (core.File, error) { return f.Open(name) }
+func (f *Dir) OpenRead(name string) (core.File, error) { return f.Open(name) }
 
-func (f *Folder) Create(name string) (core.File, error) {
+func (f *Dir) Create(name string) (core.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.step(); err != nil {
@@ -99,13 +99,13 @@ func (f *Folder) Create(name string) (core.File, error) {
 	if f.Live[name] != nil {
 		return nil, fmt.Errorf("create %s: %w", name, fs.ErrExist)
 	}
-	f.Live[name] = &folderFile{}
-	return &folderHandle{f, f.Live[name]}, nil
+	f.Live[name] = &dirFile{}
+	return &dirHandle{f, f.Live[name]}, nil
 }
 
-func (f *Folder) MakeDir(name string) error { f.Dirs[name] = true; return nil }
+func (f *Dir) MakeDir(name string) error { f.Dirs[name] = true; return nil }
 
-func (f *Folder) Remove(name string) error {
+func (f *Dir) Remove(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.Live[name] == nil {
@@ -118,14 +118,14 @@ func (f *Folder) Remove(name string) error {
 	return nil
 }
 
-func (f *Folder) RemoveAll(name string) error {
-	maps.DeleteFunc(f.Live, func(n string, _ *folderFile) bool {
+func (f *Dir) RemoveAll(name string) error {
+	maps.DeleteFunc(f.Live, func(n string, _ *dirFile) bool {
 		return n == name || strings.HasPrefix(n, name+"/")
 	})
 	return nil
 }
 
-func (f *Folder) Rename(from, to string) error {
+func (f *Dir) Rename(from, to string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.step(); err != nil {
@@ -139,13 +139,13 @@ func (f *Folder) Rename(from, to string) error {
 	return nil
 }
 
-func (f *Folder) SyncDir(name string) error {
+func (f *Dir) SyncDir(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.step(); err != nil {
 		return err
 	}
-	maps.DeleteFunc(f.Durable, func(n string, _ *folderFile) bool {
+	maps.DeleteFunc(f.Durable, func(n string, _ *dirFile) bool {
 		return path.Dir(n) == name && f.Live[n] == nil
 	})
 	for n, file := range f.Live {
@@ -156,7 +156,7 @@ func (f *Folder) SyncDir(name string) error {
 	return nil
 }
 
-func (f *Folder) List(name string) ([]core.DirEntry, error) {
+func (f *Dir) List(name string) ([]core.DirEntry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	found := map[string]core.DirEntry{}
@@ -184,14 +184,14 @@ func (f *Folder) List(name string) ([]core.DirEntry, error) {
 	return entries, nil
 }
 
-func (f *Folder) Space() (total, free int64, err error) { return 1 << 40, 1 << 39, nil }
+func (f *Dir) Space() (total, free int64, err error) { return 1 << 40, 1 << 39, nil }
 
-type folderHandle struct {
-	in   *Folder
-	file *folderFile
+type dirHandle struct {
+	in   *Dir
+	file *dirFile
 }
 
-func (h *folderHandle) ReadAt(b []byte, at int64) (int, error) {
+func (h *dirHandle) ReadAt(b []byte, at int64) (int, error) {
 	h.in.mu.Lock()
 	defer h.in.mu.Unlock()
 	h.in.Reads++
@@ -208,7 +208,7 @@ func (h *folderHandle) ReadAt(b []byte, at int64) (int, error) {
 	return n, nil
 }
 
-func (h *folderHandle) WriteAt(b []byte, at int64) (int, error) {
+func (h *dirHandle) WriteAt(b []byte, at int64) (int, error) {
 	h.in.mu.Lock()
 	defer h.in.mu.Unlock()
 	if err := h.in.step(); err != nil {
@@ -221,13 +221,13 @@ func (h *folderHandle) WriteAt(b []byte, at int64) (int, error) {
 	return copy(h.file.data[at:], b), nil
 }
 
-func (h *folderHandle) grow(size int64) {
+func (h *dirHandle) grow(size int64) {
 	if n := size - int64(len(h.file.data)); n > 0 {
 		h.file.data = append(h.file.data, make([]byte, n)...)
 	}
 }
 
-func (h *folderHandle) Sync() error {
+func (h *dirHandle) Sync() error {
 	h.in.mu.Lock()
 	defer h.in.mu.Unlock()
 	if err := h.in.step(); err != nil {
@@ -237,17 +237,17 @@ func (h *folderHandle) Sync() error {
 	return nil
 }
 
-func (h *folderHandle) Size() (int64, error) { return int64(len(h.file.data)), nil }
+func (h *dirHandle) Size() (int64, error) { return int64(len(h.file.data)), nil }
 
-func (h *folderHandle) Truncate(size int64) error {
+func (h *dirHandle) Truncate(size int64) error {
 	h.grow(size)
 	h.file.data = h.file.data[:size]
 	return nil
 }
 
-func (h *folderHandle) Allocate(offset, length int64) error {
+func (h *dirHandle) Allocate(offset, length int64) error {
 	h.grow(offset + length)
 	return nil
 }
 
-func (h *folderHandle) Close() error { return nil }
+func (h *dirHandle) Close() error { return nil }
